@@ -194,7 +194,9 @@ impl Default for Json {
 impl From<Value> for Json {
     fn from(value: Value) -> Json {
         Json(match value {
-            Value::Array(_) | Value::Object(_) => Kept::Parts(value.to_string().into()),
+            Value::Array(_) | Value::Object(_) => {
+                Kept::Parts(serde_json::to_string(&value).expect("a value is JSON").into())
+            }
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Kept::Plain(value),
         })
     }

@@ -70,7 +70,8 @@ fn tally_of(voters: &BTreeSet<NodeId>, vote: &impl Fn(NodeId) -> Option<bool>) -
 fn majority_value_of(voters: &BTreeSet<NodeId>, value: &impl Fn(NodeId) -> u64) -> u64 {
     let reached_by_majority =
         |floor: u64| voters.iter().filter(|&&id| value(id) >= floor).count() >= majority(voters);
-    voters.iter().map(|&id| value(id)).filter(|&floor| reached_by_majority(floor)).max().unwrap_or(0)
+    let values = voters.iter().map(|&id| value(id));
+    values.fold(0, |best, floor| if floor > best && reached_by_majority(floor) { floor } else { best })
 }
 
 #[cfg(test)]

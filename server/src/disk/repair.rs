@@ -63,7 +63,7 @@ pub fn scan(bytes: &[u8], header: &segment::Header) -> Scan {
                 records.push((at, record));
                 at = bytes.len();
             }
-            Err(_) if bytes[at..].iter().all(|byte| *byte == 0) => {
+            Err(_) if is_zeros(&bytes[at..]) => {
                 return Scan { records, end: End::Reserved { at } };
             }
             Err(why) => {
@@ -76,6 +76,11 @@ pub fn scan(bytes: &[u8], header: &segment::Header) -> Scan {
         }
     }
     Scan { records, end: End::Clean }
+}
+
+/// Has no early exit, so that the compiler checks many bytes at a time.
+fn is_zeros(bytes: &[u8]) -> bool {
+    bytes.iter().fold(0, |all, byte| all | byte) == 0
 }
 
 /// The record that results if the missing bytes of a torn one are taken as zeros.

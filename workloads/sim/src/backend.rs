@@ -1,7 +1,10 @@
 //! Connects the API of a simulated member with its replica. Requests wait here until the world processes them, and
 //! responses until the client is polled. A member gets a new `SimBackend` at every start.
 
-use super::time::{Micros, SimTime, TICK_US};
+use super::{
+    mailbox::Mailbox,
+    time::{Micros, SimTime, TICK_US},
+};
 use prost::Message as _;
 use raft::{LogIndex, Membership, NodeId, Role, Term};
 use server::{
@@ -71,6 +74,9 @@ struct Inner {
     /// Whether this incarnation of the member has ended.
     stopped: AtomicBool,
     pending: Mutex<Pending>,
+    requests: Mailbox<ClientRequest>,
+    /// Messages to peers.
+    outgoing: Mailbox<Outgoing>,
     hub: Arc<Hub>,
     leader: watch::Sender<Option<NodeId>>,
     /// The term in which this member leads, or 0.
@@ -81,10 +87,7 @@ struct Inner {
 #[derive(Default)]
 struct Pending {
     next: u64,
-    requests: Vec<ClientRequest>,
     replies: BTreeMap<u64, Result<Reply, ApiError>>,
-    /// Outgoing messages to peers.
-    outgoing: Vec<Outgoing>,
     /// The leaders' answers to lease queries.
     leases: BTreeMap<u64, LeaseAnswer>,
 }
@@ -107,6 +110,8 @@ impl SimBackend {
             serving: AtomicBool::new(false),
             stopped: AtomicBool::new(false),
             pending: Mutex::default(),
+            requests: Mailbox::default(),
+            outgoing: Mailbox::default(),
             leader: watch::Sender::new(None),
             leading: AtomicU64::new(0),
             lessor: Mutex::default(),
@@ -155,11 +160,11 @@ impl SimBackend {
 
     /// Takes the messages to peers that were queued since the last call.
     pub(super) fn take_outgoing(&self) -> Vec<Outgoing> {
-        std::mem::take(&mut self.pending().outgoing)
+        self.0.outgoing.take()
     }
 
     pub(super) fn send(&self, to: NodeId, message: PeerMessage) {
-        self.pending().outgoing.push(Outgoing { to, message });
+        self.0.outgoing.push(Outgoing { to, message });
     }
 
     /// Stores a leader's answer to a lease query.
@@ -188,7 +193,7 @@ impl SimBackend {
 
     /// Takes the requests that arrived since the last call.
     pub(super) fn take_requests(&self) -> Vec<ClientRequest> {
-        std::mem::take(&mut self.pending().requests)
+        self.0.requests.take()
     }
 
     pub(super) fn reply(&self, number: u64, reply: Result<Reply, ApiError>) {
@@ -200,7 +205,7 @@ impl SimBackend {
         make: impl FnOnce(u64) -> ClientRequest,
     ) -> impl Future<Output = Result<Reply, ApiError>> + Send {
         let number = self.number();
-        self.pending().requests.push(make(number));
+        self.0.requests.push(make(number));
         let backend = self.clone();
         poll_fn(move |_| match backend.pending().replies.remove(&number) {
             Some(reply) => Poll::Ready(reply),

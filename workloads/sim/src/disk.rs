@@ -6,7 +6,7 @@ use server::disk::{AppendFile, Files};
 use std::{
     collections::{BTreeMap, BTreeSet},
     io,
-    path::{Path, PathBuf},
+    path::Path,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
@@ -19,7 +19,8 @@ pub(super) struct SimFiles(Arc<Mutex<Disk>>);
 
 #[derive(Debug, Default)]
 struct Disk {
-    dirs: BTreeMap<PathBuf, Dir>,
+    /// By path, as text: paths are slow to compare.
+    dirs: BTreeMap<String, Dir>,
     contents: Vec<Content>,
     /// Whether the next flushes or appends fail.
     fail_sync: bool,
@@ -116,7 +117,7 @@ pub(super) enum Part {
 }
 
 impl Part {
-    fn has(self, dir: &Path, name: &str) -> bool {
+    fn has(self, dir: &str, name: &str) -> bool {
         let folder = match self {
             Part::Log => "log",
             Part::Images => "images",
@@ -257,9 +258,12 @@ impl Disk {
 }
 
 /// Splits a path into directory and file name.
-fn split(path: &Path) -> io::Result<(&Path, &str)> {
-    let name = path.file_name().and_then(|name| name.to_str());
-    path.parent().zip(name).ok_or(io::ErrorKind::InvalidInput.into())
+fn split(path: &Path) -> io::Result<(&str, &str)> {
+    text(path)?.rsplit_once('/').ok_or(io::ErrorKind::InvalidInput.into())
+}
+
+fn text(path: &Path) -> io::Result<&str> {
+    path.to_str().ok_or(io::ErrorKind::InvalidInput.into())
 }
 
 impl Files for SimFiles {
@@ -281,16 +285,20 @@ impl Files for SimFiles {
     }
 
     fn open_read(&self, path: &Path) -> io::Result<Self::Reader> {
+        self.read(path).map(io::Cursor::new)
+    }
+
+    fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
         let disk = self.disk();
         let content = &disk.contents[disk.id(path)?];
         let mut bytes = content.bytes.clone();
         bytes.resize(content.reserved.max(bytes.len()), 0);
-        Ok(io::Cursor::new(bytes))
+        Ok(bytes)
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
         let disk = self.disk();
-        Ok(disk.dirs.get(dir).map(|dir| dir.names.keys().cloned().collect()).unwrap_or_default())
+        Ok(disk.dirs.get(text(dir)?).map(|dir| dir.names.keys().cloned().collect()).unwrap_or_default())
     }
 
     fn create_dir(&self, _: &Path) -> io::Result<()> {
@@ -315,7 +323,7 @@ impl Files for SimFiles {
         if disk.fail_sync {
             return Err(io::Error::other("simulated: the disk does not flush"));
         }
-        if let Some(dir) = disk.dirs.get_mut(dir) {
+        if let Some(dir) = disk.dirs.get_mut(text(dir)?) {
             dir.flush();
         }
         Ok(())

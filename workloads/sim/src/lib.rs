@@ -22,6 +22,7 @@ mod clients;
 mod diagram;
 mod disk;
 mod faults;
+mod mailbox;
 mod member;
 mod plan;
 mod port;

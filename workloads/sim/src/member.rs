@@ -93,6 +93,8 @@ type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 struct Running {
     epoch: u64,
     ticks: u64,
+    /// The arguments of the last call of `set_leader`.
+    published: (Option<NodeId>, Option<raft::Term>),
     /// Task that revokes expired leases.
     revocation: Option<Task>,
     /// Tasks that answer queries of peers.
@@ -233,6 +235,7 @@ impl Member {
         self.running = Some(Running {
             epoch,
             ticks: 0,
+            published: (None, None),
             revocation: None,
             tasks: Vec::new(),
             replica,
@@ -355,8 +358,9 @@ impl Member {
     /// Whether the member knows that it was removed, and has no work left.
     pub(super) fn has_left(&self) -> bool {
         self.raft().is_some_and(|raft| {
-            let removed = self.backend.state().roster().removed.contains(&self.id);
-            removed && raft.role() != Role::Leader && raft.has_left()
+            raft.role() != Role::Leader
+                && raft.has_left()
+                && self.backend.state().roster().removed.contains(&self.id)
         })
     }
 
@@ -365,7 +369,10 @@ impl Member {
         let Some(running) = &mut self.running else { return };
         let raft = running.replica.raft();
         let leads = (raft.role() == Role::Leader).then_some(raft.term());
-        self.backend.set_leader(raft.leader(), leads);
+        if running.published != (raft.leader(), leads) {
+            running.published = (raft.leader(), leads);
+            self.backend.set_leader(raft.leader(), leads);
+        }
         let mut context = Context::from_waker(Waker::noop());
         running.tasks.retain_mut(|task| task.as_mut().poll(&mut context).is_pending());
         if running.revocation.as_mut().is_some_and(|task| task.as_mut().poll(&mut context).is_ready()) {

@@ -1,8 +1,9 @@
 //! The virtual time of a simulation.
 
+use super::mailbox::Mailbox;
 use std::{
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
     time::{Duration, Instant},
@@ -25,12 +26,12 @@ struct Inner {
     /// The `Instant` that represents time 0. Only differences to it matter.
     origin: Instant,
     /// Times at which the tasks that were polled last must be polled again.
-    wakes: Mutex<Vec<Micros>>,
+    wakes: Mailbox<Micros>,
 }
 
 impl SimTime {
     pub(super) fn new() -> SimTime {
-        let inner = Inner { now_us: AtomicU64::new(0), origin: Instant::now(), wakes: Mutex::default() };
+        let inner = Inner { now_us: AtomicU64::new(0), origin: Instant::now(), wakes: Mailbox::default() };
         SimTime(Arc::new(inner))
     }
 
@@ -48,12 +49,12 @@ impl SimTime {
 
     /// Requests that the current task is polled again at time `at`.
     pub(super) fn wake(&self, at: Micros) {
-        self.0.wakes.lock().unwrap_or_else(PoisonError::into_inner).push(at);
+        self.0.wakes.push(at);
     }
 
     /// Takes the times requested since the last call.
     pub(super) fn take_wakes(&self) -> Vec<Micros> {
-        std::mem::take(&mut self.0.wakes.lock().unwrap_or_else(PoisonError::into_inner))
+        self.0.wakes.take()
     }
 }
 

@@ -18,7 +18,9 @@ pub fn change_to_propose(roster: &Roster, raft: &Raft) -> Option<MembershipChang
         return None;
     }
     let membership = raft.membership();
-    if membership.learners.is_empty() && membership.nodes().iter().eq(roster.members.keys()) {
+    if membership.learners.is_empty()
+        && membership.voters.union(&membership.outgoing).eq(roster.members.keys())
+    {
         return None;
     }
     let matched: BTreeMap<NodeId, LogIndex> =

@@ -1,7 +1,8 @@
 //! Digests of replicated states, which show whether members with equal logs agree.
 
+use rustc_hash::FxHasher;
 use server::state_machine::StateMachine;
-use std::hash::{DefaultHasher, Hash, Hasher as _};
+use std::hash::{Hash, Hasher as _};
 
 /// Digests of the parts of a replicated state, which members with equal logs share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -38,7 +39,7 @@ impl StateDigest {
 }
 
 fn digest(part: &impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
+    let mut hasher = FxHasher::default();
     part.hash(&mut hasher);
     hasher.finish()
 }
