@@ -1,12 +1,12 @@
 //! All faults and their names.
 
 use super::{
-    Call, Change, ClockTrouble, DiskTrouble, Effect, Family, Moment, Shape, Target, Task, admin, client,
-    clock, cpu, disk,
+    Call, Change, ClockTrouble, DiskTrouble, Effect, Family, Laggard, Moment, Shape, Target, Task, admin,
+    client, clock, cpu, disk,
     injection::{Definition, FaultError, Injection, Scene},
     kill,
     kinds::Word,
-    member, memory, moment, packet, partition, pause, rolling, stop, syscall, vanish,
+    lag, member, memory, moment, packet, partition, pause, rolling, stop, syscall, vanish,
 };
 use crate::{Ability, Kind, Lack, Spec, System};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
@@ -106,6 +106,8 @@ faults! {
     Client(target: Target) = client::Client,
     /// Disturbs packets.
     Packet(effect: Effect) = packet::Packet,
+    /// Delays the packets to a node by seconds, and then cuts it off.
+    Lag(laggard: Laggard) = lag::Lag,
     /// Tampers with system calls.
     Syscall(call: Call) = syscall::Syscall,
     /// Breaks a disk.

@@ -29,10 +29,40 @@ use tokio::time::sleep;
 /// Time limit until a packet is affected.
 const EFFECT_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Disturbed links, with their counters before the fault.
 #[derive(Debug)]
-struct Shaken {
+pub(super) struct Shaken {
     links: BTreeSet<Link>,
     before: Disturbed,
+}
+
+impl Shaken {
+    pub(super) fn new(cluster: &Cluster, links: BTreeSet<Link>) -> Shaken {
+        Shaken { before: count(cluster, &links), links }
+    }
+
+    /// Waits until a packet has had this effect.
+    pub(super) async fn prove(&self, cluster: &Arc<Cluster>, effect: Effect) -> Result<Value, FaultError> {
+        let start = Instant::now();
+        loop {
+            // Probes provide some traffic that can be affected.
+            partition::probe_all(cluster, self.links.iter().copied()).await?;
+            let seen = difference(count(cluster, &self.links), self.before);
+            let hit = match effect {
+                Effect::Delay | Effect::Slow => seen.delayed,
+                Effect::Loss => seen.lost,
+                Effect::Reorder => seen.reordered,
+                Effect::Duplicate => seen.duplicated,
+            };
+            if hit > 0 {
+                return Ok(json!({"packets": seen}));
+            }
+            if start.elapsed() > EFFECT_TIMEOUT {
+                return Err(FaultError::NotProved(format!("of {} packets none was hit", seen.packets)));
+            }
+            sleep(Duration::from_millis(50)).await;
+        }
+    }
 }
 
 impl Active for Shaken {
@@ -100,13 +130,13 @@ impl Definition for Packet {
             .filter(|link| link.from != link.to && (nodes.contains(&link.from) || nodes.contains(&link.to)))
             .collect();
         let disturbance = draw(effect, &mut scene.rng);
-        let before = count(&scene.cluster, &links);
+        let shaken = Shaken::new(&scene.cluster, links);
         let act_at = Instant::now();
-        let disturbed = links.iter().map(|&link| (link, disturbance)).collect();
+        let disturbed = shaken.links.iter().map(|&link| (link, disturbance)).collect();
         scene.cluster.hinder(scene.number, Hindrance { disturbed, ..Hindrance::default() }).await?;
-        let proof = prove(&scene.cluster, effect, &links, before).await;
+        let proof = shaken.prove(&scene.cluster, effect).await;
         let detail = json!({"nodes": names(&nodes), "disturbance": disturbance});
-        Ok(Some(Injection { active: Box::new(Shaken { links, before }), detail, act_at, proof }))
+        Ok(Some(Injection { active: Box::new(shaken), detail, act_at, proof }))
     }
 }
 
@@ -125,33 +155,6 @@ fn draw(effect: Effect, rng: &mut ChaCha8Rng) -> Disturbance {
         },
         Effect::Duplicate => Disturbance { duplicate_percent: rng.random_range(10..=50), ..none },
         Effect::Slow => Disturbance { rate_kbit: rng.random_range(128..=1024), ..none },
-    }
-}
-
-async fn prove(
-    cluster: &Arc<Cluster>,
-    effect: Effect,
-    links: &BTreeSet<Link>,
-    before: Disturbed,
-) -> Result<Value, FaultError> {
-    let start = Instant::now();
-    loop {
-        // Probes provide some traffic that can be affected.
-        partition::probe_all(cluster, links.iter().copied()).await?;
-        let seen = difference(count(cluster, links), before);
-        let hit = match effect {
-            Effect::Delay | Effect::Slow => seen.delayed,
-            Effect::Loss => seen.lost,
-            Effect::Reorder => seen.reordered,
-            Effect::Duplicate => seen.duplicated,
-        };
-        if hit > 0 {
-            return Ok(json!({"packets": seen}));
-        }
-        if start.elapsed() > EFFECT_TIMEOUT {
-            return Err(FaultError::NotProved(format!("of {} packets none was hit", seen.packets)));
-        }
-        sleep(Duration::from_millis(50)).await;
     }
 }
 

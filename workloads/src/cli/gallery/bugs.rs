@@ -222,6 +222,26 @@ pub(super) const BUGS: &[Bug] = &[
         args: &["--faults", "syscall-stuck-sync", "--fault-time", "5s", "--time-limit", "25s"],
     },
     Bug {
+        issue: 20418,
+        what: "a deposed leader serves stale reads after a repeated read index",
+        releases: &["3.5.16"],
+        control: mended_in("3.5.30"),
+        shown_by: &["stale-read"],
+        says: &[],
+        // Requests take seconds during the fault, so the clients are many and patient.
+        load: &["--workload", "register", "--rate", "40", "--concurrency", "200", "--deadline", "8s"],
+        args: &[
+            "--faults",
+            "packet-lag-leader",
+            "--fault-time",
+            "5s",
+            "--settings",
+            "heartbeat=50ms,election=400ms",
+            "--time-limit",
+            "45s",
+        ],
+    },
+    Bug {
         issue: 13766,
         what: "a crash under load parts a member's data",
         releases: &["3.5.1", "3.5.0"],
