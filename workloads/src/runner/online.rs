@@ -19,7 +19,10 @@ use std::{
 /// Maximum backlog of the check in events: a few seconds of a fast load.
 const EVENTS_MAX: usize = 1 << 16;
 /// Maximum number of configurations in the search of one window.
-const STATES_MAX: usize = 200_000;
+const STATES_MAX: usize = 20_000;
+/// Time for the backlog after the load. Windows with many unknown outcomes can take minutes, which the check of the
+/// complete history decides at once from their revisions.
+const BACKLOG_LIMIT: Duration = Duration::from_secs(3);
 /// No time limit: longer than any load.
 const NO_LIMIT: Duration = Duration::from_secs(u32::MAX as u64);
 
@@ -28,6 +31,8 @@ pub(super) struct Online {
     recorder: Arc<Recorder>,
     cancel: Cancel,
     thread: JoinHandle<(OnlineProgress, Option<String>)>,
+    /// Disconnects when the thread ends.
+    running: mpsc::Receiver<()>,
     decided_by: &'static str,
 }
 
@@ -64,7 +69,9 @@ impl Online {
         let mut judge = (check.create)(&options, base);
         let decided_by = check.decided_by;
         let (tap, events) = mpsc::sync_channel(EVENTS_MAX);
+        let (is_running, running) = mpsc::channel();
         let check = move || {
+            let _is_running = is_running;
             let mut anomaly = None;
             for event in events {
                 if let Some(sentence) = judge.event(&event) {
@@ -77,12 +84,13 @@ impl Online {
         };
         let thread = thread::Builder::new().name("online".into()).spawn(check)?;
         recorder.tap(tap);
-        Ok(Some(Online { recorder: Arc::clone(recorder), cancel, thread, decided_by }))
+        Ok(Some(Online { recorder: Arc::clone(recorder), cancel, thread, running, decided_by }))
     }
 
     /// Ends the check. The rest of the history is left to the check of the complete history.
     pub(super) fn end(self) -> OnlineOutcome {
-        let followed = self.recorder.untap();
+        let followed = self.recorder.untap()
+            && self.running.recv_timeout(BACKLOG_LIMIT) != Err(mpsc::RecvTimeoutError::Timeout);
         if !followed {
             self.cancel.cancel();
         }
