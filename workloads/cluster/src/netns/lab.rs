@@ -70,6 +70,10 @@ impl Lab {
         if !entered() {
             return Err(ClusterError::Namespaces(Why::NotEntered));
         }
+        // Closed sockets can keep the namespaces of an earlier run of this process alive, and with them their links. An
+        // error means that there are none.
+        let stale: String = (1..=nodes).map(|number| format!("link delete v{number}\n")).collect();
+        let _ = run(Command::new("ip").args(["-force", "-batch", "-"]), &stale).await;
         let mut places = Vec::new();
         let mut hub = String::from("link set lo up\n");
         for node in (0..nodes).map(NodeIndex) {
