@@ -141,12 +141,13 @@ impl<F: Files> ApplyWorker<F> {
         Ok(Some(self.scrub()))
     }
 
-    fn apply(&mut self, mut entries: Vec<Entry>, answers: &mut Answers) {
+    fn apply(&mut self, entries: Vec<Entry>, answers: &mut Answers) {
         let shared = self.shared.clone();
-        while !entries.is_empty() {
-            let rest = entries.split_off(entries.len().min(BATCH_ENTRIES));
+        let mut rest = entries.into_iter();
+        while rest.len() > 0 {
+            let entries: Vec<Entry> = rest.by_ref().take(BATCH_ENTRIES).collect();
             self.snapshots.policy.count(command_bytes(&entries));
-            let batch = Batch::prepare(std::mem::replace(&mut entries, rest));
+            let batch = Batch::prepare(entries);
             let begun = Instant::now();
             self.apply_batch(shared.state.write(), batch, answers);
             if begun.elapsed() >= SLOW_BATCH {
