@@ -1,9 +1,13 @@
 //! The file operations that durability depends on, behind a trait: real files here, faulty ones in the simulator and in
 //! tests.
 
-use super::private;
+use super::{private, reclaim};
 use crate::metrics::Metrics;
+use nix::fcntl::{PosixFadviseAdvice, posix_fadvise};
 use std::{fmt::Debug, fs, io, io::Read, os::unix::fs::FileExt as _, path::Path, sync::Arc, time::Instant};
+
+/// Flushed data leaves the page cache in steps of this size: that of the largest pages, which leave it only as a whole.
+const EVICTED_BYTES: u64 = 2 << 20;
 
 /// The part of a file system that the log and the images need.
 pub trait Files: Clone + Debug + Send + Sync + 'static {
@@ -69,6 +73,8 @@ pub struct RealFile {
     file: fs::File,
     /// Position of the next append; reserved bytes follow.
     end: u64,
+    /// End of the part that has left the page cache.
+    evicted: u64,
     /// Whether the file is part of the log, which has its own metrics.
     is_log: bool,
     files: RealFiles,
@@ -80,13 +86,13 @@ impl Files for RealFiles {
 
     fn create(&self, path: &Path) -> io::Result<RealFile> {
         let file = private::options().write(true).create(true).truncate(true).open(path)?;
-        Ok(RealFile { file, end: 0, is_log: is_log(path), files: self.clone() })
+        Ok(RealFile { file, end: 0, evicted: 0, is_log: is_log(path), files: self.clone() })
     }
 
     fn open_append(&self, path: &Path) -> io::Result<RealFile> {
         let file = fs::OpenOptions::new().write(true).open(path)?;
         let end = file.metadata()?.len();
-        Ok(RealFile { file, end, is_log: is_log(path), files: self.clone() })
+        Ok(RealFile { file, end, evicted: 0, is_log: is_log(path), files: self.clone() })
     }
 
     fn open_read(&self, path: &Path) -> io::Result<Self::Reader> {
@@ -113,7 +119,14 @@ impl Files for RealFiles {
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        fs::remove_file(path)
+        let is_large = fs::symlink_metadata(path)?.len() > reclaim::STEP_BYTES;
+        let file = (self.fsync && is_large).then(|| fs::OpenOptions::new().write(true).open(path));
+        fs::remove_file(path)?;
+        if let (Some(Ok(file)), Some(dir)) = (file, path.parent()) {
+            self.sync_dir(dir)?;
+            reclaim::in_background(file);
+        }
+        Ok(())
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
@@ -124,6 +137,20 @@ impl Files for RealFiles {
 /// Whether a file is in a directory of log segments.
 fn is_log(path: &Path) -> bool {
     path.parent().is_some_and(|dir| dir.ends_with("log"))
+}
+
+impl RealFile {
+    /// Drops flushed data from the page cache. It would take twice the memory of the state, and a virtual machine that
+    /// returns free memory to its host stalls for 100 ms and more after a cached image is removed.
+    fn evict(&mut self) {
+        let end = self.end - self.end % EVICTED_BYTES;
+        if end > self.evicted {
+            let (from, length) = (self.evicted as _, (end - self.evicted) as _);
+            // It is only advice.
+            let _ = posix_fadvise(&self.file, from, length, PosixFadviseAdvice::POSIX_FADV_DONTNEED);
+            self.evicted = end;
+        }
+    }
 }
 
 impl AppendFile for RealFile {
@@ -145,7 +172,7 @@ impl AppendFile for RealFile {
         let metrics = &self.files.metrics;
         let flushes = if self.is_log { &metrics.wal_fsync } else { &metrics.image_fsync };
         flushes.observe(begun.elapsed());
-        result
+        result.map(|()| self.evict())
     }
 
     fn truncate(&mut self, len: u64) -> io::Result<()> {

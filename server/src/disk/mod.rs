@@ -8,6 +8,7 @@ mod error;
 mod files;
 mod peers;
 mod private;
+mod reclaim;
 mod record;
 mod repair;
 mod segment;

@@ -31,7 +31,7 @@ const FOOTER: u32 = u32::MAX;
 /// Maximum size of a chunk when reading, in bytes.
 pub const CHUNK_BYTES_MAX: usize = 64 << 20;
 /// Written data is flushed in steps of this many bytes, so that the log's flushes never wait for a whole image.
-pub const FLUSH_BYTES: u64 = 4 << 20;
+pub const FLUSH_BYTES: u64 = 1 << 20;
 /// Number of images to keep: the newest one and a fallback.
 const IMAGES_KEPT: usize = 2;
 
