@@ -209,7 +209,7 @@ fn normalize_register(operation: &mut Operation) {
         && operation.f == "cas"
         && (value.is_null() || *value == operation.value || is_new_value(value))
     {
-        *value = json!({"swapped": true}).into();
+        *value = Json::from_text(r#"{"swapped":true}"#);
     }
 }
 

@@ -183,7 +183,10 @@ pub(super) fn check(args: CheckArgs) -> Result<u8, Failure> {
     for file in &files {
         let begun = Instant::now();
         let budget = budget();
-        let result = match file::read_within(file, &budget) {
+        let alive = Alive::new(format!("reading {}", file.display()));
+        let read = file::read_within(file, &budget);
+        drop(alive);
+        let result = match read {
             Ok((form, history)) => {
                 let (result, history) = judge(&args, file, form, history);
                 if files.len() == 1 {
@@ -303,15 +306,7 @@ fn judge(args: &CheckArgs, path: &Path, form: Form, mut history: History) -> (Wo
         ..WorkloadResult::default()
     };
     report::measure(&history, &mut result);
-    if history.origin().is_foreign() {
-        // Only runs of this program have a schedule, and only some histories have real times.
-        result.response = report::Percentiles::default();
-        if history.header().clock != "monotonic_ns" {
-            result.service.clear();
-            result.punctual.clear();
-        }
-    }
-    let alive = Alive::new(path, &history);
+    let alive = Alive::new(format!("checking {}, {} operations", path.display(), history.operations().len()));
     runner::conclude(&checker::check(&history, &options), &mut result, None);
     drop(alive);
     result.checks.insert(0, judged_as(path, form, &history));
@@ -338,25 +333,24 @@ fn judged_as(path: &Path, form: Form, history: &History) -> report::Check {
     }
 }
 
-/// Shows on a terminal which history is being checked, until it is dropped.
+/// Shows on a terminal which history is being read or checked, until it is dropped.
 struct Alive {
     ended: Option<mpsc::Sender<()>>,
     teller: Option<thread::JoinHandle<()>>,
 }
 
 impl Alive {
-    fn new(path: &Path, history: &History) -> Alive {
+    fn new(what: String) -> Alive {
         if !io::stderr().is_terminal() {
             return Alive { ended: None, teller: None };
         }
         let (ended, wait) = mpsc::channel();
-        let what = format!("{}, {} operations", path.display(), history.operations().len());
         let started = Instant::now();
         let tell = move || {
             while wait.recv_timeout(ALIVE) == Err(mpsc::RecvTimeoutError::Timeout) {
                 let seconds = started.elapsed().as_secs();
                 // A failure to print progress is ignored.
-                let _ = write!(io::stderr(), "\rchecking {what}: {seconds} s");
+                let _ = write!(io::stderr(), "\r{what}: {seconds} s");
             }
             if started.elapsed() >= ALIVE {
                 let _ = writeln!(io::stderr());

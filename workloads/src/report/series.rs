@@ -18,34 +18,51 @@ const PUNCTUAL_NS: u64 = 10_000_000;
 pub fn measure(history: &History, result: &mut WorkloadResult) {
     let rate = Rate::new(result.rate_per_s.max(1)).expect("at least 1");
     let (from, to) = load_span(history);
-    let mut service: BTreeMap<String, Latencies> = BTreeMap::new();
-    let mut punctual: BTreeMap<String, Latencies> = BTreeMap::new();
-    let mut response = Latencies::new();
+    // Other tools have no schedule, and only some of them record times.
+    let is_scheduled = !history.origin().is_foreign();
+    let is_timed = is_scheduled || history.header().clock == "monotonic_ns";
+    let mut response = is_scheduled.then(Latencies::new);
     let mut n = 0;
+    let mut functions: BTreeMap<&str, Function> = BTreeMap::new();
     for operation in history.operations() {
-        count(operation, result);
+        let function = functions.entry(&operation.f).or_default();
+        if let Some(kind) = count(operation, &mut function.counts) {
+            *result.errors.entry(kind.to_string()).or_insert(0) += 1;
+        }
         let invoked = operation.invoked.t;
-        if !(from..to).contains(&invoked) {
+        if !is_timed || invoked < from || invoked >= to {
             continue;
         }
         // The n-th invocation is the n-th due operation, because operations start in the order of their due times. The
         // first may be due slightly after the event that starts the phase.
         let due = (from + due_ns(n, rate)).min(invoked);
         n += 1;
-        if let (true, Some(ended)) = (operation.is_ok(), operation.ended()) {
-            let all = [Some(&mut service), (invoked - due <= PUNCTUAL_NS).then_some(&mut punctual)];
-            for by_f in all.into_iter().flatten() {
-                let of_f = by_f.entry(operation.f.clone()).or_insert_with(Latencies::new);
-                of_f.record_ns(ended.t.saturating_sub(invoked));
-            }
+        let Outcome::Ok { at: ended, .. } = &operation.outcome else { continue };
+        let service = ended.t.saturating_sub(invoked);
+        function.service.get_or_insert_with(Latencies::new).record_ns(service);
+        if invoked - due <= PUNCTUAL_NS {
+            function.punctual.get_or_insert_with(Latencies::new).record_ns(service);
+        }
+        if let Some(response) = &mut response {
             response.record_ns(ended.t.saturating_sub(due));
         }
     }
-    let percentiles = |by_f: BTreeMap<String, Latencies>| {
-        by_f.into_iter().map(|(f, latencies)| (f, latencies.percentiles())).collect()
-    };
-    (result.service, result.punctual) = (percentiles(service), percentiles(punctual));
-    result.response = response.percentiles();
+    for (f, Function { counts, service, punctual }) in functions {
+        result.counts.insert(f.to_owned(), counts);
+        result.service.extend(service.map(|latencies| (f.to_owned(), latencies.percentiles())));
+        result.punctual.extend(punctual.map(|latencies| (f.to_owned(), latencies.percentiles())));
+    }
+    if let Some(response) = response {
+        result.response = response.percentiles();
+    }
+}
+
+/// The statistics of one function.
+#[derive(Default)]
+struct Function {
+    counts: Counts,
+    service: Option<Latencies>,
+    punctual: Option<Latencies>,
 }
 
 /// The faults of a history.
@@ -64,9 +81,9 @@ pub(crate) fn faults(history: &History, phase: usize) -> Vec<FaultResult> {
     results.collect()
 }
 
-fn count(operation: &Operation, result: &mut WorkloadResult) {
-    let counts = result.counts.entry(operation.f.clone()).or_default();
-    let error = match &operation.outcome {
+/// Counts an operation, and returns the kind of its error.
+fn count<'a>(operation: &'a Operation, counts: &mut Counts) -> Option<&'a str> {
+    match &operation.outcome {
         Outcome::Ok { .. } => {
             counts.ok += 1;
             None
@@ -79,9 +96,6 @@ fn count(operation: &Operation, result: &mut WorkloadResult) {
             counts.info += 1;
             Some(error.as_ref().map_or("never completed", |error| error.kind.as_str()))
         }
-    };
-    if let Some(kind) = error {
-        *result.errors.entry(kind.to_string()).or_insert(0) += 1;
     }
 }
 

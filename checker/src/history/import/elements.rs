@@ -184,6 +184,29 @@ impl<R: Read> Elements<R> {
         }
     }
 
+    /// Returns what `parse` makes of the next element, with its first line. If that is `None`, or the element is not in
+    /// memory yet, it stays unread.
+    #[inline]
+    pub(super) fn try_next<T>(
+        &mut self,
+        parse: impl FnOnce(&mut Parser<'_>) -> Option<T>,
+    ) -> Option<(u64, T)> {
+        if matches!(self.place, Place::Start | Place::After) {
+            return None;
+        }
+        while let Some(byte @ (b'\n' | b'\r' | b' ' | b',')) = self.peek() {
+            self.line += u64::from(byte == b'\n');
+            self.at += 1;
+        }
+        let Elements { at, is_last, notation, line, .. } = *self;
+        let mut parser =
+            Parser { bytes: &self.chunk, at, is_last, notation, text: &mut self.text, event: None };
+        let parsed = parse(&mut parser)?;
+        self.at = parser.at;
+        self.line += newlines(&self.chunk[at..self.at]);
+        Some((line, parsed))
+    }
+
     /// Returns the next value, even if it is a list; `None` at the end.
     pub(super) fn next_value(&mut self) -> Result<Option<Value>, ElementError> {
         self.parse(|parser| parser.skip_space())?;

@@ -6,11 +6,16 @@ use std::path::Path;
 use rustc_hash::FxHashMap;
 
 use super::super::file::{ReadError, ReadErrorKind};
+use super::super::words::Kind;
 use super::elements::{ElementError, Elements, Notation};
 use super::field_names::FieldNames;
 use super::jepsen::foreign;
 use super::line::{Client, Line, Parsed};
+use super::standard;
 use super::time::Time;
+
+/// After so many other elements in a row, the file is not one of standard events, and they are no longer tried.
+const IRREGULAR_MAX: u32 = 1000;
 
 pub(super) struct EventReader<'a, R> {
     elements: Elements<R>,
@@ -22,6 +27,8 @@ pub(super) struct EventReader<'a, R> {
     ends: FxHashMap<Client, Time>,
     /// The client of calls that name none.
     client: Client,
+    /// Number of elements since the last standard event.
+    irregular: u32,
 }
 
 impl<'a, R: Read> EventReader<'a, R> {
@@ -33,6 +40,7 @@ impl<'a, R: Read> EventReader<'a, R> {
             answer: None,
             ends: FxHashMap::default(),
             client: Client::Unnamed,
+            irregular: 0,
         }
     }
 
@@ -47,6 +55,19 @@ impl<'a, R: Read> EventReader<'a, R> {
         if let Some(answer) = self.answer.take() {
             return Ok(Some(answer));
         }
+        if self.irregular < IRREGULAR_MAX {
+            if let Some((number, mut line)) = self.elements.try_next(standard::event) {
+                self.irregular = 0;
+                self.names.has_invocations |= line.kind == Kind::Invoke;
+                line.list = self.elements.lists();
+                return Ok(Some((number, line)));
+            }
+            self.irregular += 1;
+        }
+        self.next_of_any_form()
+    }
+
+    fn next_of_any_form(&mut self) -> Result<Option<(u64, Line)>, ReadError> {
         let element = match self.elements.next_text() {
             Ok(Some(element)) => element,
             Ok(None) => return Ok(None),

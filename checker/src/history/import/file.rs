@@ -215,7 +215,9 @@ fn text<'a>(input: impl Read + 'a, path: &Path) -> Result<(Form, Text<'a>), Read
         );
         return Err(ReadError::new(path, 0, ReadErrorKind::Foreign(why)));
     }
-    if let Some(separator) = table::separator(start) {
+    // The search for a table's header takes longer than the check of a short log.
+    let is_log = start.strip_prefix(b"INFO  ").is_some_and(|rest| rest.starts_with(OF_2014));
+    if !is_log && let Some(separator) = table::separator(start) {
         let rows: Box<dyn Read + 'a> = Box::new(json_rows(input, separator));
         return Ok((Form::Json, BufReader::with_capacity(BUFFER_BYTES, FullReader(rows))));
     }

@@ -385,7 +385,7 @@ fn client(field: Value) -> Result<Client, String> {
     }
 }
 
-fn error(field: &str) -> OpError {
+pub(super) fn error(field: &str) -> OpError {
     let unknown = |text: &str| OpError { kind: "unknown".to_owned(), text: text.to_owned() };
     if field == NULL {
         return unknown("");

@@ -25,6 +25,7 @@ pub mod porcupine;
 mod printed;
 mod record;
 pub mod sessions;
+mod standard;
 mod table;
 mod time;
 mod unnamed;

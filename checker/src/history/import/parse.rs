@@ -456,7 +456,7 @@ fn is_plain(byte: u8) -> bool {
 
 /// Returns whether a byte can be part of a number, symbol or keyword.
 #[inline]
-fn is_token(byte: u8) -> bool {
+pub(super) fn is_token(byte: u8) -> bool {
     TOKENS[usize::from(byte)] != 0
 }
 

@@ -7,20 +7,22 @@
 use std::io::BufRead;
 use std::path::Path;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::super::event::{CLOCK_POSITION, Event, Header, OpError, ProcessId, VERSION, What};
 use super::super::file::{ReadError, ReadErrorKind};
 use super::super::{Builder, History, Json};
 
 const KEY: &str = "r";
+/// The text before each event.
+const LOGGER: &str = "jepsen.util - ";
 
 /// Reads a log. Lines without an event, such as etcd's own output, are counted in
 /// [`Origin::rest`](crate::history::Origin::rest).
 ///
 /// # Errors
 /// [`ReadError`] with the line, if an event cannot be parsed.
-pub fn read(input: impl BufRead, path: &Path) -> Result<History, ReadError> {
+pub fn read(mut input: impl BufRead, path: &Path) -> Result<History, ReadError> {
     let header = Header {
         v: VERSION,
         seed: 0,
@@ -35,9 +37,18 @@ pub fn read(input: impl BufRead, path: &Path) -> Result<History, ReadError> {
     "it is a log of Jepsen's etcd test of 2014, on one register"
         .clone_into(&mut builder.origin_mut().workload_reason);
     let (mut i, mut others) = (0, 0);
-    for (number, line) in (1..).zip(input.lines()) {
-        let line = line.map_err(|error| ReadError::new(path, number, ReadErrorKind::Io(error)))?;
-        let Some((_, text)) = line.split_once("jepsen.util - ") else {
+    let mut line = String::new();
+    for number in 1.. {
+        line.clear();
+        if input
+            .read_line(&mut line)
+            .map_err(|error| ReadError::new(path, number, ReadErrorKind::Io(error)))?
+            == 0
+        {
+            break;
+        }
+        // A search for the first letter needs no preparation, unlike one for the whole text.
+        let Some(text) = line.match_indices('j').find_map(|(at, _)| line[at..].strip_prefix(LOGGER)) else {
             others += u64::from(!line.trim().is_empty());
             continue;
         };
@@ -69,7 +80,8 @@ fn event(fields: &[&str]) -> Result<What, String> {
         (":ok", ":read") => Ok(What::Ok { p, f: name, key, value: value(argument)?.into(), rev: None }),
         (":ok", ":write") => Ok(What::Ok { p, f: name, key, value: Json::default(), rev: None }),
         (":ok" | ":fail", ":cas") if argument.first().is_some_and(|first| first.starts_with('[')) => {
-            Ok(What::Ok { p, f: name, key, value: json!({"swapped": *kind == ":ok"}).into(), rev: None })
+            let answer = if *kind == ":ok" { r#"{"swapped":true}"# } else { r#"{"swapped":false}"# };
+            Ok(What::Ok { p, f: name, key, value: Json::from_text(answer), rev: None })
         }
         (":fail", ":read") => Ok(What::Fail { p, f: name, key, error: error(argument) }),
         (":info", _) => Ok(What::Info { p, f: name, key, error: error(argument) }),

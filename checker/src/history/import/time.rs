@@ -85,7 +85,7 @@ impl Time {
     }
 }
 
-fn whole(units: i64) -> Time {
+pub(super) fn whole(units: i64) -> Time {
     Time { units, billionths: 0, seconds: false }
 }
 
