@@ -122,7 +122,8 @@ pub(in crate::cli) struct BenchArgs {
     /// With --vs: exit with 1 if the second system is worse by this share, such as 5%.
     #[arg(long, value_name = "SHARE", value_parser = share, requires = "vs")]
     pub(super) fail_on_regression: Option<f64>,
-    /// Run a fixed set of benchmarks: etcd (this server next to the etcd in --etcd-bin), or generator (the cost of this
+    /// Run a fixed set of benchmarks: etcd (this server next to the etcd in --etcd-bin), large (the same with a
+    /// gigabyte of data: memory, stalls, backup, restart), or generator (the cost of this
     /// program itself, against a server that does nothing).
     #[arg(long, value_enum, value_name = "SUITE")]
     pub(super) suite: Option<Suite>,
@@ -156,6 +157,7 @@ pub(in crate::cli) struct BenchArgs {
 pub(super) enum Suite {
     Etcd,
     Generator,
+    Large,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -177,7 +179,8 @@ const CLIENTS_MAX: usize = 1_000_000;
 impl BenchArgs {
     pub(super) fn target(&self) -> Result<Target, Failure> {
         let etcd = |system: &str| system == "etcd" || system.starts_with("etcd:");
-        let compares = self.suite == Some(Suite::Etcd) || self.vs.as_deref().is_some_and(etcd);
+        let compares =
+            matches!(self.suite, Some(Suite::Etcd | Suite::Large)) || self.vs.as_deref().is_some_and(etcd);
         if self.etcd_bin.is_some() && !etcd(&self.system) && !compares {
             return Err(Failure::Usage("--etcd-bin belongs to --system etcd; add that".into()));
         }

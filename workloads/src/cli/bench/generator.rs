@@ -1,6 +1,6 @@
 //! Compares the cost of the generator with that of ordinary clients: `assay bench --suite generator`.
 
-use super::suite::{MEASURED, WARMUP, closed};
+use super::measure::{MEASURED, WARMUP, closed};
 use crate::{
     cli::{Failure, Format, print},
     load::{Behaviour, BenchResults, Client, Endpoint, Machine, NullServer},

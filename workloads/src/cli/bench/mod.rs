@@ -3,6 +3,8 @@
 mod args;
 mod config;
 mod generator;
+mod large;
+mod measure;
 mod objective;
 mod session;
 mod strain;

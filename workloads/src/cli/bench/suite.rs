@@ -2,40 +2,31 @@
 
 use super::{
     args::{BenchArgs, Suite},
-    generator,
+    generator, large,
+    measure::{Footprint, bare_flush_ms, closed, footprint, measure, stopped},
     session::stop_on_signals,
     target::{Place, Target},
 };
 use crate::{
     cli::{Failure, Format, UNKNOWN, out, print},
     cluster::System,
-    load::{Bench, BenchResults, Client, Endpoint, Load, Machine, Plan, Sampler, Workload},
+    load::{Bench, Client, Endpoint, Machine, Workload},
 };
 use serde::Serialize;
 use std::{
     fmt::Write as _,
     io::Write as _,
     path::Path,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::{Duration, Instant},
+    sync::{Arc, atomic::AtomicBool},
 };
 
 /// Numbers of clients in the closed loops.
 const CLIENTS: [usize; 4] = [1, 16, 100, 1000];
-/// Duration of each measurement, and of its warm-up.
-pub(super) const MEASURED: Duration = Duration::from_secs(4);
-pub(super) const WARMUP: Duration = Duration::from_secs(1);
 /// Number of keys with values of 256 bytes that are first written to every cluster. Memory, disk usage and restart time
 /// are then compared with equal data.
 const WRITTEN: u64 = 200_000;
 /// Minimum number of clients per worker. With fewer clients, a single worker is never the bottleneck.
 const CLIENTS_A_WORKER: usize = 16;
-/// Time limit for a cluster to serve again after all its members were killed.
-const RESTART_LIMIT: Duration = Duration::from_secs(60);
-
 /// The result of one measurement of one system.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Cell {
@@ -53,55 +44,30 @@ pub(super) struct Cell {
     invalid: Vec<String>,
 }
 
-/// Resource usage of a cluster that holds [`WRITTEN`] keys.
-#[derive(Clone, Debug, Serialize)]
-pub(super) struct Footprint {
-    nodes: usize,
-    system: String,
-    memory_mib: f64,
-    data_mib: f64,
-    restart_s: f64,
-}
-
 pub(super) fn run(suite: Suite, args: &BenchArgs) -> Result<u8, Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let stop = Arc::new(AtomicBool::new(false));
     runtime.block_on(stop_on_signals(&stop))?;
     match suite {
         Suite::Generator => generator::run(args.etcd_client.as_deref(), args.format, &stop),
-        Suite::Etcd => {
+        Suite::Etcd | Suite::Large => {
             let systems = [
                 System::Assay { program: std::env::current_exe()?, plant: None },
-                match Target::parse("--suite etcd: --system", "etcd", args.etcd_bin.as_deref(), 1)? {
+                match Target::parse("--suite: --system", "etcd", args.etcd_bin.as_deref(), 1)? {
                     Target::Start { system, .. } => system,
                     Target::Running(_) => {
-                        return Err(Failure::Usage("--suite etcd starts etcd itself".into()));
+                        return Err(Failure::Usage("--suite starts etcd itself".into()));
                     }
                 },
             ];
             let dir = out::make(args.out.as_deref(), "suite")?;
-            etcd(&runtime, &systems, &dir, args.format, &stop)
+            let run = if suite == Suite::Large { large::run } else { etcd };
+            run(&runtime, &systems, &dir, args.format, &stop)
         }
     }
 }
 
-/// A benchmark of a workload with this number of clients, on a running cluster.
-pub(super) fn closed(
-    endpoints: Vec<Endpoint>,
-    workload: &str,
-    clients: usize,
-    client: Client,
-) -> Result<Bench, Failure> {
-    let mut workload = Workload::named(workload).map_err(Failure::Unknown)?;
-    workload.preload = false;
-    let load = Load::Closed { clients, operations_max: None };
-    let mut plan = Plan::new(endpoints, workload, load, WARMUP + MEASURED);
-    // At most about thirty clients per connection, as in etcd's published benchmarks.
-    plan.connections = (clients / 12).clamp(1, 32);
-    Ok(Bench { plan, warmup: WARMUP, client, watched: Vec::new() })
-}
-
-/// The same with several threads, at most one per core, because one thread cannot saturate a fast store.
+/// A benchmark with several threads, at most one per core, because one thread cannot saturate a fast store.
 fn spread(endpoints: Vec<Endpoint>, workload: &str, clients: usize) -> Result<Bench, Failure> {
     let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     let mut bench = closed(endpoints, workload, clients, Client::Raw)?;
@@ -116,9 +82,9 @@ fn etcd(
     systems: &[System; 2],
     dir: &Path,
     format: Format,
-    stop: &Arc<AtomicBool>,
+    stop: &AtomicBool,
 ) -> Result<u8, Failure> {
-    let (mut cells, mut footprints) = (Vec::new(), Vec::new());
+    let (mut cells, mut footprints, mut flushes_ms) = (Vec::new(), Vec::new(), Vec::new());
     for nodes in [1, 3] {
         let mut places = Vec::new();
         let outcome: Result<(), Failure> = (|| {
@@ -132,7 +98,8 @@ fn etcd(
                 write(runtime, place, stop)?;
                 footprints.push(footprint(runtime, place, nodes, system)?);
             }
-            measure(runtime, &places, nodes, systems, stop, &mut cells)
+            flushes_ms.push((nodes, bare_flush_ms(dir)?));
+            measure_all(runtime, &places, nodes, systems, stop, &mut cells)
         })();
         let mut crashes = Vec::new();
         for place in places {
@@ -143,11 +110,11 @@ fn etcd(
             return Err(Failure::Unknown(crash));
         }
     }
-    let json = serde_json::json!({"machine": Machine::here(), "cells": cells, "footprints": footprints});
+    let json = serde_json::json!({"machine": Machine::here(), "cells": cells, "footprints": footprints, "flushes_ms": flushes_ms});
     let json = format!("{json:#}\n");
     std::fs::write(dir.join("suite.json"), &json)?;
     match format {
-        Format::Text => print(&table(&cells, &footprints))?,
+        Format::Text => print(&(table(&cells, &footprints) + &aims(&cells, &flushes_ms)))?,
         Format::Json => print(&json)?,
     }
     let invalid: Vec<&String> = cells.iter().flat_map(|cell| &cell.invalid).collect();
@@ -157,7 +124,7 @@ fn etcd(
     Ok(if invalid.is_empty() { 0 } else { UNKNOWN })
 }
 
-fn measure(
+fn measure_all(
     runtime: &tokio::runtime::Runtime,
     places: &[Place],
     nodes: usize,
@@ -204,10 +171,7 @@ fn cell(
     let endpoints = runtime.block_on(place.endpoints(false))?;
     let mut bench = spread(endpoints, what, clients)?;
     bench.watched = runtime.block_on(place.watched());
-    let base = BenchResults { machine: Machine::here(), ..BenchResults::default() };
-    let (results, _) = bench
-        .run(None, base, stop, |_| {})
-        .map_err(|error| Failure::Unknown(format!("{system}, {nodes} node(s), {what}: {error}")))?;
+    let results = measure(&bench, stop)?;
     stopped(stop)?;
     Ok(Cell {
         nodes,
@@ -231,43 +195,6 @@ fn write(runtime: &tokio::runtime::Runtime, place: &Place, stop: &AtomicBool) ->
         Arc::new(Workload { preload: true, key_count: WRITTEN, ..(*bench.plan.workload).clone() });
     bench.prepare(stop).map_err(|error| Failure::Unknown(error.to_string()))?;
     stopped(stop)
-}
-
-/// Returns an error if the suite was stopped.
-fn stopped(stop: &AtomicBool) -> Result<(), Failure> {
-    match stop.load(Ordering::Relaxed) {
-        true => Err(Failure::Unknown("told to stop before the suite was over".into())),
-        false => Ok(()),
-    }
-}
-
-/// Measures the cluster after the first writes, kills all its members, and measures how long it takes to serve again.
-fn footprint(
-    runtime: &tokio::runtime::Runtime,
-    place: &Place,
-    nodes: usize,
-    system: &System,
-) -> Result<Footprint, Failure> {
-    let seen = Sampler::start(runtime.block_on(place.watched())).stop();
-    let last = || seen.values().filter_map(|usages| usages.last());
-    let memory_mib: f64 = last().map(|usage| usage.memory_mib).sum();
-    let data_mib: f64 = last().map(|usage| usage.data_mib).sum();
-    let Place::Cluster(cluster) = place else {
-        return Err(Failure::Unknown("only a cluster that was started can be restarted".into()));
-    };
-    let unknown = |error: crate::cluster::ClusterError| Failure::Unknown(error.to_string());
-    let restart_s = runtime.block_on(async {
-        for index in cluster.indexes() {
-            cluster.kill(index).await.map_err(unknown)?;
-        }
-        let start = Instant::now();
-        for index in cluster.indexes() {
-            cluster.start_node(index).await.map_err(unknown)?;
-        }
-        cluster.wait_ready(RESTART_LIMIT).await.map_err(unknown)?;
-        Ok::<f64, Failure>(start.elapsed().as_secs_f64())
-    })?;
-    Ok(Footprint { nodes, system: system.to_string(), memory_mib, data_mib, restart_s })
 }
 
 /// Formats the results of both systems as a Markdown table.
@@ -316,6 +243,33 @@ fn table(cells: &[Cell], footprints: &[Footprint]) -> String {
             "| {} | {} | {:.0} | {:.0} | {:.2} |",
             one.nodes, one.system, one.memory_mib, one.data_mib, one.restart_s
         );
+    }
+    out
+}
+
+/// Formats the figures of puts for which the server has an aim. `flushes_ms` has the time of a bare flush by cluster size.
+fn aims(cells: &[Cell], flushes_ms: &[(usize, f64)]) -> String {
+    let mut out = "\n| nodes | puts | measured | aim |\n|---|---|--:|---|\n".to_owned();
+    for &(nodes, flush_ms) in flushes_ms {
+        let puts = |system: &'static str| {
+            cells
+                .iter()
+                .filter(move |cell| (cell.nodes, &*cell.what, &*cell.system) == (nodes, "put", system))
+        };
+        let pairs = || puts("assay").zip(puts("etcd"));
+        let Some((ours, theirs)) = pairs().next() else { continue };
+        let worst_p99 = pairs().map(|(ours, theirs)| ours.p99_ms / theirs.p99_ms).fold(0.0, f64::max);
+        for (name, ratio, aim) in [
+            ("one client: rate / etcd's", ours.per_s / theirs.per_s, "at least 2"),
+            (
+                &format!("one client: p50 / bare flush of {flush_ms:.2} ms"),
+                ours.p50_ms / flush_ms,
+                "at most 1.5",
+            ),
+            ("worst number of clients: p99 / etcd's", worst_p99, "at most 1"),
+        ] {
+            let _ = writeln!(out, "| {nodes} | {name} | {ratio:.2} | {aim} |");
+        }
     }
     out
 }

@@ -139,6 +139,14 @@ impl Place {
         Ok(Place::Cluster(Arc::new(cluster)))
     }
 
+    /// The cluster, if this program started it.
+    pub(super) fn cluster(&self) -> Result<&Cluster, Failure> {
+        match self {
+            Place::Cluster(cluster) => Ok(cluster),
+            Place::Running(_) => Err(Failure::Unknown("this measurement needs a cluster of its own".into())),
+        }
+    }
+
     /// A description for users.
     pub(super) fn name(&self) -> String {
         match self {
