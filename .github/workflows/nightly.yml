@@ -46,6 +46,19 @@ jobs:
       - run: cargo build --release
       - run: sudo target/release/assay gallery --etcd-root "$RUNNER_TEMP/etcd" --finds 3
 
+  # PostgreSQL, Redis and ZooKeeper, each with the verdict that it must get.
+  examples:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: |
+          sudo apt-get update
+          sudo apt-get install -y iptables iproute2 postgresql python3-psycopg2 redis-server redis-sentinel python3-redis \
+            zookeeper python3-kazoo
+      - run: cargo build --release
+      - run: sudo examples/run target/release/assay
+
   # The judges of histories, against brute force and stateright, on many more histories than in the tests.
   judges:
     runs-on: ubuntu-latest

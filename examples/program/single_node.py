@@ -113,4 +113,48 @@ def list_committed_offsets(request):
     node.reply(request, {"type": "list_committed_offsets_ok", "offsets": offsets})
 
 
+@node.on("enqueue")
+def enqueue(request):
+    logs.setdefault(request["body"]["key"], []).append(request["body"]["element"])
+    node.reply(request, {"type": "enqueue_ok"})
+
+
+@node.on("dequeue")
+def dequeue(request):
+    queue = logs.get(request["body"]["key"])
+    node.reply(request, {"type": "dequeue_ok", "element": queue.pop(0) if queue else None})
+
+
+@node.on("transfer")
+def transfer(request):
+    body = request["body"]
+    source, target = (registers.get(body[side], body["initial"]) for side in ("from", "to"))
+    if source < body["amount"]:
+        return node.error(request, 22, "the balance is too low")
+    registers[body["from"]], registers[body["to"]] = source - body["amount"], target + body["amount"]
+    node.reply(request, {"type": "transfer_ok"})
+
+
+@node.on("balances")
+def balances(request):
+    found = [registers.get(account, request["body"]["initial"]) for account in request["body"]["accounts"]]
+    node.reply(request, {"type": "balances_ok", "balances": found})
+
+
+@node.on("acquire")
+def acquire(request):
+    if request["body"]["key"] in registers:
+        return node.error(request, 22, "the lock is held")
+    registers[request["body"]["key"]] = request["body"]["holder"]
+    node.reply(request, {"type": "acquire_ok"})
+
+
+@node.on("release")
+def release(request):
+    if registers.get(request["body"]["key"]) != request["body"]["holder"]:
+        return node.error(request, 22, "the lock has another holder")
+    del registers[request["body"]["key"]]
+    node.reply(request, {"type": "release_ok"})
+
+
 node.run()

@@ -183,7 +183,9 @@ struct LockNames;
 impl AnomalyNames<Mutex> for LockNames {
     /// The value of a call may name the lock, or its holder.
     fn doubt(&self, context: Context<'_>, part: &Part<MutexOp>) -> Option<Why> {
-        if context.history.origin().has_keys {
+        let origin = context.history.origin();
+        let is_named = |call: &Call<MutexOp>| !origin.is_foreign() && !call.op.key.is_empty();
+        if origin.has_keys || part.calls.iter().any(is_named) {
             return None;
         }
         let mut locks: BTreeMap<String, Vec<Call<MutexOp>>> = BTreeMap::new();

@@ -70,6 +70,10 @@ fn found_empty(operation: &Operation) -> bool {
     const WORDS: [&str; 6] = ["empty", "exhausted", "eagain", "none", "nothing", "notfound"];
     const PHRASES: [&str; 6] = ["not found", "no message", "no element", "no item", "no job", "no more"];
     let Outcome::Fail { error, .. } = &operation.outcome else { return false };
+    // These kinds of errors say that the queue was not asked, whatever their text is.
+    if matches!(error.kind.as_str(), "unavailable" | "node_not_found" | "abort" | "txn_conflict") {
+        return false;
+    }
     let text = format!("{} {}", error.kind, error.text).to_ascii_lowercase();
     let words: Vec<&str> =
         text.split(|letter: char| !letter.is_alphanumeric()).filter(|word| !word.is_empty()).collect();

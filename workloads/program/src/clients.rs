@@ -116,12 +116,29 @@ impl Clients {
                 workload.next(rng)
             };
             sent += 1;
-            match self.call(&mut process, node, &request, self.deadline).await? {
-                Outcome::Ok(result) => self.lock().0.on_ok(&request, &result),
-                Outcome::Fail(error) if error.kind == REFUSED => sleep(REFUSED_PAUSE).await,
-                Outcome::Fail(_) | Outcome::Info(_) => {}
+            let outcome = self.issue(&mut process, node, &request, self.deadline).await?;
+            if matches!(outcome, Outcome::Fail(error) if error.kind == REFUSED) {
+                sleep(REFUSED_PAUSE).await;
             }
         }
+    }
+
+    /// Sends a request, records it, and passes its outcome to the workload.
+    pub(crate) async fn issue(
+        &self,
+        process: &mut u64,
+        node: &str,
+        request: &Request,
+        limit: Duration,
+    ) -> io::Result<Outcome> {
+        let outcome = self.call(process, node, request, limit).await?;
+        let workload = &mut self.lock().0;
+        match &outcome {
+            Outcome::Ok(result) => workload.on_ok(request, result),
+            Outcome::Fail(error) => workload.on_fail(request, error),
+            Outcome::Info(_) => workload.on_info(request),
+        }
+        Ok(outcome)
     }
 
     /// Sends a request and records it. A process whose request has an unknown outcome is replaced.
@@ -236,7 +253,7 @@ mod tests {
     #[test]
     fn only_definite_errors_prove_that_a_write_had_no_effect() {
         let mut rng = ChaCha8Rng::seed_from_u64(3);
-        let mut workload = WorkloadName::LinKv.create();
+        let mut workload = WorkloadName::LinKv.create(&Default::default());
         let mut next = |f: &str| loop {
             let request = workload.next(&mut rng);
             if request.f == f {

@@ -2,19 +2,39 @@
 
 use crate::{
     complaint::{ComplaintKind, Complaints},
+    compose_file,
     node::NodeError,
+    servers::{LOOK_EVERY, READY_LIMIT, START_LIMIT},
+    system::System,
 };
-use cluster::{ClusterError, compose::Services};
+use cluster::{
+    ClusterError,
+    compose::{Services, free_subnet},
+};
 use serde_json::{Value, json};
-use std::path::{Path, PathBuf};
-use tokio::task::JoinHandle;
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Instant,
+};
+use tokio::{
+    net::TcpStream,
+    task::JoinHandle,
+    time::{sleep, timeout},
+};
 
 /// The containers of a run.
 pub(crate) struct Containers {
     file: PathBuf,
+    /// The system from which the compose file is made; `None` for a compose file of the user.
+    system: Option<Arc<System>>,
+    /// The services that faults hit, those with an adapter first.
     services: Vec<String>,
-    /// Their names as nodes.
+    /// Their names in the history.
     ids: Vec<String>,
+    /// Number of services with an adapter.
+    adapters: usize,
     /// Folder for their logs.
     folder: PathBuf,
     /// The start, which is never interrupted: compose would leave unknown containers behind.
@@ -34,30 +54,61 @@ enum State {
 }
 
 impl Containers {
-    pub(crate) fn new(file: &Path, services: &[String], ids: &[String], folder: &Path) -> Containers {
+    /// Prepares the services `nodes`, which are called `ids` and have adapters, and further `targets` of faults.
+    pub(crate) fn new(
+        file: &Path,
+        nodes: &[String],
+        ids: &[String],
+        targets: &[String],
+        folder: &Path,
+    ) -> Containers {
         Containers {
             file: file.to_owned(),
-            services: services.to_vec(),
-            ids: ids.to_vec(),
+            system: None,
+            services: [nodes, targets].concat(),
+            ids: [ids, targets].concat(),
+            adapters: nodes.len(),
             folder: folder.to_owned(),
             starting: None,
             started: None,
-            states: vec![Some(State::Running); services.len()],
+            states: vec![Some(State::Running); nodes.len() + targets.len()],
             cut: Vec::new(),
         }
     }
 
-    /// Starts the compose file. Returns the variables of each node's adapter.
-    pub(crate) async fn start_all(&mut self) -> Result<Vec<Vec<(&'static str, String)>>, NodeError> {
+    /// Prepares a container for each node of a system.
+    pub(crate) async fn of_system(
+        system: Arc<System>,
+        ids: &[String],
+        folder: &Path,
+    ) -> Result<Containers, String> {
+        let (file, subnet) = (folder.join("compose.json"), free_subnet().await.map_err(text)?);
+        fs::write(&file, compose_file::render(&system, ids, &subnet))
+            .map_err(|error| format!("{}: {error}", file.display()))?;
+        Ok(Containers { system: Some(system), ..Containers::new(&file, ids, ids, &[], folder) })
+    }
+
+    pub(crate) fn ids(&self) -> &[String] {
+        &self.ids
+    }
+
+    /// Starts the compose file.
+    pub(crate) async fn start_all(&mut self) -> Result<(), NodeError> {
         let (file, services) = (self.file.clone(), self.services.clone());
         let start =
             self.starting.insert(tokio::spawn(async move { Services::start(&file, &services).await }));
         let outcome = start.await;
         self.starting = None;
         let started = outcome.map_err(|error| NodeError::Compose(error.to_string()))?;
-        let started = self.started.insert(started.map_err(|error| NodeError::Compose(error.to_string()))?);
-        let all: Vec<String> = started.nodes().map(|(_, address)| address.to_string()).collect();
-        let variables = started.nodes().zip(&self.ids).zip(1..).map(|(((service, address), id), number)| {
+        self.started = Some(started.map_err(|error| NodeError::Compose(error.to_string()))?);
+        self.wait_ready().await.map_err(NodeError::Compose)
+    }
+
+    /// The variables of each adapter.
+    pub(crate) fn variables(&self) -> Vec<Vec<(&'static str, String)>> {
+        let nodes = || self.started.iter().flat_map(Services::nodes).take(self.adapters);
+        let all: Vec<String> = nodes().map(|(_, address)| address.to_string()).collect();
+        let variables = nodes().zip(&self.ids).zip(1..).map(|(((service, address), id), number)| {
             vec![
                 ("NODE", id.clone()),
                 ("NUMBER", number.to_string()),
@@ -66,7 +117,30 @@ impl Containers {
                 ("IPS", all.join(" ")),
             ]
         });
-        Ok(variables.collect())
+        variables.collect()
+    }
+
+    /// Waits until the servers of a system are ready. With a compose file of the user, the adapters do that.
+    async fn wait_ready(&self) -> Result<(), String> {
+        let Some(system) = &self.system else { return Ok(()) };
+        let (started, begun) = (self.started()?, Instant::now());
+        for (at, (node, address)) in started.nodes().enumerate() {
+            let is_ready = async || match &system.ready {
+                Some(script) => started.succeeds(at, script).await,
+                None => TcpStream::connect((address, system.port)).await.is_ok(),
+            };
+            while timeout(READY_LIMIT, is_ready()).await != Ok(true) {
+                let state = started.state(at).await.map_err(text)?;
+                if state != "running" || begun.elapsed() > START_LIMIT {
+                    let (seconds, log) = (begun.elapsed().as_secs(), started.log_end(at).await);
+                    return Err(format!(
+                        "{node} is {state} and not ready after {seconds} s; its log ends: {log}"
+                    ));
+                }
+                sleep(LOOK_EVERY).await;
+            }
+        }
+        Ok(())
     }
 
     fn started(&self) -> Result<&Services, String> {
@@ -82,14 +156,12 @@ impl Containers {
 
     /// Starts killed containers again.
     pub(crate) async fn start(&mut self, nodes: &[usize]) -> Result<(), String> {
-        // In the order of their numbers, so that each gets its address again.
-        for at in 0..self.states.len() {
-            if nodes.contains(&at) {
-                self.started()?.restart(at).await.map_err(text)?;
-                self.states[at] = Some(State::Running);
-            }
+        let started = self.started.as_mut().ok_or("the compose file is not started")?;
+        for &at in nodes {
+            started.restart(at).await.map_err(text)?;
+            self.states[at] = Some(State::Running);
         }
-        Ok(())
+        self.wait_ready().await
     }
 
     /// Freezes or continues a container. Returns its state.
@@ -139,6 +211,12 @@ impl Containers {
         }
     }
 
+    /// Describes the other services of the file that failed, were restarted or are unhealthy.
+    pub(crate) async fn troubles_of_others(&self) -> Vec<String> {
+        let Some(started) = &self.started else { return Vec::new() };
+        started.troubles(&self.services).await.unwrap_or_else(|error| vec![text(error)])
+    }
+
     /// Saves the logs, and removes everything that the compose file created.
     pub(crate) async fn end(&mut self) {
         if let Some(starting) = self.starting.take() {
@@ -146,7 +224,10 @@ impl Containers {
             self.started = starting.await.ok().and_then(Result::ok);
         }
         let Some(started) = self.started.take() else { return };
-        let log = |at: usize| self.folder.join(format!("{}.log", self.ids[at]));
+        let log = |service: &str| {
+            let at = self.services.iter().position(|known| known == service);
+            self.folder.join(format!("{}.log", at.map_or(service, |at| &self.ids[at])))
+        };
         if let Err(error) = started.save_logs(log).await {
             tracing::warn!(%error, "a container's log is missing");
         }

@@ -31,10 +31,20 @@ impl Deployment {
         match &mut self.store {
             Store::Nodes => {}
             Store::Servers(servers) => servers.start_all().await?,
-            Store::Containers(containers) => self.nodes.set_variables(containers.start_all().await?),
+            Store::Containers(containers) => {
+                containers.start_all().await?;
+                self.nodes.set_variables(containers.variables());
+            }
         }
-        let all: Vec<usize> = (0..self.nodes.ids().len()).collect();
-        self.nodes.start(&all).await
+        self.nodes.start_all().await
+    }
+
+    /// The names of the nodes and services that faults hit.
+    pub(crate) fn targets(&self) -> &[String] {
+        match &self.store {
+            Store::Nodes | Store::Servers(_) => self.nodes.ids(),
+            Store::Containers(containers) => containers.ids(),
+        }
     }
 
     /// Kills a node. Returns how it ended.
@@ -53,7 +63,17 @@ impl Deployment {
             Store::Nodes => self.nodes.start(nodes).await,
             Store::Servers(servers) => servers.start(nodes).await,
             Store::Containers(containers) => {
-                containers.start(nodes).await.map_err(|why| self.failed(nodes[0], why))
+                let before = containers.variables();
+                let started = containers.start(nodes).await;
+                let after = containers.variables();
+                started.map_err(|why| self.failed(nodes[0], why))?;
+                if before == after {
+                    return Ok(());
+                }
+                // Docker gave a container another address, which adapters learn only at their start.
+                self.nodes.end().await;
+                self.nodes.set_variables(after);
+                self.nodes.start_all().await
             }
         }
     }
@@ -70,8 +90,8 @@ impl Deployment {
 
     /// Cuts all links between two groups of nodes. Returns the proof.
     pub(crate) async fn cut(&mut self, one: &[usize], other: &[usize]) -> Result<Value, NodeError> {
-        let groups = [one, other]
-            .map(|group| group.iter().map(|at| self.nodes.ids()[*at].clone()).collect::<Vec<_>>());
+        let groups =
+            [one, other].map(|group| group.iter().map(|at| self.targets()[*at].clone()).collect::<Vec<_>>());
         let proof = match &mut self.store {
             Store::Nodes => {
                 self.nodes.network().cut(&groups);
@@ -129,6 +149,6 @@ impl Deployment {
     }
 
     fn failed(&self, at: usize, why: String) -> NodeError {
-        NodeError::Fault { node: self.nodes.ids()[at].clone(), why }
+        NodeError::Fault { node: self.targets()[at].clone(), why }
     }
 }

@@ -15,14 +15,14 @@ use tokio::{task::JoinSet, time::sleep};
 
 /// Time that nodes have to converge, or to serve again. It begins again with each progress, so that slow nodes on a busy
 /// machine do not look like broken ones...
-const SETTLE_LIMIT: Duration = Duration::from_secs(10);
+pub(crate) const SETTLE_LIMIT: Duration = Duration::from_secs(10);
 /// ...up to this time for all.
 const SETTLE_LIMIT_ALL: Duration = Duration::from_secs(30);
 /// Time between two tries, at first and at most.
 const TRY_EVERY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
 /// Time limit of each read. A node may still work through the load.
-const READ_LIMIT: Duration = Duration::from_secs(5);
+pub(crate) const READ_LIMIT: Duration = Duration::from_secs(5);
 
 /// Waits until the nodes have converged, or serve again, and reads them. Returns the nodes that did not answer although
 /// the verdict depends on them.

@@ -4,43 +4,23 @@
 use crate::{
     clients::{Clients, Outcome},
     complaint::ComplaintKind,
-    workload::WorkloadName,
 };
-use rand::SeedableRng;
-use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
-/// Number of requests of the load among which the reads are.
-const REQUESTS: usize = 100;
 /// Maximum number of reads.
 const READS_MAX: usize = 5;
 
 /// Returns whether the store is empty, as far as some reads of the first node show. Complains if it is not.
-pub(crate) async fn find_nothing(
-    clients: &Clients,
-    workload: WorkloadName,
-    node: &str,
-    limit: Duration,
-) -> bool {
-    // The same keys as in the load are read, but its random numbers are not used up.
-    let (mut load, mut rng) = (workload.create(), ChaCha8Rng::seed_from_u64(0));
-    let (process, mut done) = (clients.new_process(), BTreeSet::new());
-    for _ in 0..REQUESTS {
-        let request = load.next(&mut rng);
-        let text = Value::from(request.body.clone()).to_string();
-        if !request.read_only || !matches!(request.f, "read" | "txn") || !done.insert(text.clone()) {
-            continue;
-        }
+pub(crate) async fn find_nothing(clients: &Clients, node: &str, limit: Duration) -> bool {
+    let process = clients.new_process();
+    for request in clients.with_workload(|workload| workload.first_reads()).into_iter().take(READS_MAX) {
         // A store that does not answer is found out by the load.
         let Outcome::Ok(found) = clients.ask(process, node, &request, limit).await else { return true };
         if holds_data(&found) {
-            let text = format!("{text} found {found}; begin with an empty one");
+            let text = format!("{} found {found}; begin with an empty one", Value::from(request.body));
             clients.network.complaints.add("the store", ComplaintKind::HasData, None, &text);
             return false;
-        }
-        if done.len() >= READS_MAX {
-            break;
         }
     }
     true

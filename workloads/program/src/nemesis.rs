@@ -1,14 +1,13 @@
 //! Injects faults during the load, one after the other, and records them with their proof.
 
-use crate::{deployment::Deployment, node::NodeError, record::ShownRecorder};
+use crate::{deployment::Deployment, fault::Fault, node::NodeError, record::ShownRecorder};
 use checker::history::event::What;
 use rand::{RngExt, SeedableRng, seq::SliceRandom};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::{
     collections::BTreeMap,
-    fmt, io,
-    str::FromStr,
+    io,
     time::{Duration, Instant},
 };
 use tokio::time::{sleep, sleep_until};
@@ -25,51 +24,6 @@ const QUIET_OUTAGE: f64 = 0.8;
 const RECOVERY: f64 = 0.15;
 /// Time between two looks whether processes have ended by themselves.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-
-/// The faults that a run can have.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Fault {
-    /// Kills processes with SIGKILL, and starts them again later.
-    Kill,
-    /// Kills all processes at once. Only data on disks survives.
-    KillAll,
-    /// Stops processes with SIGSTOP for a while.
-    Pause,
-    /// Divides the nodes into two groups that do not reach each other.
-    Partition,
-}
-
-impl Fault {
-    /// All faults.
-    pub const ALL: [Fault; 4] = [Fault::Kill, Fault::KillAll, Fault::Pause, Fault::Partition];
-
-    /// The name of the fault.
-    pub fn name(self) -> &'static str {
-        match self {
-            Fault::Kill => "kill",
-            Fault::KillAll => "kill-all",
-            Fault::Pause => "pause",
-            Fault::Partition => "partition",
-        }
-    }
-}
-
-impl fmt::Display for Fault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-impl FromStr for Fault {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Fault, String> {
-        let found = Fault::ALL.into_iter().find(|fault| fault.name() == text);
-        found.ok_or_else(|| {
-            format!("programs have no fault `{text}`; there are {}", Fault::ALL.map(Fault::name).join(", "))
-        })
-    }
-}
 
 /// The faults of a run.
 pub(crate) struct Plan {
@@ -114,7 +68,9 @@ impl Plan {
         if kinds > 0 {
             let rounds = (time.as_secs_f64() / (TURN_MIN * kinds).as_secs_f64()).floor().max(1.0) as u32;
             let turn = time / (rounds * kinds);
-            let nodes = all.nodes.ids().len();
+            let nodes = all.targets().len();
+            // A majority of the nodes with clients can go on; of one or two nodes, one is hit.
+            let minority = ((all.nodes.ids().len() - 1) / 2).max(1);
             let (mut number, mut turns) = (0, BTreeMap::<Fault, Turns>::new());
             for round in 0..rounds {
                 let mut order = self.faults.clone();
@@ -128,7 +84,9 @@ impl Plan {
                     }
                     let hit = match fault {
                         Fault::KillAll => (0..nodes).collect(),
-                        _minority => turns.entry(fault).or_default().take(nodes, &mut rng),
+                        Fault::Kill | Fault::Pause | Fault::Partition => {
+                            turns.entry(fault).or_default().take(nodes, minority, &mut rng)
+                        }
                     };
                     strike(fault, &hit, number, ends, all, recorder, &mut struck).await?;
                     number += 1;
@@ -192,10 +150,8 @@ async fn strike(
 struct Turns(Vec<usize>);
 
 impl Turns {
-    /// Chooses a minority, so that a majority can go on; one of one or two.
-    fn take(&mut self, nodes: usize, rng: &mut ChaCha8Rng) -> Vec<usize> {
-        let minority = ((nodes.max(1) - 1) / 2).max(1);
-        let hit = rng.random_range(1..=minority);
+    fn take(&mut self, nodes: usize, at_most: usize, rng: &mut ChaCha8Rng) -> Vec<usize> {
+        let hit = rng.random_range(1..=at_most);
         if self.0.len() < hit {
             let mut others: Vec<usize> = (0..nodes).filter(|node| !self.0.contains(node)).collect();
             others.shuffle(rng);
@@ -211,7 +167,7 @@ async fn begin(
     hit: &[usize],
     all: &mut Deployment,
 ) -> Result<(Active, Value, Value), NodeError> {
-    let name = |all: &Deployment, at: usize| all.nodes.ids()[at].clone();
+    let name = |all: &Deployment, at: usize| all.targets()[at].clone();
     let value = json!({ "nodes": hit.iter().map(|at| name(all, *at)).collect::<Vec<_>>() });
     let mut proof = serde_json::Map::new();
     match fault {
@@ -228,7 +184,7 @@ async fn begin(
             Ok((Active::Paused(hit.to_vec()), value, json!({ "state": proof })))
         }
         Fault::Partition => {
-            let rest: Vec<usize> = (0..all.nodes.ids().len()).filter(|at| !hit.contains(at)).collect();
+            let rest: Vec<usize> = (0..all.targets().len()).filter(|at| !hit.contains(at)).collect();
             Ok((Active::Cut, value, all.cut(hit, &rest).await?))
         }
     }
@@ -264,12 +220,12 @@ mod tests {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let mut turns = Turns::default();
         for _ in 0..10 {
-            let mut round: Vec<usize> = (0..3).flat_map(|_| turns.take(3, &mut rng)).collect();
+            let mut round: Vec<usize> = (0..3).flat_map(|_| turns.take(3, 1, &mut rng)).collect();
             round.sort_unstable();
             assert_eq!(round, [0, 1, 2]);
         }
         for _ in 0..100 {
-            let hit = turns.take(5, &mut rng);
+            let hit = turns.take(5, 2, &mut rng);
             assert!(hit.len() <= 2 && hit.iter().all(|node| *node < 5), "{hit:?}");
             assert!(hit.len() < 2 || hit[0] != hit[1]);
         }

@@ -136,6 +136,10 @@ impl Nodes {
         &self.ids
     }
 
+    pub(crate) async fn start_all(&mut self) -> Result<(), NodeError> {
+        self.start(&Vec::from_iter(0..self.all.len())).await
+    }
+
     /// Starts the process of each listed node, and waits until all are ready.
     pub(crate) async fn start(&mut self, nodes: &[usize]) -> Result<(), NodeError> {
         for &at in nodes {

@@ -7,23 +7,24 @@ use crate::{
     conditions::Conditions,
     containers::Containers,
     deployment::{Deployment, Store},
+    drain::drain,
+    fault::Fault,
     final_reads, first_reads,
     message::is_client,
-    nemesis::{Fault, Plan, Struck},
+    nemesis::{Plan, Struck},
     network::Network,
     node::{NodeError, Nodes, Program},
     record::{Show, ShownRecorder},
     servers::Servers,
     services::is_service,
     system::System,
-    workload::WorkloadName,
+    workload::{Mix, WorkloadName},
 };
 use checker::history::{
     event::{Header, VERSION, What},
     recorder::Recorder,
 };
-use cluster::{Hosts, Kind};
-use nix::unistd::geteuid;
+use cluster::{Hosts, Kind, compose::Services};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use serde_json::json;
@@ -57,8 +58,11 @@ pub struct Config {
     pub system: Option<(System, Kind)>,
     /// A compose file, and the services that faults hit, one per node. The program is their adapter then.
     pub compose: Option<(PathBuf, Vec<String>)>,
-    /// The workload.
+    /// Further services of the compose file that faults hit, such as an application.
+    pub targets: Vec<String>,
     pub workload: WorkloadName,
+    /// The settings of the workload.
+    pub mix: Mix,
     /// Number of nodes.
     pub nodes: usize,
     /// How the network treats messages between nodes.
@@ -94,6 +98,8 @@ pub struct Outcome {
     pub not_healed: Vec<String>,
     /// Nodes that did not answer the last read, although the verdict depends on it.
     pub unread: Vec<String>,
+    /// Other services of a compose file that failed, were restarted or are unhealthy.
+    pub troubles: Vec<String>,
     /// Number of requests that were due but not sent, because all clients were busy.
     pub not_sent: u64,
     /// Number of messages that nodes sent each other.
@@ -156,26 +162,24 @@ impl Config {
         if !(1..=NODES_MAX).contains(&self.nodes) {
             return Err(RunError::Setting(format!("{} nodes: choose 1 to {NODES_MAX}", self.nodes)));
         }
-        if self.nodes == 1 && self.faults.contains(&Fault::Partition) {
+        if self.nodes + self.targets.len() == 1 && self.faults.contains(&Fault::Partition) {
             return Err(RunError::Setting("a partition needs 2 nodes or more".to_owned()));
         }
         if let Some((system, kind)) = &self.system {
-            if *kind != Kind::Netns && self.faults.contains(&Fault::Partition) {
+            if *kind == Kind::Compose && system.image.is_none() {
+                let why =
+                    "the file names no `image` for containers; add one, or use --cluster netns or local";
+                return Err(RunError::Setting(why.to_owned()));
+            }
+            if *kind == Kind::Local && self.faults.contains(&Fault::Partition) {
                 let why = "a partition needs a network namespace for every node; use --cluster netns, or other faults";
                 return Err(RunError::Setting(why.to_owned()));
             }
             return Ok(system.file.clone());
         }
-        if let Some((file, _)) = &self.compose {
-            if !file.is_file() {
-                let why = if file.is_dir() { "this is a folder" } else { "there is no such file" };
-                let why = format!("{why}; name a compose file");
-                return Err(RunError::Setting(format!("{}: {why}", file.display())));
-            }
-            if self.faults.contains(&Fault::Partition) && !geteuid().is_root() {
-                let why = "a partition needs root, to set rules in the containers' networks; run as root, or use other faults";
-                return Err(RunError::Setting(why.to_owned()));
-            }
+        if let Some((file, _)) = self.compose.as_ref().filter(|(file, _)| !file.is_file()) {
+            let why = if file.is_dir() { "this is a folder" } else { "there is no such file" };
+            return Err(RunError::Setting(format!("{}: {why}; name a compose file", file.display())));
         }
         let wrong = |why: String| RunError::Program(self.program.clone(), why);
         let path = fs::canonicalize(&self.program)
@@ -222,12 +226,22 @@ pub async fn run(
     let folder = std::path::absolute(&config.folder)?;
     let ids = config.ids();
     let network = Arc::new(Network::new(&ids, config.conditions, config.seed));
-    let setup = config.workload.setup(&ids);
-    let kind = config.system.as_ref().map_or(Kind::Local, |(_, kind)| *kind);
+    let setup = config.workload.create(&config.mix).setup(&ids);
+    // Adapters of containers run on this machine.
+    let kind = if matches!(config.system, Some((_, Kind::Netns))) { Kind::Netns } else { Kind::Local };
     let hosts =
         Hosts::build(kind, config.nodes).await.map_err(|error| RunError::Setting(error.to_string()))?;
     let hosts = Arc::new(hosts);
+    let has_containers = config.compose.is_some() || matches!(config.system, Some((_, Kind::Compose)));
+    if has_containers && config.faults.contains(&Fault::Partition) {
+        Services::check_partitions().await.map_err(|error| RunError::Setting(error.to_string()))?;
+    }
     let (program, store) = match (&config.system, &config.compose) {
+        (Some((system, Kind::Compose)), _) => {
+            let system = Arc::new(system.clone());
+            let containers = Containers::of_system(Arc::clone(&system), &ids, &folder).await;
+            (Program::Adapter(system), Store::Containers(containers.map_err(RunError::Setting)?))
+        }
         (Some((system, _)), _) => {
             let system = Arc::new(system.clone());
             let servers = Servers::new(Arc::clone(&system), kind, Arc::clone(&hosts), config.nodes, &folder);
@@ -235,7 +249,7 @@ pub async fn run(
             (Program::Adapter(system), Store::Servers(servers))
         }
         (None, Some((file, services))) => {
-            let containers = Containers::new(file, services, &ids, &folder);
+            let containers = Containers::new(file, services, &ids, &config.targets, &folder);
             (Program::Client(program), Store::Containers(containers))
         }
         (None, None) => (Program::Node(program), Store::Nodes),
@@ -308,12 +322,12 @@ async fn body(
     let clients = Arc::new(Clients::new(
         Arc::clone(network),
         Arc::clone(&recorder),
-        config.workload.create(),
+        config.workload.create(&config.mix),
         rng,
         config.deadline,
     ));
     let first = &all.nodes.ids()[0];
-    if !first_reads::find_nothing(&clients, config.workload, first, config.deadline).await {
+    if !first_reads::find_nothing(&clients, first, config.deadline).await {
         return Ok(Outcome::default());
     }
     let (sent, struck) = load(config, all, &clients, &recorder).await?;
@@ -321,13 +335,21 @@ async fn body(
     all.heal().await;
     let nodes = &all.nodes;
     recorder.append(What::Phase { f: "final".to_owned() })?;
-    let unread = final_reads::read_all(&clients, nodes.ids()).await?;
+    let unread = match drain(&clients, nodes.ids(), sent).await? {
+        true => final_reads::read_all(&clients, nodes.ids()).await?,
+        false => nodes.ids().to_vec(),
+    };
+    let troubles = match &all.store {
+        Store::Containers(containers) => containers.troubles_of_others().await,
+        Store::Nodes | Store::Servers(_) => Vec::new(),
+    };
     note_silent(network, nodes.ids()).await;
     let due = (config.time_limit.as_secs_f64() * config.rate_per_s as f64) as u64;
     Ok(Outcome {
         fault_errors: struck.errors,
         not_healed: struck.not_healed,
         unread,
+        troubles,
         not_sent: due.saturating_sub(sent),
         partitions: struck.partitions,
         dropped: struck.dropped,

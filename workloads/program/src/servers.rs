@@ -21,11 +21,11 @@ use std::{
 use tokio::{net::TcpStream, task::JoinSet, time::sleep};
 
 /// Time limit for a server to be prepared, and again to be ready. Some need several seconds on a busy machine.
-const START_LIMIT: Duration = Duration::from_secs(60);
+pub(crate) const START_LIMIT: Duration = Duration::from_secs(60);
 /// Time limit of a single look whether a server is ready.
-const READY_LIMIT: Duration = Duration::from_secs(5);
+pub(crate) const READY_LIMIT: Duration = Duration::from_secs(5);
 /// Time between two looks whether a server is ready.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// All servers of a run.
 pub(crate) struct Servers {
@@ -68,9 +68,8 @@ pub(crate) fn script(
     let ips: Vec<String> = (0..nodes).map(|node| hosts.address(NodeIndex(node)).to_string()).collect();
     let mut command = Command::new("sh");
     // A variable that does not exist is a typo.
-    command.args(["-euc", text]).current_dir(system.folder()).envs(&system.environment);
-    command.env("NODE", host.to_string()).env("NUMBER", host.number().to_string()).env("DATA", data);
-    command.env("IP", &ips[host.0]).env("IPS", ips.join(" ")).env("PORT", system.port.to_string());
+    command.args(["-euc", text]).current_dir(system.folder()).envs(system.variables(host.0, &ips));
+    command.env("DATA", data).envs(std::env::current_exe().map(|program| ("ASSAY", program)));
     command
 }
 

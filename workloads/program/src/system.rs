@@ -1,16 +1,17 @@
 //! The system file: how the servers of a store start, and which adapter answers the workloads' requests with them.
 
-use crate::workload::WorkloadName;
-use checker::{isolation::levels, text_file};
+use crate::{
+    fault::Fault,
+    toml_file::{self, SystemError, suggestion, unknown},
+    workload::{WorkloadName, Workloads},
+};
+use checker::isolation::levels;
 use serde::{Deserialize, Deserializer, de::Error as _};
 use std::{
     collections::BTreeMap,
-    fmt, fs,
+    fs,
     path::{Path, PathBuf},
 };
-
-/// Minimum similarity of a word that is suggested instead of a wrong one, from 0 to 1.
-const SIMILAR: f64 = 0.5;
 
 /// A store of servers, as described in a TOML file. Its commands are scripts for `sh`; they run in the folder of the
 /// file, with the variables that the [`TEMPLATE`] lists.
@@ -29,6 +30,8 @@ pub struct System {
     pub ready: Option<String>,
     /// The user that runs `prepare`, `start` and `ready`, for servers that refuse root.
     pub user: Option<String>,
+    /// The container image in which `prepare`, `start` and `ready` run on a cluster of containers.
+    pub image: Option<String>,
     /// Runs once on each node, before its first start.
     pub prepare: Option<String>,
     /// Runs the server in the foreground.
@@ -41,10 +44,21 @@ pub struct System {
     /// The consistency level that the store promises, by workload.
     #[serde(default)]
     pub promises: BTreeMap<WorkloadName, Level>,
+    /// The faults that the store must survive: those of a run that names none.
+    #[serde(default)]
+    pub faults: Vec<Fault>,
+    /// The workloads of a run that names none, and their settings.
+    #[serde(default)]
+    pub workloads: Workloads,
 }
 
 /// A system file that explains itself, for the example in [`TEMPLATE_PROGRAMS`].
 pub const TEMPLATE: &str = include_str!("../template/store.toml");
+
+/// The system file of etcd. Its adapter is among the [`TEMPLATE_PROGRAMS`].
+pub const TEMPLATE_ETCD: &str = include_str!("../template/etcd.toml");
+/// The system file of Assay's server, with the same adapter.
+pub const TEMPLATE_ASSAY: &str = include_str!("../template/assay.toml");
 
 /// The names and texts of the programs that the template runs. They must be in its folder.
 pub const TEMPLATE_PROGRAMS: [(&str, &str); 4] = [
@@ -71,44 +85,15 @@ impl<'de> Deserialize<'de> for Level {
     }
 }
 
-impl<'de> Deserialize<'de> for WorkloadName {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<WorkloadName, D::Error> {
-        let name = String::deserialize(deserializer)?;
-        let names = WorkloadName::ALL.map(WorkloadName::name);
-        name.parse().map_err(|_| D::Error::custom(unknown("workload", &name, names)))
-    }
-}
-
-/// Formats an error in serde's words for unknown fields.
-fn unknown<'a>(what: &str, name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
-    let known: Vec<String> = known.into_iter().map(|known| format!("`{known}`")).collect();
-    format!("unknown {what} `{name}`, expected one of {}", known.join(", "))
-}
-
-/// Why a system file cannot be used, with the remedy.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SystemError(String);
-
-impl fmt::Display for SystemError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for SystemError {}
-
 impl System {
     /// Reads a system file.
     ///
     /// # Errors
     /// If the file cannot be read, or has a mistake. The text names the line, and the nearest known word after a typo.
     pub fn read(path: &Path) -> Result<System, SystemError> {
-        let error = |text: &dyn fmt::Display| SystemError(format!("{}: {text}", path.display()));
-        let text = text_file::read(path)
-            .map_err(|why| error(&format!("{why}; `assay init FILE` writes a system file")))?;
-        let mut system: System = toml::from_str(&text)
-            .map_err(|why| error(&format!("{}{}", why.to_string().trim_end(), suggestion(why.message()))))?;
-        system.file = fs::canonicalize(path).map_err(|why| error(&why))?;
+        let mut system: System = toml_file::read(path, "`assay init FILE` writes a system file")?;
+        system.file =
+            fs::canonicalize(path).map_err(|why| SystemError(format!("{}: {why}", path.display())))?;
         Ok(system)
     }
 
@@ -129,23 +114,25 @@ impl System {
         Ok(())
     }
 
+    /// The variables of the commands of node `at`, besides `DATA`.
+    pub(crate) fn variables(&self, at: usize, addresses: &[String]) -> BTreeMap<String, String> {
+        let own = [
+            ("NODE", format!("n{}", at + 1)),
+            ("NUMBER", (at + 1).to_string()),
+            ("IP", addresses[at].clone()),
+            ("IPS", addresses.join(" ")),
+            ("PORT", self.port.to_string()),
+        ];
+        self.environment
+            .clone()
+            .into_iter()
+            .chain(own.map(|(name, value)| (name.to_owned(), value)))
+            .collect()
+    }
+
     /// The folder in which its commands run.
     pub(crate) fn folder(&self) -> &Path {
         self.file.parent().expect("a file has a folder")
-    }
-}
-
-/// Suggests a known word for an unknown one, if there is a similar one. The text has the unknown word in the first
-/// backticks, and the known ones in the others, as in serde's errors.
-fn suggestion(text: &str) -> String {
-    let words: Vec<&str> = text.split('`').skip(1).step_by(2).collect();
-    let Some((unknown, known)) = words.split_first().filter(|_| text.starts_with("unknown ")) else {
-        return String::new();
-    };
-    let similar = known.iter().map(|known| (strsim::normalized_damerau_levenshtein(unknown, known), known));
-    match similar.max_by(|(one, _), (other, _)| one.total_cmp(other)) {
-        Some((similarity, known)) if similarity >= SIMILAR => format!("; did you mean `{known}`?"),
-        Some(_) | None => String::new(),
     }
 }
 
@@ -170,6 +157,8 @@ mod tests {
             (format!("{LEAST}[promises]\ntxn-list-apend = 'causal'"), 5, "did you mean `txn-list-append`?"),
             (format!("{LEAST}[promises]\nlin-kv = 'serialisable'"), 5, "did you mean `serializable`?"),
             (format!("{LEAST}nodes = 'x'"), 4, "invalid type"),
+            (format!("{LEAST}faults = ['kill', 'puase']"), 4, "did you mean `pause`?"),
+            (format!("{LEAST}[workloads.bank]\nsteps = 1"), 4, "`steps` does not apply"),
             ("port = 70000".to_owned(), 1, "70000"),
             ("port = 5\nstart = 'x'".to_owned(), 1, "missing field `adapter`"),
         ] {

@@ -1,7 +1,7 @@
 //! Runs small programs as nodes: the examples of the manual, and programs that break the protocol.
 
 use checker::{AnomalyKind as Kind, History, Options, Verdict};
-use program::{Complaint, ComplaintKind, Conditions, Config, Fault, Outcome, WorkloadName};
+use program::{Complaint, ComplaintKind, Conditions, Config, Fault, Mix, Outcome, WorkloadName};
 use std::{
     fs,
     os::unix::fs::PermissionsExt,
@@ -29,6 +29,8 @@ fn config(folder: &TempDir, program: PathBuf, workload: WorkloadName) -> Config 
         program,
         system: None,
         compose: None,
+        targets: Vec::new(),
+        mix: Mix::default(),
         workload,
         nodes: 3,
         conditions: Conditions::default(),
@@ -99,14 +101,14 @@ fn every_workload_finds_nodes_that_do_not_communicate() {
     });
 }
 
-/// Runs nodes that do not talk to each other. Several of them are wrong, except for echoes.
+/// Runs nodes that do not talk to each other. Several of them are wrong, except for echoes and totals.
 fn judge_single_node(workload: WorkloadName, nodes: usize) {
     let folder = tempfile::tempdir().unwrap();
     let config = Config { nodes, ..config(&folder, example("single_node.py"), workload) };
     let outcome = run(&config);
     assert_eq!((outcome.complaints, outcome.unread), (vec![], vec![]), "{workload}");
     let verdict = verdict(&config);
-    if nodes == 1 || workload == WorkloadName::Echo {
+    if nodes == 1 || matches!(workload, WorkloadName::Echo | WorkloadName::Bank) {
         assert!(verdict.is_valid(), "{workload}: {verdict:?}");
     } else {
         assert!(matches!(verdict, Verdict::Anomaly(_)), "{workload}: {verdict:?}");
@@ -129,18 +131,47 @@ fn nodes_without_files_lose_everything_when_all_are_killed() {
     }
 }
 
+/// Writes `single_node.py` into the folder, with `to` instead of `from`.
+fn changed_node(folder: &TempDir, from: &str, to: &str) -> PathBuf {
+    fs::copy(example("maelstrom.py"), folder.path().join("maelstrom.py")).unwrap();
+    let program = fs::read_to_string(example("single_node.py")).unwrap();
+    assert!(program.contains(from), "{from}");
+    let file = folder.path().join("node.py");
+    fs::write(&file, program.replace(from, to)).unwrap();
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).unwrap();
+    file
+}
+
+#[test]
+fn bugs_of_queues_banks_and_locks_are_named() {
+    if without_python() {
+        return;
+    }
+    let twice = (r#".append(request["body"]["element"])"#, r#".extend([request["body"]["element"]] * 2)"#);
+    for (workload, (from, to), kind) in [
+        (WorkloadName::Queue, twice, Some(Kind::DuplicateElement)),
+        (WorkloadName::TotalQueue, twice, None),
+        (WorkloadName::Bank, (r#"target + body["amount"]"#, "target"), Some(Kind::WrongTotal)),
+        (WorkloadName::Lock, (r#"["key"] in registers"#, r#"["key"] in []"#), Some(Kind::TwoHolders)),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let config = Config { nodes: 1, ..config(&folder, changed_node(&folder, from, to), workload) };
+        assert_eq!(run(&config).complaints, [], "{workload}");
+        let verdict = verdict(&config);
+        match kind {
+            Some(kind) => assert!(verdict.anomalies().iter().any(|found| found.kind == kind), "{verdict:?}"),
+            None => assert!(verdict.is_valid(), "{verdict:?}"),
+        }
+    }
+}
+
 #[test]
 fn a_store_with_values_of_an_earlier_run_is_left_alone() {
     if without_python() {
         return;
     }
     let folder = tempfile::tempdir().unwrap();
-    fs::copy(example("maelstrom.py"), folder.path().join("maelstrom.py")).unwrap();
-    let program = fs::read_to_string(example("single_node.py")).unwrap();
-    let file = folder.path().join("node.py");
-    fs::write(&file, program.replace("= [], {}, {}, {}", "= [], {key: 7 for key in range(99)}, {}, {}"))
-        .unwrap();
-    fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).unwrap();
+    let file = changed_node(&folder, "= [], {}, {}, {}", "= [], {key: 7 for key in range(99)}, {}, {}");
     let config = Config { nodes: 1, ..config(&folder, file, WorkloadName::LinKv) };
     let complaints = run(&config).complaints;
     assert_eq!(complaints.iter().map(|one| one.kind).collect::<Vec<_>>(), [ComplaintKind::HasData]);

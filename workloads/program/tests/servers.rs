@@ -3,7 +3,7 @@
 use checker::{History, Options};
 use cluster::Kind;
 use program::{
-    Conditions, Config, Fault, Outcome, RunError, System, TEMPLATE, TEMPLATE_PROGRAMS, WorkloadName,
+    Conditions, Config, Fault, Mix, Outcome, RunError, System, TEMPLATE, TEMPLATE_PROGRAMS, WorkloadName,
 };
 use std::{
     fs,
@@ -33,6 +33,8 @@ fn config(folder: &Path, from: &str, to: &str) -> Config {
         program: file.clone(),
         system: Some((System::read(&file).unwrap(), Kind::Local)),
         compose: None,
+        targets: Vec::new(),
+        mix: Mix::default(),
         workload: WorkloadName::LinKv,
         nodes: 1,
         conditions: Conditions::default(),

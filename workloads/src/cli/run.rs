@@ -143,7 +143,7 @@ impl Setting {
             txn_revisions,
             txn_rewrites,
             time_limit: args.time_limit(),
-            rate: args.rate,
+            rate: args.rate(),
             concurrency: args.concurrency,
             deadline: args.deadline,
             impatient: args.impatient,

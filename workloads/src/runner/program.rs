@@ -239,7 +239,7 @@ fn doubt_kind(kind: ComplaintKind) -> DoubtKind {
 }
 
 fn notes(outcome: &Outcome) -> Vec<String> {
-    let mut notes = Vec::new();
+    let mut notes = outcome.troubles.clone();
     if outcome.messages > 0 {
         notes.push(format!("the nodes sent each other {} messages", outcome.messages));
     }

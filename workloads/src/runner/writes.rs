@@ -31,7 +31,8 @@ pub(super) fn missing(history: &History) -> Option<String> {
 /// Whether the operation always writes if it succeeds.
 fn writes(operation: &Operation) -> bool {
     match operation.f.as_str() {
-        "put" | "write" | "add" | "send" | "transfer" | "lease" | "hold" | "campaign" => true,
+        "put" | "write" | "add" | "send" | "transfer" | "enqueue" | "acquire" | "lease" | "hold"
+        | "campaign" => true,
         // A list of steps, in which `["r", key, null]` is a read. A transaction of `kv` is no list, and may or may not
         // write.
         "txn" => {

@@ -201,6 +201,30 @@ fn real_etcd_on_containers_is_judged_and_nothing_is_left() {
 }
 
 #[test]
+fn system_file_with_an_image_runs_in_containers() {
+    if !docker_is_there("a system file with an image") {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let assay = |arguments: &str| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
+        command.args(arguments.split(' ')).current_dir(&dir).stdout(Stdio::null()).spawn().unwrap()
+    };
+    assert!(assay("init --system etcd").wait().unwrap().success());
+    let file = dir.path().join("store.toml");
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace("# image", "image")).unwrap();
+    let mut run =
+        assay("run --system-file store.toml -w lock --faults kill --rate 30 --time-limit 6s --out out");
+    // A busy machine may serve too little for a verdict.
+    assert!(matches!(run.wait().unwrap().code(), Some(0 | 3)));
+    let history = checker::History::load(&dir.path().join("out/lock/history.jsonl")).unwrap();
+    assert!(history.operations().iter().any(|operation| operation.is_ok()));
+    assert!(matches!(history.faults(), [kill] if kill.end.is_some()), "{:?}", history.faults());
+    let left = docker(&["ps", "--all", "--quiet", "--filter", &format!("name=assay-{}-", run.id())]);
+    assert!(left.stdout.is_empty(), "containers are left");
+}
+
+#[test]
 fn killed_run_leaves_no_containers() {
     if !docker_is_there("a run that is killed") {
         return;

@@ -15,10 +15,18 @@ fn example(name: &str) -> String {
     path.display().to_string()
 }
 
+/// Whether Python is missing, so that the calling test is skipped.
+fn without_python() -> bool {
+    let missing = Command::new("python3").arg("--version").output().is_err();
+    if missing {
+        eprintln!("SKIPPED: python3 is missing; on Debian: apt-get install python3");
+    }
+    missing
+}
+
 #[test]
 fn runs_of_programs_have_verdicts_and_reports() {
-    if Command::new("python3").arg("--version").output().is_err() {
-        eprintln!("SKIPPED: python3 is missing; on Debian: apt-get install python3");
+    if without_python() {
         return;
     }
     let dir = tempfile::tempdir().unwrap();
@@ -49,6 +57,25 @@ fn runs_of_programs_have_verdicts_and_reports() {
             let command = |text: &str| text.lines().last().map(str::to_owned);
             assert_eq!(command(&String::from_utf8_lossy(&again.stdout)), command(&text), "the same run");
         }
+    }
+}
+
+#[test]
+fn workload_file_gives_a_run_for_each_table_and_the_worst_verdict() {
+    if without_python() {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("w.toml"), "[unique-ids]\nrate = 70\n[bank]\nrate = 90").unwrap();
+    let program = example("single_node.py");
+    let run = assay(
+        dir.path(),
+        &["run", "--program", &program, "--workload-file", "w.toml", "--time-limit", "2s", "--out", "out"],
+    );
+    assert_eq!(run.status.code(), Some(1), "{run:?}");
+    for (workload, rate) in [("unique-ids", "--rate 70"), ("bank", "--rate 90")] {
+        let results = fs::read_to_string(dir.path().join("out").join(workload).join("results.json")).unwrap();
+        assert!(results.contains(rate) && results.contains("--workload-file w.toml"), "{results}");
     }
 }
 

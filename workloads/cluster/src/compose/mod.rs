@@ -25,7 +25,7 @@ mod server;
 
 pub(super) use fleet::Fleet;
 pub use fleet::NODES_MAX;
-pub use host::{Front, Services, WATCHDOG, watch};
+pub use host::{Front, Services, WATCHDOG, free_subnet, watch};
 pub use inside::{PROGRAM, inside, leave};
 pub use machine::machine;
 pub(super) use server::Server;

@@ -1,39 +1,39 @@
 //! `g-counter` and `pn-counter`: counters that all nodes agree on in the end. Nodes may lack additions for a while, so
 //! only reads after the faults are recorded.
 
-use super::{Request, Workload};
-use crate::message::body;
+use super::{Definition, Request, Workload};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::ops::RangeInclusive;
 
-/// A counter.
-#[derive(Debug)]
-pub(super) struct Counter {
+pub(super) const G_COUNTER: Definition = Definition {
+    name: "g-counter",
+    about: "every node has the sum of all additions after the faults",
+    judged_as: "counter",
+    has_levels: false,
+    weights: &[],
+    settings: &["amount"],
+    create: |mix| Box::new(Counter { deltas: 0..=mix.amount(), sum: 0 }),
+};
+
+pub(super) const PN_COUNTER: Definition = Definition {
+    name: "pn-counter",
+    about: "the same with negative additions",
+    create: |mix| Box::new(Counter { deltas: -mix.amount()..=mix.amount(), sum: 0 }),
+    ..G_COUNTER
+};
+
+struct Counter {
     deltas: RangeInclusive<i64>,
     /// Sum of the acknowledged additions.
     sum: i64,
 }
 
-impl Counter {
-    pub(super) fn new(deltas: RangeInclusive<i64>) -> Counter {
-        Counter { deltas, sum: 0 }
-    }
-}
-
 impl Workload for Counter {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
         let delta = rng.random_range(self.deltas.clone());
-        Request {
-            f: "add",
-            key: None,
-            value: delta.into(),
-            body: body(json!({ "type": "add", "delta": delta })),
-            read_only: false,
-            result: |_, _| Some(Value::Null),
-            more: |_, _| None,
-        }
+        Request::new("add", None, delta.into(), json!({ "type": "add", "delta": delta }))
     }
 
     fn on_ok(&mut self, request: &Request, _result: &Value) {
@@ -42,13 +42,9 @@ impl Workload for Counter {
 
     fn final_reads(&self) -> Vec<Request> {
         vec![Request {
-            f: "read",
-            key: None,
-            value: Value::Null,
-            body: body(json!({ "type": "read" })),
             read_only: true,
             result: |_, answer| answer.get("value").filter(|value| value.is_i64()).cloned(),
-            more: |_, _| None,
+            ..Request::new("read", None, Value::Null, json!({ "type": "read" }))
         }]
     }
 

@@ -1,15 +1,30 @@
 //! `broadcast` and `g-set`: elements that all nodes have in the end. Nodes may lack elements for a while, so only reads
 //! after the faults are recorded.
 
-use super::{Request, Workload};
+use super::{Definition, Request, Workload};
 use crate::message::{Body, body};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-/// A set that only grows.
-#[derive(Debug)]
-pub(super) struct GrowOnlySet {
+pub(super) const G_SET: Definition = Definition {
+    name: "g-set",
+    about: "every added element is on every node after the faults",
+    judged_as: "set",
+    has_levels: false,
+    weights: &[],
+    settings: &[],
+    create: |_| Box::new(GrowOnlySet::g_set()),
+};
+
+pub(super) const BROADCAST: Definition = Definition {
+    name: "broadcast",
+    about: "every message reaches every node after the faults",
+    create: |_| Box::new(GrowOnlySet::broadcast()),
+    ..G_SET
+};
+
+struct GrowOnlySet {
     next: u64,
     /// Elements whose addition was acknowledged.
     added: BTreeSet<u64>,
@@ -19,12 +34,12 @@ pub(super) struct GrowOnlySet {
 }
 
 impl GrowOnlySet {
-    pub(super) fn broadcast() -> GrowOnlySet {
+    fn broadcast() -> GrowOnlySet {
         let result = |_: &Request, answer: &Body| elements(answer, "messages");
         GrowOnlySet { next: 0, added: BTreeSet::new(), add: ("broadcast", "message"), result }
     }
 
-    pub(super) fn g_set() -> GrowOnlySet {
+    fn g_set() -> GrowOnlySet {
         let result = |_: &Request, answer: &Body| elements(answer, "value");
         GrowOnlySet { next: 0, added: BTreeSet::new(), add: ("add", "element"), result }
     }
@@ -34,20 +49,31 @@ fn elements(answer: &Body, field: &str) -> Option<Value> {
     answer.get(field).filter(|elements| elements.is_array()).cloned()
 }
 
+/// The neighbours of each node in a grid that is as square as possible. Nodes have to pass messages on, since some are no
+/// neighbours.
+fn grid(nodes: &[String]) -> serde_json::Map<String, Value> {
+    let width = (1..).find(|width| width * width >= nodes.len()).unwrap_or(1);
+    let are_neighbours = |one: usize, other: usize| {
+        let (low, high) = (one.min(other), one.max(other));
+        high - low == width || (high - low == 1 && high % width != 0)
+    };
+    let neighbours = |at| {
+        let all = nodes.iter().enumerate().filter(|(other, _)| are_neighbours(at, *other));
+        all.map(|(_, node)| node.clone()).collect::<Vec<_>>()
+    };
+    nodes.iter().enumerate().map(|(at, node)| (node.clone(), neighbours(at).into())).collect()
+}
+
 impl Workload for GrowOnlySet {
+    fn setup(&self, nodes: &[String]) -> Option<Body> {
+        (self.add.0 == "broadcast").then(|| body(json!({ "type": "topology", "topology": grid(nodes) })))
+    }
+
     fn next(&mut self, _rng: &mut ChaCha8Rng) -> Request {
         let element = self.next;
         self.next += 1;
         let (kind, field) = self.add;
-        Request {
-            f: "add",
-            key: None,
-            value: element.into(),
-            body: body(json!({ "type": kind, field: element })),
-            read_only: false,
-            result: |_, _| Some(Value::Null),
-            more: |_, _| None,
-        }
+        Request::new("add", None, element.into(), json!({ "type": kind, field: element }))
     }
 
     fn on_ok(&mut self, request: &Request, _result: &Value) {
@@ -56,13 +82,9 @@ impl Workload for GrowOnlySet {
 
     fn final_reads(&self) -> Vec<Request> {
         vec![Request {
-            f: "read",
-            key: None,
-            value: Value::Null,
-            body: body(json!({ "type": "read" })),
             read_only: true,
             result: self.result,
-            more: |_, _| None,
+            ..Request::new("read", None, Value::Null, json!({ "type": "read" }))
         }]
     }
 
@@ -97,5 +119,15 @@ mod tests {
             let answers = answers.map(|answer| vec![answer]);
             assert_eq!(set.has_converged(&answers), Some(converged), "{answers:?}");
         }
+    }
+
+    #[test]
+    fn nodes_of_a_broadcast_form_a_grid() {
+        let nodes: Vec<String> = (1..=5).map(|number| format!("n{number}")).collect();
+        let want = json!({
+            "n1": ["n2", "n4"], "n2": ["n1", "n3", "n5"], "n3": ["n2"], "n4": ["n1", "n5"], "n5": ["n2", "n4"],
+        });
+        assert_eq!(Value::from(grid(&nodes)), want);
+        assert_eq!(Value::from(grid(&nodes[..1])), json!({ "n1": [] }));
     }
 }

@@ -1,26 +1,40 @@
 //! `kafka`: logs with offsets. Clients send messages, poll from where they or others left off, and commit how far they
 //! got. Nodes may return messages late, but not behind later ones.
 
-use super::{Request, Workload};
+use super::{Definition, Request, Workload, mix::Weights};
 use crate::message::{Body, body};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-/// Number of logs.
-const LOGS: usize = 5;
+pub(super) const KAFKA: Definition = Definition {
+    name: "kafka",
+    about: "messages keep their offsets, and none is lost or passed over",
+    judged_as: "kafka",
+    has_levels: false,
+    weights: &[("send", 5), ("poll", 3), ("commit_offsets", 1), ("list_committed_offsets", 1)],
+    settings: &["keys"],
+    create: |mix| {
+        Box::new(Kafka {
+            next: 0,
+            logs: vec![Log::default(); mix.keys()],
+            weights: mix.weights(KAFKA.weights),
+        })
+    },
+};
+
 /// Polls begin at most this many offsets before the highest known one, so that answers stay short.
 const BACK_MAX: u64 = 50;
 
 /// Generates the requests. Each message has a new content.
-#[derive(Debug, Default)]
-pub(super) struct Kafka {
+struct Kafka {
     next: u64,
-    logs: [Log; LOGS],
+    logs: Vec<Log>,
+    weights: Weights,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Default)]
 struct Log {
     /// Acknowledged messages.
     sent: BTreeSet<u64>,
@@ -34,37 +48,41 @@ fn name(log: usize) -> String {
 
 impl Workload for Kafka {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
-        let at = rng.random_range(0..LOGS);
+        let at = rng.random_range(0..self.logs.len());
         let (key, position) = (name(at), self.logs[at].position);
-        match rng.random_range(0..10) {
-            0..5 => {
+        match self.weights.draw(rng) {
+            "send" => {
                 self.next += 1;
                 let request = json!({ "type": "send", "key": key, "msg": self.next });
                 let result =
                     |_: &Request, answer: &Body| answer.get("offset").filter(|at| at.is_u64()).cloned();
-                Request { result, ..basic("send", key, self.next.into(), request) }
+                Request { result, ..Request::new("send", Some(key), self.next.into(), request) }
             }
-            5 if position > 0 => {
+            "commit_offsets" if position > 0 => {
                 let request = json!({ "type": "commit_offsets", "offsets": { &key: position - 1 } });
-                basic("commit_offsets", key, (position - 1).into(), request)
+                Request::new("commit_offsets", Some(key), (position - 1).into(), request)
             }
-            6 => {
+            "list_committed_offsets" => {
                 let request = json!({ "type": "list_committed_offsets", "keys": [key] });
                 let result = |request: &Request, answer: &Body| {
                     let offset = answer.get("offsets")?.as_object()?.get(request.key.as_deref()?);
                     let offset = offset.cloned().unwrap_or_default();
                     (offset.is_null() || offset.is_i64()).then_some(offset)
                 };
-                let read = basic("list_committed_offsets", key, Value::Null, request);
+                let read = Request::new("list_committed_offsets", Some(key), Value::Null, request);
                 Request { result, read_only: true, ..read }
             }
-            7 => poll("poll", key, rng.random_range(position.saturating_sub(BACK_MAX)..=position)),
+            "poll" if rng.random_ratio(1, 3) => {
+                poll("poll", key, rng.random_range(position.saturating_sub(BACK_MAX)..=position))
+            }
             _ => poll("poll", key, position),
         }
     }
 
     fn on_ok(&mut self, request: &Request, result: &Value) {
-        let Some(log) = (0..LOGS).find(|log| request.key.as_deref() == Some(&name(*log))) else { return };
+        let Some(log) = (0..self.logs.len()).find(|log| request.key.as_deref() == Some(&name(*log))) else {
+            return;
+        };
         let log = &mut self.logs[log];
         match request.f {
             "send" => log.sent.extend(request.value.as_u64()),
@@ -83,7 +101,7 @@ impl Workload for Kafka {
             };
             Request { more, ..poll("poll_to_end", name(log), 0) }
         };
-        (0..LOGS).map(read).collect()
+        (0..self.logs.len()).map(read).collect()
     }
 
     fn has_converged(&self, answers: &[Vec<Value>]) -> Option<bool> {
@@ -96,21 +114,14 @@ impl Workload for Kafka {
     }
 }
 
-fn basic(f: &'static str, key: String, value: Value, request: Value) -> Request {
-    Request {
-        f,
-        key: Some(key),
-        value,
-        body: body(request),
-        read_only: false,
-        result: |_, _| Some(Value::Null),
-        more: |_, _| None,
-    }
-}
-
 fn poll(f: &'static str, key: String, offset: u64) -> Request {
     let request = poll_body(&key, offset);
-    Request { body: request, read_only: true, result: messages, ..basic(f, key, offset.into(), json!({})) }
+    Request {
+        body: request,
+        read_only: true,
+        result: messages,
+        ..Request::new(f, Some(key), offset.into(), json!({}))
+    }
 }
 
 fn poll_body(key: &str, offset: u64) -> Body {
@@ -137,7 +148,7 @@ mod tests {
 
     #[test]
     fn polls_go_on_after_the_last_offset() {
-        let read = &Kafka::default().final_reads()[0];
+        let read = &(KAFKA.create)(&Default::default()).final_reads()[0];
         let answer = |msgs: Value| body(json!({ "type": "poll_ok", "msgs": msgs }));
         let some = answer(json!({ "log-0": [[0, 7], [4, 9]] }));
         assert_eq!((read.result)(read, &some), Some(json!([[0, 7], [4, 9]])));

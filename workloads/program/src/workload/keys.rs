@@ -1,31 +1,27 @@
 //! Keys that are used for a while and then replaced, so that no key gets a long history.
 
+use super::Mix;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-
-/// Number of keys in use at a time.
-const ACTIVE: usize = 5;
-/// Number of uses of a key.
-const USES_MAX: u32 = 100;
 
 /// The keys in use.
 #[derive(Debug)]
 pub(super) struct Keys {
     active: Vec<(u64, u32)>,
     next: u64,
-}
-
-impl Default for Keys {
-    fn default() -> Keys {
-        Keys { active: (0..ACTIVE as u64).map(|key| (key, 0)).collect(), next: ACTIVE as u64 }
-    }
+    uses_max: u32,
 }
 
 impl Keys {
+    pub(super) fn new(mix: &Mix) -> Keys {
+        let next = mix.keys() as u64;
+        Keys { active: (0..next).map(|key| (key, 0)).collect(), next, uses_max: mix.uses_per_key() }
+    }
+
     /// Draws a key.
     pub(super) fn pick(&mut self, rng: &mut ChaCha8Rng) -> u64 {
-        let at = rng.random_range(0..ACTIVE);
-        if self.active[at].1 >= USES_MAX {
+        let at = rng.random_range(0..self.active.len());
+        if self.active[at].1 >= self.uses_max {
             self.active[at] = (self.next, 0);
             self.next += 1;
         }

@@ -1,17 +1,31 @@
 //! `lin-kv`: a linearizable key-value store.
 
-use super::{Request, Workload, keys::Keys};
-use crate::message::{Body, body};
-use rand::RngExt;
+use super::{
+    Definition, Request, Workload,
+    keys::Keys,
+    mix::{Values, Weights},
+};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// Generates reads, writes and compare-and-sets. Every written value is new, so a read tells which write it saw.
-#[derive(Debug, Default)]
-pub(super) struct LinKv {
+pub(super) const LIN_KV: Definition = Definition {
+    name: "lin-kv",
+    about: "reads, writes and compare-and-sets are linearizable",
+    judged_as: "register",
+    has_levels: false,
+    weights: &[("write", 3), ("read", 5), ("cas", 2)],
+    settings: &["keys", "uses-per-key", "value-bytes"],
+    create: |mix| {
+        let weights = mix.weights(LIN_KV.weights);
+        Box::new(LinKv { keys: Keys::new(mix), values: mix.values(), weights, last: BTreeMap::new() })
+    },
+};
+
+struct LinKv {
     keys: Keys,
-    value: u64,
+    values: Values,
+    weights: Weights,
     /// The value of each key that was acknowledged last, as a guess for the next compare-and-set.
     last: BTreeMap<String, Value>,
 }
@@ -19,32 +33,19 @@ pub(super) struct LinKv {
 impl Workload for LinKv {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
         let key = self.keys.pick(rng);
-        let draw = rng.random_range(0..10);
-        if draw < 5 {
+        let kind = self.weights.draw(rng);
+        if kind == "read" {
             return read(key);
         }
-        self.value += 1;
-        let (value, name) = (self.value, key.to_string());
-        let last = self.last.get(&name).filter(|_| draw < 7);
-        let (f, recorded, request) = match last {
-            Some(from) => {
-                ("cas", json!([from, value]), json!({ "type": "cas", "key": key, "from": from, "to": value }))
-            }
-            None => ("write", value.into(), json!({ "type": "write", "key": key, "value": value })),
+        let (value, name) = (self.values.next(), key.to_string());
+        let Some(from) = self.last.get(&name).filter(|_| kind == "cas") else {
+            let message = json!({ "type": "write", "key": key, "value": value });
+            return Request::new("write", Some(name), value, message);
         };
-        let result = if f == "cas" {
-            |_: &Request, _: &Body| Some(Value::Bool(true))
-        } else {
-            |_: &Request, _: &Body| Some(Value::Null)
-        };
+        let message = json!({ "type": "cas", "key": key, "from": from, "to": value });
         Request {
-            f,
-            key: Some(name),
-            value: recorded,
-            body: body(request),
-            read_only: false,
-            result,
-            more: |_, _| None,
+            result: |_, _| Some(Value::Bool(true)),
+            ..Request::new("cas", Some(name), json!([from, value]), message)
         }
     }
 
@@ -62,12 +63,8 @@ impl Workload for LinKv {
 
 fn read(key: u64) -> Request {
     Request {
-        f: "read",
-        key: Some(key.to_string()),
-        value: Value::Null,
-        body: body(json!({ "type": "read", "key": key })),
         read_only: true,
         result: |_, answer| answer.get("value").cloned(),
-        more: |_, _| None,
+        ..Request::new("read", Some(key.to_string()), Value::Null, json!({ "type": "read", "key": key }))
     }
 }

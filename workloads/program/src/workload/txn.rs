@@ -1,38 +1,55 @@
 //! `txn-list-append` and `txn-rw-register`: transactions of a few reads and writes.
 
-use super::{Request, Workload, keys::Keys};
+use super::{
+    Definition, Mix, Request, Workload,
+    keys::Keys,
+    mix::{Values, Weights},
+};
 use crate::message::{Body, body};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
-/// Maximum number of steps of a transaction.
-const STEPS_MAX: usize = 4;
+pub(super) const LIST_APPEND: Definition = Definition {
+    name: "txn-list-append",
+    about: "transactions on lists are strictly serializable",
+    judged_as: "append",
+    has_levels: true,
+    weights: &[("append", 1), ("r", 1)],
+    settings: &["keys", "uses-per-key", "steps", "value-bytes"],
+    create: |mix| create(mix, &LIST_APPEND),
+};
 
-/// Generates transactions. Every written value is new, so a read tells which write it saw.
-#[derive(Debug)]
-pub(super) struct Txn {
+pub(super) const RW_REGISTER: Definition = Definition {
+    name: "txn-rw-register",
+    about: "transactions on registers are strictly serializable",
+    judged_as: "rw-register",
+    weights: &[("w", 1), ("r", 1)],
+    create: |mix| create(mix, &RW_REGISTER),
+    ..LIST_APPEND
+};
+
+struct Txn {
     keys: Keys,
-    value: u64,
-    /// Name of the step that writes.
-    write: &'static str,
+    values: Values,
+    /// Weights of the kinds of steps.
+    weights: Weights,
+    steps_max: usize,
 }
 
-impl Txn {
-    pub(super) fn new(write: &'static str) -> Txn {
-        Txn { keys: Keys::default(), value: 0, write }
-    }
+fn create(mix: &Mix, definition: &Definition) -> Box<dyn Workload> {
+    let weights = mix.weights(definition.weights);
+    Box::new(Txn { keys: Keys::new(mix), values: mix.values(), weights, steps_max: mix.steps() })
 }
 
 impl Workload for Txn {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
-        let steps = (0..rng.random_range(1..=STEPS_MAX)).map(|_| {
+        let steps = (0..rng.random_range(1..=self.steps_max)).map(|_| {
             let key = self.keys.pick(rng);
-            if rng.random_bool(0.5) {
-                return json!(["r", key, null]);
+            match self.weights.draw(rng) {
+                "r" => json!(["r", key, null]),
+                write => json!([write, key, self.values.next()]),
             }
-            self.value += 1;
-            json!([self.write, key, self.value])
         });
         request(steps.collect())
     }

@@ -1,28 +1,26 @@
 //! `unique-ids`: nodes generate ids.
 
-use super::{Request, Workload};
-use crate::message::body;
+use super::{Definition, Request, Workload};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
-/// Asks for ids.
-#[derive(Debug)]
-pub(super) struct UniqueIds;
+pub(super) const UNIQUE_IDS: Definition = Definition {
+    name: "unique-ids",
+    about: "no id is generated twice",
+    judged_as: "unique-ids",
+    has_levels: false,
+    weights: &[],
+    settings: &[],
+    create: |_| Box::new(UniqueIds),
+};
+
+struct UniqueIds;
 
 impl Workload for UniqueIds {
     fn next(&mut self, _rng: &mut ChaCha8Rng) -> Request {
         Request {
-            f: "generate",
-            key: None,
-            value: Value::Null,
-            body: body(json!({ "type": "generate" })),
-            read_only: false,
             result: |_, answer| answer.get("id").cloned(),
-            more: |_, _| None,
+            ..Request::new("generate", None, Value::Null, json!({ "type": "generate" }))
         }
-    }
-
-    fn final_reads(&self) -> Vec<Request> {
-        Vec::new()
     }
 }

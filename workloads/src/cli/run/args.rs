@@ -83,9 +83,9 @@ pub(in crate::cli) struct RunArgs {
     /// Time under load: 60s, 2m, 1m30s; default: 25s, or as set by the profile.
     #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
     pub(super) time_limit: Option<Duration>,
-    /// Operations per second.
-    #[arg(long, value_name = "PER_S", default_value = "300")]
-    pub(super) rate: Rate,
+    /// Operations per second [default: 300].
+    #[arg(long, value_name = "PER_S")]
+    pub(super) rate: Option<Rate>,
     /// Number of client processes per workload.
     #[arg(long, alias = "clients", value_name = "N", default_value_t = 9)]
     pub(super) concurrency: usize,
@@ -199,6 +199,10 @@ pub(super) enum SystemArg {
 impl RunArgs {
     pub(super) fn nodes(&self) -> usize {
         self.nodes.unwrap_or(3)
+    }
+
+    pub(super) fn rate(&self) -> Rate {
+        self.rate.or(Rate::new(300)).expect("the default is not 0")
     }
 
     pub(super) fn time_limit(&self) -> Duration {

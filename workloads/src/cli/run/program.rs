@@ -9,11 +9,11 @@ use super::{
 use crate::{
     cli::{Failure, duration, level, log, out, settings::Settings},
     cluster::Kind,
-    report,
+    report::{self, Conclusion},
     runner::{ProgramRun, RunError, run_program},
 };
 use checker::isolation::levels::STRONGEST;
-use program::{Conditions, Fault, System, WorkloadName};
+use program::{Conditions, Fault, Mix, System, WorkloadName, Workloads};
 use std::{
     collections::BTreeSet,
     io::Write,
@@ -22,14 +22,15 @@ use std::{
 
 /// Arguments for programs and system files only.
 #[derive(Clone, Debug, PartialEq, clap::Args)]
+#[command(group(clap::ArgGroup::new("subject").args(["program", "system_file", "compose_file"])))]
 pub(super) struct ProgramArgs {
     /// Test a program that speaks Maelstrom's protocol: messages as lines of JSON on standard input and output. Every
-    /// node runs it. --workload names one of the protocol's workloads, and --faults some of kill, kill-all, pause and
+    /// node runs it. --workload names some of the protocol's workloads, and --faults some of kill, kill-all, pause and
     /// partition [default: none].
     #[arg(long, alias = "bin", value_name = "FILE")]
     pub(super) program: Option<PathBuf>,
     /// Test a store of any kind: the TOML file says how its nodes start, and which adapter passes requests on to them.
-    /// `assay init` writes such a file. --workload and --faults are those of --program.
+    /// `assay init` writes such a file. --workload and --faults are those of --program [default: as in the file].
     #[arg(long, value_name = "FILE", conflicts_with = "program")]
     pub(super) system_file: Option<PathBuf>,
     /// Test a store in a compose file, which stays as it is: it is started as a project of its own, and removed at the end.
@@ -39,6 +40,13 @@ pub(super) struct ProgramArgs {
     /// Services of the --compose-file that faults hit, separated by commas.
     #[arg(long, value_name = "SERVICES", value_delimiter = ',', requires = "compose_file")]
     nodes_from: Vec<String>,
+    /// Further services of the --compose-file that faults hit and that need no adapter, such as an application.
+    #[arg(long, value_name = "SERVICES", value_delimiter = ',', requires = "compose_file")]
+    targets: Vec<String>,
+    /// TOML file with a table for each workload that sets its mix of requests, keys, values and rate; for --program,
+    /// --system-file and --compose-file.
+    #[arg(long, value_name = "FILE", requires = "subject")]
+    workload_file: Option<PathBuf>,
     /// Program that passes requests on to the services of the --compose-file. One runs for each of --nodes-from.
     #[arg(long, value_name = "FILE", requires = "compose_file")]
     adapter: Option<PathBuf>,
@@ -88,24 +96,42 @@ impl ProgramArgs {
 }
 
 impl RunArgs {
+    /// The workloads to run, with their settings: those of --workload, or else all that the files have.
+    fn program_workloads(&self, system: Option<&System>) -> Result<Vec<(WorkloadName, Mix)>, Failure> {
+        let Workloads(tables) = match &self.of_program.workload_file {
+            Some(file) => {
+                Workloads::read(file).map_err(|error| Failure::Usage(format!("--workload-file: {error}")))?
+            }
+            None => system.map(|system| system.workloads.clone()).unwrap_or_default(),
+        };
+        let names: Result<BTreeSet<WorkloadName>, String> = match self.workload.as_str() {
+            "all" if tables.is_empty() => {
+                let names = WorkloadName::ALL.map(WorkloadName::name).join(", ");
+                Err(format!("{} needs --workload, one of {names}", self.subject_flag()))
+            }
+            "all" => Ok(tables.keys().copied().collect()),
+            names => names
+                .split(',')
+                .map(|name| name.trim().parse().map_err(|error| format!("--workload: {error}")))
+                .collect(),
+        };
+        let names = names.map_err(Failure::Usage)?.into_iter();
+        Ok(names.map(|name| (name, tables.get(&name).cloned().unwrap_or_default())).collect())
+    }
+
     /// The settings of a run of `program`, and the level to check against. The folders are set later.
     fn program_config(
         &self,
         program: &Path,
         system: Option<(System, Kind)>,
+        (workload, mix): (WorkloadName, Mix),
         seed: u64,
     ) -> Result<(program::Config, Option<&'static str>), Failure> {
-        let names = WorkloadName::ALL.map(WorkloadName::name).join(", ");
-        let workload = match self.workload.as_str() {
-            "all" => Err(format!("{} needs --workload, one of {names}", self.subject_flag())),
-            name => name.parse().map_err(|error| format!("--workload: {error}")),
-        };
-        let workload: WorkloadName = workload.map_err(Failure::Usage)?;
-        let names = self.faults.as_deref().unwrap_or("none").split(',').map(str::trim);
-        let faults: Result<BTreeSet<Fault>, String> = match names.clone().collect::<Vec<_>>()[..] {
-            ["none"] => Ok(BTreeSet::new()),
-            ["all"] => Ok(Fault::ALL.into()),
-            _ => names.map(str::parse).collect(),
+        let faults: Result<BTreeSet<Fault>, String> = match self.faults.as_deref() {
+            None => Ok(system.iter().flat_map(|(system, _)| &system.faults).copied().collect()),
+            Some("none") => Ok(BTreeSet::new()),
+            Some("all") => Ok(Fault::ALL.into()),
+            Some(names) => names.split(',').map(|name| name.trim().parse()).collect(),
         };
         let mut faults = faults.map_err(|error| Failure::Usage(format!("--faults: {error}")))?;
         let compose =
@@ -116,7 +142,11 @@ impl RunArgs {
             (None, None) => self.nodes(),
         };
         let is_local = matches!(system, Some((_, Kind::Local)));
-        if (nodes == 1 || is_local) && self.asks_for_all() {
+        let targets = self.of_program.targets.clone();
+        let is_alone = nodes + targets.len() == 1;
+        if (is_alone && self.faults.is_none())
+            || ((is_alone || is_local) && self.faults.as_deref() == Some("all"))
+        {
             faults.remove(&Fault::Partition);
         }
         let promised = system.as_ref().and_then(|(system, _)| system.promises.get(&workload));
@@ -131,6 +161,7 @@ impl RunArgs {
             program: program.to_owned(),
             system,
             compose,
+            targets,
             workload,
             nodes,
             conditions: Conditions {
@@ -141,7 +172,8 @@ impl RunArgs {
             faults: faults.into_iter().collect(),
             fault_time: self.fault_time,
             time_limit: self.time_limit(),
-            rate_per_s: self.rate.per_s(),
+            rate_per_s: mix.rate_per_s().filter(|_| self.rate.is_none()).unwrap_or(self.rate().per_s()),
+            mix,
             concurrency: self.concurrency,
             deadline: self.deadline,
             seed,
@@ -177,11 +209,6 @@ impl RunArgs {
             ),
             (compose_file.is_some() && self.cluster != ClusterArg::Auto, "--cluster", what_runs),
             (compose_file.is_some() && self.nodes.is_some(), "--nodes", "--nodes-from names the nodes"),
-            (
-                self.cluster == ClusterArg::Compose,
-                "--cluster compose",
-                "its servers are processes; use netns or local",
-            ),
             (self.system != SystemArg::Assay, "--system", what_runs),
             (self.etcd_bin.is_some(), "--etcd-bin", what_runs),
             (self.txn_revisions.is_some(), "--txn-revisions", own_store),
@@ -227,6 +254,12 @@ impl RunArgs {
         for (name, value) in &self.of_program.env {
             flag("env", format!("{name}={value}"));
         }
+        if !config.targets.is_empty() {
+            flag("targets", config.targets.join(","));
+        }
+        if let Some(file) = &self.of_program.workload_file {
+            flag("workload-file", file.display().to_string());
+        }
         if let Some(model) = model {
             flag("model", model.to_owned());
         }
@@ -253,42 +286,60 @@ impl RunArgs {
     }
 }
 
-/// Tests a program or a store once.
+/// Tests a program or a store, with one run for each workload.
 pub(super) fn run(args: &RunArgs, program: &Path, own_program: &str) -> Result<u8, Failure> {
     args.refuse_others()?;
     let usage = |error: &dyn std::fmt::Display| Failure::Usage(format!("{}: {error}", args.subject_flag()));
     let mut notes = Vec::new();
     let system = match args.of_program.system()? {
+        Some(system) if system.image.is_some() && args.cluster == ClusterArg::Auto => {
+            Some((system, Kind::Compose))
+        }
         Some(system) => Some((system, kind(args.cluster, &mut notes)?)),
         None => None,
     };
     let seed = args.seed.unwrap_or_else(|| fresh_number() % 1_000_000_000);
-    let (config, model) = args.program_config(program, system, seed)?;
-    // Checked before any folder is created.
-    config.check().map_err(|error| match error {
-        program::RunError::Program(..) if config.compose.is_some() => {
-            Failure::Usage(format!("--adapter: {error}"))
-        }
-        error => usage(&error),
-    })?;
-    let dir = out::make(args.out.as_deref(), config.workload.name())?;
+    // All runs are checked before any folder is created.
+    let mut runs = Vec::new();
+    for workload in args.program_workloads(system.as_ref().map(|(system, _)| system))? {
+        let (config, model) = args.program_config(program, system.clone(), workload, seed)?;
+        config.check().map_err(|error| match error {
+            program::RunError::Program(..) if config.compose.is_some() => {
+                Failure::Usage(format!("--adapter: {error}"))
+            }
+            error => usage(&error),
+        })?;
+        runs.push((config, model));
+    }
     log();
-    let _ = writeln!(std::io::stderr(), "seed {seed}, results in {}", dir.display());
-    let run = ProgramRun {
-        command: command(own_program, &args.program_words(&config, model)),
-        config,
-        model,
-        out: dir.clone(),
-        notes,
-        quiet: false,
-    };
-    let results = with_runtime(async |stop| {
-        run_program(run, stop).await.map_err(|error| match error {
-            RunError::Usage(text) => usage(&text),
-            RunError::Report(_) => Failure::Unknown(error.to_string()),
-        })
+    let are_several = runs.len() > 1;
+    let verdicts = with_runtime(async |stop| {
+        let mut verdicts = Vec::new();
+        for (config, model) in runs {
+            let name = config.workload.name();
+            if stop.is_stopped() {
+                verdicts.push((name, Conclusion::Unknown));
+                continue;
+            }
+            let dir = args.out.as_ref().map(|out| if are_several { out.join(name) } else { out.clone() });
+            let dir = out::make(dir.as_deref(), name)?;
+            let _ = writeln!(std::io::stderr(), "seed {seed}, results in {}", dir.display());
+            let command = command(own_program, &args.program_words(&config, model));
+            let run =
+                ProgramRun { command, config, model, out: dir.clone(), notes: notes.clone(), quiet: false };
+            let results = run_program(run, stop.clone()).await.map_err(|error| match error {
+                RunError::Usage(text) => usage(&text),
+                RunError::Report(_) => Failure::Unknown(error.to_string()),
+            })?;
+            tell_ci(&report::summary(&results));
+            super::print_results(args.format, &results, &dir)?;
+            verdicts.push((name, results.verdict));
+        }
+        Ok(verdicts)
     })?;
-    tell_ci(&report::summary(&results));
-    super::print_results(args.format, &results, &dir)?;
-    Ok(results.verdict.exit_code())
+    if are_several {
+        let all: Vec<String> = verdicts.iter().map(|(name, verdict)| format!("{name} {verdict}")).collect();
+        let _ = writeln!(std::io::stderr(), "\nall workloads: {}", all.join(", "));
+    }
+    Ok(verdicts.into_iter().map(|(_, verdict)| verdict).max().unwrap_or(Conclusion::Unknown).exit_code())
 }

@@ -77,7 +77,7 @@ pub(super) fn words(args: &RunArgs, target: &Target, seed: u64) -> Vec<String> {
         flag("txn-rewrites", which.get_name());
     }
     flag("time-limit", &duration::format(args.time_limit()));
-    flag("rate", &args.rate.to_string());
+    flag("rate", &args.rate().to_string());
     flag("concurrency", &args.concurrency.to_string());
     flag("deadline", &duration::format(args.deadline));
     if let Some(deadline) = args.impatient {

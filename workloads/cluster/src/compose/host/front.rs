@@ -95,16 +95,12 @@ impl Front {
 
     /// Creates the machines and the harness on a free subnet.
     async fn start(&self, project: &Project, owner: &Owner, socket: &str) -> Result<(), ClusterError> {
-        let used = used_subnets().await?;
+        let used = subnet::used().await?;
         let nodes: Vec<String> = (1..=self.nodes).map(|number| format!("n{number}")).collect();
         let mut arguments = vec!["up", "--detach", "--no-deps"];
         arguments.extend(nodes.iter().map(String::as_str));
         arguments.push("harness");
-        let mut outcome = Err(ClusterError::Docker {
-            doing: "looking for a free subnet".to_owned(),
-            message: format!("all are taken: {used:?}"),
-            remedy: "remove docker networks that nobody uses (docker network prune)".to_owned(),
-        });
+        let mut outcome = Err(subnet::exhausted(&used));
         for subnet in subnet::free(&used, u64::from(std::process::id())).take(SUBNETS_TRIED) {
             outcome = project.compose(&self.variables(owner, subnet, socket)?, &arguments).await.map(drop);
             match &outcome {
@@ -254,17 +250,6 @@ async fn enough_disk() -> Result<(), ClusterError> {
         message: format!("only {} MiB are free, of {} that a run may need", free >> 20, DISK_FREE_MIN >> 20),
         remedy: "make room (docker system prune)".to_owned(),
     })
-}
-
-/// Subnets in use by docker's networks and by this machine's routes.
-async fn used_subnets() -> Result<Vec<Subnet>, ClusterError> {
-    let networks = docker(["network", "ls", "--quiet"]).await?;
-    let format = "{{range .IPAM.Config}}{{.Subnet}} {{end}}";
-    let inspect = ["network", "inspect", "--format", format].into_iter().chain(networks.split_whitespace());
-    let subnets = docker(inspect).await?;
-    let mut used: Vec<Subnet> = subnets.split_whitespace().filter_map(Subnet::parse).collect();
-    used.extend(subnet::routed(&fs::read_to_string("/proc/net/route").unwrap_or_default()));
-    Ok(used)
 }
 
 /// Quotes a word so that compose parses it as one word.

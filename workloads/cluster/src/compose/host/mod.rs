@@ -10,4 +10,5 @@ mod watchdog;
 
 pub use front::Front;
 pub use services::Services;
+pub use subnet::free_subnet;
 pub use watchdog::{SUBCOMMAND as WATCHDOG, watch};

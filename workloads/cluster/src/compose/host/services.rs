@@ -2,12 +2,16 @@
 //! of its services. The file is not changed.
 
 use super::{
-    super::labels::{COMPOSE_PROJECT, COMPOSE_SERVICE},
+    super::{
+        images::Image,
+        labels::{COMPOSE_PROJECT, COMPOSE_SERVICE},
+    },
     docker::{Compose, docker},
     project::Project,
     watchdog::{self, Watchdog},
 };
 use crate::{ClusterError, tool::run};
+use nix::unistd::geteuid;
 use serde_json::Value;
 use std::{
     fmt::Write,
@@ -49,7 +53,7 @@ impl Services {
         match services.bring_up(file, nodes).await {
             Ok(()) => Ok(services),
             Err(error) => {
-                let error = match services.troubles().await {
+                let error = match services.troubles(&[]).await {
                     Ok(troubles) if !troubles.is_empty() => {
                         ClusterError::Spec(format!("{error}\n{}", troubles.join("\n")))
                     }
@@ -61,25 +65,29 @@ impl Services {
         }
     }
 
-    /// Describes the containers that do not run well, with the end of their logs.
-    async fn troubles(&self) -> Result<Vec<String>, ClusterError> {
+    /// The service, id and description of each container of the project.
+    async fn containers(&self) -> Result<Vec<(String, String, Value)>, ClusterError> {
         let filter = format!("label={COMPOSE_PROJECT}={}", self.project.name());
-        let containers = docker(["ps", "--all", "--quiet", "--filter", &filter]).await?;
-        let mut troubles = Vec::new();
-        for container in containers.split_whitespace() {
+        let mut all = Vec::new();
+        for container in docker(["ps", "--all", "--quiet", "--filter", &filter]).await?.split_whitespace() {
             let found = inspect(container).await?;
-            let (service, state) = (&found["Config"]["Labels"][COMPOSE_SERVICE], &found["State"]);
-            let health = state["Health"]["Status"].as_str().unwrap_or("healthy");
-            let status = state["Status"].as_str().unwrap_or_default();
-            if status == "created" || (status == "running" && health != "unhealthy") {
-                continue;
+            let service = found["Config"]["Labels"][COMPOSE_SERVICE].as_str().unwrap_or(container);
+            all.push((service.to_owned(), container.to_owned(), found));
+        }
+        Ok(all)
+    }
+
+    /// Describes the services that failed, were restarted or are unhealthy, with the end of their logs.
+    ///
+    /// # Errors
+    /// Docker's error.
+    pub async fn troubles(&self, except: &[String]) -> Result<Vec<String>, ClusterError> {
+        let mut troubles = Vec::new();
+        for (service, container, found) in self.containers().await? {
+            if let Some(trouble) = trouble(&found).filter(|_| !except.contains(&service)) {
+                let log = log_end(&container).await;
+                troubles.push(format!("the service `{service}` {trouble}; its log ends: {log}"));
             }
-            let log = log_end(container).await;
-            let now = if status == "running" { health } else { status };
-            troubles.push(format!(
-                "the service `{}` is {now}; its log ends: {log}",
-                service.as_str().unwrap_or("?")
-            ));
         }
         Ok(troubles)
     }
@@ -131,21 +139,29 @@ impl Services {
         self.state(node).await
     }
 
-    /// Starts a killed container again. Its address must stay the same, since clients know it.
+    /// Starts a killed container again. Docker may give it other addresses.
     ///
     /// # Errors
-    /// Docker's error, or another address.
-    pub async fn restart(&self, node: usize) -> Result<(), ClusterError> {
-        let Node { service, container, addresses: before } = &self.nodes[node];
-        docker(["start", container]).await?;
-        let now = addresses(&inspect(container).await?);
-        if now == *before {
-            return Ok(());
+    /// Docker's error.
+    pub async fn restart(&mut self, node: usize) -> Result<(), ClusterError> {
+        let node = &mut self.nodes[node];
+        docker(["start", &node.container]).await?;
+        let now = addresses(&inspect(&node.container).await?);
+        // A container that has ended again has none.
+        if !now.is_empty() {
+            node.addresses = now;
         }
-        Err(ClusterError::Spec(format!(
-            "`{service}` got the address {now:?} after a kill, and had {before:?}; fix it in the compose file \
-             (ipv4_address)"
-        )))
+        Ok(())
+    }
+
+    /// Returns whether a script for `sh` succeeds in a node's container.
+    pub async fn succeeds(&self, node: usize, script: &str) -> bool {
+        docker(["exec", &self.nodes[node].container, "sh", "-euc", script]).await.is_ok()
+    }
+
+    /// The last lines of a node's log, in one line.
+    pub async fn log_end(&self, node: usize) -> String {
+        log_end(&self.nodes[node].container).await
     }
 
     /// Freezes or continues a node's container. Returns its state as docker shows it.
@@ -170,8 +186,23 @@ impl Services {
         })
     }
 
-    /// Drops all packets between two groups of nodes. The rules are in the containers' own network namespaces, which only
-    /// root can enter, and disappear with them.
+    /// Checks that this user can cut links.
+    ///
+    /// # Errors
+    /// If the user is not root, and the image with iptables is missing.
+    pub async fn check_partitions() -> Result<(), ClusterError> {
+        let image = Image::harness();
+        if geteuid().is_root() || docker(["image", "inspect", &image.name]).await.is_ok() {
+            return Ok(());
+        }
+        Err(ClusterError::Spec(format!(
+            "a partition needs root, or an image with iptables; {}",
+            image.missing()
+        )))
+    }
+
+    /// Drops all packets between two groups of nodes. The rules are in the containers' own network namespaces, and
+    /// disappear with them.
     ///
     /// # Errors
     /// If a namespace cannot be entered.
@@ -208,24 +239,31 @@ impl Services {
         Ok(count(&saved))
     }
 
-    /// Runs a program in the network namespace of a node.
+    /// Runs a program in the network namespace of a node. Only root can enter it; other users start a container in it.
     async fn inside(&self, node: usize, program: &[&str], input: &str) -> Result<String, ClusterError> {
-        let pid = inspect(&self.nodes[node].container).await?["State"]["Pid"].to_string();
+        let container = &self.nodes[node].container;
+        if !geteuid().is_root() {
+            let mut command = Command::new("docker");
+            command.args(["run", "--rm", "--interactive", "--cap-add", "NET_ADMIN", "--entrypoint", ""]);
+            command.arg(format!("--network=container:{container}")).arg(Image::harness().name);
+            return run(command.args(program), input).await;
+        }
+        let pid = inspect(container).await?["State"]["Pid"].to_string();
         run(Command::new("nsenter").args(["--target", &pid, "--net", "--"]).args(program), input).await
     }
 
-    /// Writes the output of each node's container to a file.
+    /// Appends the output of each container to the file of its service.
     ///
     /// # Errors
     /// Docker's error, or that of the file.
-    pub async fn save_logs(&self, file: impl Fn(usize) -> PathBuf) -> Result<(), ClusterError> {
-        for (number, node) in self.nodes.iter().enumerate() {
-            let path = file(number);
+    pub async fn save_logs(&self, file: impl Fn(&str) -> PathBuf) -> Result<(), ClusterError> {
+        for (service, container, _) in self.containers().await? {
+            let path = file(&service);
             let failed = || ClusterError::io(format!("writing {}", path.display()));
-            let log = std::fs::File::create(&path).map_err(failed())?;
+            let log = std::fs::File::options().create(true).append(true).open(&path).map_err(failed())?;
             let errors = log.try_clone().map_err(failed())?;
             let mut command = tokio::process::Command::new("docker");
-            command.args(["logs", &node.container]).stdout(log).stderr(errors).kill_on_drop(true);
+            command.args(["logs", &container]).stdout(log).stderr(errors).kill_on_drop(true);
             command.status().await.map_err(failed())?;
         }
         Ok(())
@@ -239,6 +277,18 @@ impl Services {
         let removed = self.project.remove().await;
         self.watchdog.dismiss();
         removed
+    }
+}
+
+/// Describes a container that does not run well. A job that ended with status 0 is fine.
+fn trouble(container: &Value) -> Option<String> {
+    let (state, restarts) = (&container["State"], &container["RestartCount"]);
+    if restarts.as_u64() > Some(0) {
+        Some(format!("was restarted by docker (restarts: {restarts})"))
+    } else if state["Status"] != "running" {
+        (state["ExitCode"] != 0).then(|| format!("ended with status {}", state["ExitCode"]))
+    } else {
+        (state["Health"]["Status"] == "unhealthy").then(|| "is unhealthy".to_owned())
     }
 }
 

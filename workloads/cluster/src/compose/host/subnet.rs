@@ -1,6 +1,8 @@
 //! Finds an unused subnet.
 
-use std::{fmt, net::Ipv4Addr};
+use super::docker::docker;
+use crate::ClusterError;
+use std::{fmt, fs, net::Ipv4Addr};
 
 /// The first two bytes of the ranges from which /24 subnets are taken. They are private (RFC 1918) and rarely used.
 const RANGES: [[u8; 2]; 3] = [[10, 213], [172, 31], [192, 168]];
@@ -39,6 +41,34 @@ impl fmt::Debug for Subnet {
     }
 }
 
+/// Returns the first three numbers of a /24 subnet that neither docker nor this machine uses.
+///
+/// # Errors
+/// If docker does not answer, or all subnets are taken.
+pub async fn free_subnet() -> Result<String, ClusterError> {
+    let used = used().await?;
+    free(&used, u64::from(std::process::id())).next().map(Subnet::prefix).ok_or_else(|| exhausted(&used))
+}
+
+/// Subnets in use by docker's networks and by this machine's routes.
+pub(super) async fn used() -> Result<Vec<Subnet>, ClusterError> {
+    let networks = docker(["network", "ls", "--quiet"]).await?;
+    let format = "{{range .IPAM.Config}}{{.Subnet}} {{end}}";
+    let inspect = ["network", "inspect", "--format", format].into_iter().chain(networks.split_whitespace());
+    let subnets = docker(inspect).await?;
+    let mut used: Vec<Subnet> = subnets.split_whitespace().filter_map(Subnet::parse).collect();
+    used.extend(routed(&fs::read_to_string("/proc/net/route").unwrap_or_default()));
+    Ok(used)
+}
+
+pub(super) fn exhausted(used: &[Subnet]) -> ClusterError {
+    ClusterError::Docker {
+        doing: "looking for a free subnet".to_owned(),
+        message: format!("all are taken: {used:?}"),
+        remedy: "remove unused docker networks (docker network prune)".to_owned(),
+    }
+}
+
 /// Subnets that overlap none of the `used` ones. `choice` selects the first one, so that simultaneous runs rarely try
 /// the same.
 pub(super) fn free(used: &[Subnet], choice: u64) -> impl Iterator<Item = Subnet> {
@@ -56,7 +86,7 @@ pub(super) fn free(used: &[Subnet], choice: u64) -> impl Iterator<Item = Subnet>
 /// Subnets to which this machine has routes, from the content of /proc/net/route. After a header line, fields 2 and 8
 /// are destination and mask, as hexadecimal digits in the machine's byte order. Default routes are ignored. Source:
 /// proc(5), linux/net/ipv4/fib_trie.c.
-pub(super) fn routed(table: &str) -> Vec<Subnet> {
+fn routed(table: &str) -> Vec<Subnet> {
     let route = |line: &str| {
         let fields: Vec<&str> = line.split_whitespace().collect();
         let number = |index: usize| u32::from_str_radix(fields.get(index)?, 16).ok().map(u32::from_be);

@@ -1,0 +1,48 @@
+//! Reads TOML files. Errors name the line, and the nearest known word after a typo.
+
+use checker::text_file;
+use serde::de::DeserializeOwned;
+use std::{fmt, path::Path};
+
+/// Minimum similarity of a word that is suggested instead of a wrong one, from 0 to 1.
+const SIMILAR: f64 = 0.5;
+
+/// Why a system file or a workload file cannot be used, with the remedy.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SystemError(pub(crate) String);
+
+impl fmt::Display for SystemError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for SystemError {}
+
+/// `remedy` is the advice for a file that cannot be read.
+pub(crate) fn read<T: DeserializeOwned>(path: &Path, remedy: &str) -> Result<T, SystemError> {
+    let error = |text: String| SystemError(format!("{}: {text}", path.display()));
+    let text = text_file::read(path).map_err(|why| error(format!("{why}; {remedy}")))?;
+    toml::from_str(&text)
+        .map_err(|why| error(format!("{}{}", why.to_string().trim_end(), suggestion(why.message()))))
+}
+
+/// Formats an error in serde's words for unknown fields.
+pub(crate) fn unknown<'a>(what: &str, name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
+    let known: Vec<String> = known.into_iter().map(|known| format!("`{known}`")).collect();
+    format!("unknown {what} `{name}`, expected one of {}", known.join(", "))
+}
+
+/// Suggests a known word for an unknown one, if there is a similar one. The text has the unknown word in the first
+/// backticks, and the known ones in the others, as in serde's errors.
+pub(crate) fn suggestion(text: &str) -> String {
+    let words: Vec<&str> = text.split('`').skip(1).step_by(2).collect();
+    let Some((unknown, known)) = words.split_first().filter(|_| text.starts_with("unknown ")) else {
+        return String::new();
+    };
+    let similar = known.iter().map(|known| (strsim::normalized_damerau_levenshtein(unknown, known), known));
+    match similar.max_by(|(one, _), (other, _)| one.total_cmp(other)) {
+        Some((similarity, known)) if similarity >= SIMILAR => format!("; did you mean `{known}`?"),
+        Some(_) | None => String::new(),
+    }
+}

@@ -1,0 +1,99 @@
+//! The parts of a workload: its definition, its generator, and its requests.
+
+use super::mix::Mix;
+use crate::message::{Body, body};
+use checker::history::event::OpError;
+use rand_chacha::ChaCha8Rng;
+use serde_json::Value;
+
+/// The facts about a workload that a run needs.
+pub(super) struct Definition {
+    /// The name, as in the protocol.
+    pub(super) name: &'static str,
+    /// The guarantee, in one line.
+    pub(super) about: &'static str,
+    /// The workload as which the checker judges the history.
+    pub(super) judged_as: &'static str,
+    /// Whether it can be checked against different consistency levels.
+    pub(super) has_levels: bool,
+    /// The kinds of requests with their default weights, the main write first; empty if there is only one kind.
+    pub(super) weights: &'static [(&'static str, u32)],
+    /// The fields of [`Mix`] that apply, besides the rate and the weights.
+    pub(super) settings: &'static [&'static str],
+    pub(super) create: fn(&Mix) -> Box<dyn Workload>,
+}
+
+/// A request of a client, and how it is recorded.
+#[derive(Clone, Debug)]
+pub(crate) struct Request {
+    /// The function in the history.
+    pub(crate) f: &'static str,
+    /// The key in the history.
+    pub(crate) key: Option<String>,
+    /// The argument in the history.
+    pub(crate) value: Value,
+    /// The body of the message.
+    pub(crate) body: Body,
+    /// Whether the request changes nothing, so that it has no effect without an answer.
+    pub(crate) read_only: bool,
+    /// Converts the answer to the result in the history; `None` if the answer does not fit the request.
+    pub(crate) result: fn(&Request, &Body) -> Option<Value>,
+    /// Returns the next request of a read that needs several; its results are arrays, which are joined.
+    pub(crate) more: fn(&Request, &Body) -> Option<Body>,
+}
+
+impl Request {
+    /// Creates a write whose answer has no result.
+    pub(super) fn new(f: &'static str, key: Option<String>, value: Value, message: Value) -> Request {
+        Request {
+            f,
+            key,
+            value,
+            body: body(message),
+            read_only: false,
+            result: |_, _| Some(Value::Null),
+            more: |_, _| None,
+        }
+    }
+}
+
+/// Generates the requests of one run.
+pub(crate) trait Workload: Send {
+    /// The request that every node gets after `init`.
+    fn setup(&self, _nodes: &[String]) -> Option<Body> {
+        None
+    }
+
+    /// Returns the next request of the load.
+    fn next(&mut self, rng: &mut ChaCha8Rng) -> Request;
+
+    /// Called for each request of the load that succeeded.
+    fn on_ok(&mut self, _request: &Request, _result: &Value) {}
+
+    /// Called for each request of the load that certainly had no effect.
+    fn on_fail(&mut self, _request: &Request, _error: &OpError) {}
+
+    /// Called for each request of the load whose outcome is unknown.
+    fn on_info(&mut self, _request: &Request) {}
+
+    /// Requests before the load whose results show values of an earlier run.
+    fn first_reads(&self) -> Vec<Request> {
+        self.final_reads()
+    }
+
+    /// The reads that every node gets after the faults are healed.
+    fn final_reads(&self) -> Vec<Request> {
+        Vec::new()
+    }
+
+    /// For objects whose nodes may differ for a while: whether the results of the final reads, a list per node, are
+    /// complete. `None` if nodes must never differ.
+    fn has_converged(&self, _answers: &[Vec<Value>]) -> Option<bool> {
+        None
+    }
+
+    /// For queues: a request for each queue that still lacks acknowledged elements. It takes one, or returns null.
+    fn drains(&self) -> Vec<Request> {
+        Vec::new()
+    }
+}

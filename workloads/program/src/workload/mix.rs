@@ -1,0 +1,133 @@
+//! The settings of a workload that a file can change.
+
+use crate::toml_file::unknown;
+use rand::RngExt;
+use rand_chacha::ChaCha8Rng;
+use serde::Deserialize;
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// The settings of one workload. Each has a default.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct Mix {
+    rate: Option<u32>,
+    /// Weight of each kind of request. Kinds that are left out are not sent.
+    #[serde(rename = "mix")]
+    weights: Option<BTreeMap<String, u16>>,
+    keys: Option<u32>,
+    uses_per_key: Option<u32>,
+    steps: Option<u32>,
+    value_bytes: Option<u32>,
+    amount: Option<u32>,
+}
+
+impl Mix {
+    /// Requests per second, if the file names a rate.
+    pub fn rate_per_s(&self) -> Option<u64> {
+        self.rate.map(u64::from)
+    }
+
+    /// Number of keys, logs, queues, accounts or locks in use at a time.
+    pub(super) fn keys(&self) -> usize {
+        self.keys.unwrap_or(5) as usize
+    }
+
+    /// Number of uses after which a key is replaced.
+    pub(super) fn uses_per_key(&self) -> u32 {
+        self.uses_per_key.unwrap_or(100)
+    }
+
+    /// Maximum number of steps of a transaction.
+    pub(super) fn steps(&self) -> usize {
+        self.steps.unwrap_or(4) as usize
+    }
+
+    /// Maximum size of an addition or a transfer.
+    pub(super) fn amount(&self) -> i64 {
+        self.amount.unwrap_or(5).into()
+    }
+
+    pub(super) fn values(&self) -> Values {
+        Values { last: 0, bytes: self.value_bytes }
+    }
+
+    pub(super) fn weights(&self, defaults: &[(&'static str, u32)]) -> Weights {
+        let weight = |&(kind, default): &(&'static str, u32)| match &self.weights {
+            Some(given) => (kind, given.get(kind).copied().map_or(0, u32::from)),
+            None => (kind, default),
+        };
+        Weights(defaults.iter().map(weight).collect())
+    }
+
+    /// Refuses numbers out of range, and settings and kinds of requests that the workload lacks.
+    pub(super) fn check(&self, settings: &[&str], weights: &[(&str, u32)]) -> Result<(), String> {
+        let mut known = [&["rate"], settings].concat();
+        known.extend((!weights.is_empty()).then_some("mix"));
+        let needless =
+            |name| format!("`{name}` does not apply to this workload; it has {}", known.join(", "));
+        for (name, given, max) in [
+            ("rate", self.rate, 1_000_000),
+            ("keys", self.keys, 1000),
+            ("uses-per-key", self.uses_per_key, 1_000_000),
+            ("steps", self.steps, 100),
+            ("value-bytes", self.value_bytes, 10_000),
+            ("amount", self.amount, 1_000_000),
+        ] {
+            let Some(given) = given else { continue };
+            if !known.contains(&name) {
+                return Err(needless(name));
+            }
+            if !(1..=max).contains(&given) {
+                return Err(format!("`{name}` is {given}; choose 1 to {max}"));
+            }
+        }
+        let Some(given) = &self.weights else { return Ok(()) };
+        let kinds: Vec<&str> = weights.iter().map(|(kind, _)| *kind).collect();
+        let Some(write) = kinds.first() else { return Err(needless("mix")) };
+        if let Some(kind) = given.keys().find(|kind| !kinds.contains(&kind.as_str())) {
+            return Err(unknown("request", kind, kinds));
+        }
+        match given.get(*write) {
+            None | Some(0) => {
+                Err(format!("a load without `{write}` proves nothing; give it a weight in `mix`"))
+            }
+            Some(_) => Ok(()),
+        }
+    }
+}
+
+/// The kinds of requests with their weights, of which at least one is positive.
+#[derive(Debug)]
+pub(super) struct Weights(Vec<(&'static str, u32)>);
+
+impl Weights {
+    pub(super) fn draw(&self, rng: &mut ChaCha8Rng) -> &'static str {
+        let mut left = rng.random_range(0..self.0.iter().map(|(_, weight)| weight).sum::<u32>());
+        for &(kind, weight) in &self.0 {
+            if left < weight {
+                return kind;
+            }
+            left -= weight;
+        }
+        unreachable!("the number is below the sum of the weights")
+    }
+}
+
+/// Values to write. Each is new, so a read tells which write it saw.
+#[derive(Debug)]
+pub(super) struct Values {
+    last: u64,
+    /// Length of the values if they are strings; `None` for integers.
+    bytes: Option<u32>,
+}
+
+impl Values {
+    pub(super) fn next(&mut self) -> Value {
+        self.last += 1;
+        match self.bytes {
+            Some(bytes) => format!("v{:0width$}", self.last, width = bytes as usize - 1).into(),
+            None => self.last.into(),
+        }
+    }
+}

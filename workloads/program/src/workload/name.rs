@@ -1,0 +1,98 @@
+//! The list of workloads.
+
+use super::{
+    Definition, Mix, Workload, bank, counter, echo, grow_only_set, kafka, lin_kv, lock, queue, txn,
+    unique_ids,
+};
+use crate::toml_file::unknown;
+use serde::{Deserialize, Deserializer, de::Error as _};
+use std::{fmt, str::FromStr};
+
+macro_rules! workloads {
+    ($($name:ident = $definition:path,)*) => {
+        /// The names of the workloads.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum WorkloadName {
+            $($name,)*
+        }
+
+        impl WorkloadName {
+            pub const ALL: [WorkloadName; [$(stringify!($name)),*].len()] = [$(WorkloadName::$name),*];
+
+            pub(super) fn definition(self) -> &'static Definition {
+                match self {
+                    $(WorkloadName::$name => &$definition,)*
+                }
+            }
+        }
+    };
+}
+
+workloads! {
+    Echo = echo::ECHO,
+    UniqueIds = unique_ids::UNIQUE_IDS,
+    Broadcast = grow_only_set::BROADCAST,
+    GSet = grow_only_set::G_SET,
+    GCounter = counter::G_COUNTER,
+    PnCounter = counter::PN_COUNTER,
+    LinKv = lin_kv::LIN_KV,
+    TxnListAppend = txn::LIST_APPEND,
+    TxnRwRegister = txn::RW_REGISTER,
+    Kafka = kafka::KAFKA,
+    Queue = queue::QUEUE,
+    TotalQueue = queue::TOTAL_QUEUE,
+    Bank = bank::BANK,
+    Lock = lock::LOCK,
+}
+
+impl WorkloadName {
+    /// The name, as in the protocol.
+    pub fn name(self) -> &'static str {
+        self.definition().name
+    }
+
+    /// The guarantee, in one line.
+    pub fn about(self) -> &'static str {
+        self.definition().about
+    }
+
+    /// Whether it can be checked against different consistency levels.
+    pub fn has_levels(self) -> bool {
+        self.definition().has_levels
+    }
+
+    /// The workload as which the checker judges the history.
+    pub fn judged_as(self) -> &'static str {
+        self.definition().judged_as
+    }
+
+    pub(crate) fn create(self, mix: &Mix) -> Box<dyn Workload> {
+        (self.definition().create)(mix)
+    }
+}
+
+impl fmt::Display for WorkloadName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl FromStr for WorkloadName {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<WorkloadName, String> {
+        let found = WorkloadName::ALL.into_iter().find(|workload| workload.name() == text);
+        found.ok_or_else(|| {
+            let names = WorkloadName::ALL.map(WorkloadName::name).join(", ");
+            format!("programs have no workload `{text}`; there are {names}")
+        })
+    }
+}
+
+impl<'de> Deserialize<'de> for WorkloadName {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<WorkloadName, D::Error> {
+        let name = String::deserialize(deserializer)?;
+        let names = WorkloadName::ALL.map(WorkloadName::name);
+        name.parse().map_err(|_| D::Error::custom(unknown("workload", &name, names)))
+    }
+}

@@ -1,0 +1,77 @@
+//! `queue` and `total-queue`: every acknowledged element comes out, in any order.
+
+use super::{
+    Definition, Request, Workload,
+    mix::{Values, Weights},
+};
+use rand::RngExt;
+use rand_chacha::ChaCha8Rng;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+pub(super) const QUEUE: Definition = Definition {
+    name: "queue",
+    about: "every enqueued element is dequeued, and only once",
+    judged_as: "queue",
+    has_levels: false,
+    weights: &[("enqueue", 11), ("dequeue", 10)],
+    settings: &["keys", "value-bytes"],
+    create: |mix| {
+        let weights = mix.weights(QUEUE.weights);
+        Box::new(Queues { all: vec![Queue::default(); mix.keys()], values: mix.values(), weights })
+    },
+};
+
+pub(super) const TOTAL_QUEUE: Definition = Definition {
+    name: "total-queue",
+    about: "the same, but an element may be delivered again",
+    judged_as: "total-queue",
+    ..QUEUE
+};
+
+struct Queues {
+    all: Vec<Queue>,
+    values: Values,
+    weights: Weights,
+}
+
+/// The acknowledged operations on a queue. Elements are kept as JSON text.
+#[derive(Clone, Default)]
+struct Queue {
+    enqueued: BTreeSet<String>,
+    dequeued: BTreeSet<String>,
+}
+
+impl Workload for Queues {
+    fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
+        let key = rng.random_range(0..self.all.len());
+        if self.weights.draw(rng) == "dequeue" {
+            return dequeue(key);
+        }
+        let element = self.values.next();
+        let message = json!({ "type": "enqueue", "key": key, "element": element });
+        Request::new("enqueue", Some(key.to_string()), element, message)
+    }
+
+    fn on_ok(&mut self, request: &Request, result: &Value) {
+        let queue = &mut self.all[request.body["key"].as_u64().expect("keys are numbers") as usize];
+        match request.f {
+            "enqueue" => queue.enqueued.insert(request.value.to_string()),
+            _ => queue.dequeued.insert(result.to_string()),
+        };
+    }
+
+    fn drains(&self) -> Vec<Request> {
+        let incomplete =
+            self.all.iter().enumerate().filter(|(_, queue)| !queue.enqueued.is_subset(&queue.dequeued));
+        incomplete.map(|(key, _)| dequeue(key)).collect()
+    }
+}
+
+fn dequeue(key: usize) -> Request {
+    let message = json!({ "type": "dequeue", "key": key });
+    Request {
+        result: |_, answer| answer.get("element").cloned(),
+        ..Request::new("dequeue", Some(key.to_string()), Value::Null, message)
+    }
+}
