@@ -14,7 +14,7 @@ const fn workload(name: &'static str, meaning: &'static str) -> Workload {
 }
 
 /// All workloads, those of other tools first.
-pub const ALL: [Workload; 30] = [
+pub const ALL: [Workload; 31] = [
     workload("register", "read, write, cas and delete of registers, or get and put: linearizable"),
     workload("append", "transactions of reads and appends on lists: the level of --model"),
     workload("list-append", "the same as append"),
@@ -30,6 +30,7 @@ pub const ALL: [Workload; 30] = [
     workload("unordered-queue", "enqueue, dequeue and drain: linearizable, in any order"),
     workload("stack", "push and pop: linearizable, the newest first"),
     workload("mutex", "acquire and release: one holder at a time"),
+    workload("try-lock", "as mutex, with a new holder in each acquire: refusals are right too"),
     workload("log", "append and read by offset: linearizable"),
     workload("strings", "get, put and append of text: linearizable"),
     workload("bank", "transfer and read of all accounts: the total stays"),

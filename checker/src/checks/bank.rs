@@ -69,6 +69,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
             report(AnomalyKind::NegativeBalance, sentence, &[*id]);
         }
     }
+    anomalies.extend(super::balances::unexplained(context, &reads));
     Ok(builder.end("totals", Verdict::of(anomalies)))
 }
 

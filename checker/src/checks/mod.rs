@@ -1,4 +1,5 @@
 //! The checks. Each takes a history and returns its own result. [`all`] lists the checks of each workload.
+mod balances;
 mod bank;
 mod context;
 mod convergence;
@@ -22,6 +23,7 @@ mod register;
 mod replayed;
 mod serializable;
 mod set;
+mod try_lock;
 mod unique_ids;
 mod watch;
 
@@ -67,6 +69,7 @@ pub(crate) fn all(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>
         scenario @ ("queue" | "total-queue") => vec![queue::check(context, scenario == "total-queue")?],
         "unique-ids" => vec![unique_ids::check(context)],
         "kafka" => vec![kafka::check(context)?],
+        "try-lock" => vec![try_lock::check(context)?],
         "g2" => vec![g2::check(context)?],
         "watch" => watch_checks(context)?,
         scenario @ ("lock" | "lock-unfenced") => lock_checks(context, scenario == "lock")?,

@@ -185,7 +185,7 @@ fn effect(workload: &str, operation: &Operation) -> Effect {
                 operation.answer().is_some_and(|answer| !answer.is_null() && *answer != operation.value);
             Effect { writes: true, shows: told }
         }
-        ("mutex" | "unique-ids" | "lease" | "lock" | "lock-unfenced" | "election", _) => both,
+        ("mutex" | "try-lock" | "unique-ids" | "lease" | "lock" | "lock-unfenced" | "election", _) => both,
         ("kafka", "poll" | "poll_to_end") => Effect { writes: false, shows: true },
         ("kafka", f) if f != "send" => Effect::default(),
         // A written null cannot be distinguished from an absent register.

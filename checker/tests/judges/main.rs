@@ -38,4 +38,5 @@ mod soundness;
 mod stores;
 mod synthetic;
 mod transactions;
+mod try_lock;
 mod workload_guarantees;

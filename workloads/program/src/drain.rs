@@ -15,6 +15,9 @@ use tokio::time::sleep;
 /// Pause before queues that lack elements are asked again.
 const TRY_EVERY: Duration = Duration::from_millis(250);
 
+/// Pause after an element that came out before, which bounds the history of a queue that never ends.
+const REPEAT_PAUSE: Duration = Duration::from_millis(2);
+
 /// Takes elements until all have come out, or no new one has for [`SETTLE_LIMIT`]. The requests go to one node, and to the
 /// next one after an error. `sent` is the number of requests of the load. Returns whether each queue ended
 /// complete or empty.
@@ -31,6 +34,8 @@ pub(crate) async fn drain(clients: &Clients, nodes: &[String], sent: u64) -> io:
                         // A queue that repeats or invents elements makes no progress.
                         if taken.insert(element.to_string()) && taken.len() as u64 <= sent {
                             progress = Instant::now();
+                        } else {
+                            sleep(REPEAT_PAUSE).await;
                         }
                     }
                     Outcome::Fail(_) | Outcome::Info(_) => {

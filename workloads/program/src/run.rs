@@ -98,6 +98,8 @@ pub struct Outcome {
     pub not_healed: Vec<String>,
     /// Nodes that did not answer the last read, although the verdict depends on it.
     pub unread: Vec<String>,
+    /// Whether a queue was neither emptied nor gave out all its elements.
+    pub not_drained: bool,
     /// Other services of a compose file that failed, were restarted or are unhealthy.
     pub troubles: Vec<String>,
     /// Number of requests that were due but not sent, because all clients were busy.
@@ -335,10 +337,8 @@ async fn body(
     all.heal().await;
     let nodes = &all.nodes;
     recorder.append(What::Phase { f: "final".to_owned() })?;
-    let unread = match drain(&clients, nodes.ids(), sent).await? {
-        true => final_reads::read_all(&clients, nodes.ids()).await?,
-        false => nodes.ids().to_vec(),
-    };
+    let not_drained = !drain(&clients, nodes.ids(), sent).await?;
+    let unread = final_reads::read_all(&clients, nodes.ids()).await?;
     let troubles = match &all.store {
         Store::Containers(containers) => containers.troubles_of_others().await,
         Store::Nodes | Store::Servers(_) => Vec::new(),
@@ -349,6 +349,7 @@ async fn body(
         fault_errors: struck.errors,
         not_healed: struck.not_healed,
         unread,
+        not_drained,
         troubles,
         not_sent: due.saturating_sub(sent),
         partitions: struck.partitions,

@@ -133,8 +133,14 @@ impl Servers {
                     break;
                 }
                 if begun.elapsed() > START_LIMIT {
-                    let why = format!("it was not ready in {} s", START_LIMIT.as_secs());
-                    return Err(self.all[at].failed("ready", why));
+                    let (server, seconds) = (&self.all[at], START_LIMIT.as_secs());
+                    let address = format!("{}:{}", self.hosts.address(server.host), self.system.port);
+                    return Err(match self.system.ready {
+                        Some(_) => server.failed("ready", format!("it was not ready in {seconds} s")),
+                        None => {
+                            server.failed("start", format!("nothing listened on {address} in {seconds} s"))
+                        }
+                    });
                 }
                 sleep(LOOK_EVERY).await;
             }

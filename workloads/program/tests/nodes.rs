@@ -101,14 +101,14 @@ fn every_workload_finds_nodes_that_do_not_communicate() {
     });
 }
 
-/// Runs nodes that do not talk to each other. Several of them are wrong, except for echoes and totals.
+/// Runs nodes that do not talk to each other. Several of them are wrong, except for echoes.
 fn judge_single_node(workload: WorkloadName, nodes: usize) {
     let folder = tempfile::tempdir().unwrap();
     let config = Config { nodes, ..config(&folder, example("single_node.py"), workload) };
     let outcome = run(&config);
     assert_eq!((outcome.complaints, outcome.unread), (vec![], vec![]), "{workload}");
     let verdict = verdict(&config);
-    if nodes == 1 || matches!(workload, WorkloadName::Echo | WorkloadName::Bank) {
+    if nodes == 1 || workload == WorkloadName::Echo {
         assert!(verdict.is_valid(), "{workload}: {verdict:?}");
     } else {
         assert!(matches!(verdict, Verdict::Anomaly(_)), "{workload}: {verdict:?}");

@@ -49,7 +49,7 @@ const USAGE: u8 = 2;
 /// Exit status if there is no verdict.
 const UNKNOWN: u8 = 3;
 
-/// Verifies etcd-compatible key-value stores: load, faults, and a verdict.
+/// Verifies replicated stores, through etcd's API or an adapter: load, faults, and a verdict.
 #[derive(Debug, Parser)]
 #[command(name = "assay", version, max_term_width = 100, args_conflicts_with_subcommands = true)]
 struct Cli {

@@ -30,6 +30,15 @@ pub(super) fn plan_file(folder: &Path) -> Result<PlanFile, String> {
         {
             Ok(PlanFile::new(arguments(&results)))
         }
+        Err(_) if !folder.join(PlanFile::NAME).exists() => PlanFile::read(folder).map_err(|error| {
+            let inner = folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+            match inner.filter(|run| run.join("results.json").is_file()).min() {
+                Some(run) => {
+                    format!("{} holds several runs; name one, such as {}", folder.display(), run.display())
+                }
+                None => error,
+            }
+        }),
         _ => PlanFile::read(folder),
     }
 }

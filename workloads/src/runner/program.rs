@@ -136,7 +136,7 @@ fn judge(run: &ProgramRun, outcome: Outcome, started: SystemTime, stop: &Stop) -
                     ..Default::default()
                 };
                 judge_guarded(&history, &options, &mut workload, &run.out, &mut results);
-                if let Some(missing) = missing {
+                if let Some(missing) = missing.or_else(|| never_succeeded(&workload)) {
                     results.doubt(Doubt::new(
                         DoubtKind::HardlyAnyWrite,
                         format!("{}: {missing}", workload.name),
@@ -174,6 +174,14 @@ fn judge(run: &ProgramRun, outcome: Outcome, started: SystemTime, stop: &Stop) -
         }
     };
     results
+}
+
+/// Describes a function that was called often and never succeeded. The history then says nothing about it.
+fn never_succeeded(workload: &WorkloadResult) -> Option<String> {
+    const CALLS_MIN: u64 = 50;
+    let (f, counts) =
+        workload.counts.iter().find(|(_, counts)| counts.ok == 0 && counts.total() >= CALLS_MIN)?;
+    Some(format!("none of {} calls of `{f}` succeeded", counts.total()))
 }
 
 fn skeleton(run: &ProgramRun, started: SystemTime) -> Results {
@@ -215,6 +223,11 @@ fn doubts(outcome: &Outcome) -> Vec<Doubt> {
     let mut doubts: Vec<Doubt> = outcome.complaints.iter().map(complaint).collect();
     doubts.extend(outcome.fault_errors.iter().map(|error| Doubt::new(DoubtKind::FaultWithoutEffect, error)));
     doubts.extend(outcome.not_healed.iter().map(|error| Doubt::new(DoubtKind::NotHealed, error)));
+    if outcome.not_drained {
+        let sentence =
+            "a queue could not be drained after the faults: `dequeue` kept failing, or never found it empty";
+        doubts.push(Doubt::new(DoubtKind::NotSettled, sentence));
+    }
     if !outcome.unread.is_empty() {
         let sentence = format!("{} answered no read after the faults were healed", outcome.unread.join(", "));
         doubts.push(Doubt::new(DoubtKind::NotSettled, sentence));

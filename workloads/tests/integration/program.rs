@@ -66,14 +66,14 @@ fn workload_file_gives_a_run_for_each_table_and_the_worst_verdict() {
         return;
     }
     let dir = tempfile::tempdir().unwrap();
-    fs::write(dir.path().join("w.toml"), "[unique-ids]\nrate = 70\n[bank]\nrate = 90").unwrap();
+    fs::write(dir.path().join("w.toml"), "[unique-ids]\nrate = 70\n[lock]\nrate = 90").unwrap();
     let program = example("single_node.py");
     let run = assay(
         dir.path(),
         &["run", "--program", &program, "--workload-file", "w.toml", "--time-limit", "2s", "--out", "out"],
     );
     assert_eq!(run.status.code(), Some(1), "{run:?}");
-    for (workload, rate) in [("unique-ids", "--rate 70"), ("bank", "--rate 90")] {
+    for (workload, rate) in [("unique-ids", "--rate 70"), ("lock", "--rate 90")] {
         let results = fs::read_to_string(dir.path().join("out").join(workload).join("results.json")).unwrap();
         assert!(results.contains(rate) && results.contains("--workload-file w.toml"), "{results}");
     }

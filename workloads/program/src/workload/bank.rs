@@ -9,17 +9,16 @@ use serde_json::{Map, Value, json};
 
 pub(super) const BANK: Definition = Definition {
     name: "bank",
-    about: "transfers keep the total, and overdraw no account",
+    about: "transfers keep the total, overdraw no account, and are not lost",
     judged_as: "bank",
     has_levels: false,
     weights: &[("transfer", 1), ("balances", 1)],
     settings: &["keys", "amount"],
     create: |mix| {
         Box::new(Bank {
-            accounts: mix.keys().max(2),
             amount_max: mix.amount(),
             weights: mix.weights(BANK.weights),
-            has_read: false,
+            changes: vec![(0, 0); mix.keys().max(2)],
         })
     },
 };
@@ -28,11 +27,10 @@ pub(super) const BANK: Definition = Definition {
 const TRANSFERS_COVERED: i64 = 4;
 
 struct Bank {
-    accounts: usize,
     amount_max: i64,
     weights: Weights,
-    /// The checker takes the total from the first read, so transfers begin after it.
-    has_read: bool,
+    /// For each account, the least and the greatest possible sum of its transfers.
+    changes: Vec<(i64, i64)>,
 }
 
 impl Bank {
@@ -40,8 +38,17 @@ impl Bank {
         TRANSFERS_COVERED * self.amount_max
     }
 
+    fn count(&mut self, request: &Request, is_certain: bool) {
+        let Some(amount) = request.value["amount"].as_i64() else { return };
+        for (side, amount) in [("from", -amount), ("to", amount)] {
+            let (least, most) = &mut self.changes[request.value[side].as_u64().expect("an account") as usize];
+            *least += if is_certain { amount } else { amount.min(0) };
+            *most += if is_certain { amount } else { amount.max(0) };
+        }
+    }
+
     fn read(&self) -> Request {
-        let accounts: Vec<usize> = (0..self.accounts).collect();
+        let accounts: Vec<usize> = (0..self.changes.len()).collect();
         let message = json!({ "type": "balances", "accounts": accounts, "initial": self.initial() });
         Request { read_only: true, result: balances, ..Request::new("read", None, Value::Null, message) }
     }
@@ -49,28 +56,45 @@ impl Bank {
 
 impl Workload for Bank {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
-        if self.weights.draw(rng) == "balances" || !self.has_read {
+        if self.weights.draw(rng) == "balances" {
             return self.read();
         }
-        let from = rng.random_range(0..self.accounts);
-        let to = (from + rng.random_range(1..self.accounts)) % self.accounts;
+        let from = rng.random_range(0..self.changes.len());
+        let to = (from + rng.random_range(1..self.changes.len())) % self.changes.len();
         let (amount, initial) = (rng.random_range(1..=self.amount_max), self.initial());
         let message =
             json!({ "type": "transfer", "from": from, "to": to, "amount": amount, "initial": initial });
         Request::new("transfer", None, json!({ "from": from, "to": to, "amount": amount }), message)
     }
 
-    fn on_ok(&mut self, _request: &Request, _result: &Value) {
-        self.has_read = true;
+    fn on_ok(&mut self, request: &Request, _result: &Value) {
+        self.count(request, true);
     }
 
-    /// Balances of an earlier run cause no anomaly.
+    fn on_info(&mut self, request: &Request) {
+        self.count(request, false);
+    }
+
     fn first_reads(&self) -> Vec<Request> {
-        Vec::new()
+        let changed = |request: &Request, answer: &Body| {
+            let all = answer.get("balances")?.as_array()?.iter();
+            Some(all.filter(|balance| **balance != request.body["initial"]).cloned().collect())
+        };
+        vec![Request { result: changed, ..self.read() }]
     }
 
     fn final_reads(&self) -> Vec<Request> {
-        vec![self.read()]
+        vec![Request { value: json!({ "initial": self.initial(), "final": true }), ..self.read() }]
+    }
+
+    fn has_converged(&self, answers: &[Vec<Value>]) -> Option<bool> {
+        let is_explained = |balances: &Value| {
+            self.changes.iter().enumerate().all(|(account, (least, most))| {
+                let possible = self.initial() + least..=self.initial() + most;
+                balances[account.to_string()].as_i64().is_some_and(|balance| possible.contains(&balance))
+            })
+        };
+        Some(answers.iter().flatten().all(is_explained))
     }
 }
 

@@ -18,7 +18,12 @@ impl Workloads {
     /// # Errors
     /// If the file cannot be read, or has a mistake. The text names the line.
     pub fn read(path: &Path) -> Result<Workloads, SystemError> {
-        toml_file::read(path, "write a table for each workload, such as [lin-kv]")
+        const REMEDY: &str = "write a table for each workload, such as [lin-kv]";
+        let all: Workloads = toml_file::read(path, REMEDY)?;
+        if all.0.is_empty() {
+            return Err(SystemError(format!("{}: the file names no workload; {REMEDY}", path.display())));
+        }
+        Ok(all)
     }
 }
 

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 pub(super) const LOCK: Definition = Definition {
     name: "lock",
     about: "a lock has one holder at a time",
-    judged_as: "mutex",
+    judged_as: "try-lock",
     has_levels: false,
     weights: &[("acquire", 1), ("release", 1)],
     settings: &["keys", "uses-per-key"],
@@ -20,11 +20,14 @@ pub(super) const LOCK: Definition = Definition {
     },
 };
 
+/// One of so many holders releases a lock that it did not get, which the store must refuse.
+const WRONG_RELEASE_EVERY: u64 = 8;
+
 struct Locks {
     keys: Keys,
     weights: Weights,
     last_holder: u64,
-    /// The possible holders of each lock that have no release in flight.
+    /// For each lock, the holders whose release is due.
     holders: BTreeMap<String, Vec<Value>>,
 }
 
@@ -56,7 +59,11 @@ impl Workload for Locks {
     }
 
     fn on_fail(&mut self, request: &Request, error: &OpError) {
-        if request.f == "release" && error.kind != name(PRECONDITION_FAILED) {
+        let is_due = match request.f {
+            "release" => error.kind != name(PRECONDITION_FAILED),
+            _ => request.value.as_u64().is_some_and(|holder| holder.is_multiple_of(WRONG_RELEASE_EVERY)),
+        };
+        if is_due {
             self.release_later(request);
         }
     }

@@ -126,7 +126,7 @@ impl Values {
     pub(super) fn next(&mut self) -> Value {
         self.last += 1;
         match self.bytes {
-            Some(bytes) => format!("v{:0width$}", self.last, width = bytes as usize - 1).into(),
+            Some(bytes) => format!("v{:-<width$}", self.last, width = bytes as usize - 1).into(),
             None => self.last.into(),
         }
     }

@@ -1,0 +1,154 @@
+//! Locks that never expire, and whose calls name a holder that acquires only once.
+//!
+//! A holder *certainly* has the lock from the answer to its `acquire` until its first `release` that did not fail begins.
+//! It *possibly* has it from the start of an `acquire` that did not fail until a `release` is acknowledged. Unlike the
+//! search of `mutex`, this also judges refusals: calls that failed with [`REFUSED`].
+
+use std::collections::BTreeMap;
+
+use super::context::{Context, ResultBuilder, conclude, not_observed};
+use super::queue::asked;
+use crate::history::lint::{Problem, ProblemKind};
+use crate::history::{OpId, Operation, Outcome};
+use crate::verdict::{Anomaly, AnomalyKind, CheckResult};
+use crate::witness::{aside, witness};
+
+/// The error of an `acquire` of a held lock, and of a `release` by another holder.
+const REFUSED: &str = "precondition_failed";
+
+struct Holder<'a> {
+    acquire: &'a Operation,
+    /// In the order of their invocations.
+    releases: Vec<&'a Operation>,
+}
+
+struct Violation {
+    kind: AnomalyKind,
+    promise: &'static str,
+    culprit: OpId,
+    /// The calls that contradict the culprit.
+    evidence: Vec<OpId>,
+}
+
+pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
+    let mut builder = ResultBuilder::new("try-lock");
+    let operations = context.history.operations();
+    let mut locks: BTreeMap<_, BTreeMap<String, Holder<'_>>> = BTreeMap::new();
+    for operation in operations {
+        let (holders, name) = (locks.entry(&operation.key).or_default(), operation.value.to_string());
+        match (operation.f.as_str(), holders.get_mut(&name)) {
+            ("acquire", None) => {
+                _ = holders.insert(name, Holder { acquire: operation, releases: Vec::new() })
+            }
+            ("release", Some(holder)) => holder.releases.push(operation),
+            _ => {
+                let why = "an acquire names a new holder, and a release an earlier one; otherwise judge it as mutex";
+                let kind = ProblemKind::WrongValue { op: operation.id, why: why.to_owned() };
+                return Err(vec![Problem { line: None, kind }]);
+            }
+        }
+    }
+    builder.count("locks", locks.len());
+    let mut found = Vec::new();
+    for holders in locks.into_values() {
+        let mut holders: Vec<Holder<'_>> = holders.into_values().collect();
+        found.extend(two_holders(&mut holders));
+        found.extend(refused_while_free(&mut holders));
+        found.extend(holders.iter().find_map(Holder::wrong_release));
+    }
+    let is_tested = operations.iter().any(|call| call.f == "acquire" && is_refused(call))
+        && operations.iter().any(|call| call.f == "release" && call.is_ok());
+    let verdict = match found.is_empty() && !is_tested {
+        true => not_observed("a refused acquire and a successful release; use each lock more often"),
+        false => conclude(&found, |violation| explain(context, violation)),
+    };
+    Ok(builder.end("times of holders", verdict))
+}
+
+fn is_refused(operation: &Operation) -> bool {
+    matches!(&operation.outcome, Outcome::Fail { error, .. } if error.kind == REFUSED)
+}
+
+fn ended(operation: &Operation) -> u64 {
+    operation.ended().map_or(u64::MAX, |at| at.i)
+}
+
+impl Holder<'_> {
+    fn certainly_until(&self) -> u64 {
+        self.releases.iter().find(|release| !release.is_fail()).map_or(u64::MAX, |release| release.invoked.i)
+    }
+
+    fn possibly_until(&self) -> u64 {
+        self.releases.iter().find(|release| release.is_ok()).map_or(u64::MAX, |release| ended(release))
+    }
+
+    fn calls(&self) -> Vec<OpId> {
+        [self.acquire].iter().chain(&self.releases).map(|call| call.id).collect()
+    }
+
+    fn wrong_release(&self) -> Option<Violation> {
+        let (from, until) = (ended(self.acquire), self.certainly_until());
+        let is_held = |call: &Operation| self.acquire.is_ok() && from < call.invoked.i && ended(call) < until;
+        let refused = self.releases.iter().find(|release| is_refused(release) && is_held(release));
+        let surplus =
+            self.releases.iter().filter(|release| release.is_ok()).nth(usize::from(!self.acquire.is_fail()));
+        Some(Violation {
+            kind: AnomalyKind::NotLinearizable,
+            promise: "the holder of a lock can release it, and no other",
+            culprit: refused.or(surplus)?.id,
+            evidence: self.calls(),
+        })
+    }
+}
+
+/// Finds two holders of which each had the lock before the other began to release it.
+fn two_holders(holders: &mut [Holder<'_>]) -> Option<Violation> {
+    holders.sort_by_key(|holder| ended(holder.acquire));
+    let granted = || {
+        holders
+            .iter()
+            .filter(|holder| holder.acquire.is_ok() && ended(holder.acquire) < holder.certainly_until())
+    };
+    let (first, second) = granted()
+        .zip(granted().skip(1))
+        .find(|(first, second)| ended(second.acquire) < first.certainly_until())?;
+    let promise = "a lock has one holder at a time";
+    Some(Violation {
+        kind: AnomalyKind::TwoHolders,
+        promise,
+        culprit: second.acquire.id,
+        evidence: first.calls(),
+    })
+}
+
+fn refused_while_free(holders: &mut [Holder<'_>]) -> Option<Violation> {
+    // Each refusal follows all holders that began before its end.
+    holders.sort_by_key(|holder| {
+        if holder.acquire.is_fail() { (ended(holder.acquire), 1) } else { (holder.acquire.invoked.i, 0) }
+    });
+    let mut longest: Option<&Holder<'_>> = None;
+    for holder in &*holders {
+        let held_until = longest.map(Holder::possibly_until);
+        if is_refused(holder.acquire) && held_until < Some(holder.acquire.invoked.i) {
+            return Some(Violation {
+                kind: AnomalyKind::NotLinearizable,
+                promise: "a lock is free when all its holders have released it",
+                culprit: holder.acquire.id,
+                evidence: longest.map(Holder::calls).unwrap_or_default(),
+            });
+        }
+        if !holder.acquire.is_fail() && held_until < Some(holder.possibly_until()) {
+            longest = Some(holder);
+        }
+    }
+    None
+}
+
+fn explain(context: Context<'_>, violation: &Violation) -> Anomaly {
+    let Violation { kind, promise, culprit, evidence } = violation;
+    let operation = context.operation(*culprit);
+    let outcome = if operation.is_ok() { "succeeded" } else { "was refused" };
+    let sentence =
+        format!("{promise}, but {} {outcome}{}", asked(context, *culprit), aside(context.history, operation));
+    Anomaly { kind: *kind, sentence, witness: witness(context.history, evidence, &[*culprit], Vec::new()) }
+}
