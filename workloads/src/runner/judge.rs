@@ -99,6 +99,16 @@ fn conclusion(verdict: &Verdict) -> Conclusion {
     }
 }
 
+/// Names the consistency levels that are violated and those that remain, whichever level was asked for.
+fn other_levels(result: &checker::CheckResult) -> Option<String> {
+    let levels = result.levels.as_ref().filter(|levels| !levels.broken.is_empty())?;
+    let possible = if levels.possible.is_empty() { "none".to_owned() } else { levels.possible.join(", ") };
+    Some(format!(
+        "weakest levels that are violated: {}; strongest that are not ruled out: {possible}",
+        levels.broken.join(", ")
+    ))
+}
+
 fn checks(report: &CheckReport) -> Vec<Check> {
     let mut checks: Vec<Check> = report
         .results
@@ -107,7 +117,7 @@ fn checks(report: &CheckReport) -> Vec<Check> {
             name: result.check.to_string(),
             verdict: conclusion(&result.verdict),
             decided_by: result.decided_by.to_string(),
-            reasons: reasons(&result.verdict),
+            reasons: reasons(&result.verdict).into_iter().chain(other_levels(result)).collect(),
             anomalies: result.verdict.anomalies().iter().map(evidence).collect(),
             counts: result.counts.iter().map(|(what, count)| ((*what).to_string(), *count)).collect(),
             elapsed_ms: u64::try_from(result.elapsed.as_millis()).unwrap_or(u64::MAX),
