@@ -90,8 +90,7 @@ const FORBIDDEN: &[(&str, &[&str], &str)] = &[
 ];
 
 /// Number of forbidden import cycles in crates that still have some. It may only become smaller.
-const IMPORT_CYCLES: &[(&str, usize)] =
-    &[("assay-server", 3), ("assay-cluster", 2), ("assay-program", 1), ("assay", 3)];
+const IMPORT_CYCLES: &[(&str, usize)] = &[("assay-server", 3), ("assay-cluster", 2), ("assay", 3)];
 
 /// The root folder of the workspace.
 pub fn root() -> PathBuf {

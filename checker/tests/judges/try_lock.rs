@@ -46,7 +46,7 @@ fn verdict(seed: u64, apply: Lock) -> Verdict {
                     true => script.ok(p, Value::Null, 0),
                     false => script.push(What::Fail { p, f: f.into(), key: Some("k".into()), error }),
                 };
-                holders.extend((f == "acquire").then_some(holder));
+                holders.extend((f == "acquire" && (is_ok || holder % 8 == 0)).then_some(holder));
             }
             _ => {}
         }

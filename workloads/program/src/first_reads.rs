@@ -1,10 +1,7 @@
 //! Reads before the load, which show whether the store is empty. Values of an earlier run would look like anomalies, and
 //! may still be needed.
 
-use crate::{
-    clients::{Clients, Outcome},
-    complaint::ComplaintKind,
-};
+use crate::{calls::Response, clients::Clients, complaint::ComplaintKind, network::HARNESS};
 use serde_json::Value;
 use std::time::Duration;
 
@@ -15,8 +12,10 @@ const READS_MAX: usize = 5;
 pub(crate) async fn find_nothing(clients: &Clients, node: &str, limit: Duration) -> bool {
     let process = clients.new_process();
     for request in clients.with_workload(|workload| workload.first_reads()).into_iter().take(READS_MAX) {
-        // A store that does not answer is found out by the load.
-        let Outcome::Ok(found) = clients.ask(process, node, &request, limit).await else { return true };
+        // Missing and malformed answers are found out by the load. An empty set may be null here, as Go writes it.
+        let response = clients.network.ask(HARNESS + 1 + process, node, &request.body, limit).await;
+        let Some(Response::Body(answer)) = response else { return true };
+        let found = (request.result)(&request, &answer).unwrap_or_default();
         if holds_data(&found) {
             let text = format!("{} found {found}; begin with an empty one", Value::from(request.body));
             clients.network.complaints.add("the store", ComplaintKind::HasData, None, &text);

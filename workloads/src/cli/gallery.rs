@@ -375,14 +375,15 @@ mod tests {
     #[test]
     fn the_kinds_that_show_a_bug_are_kinds_that_checks_give() {
         use checker::AnomalyKind::{
-            Divergence, LeaseExpiredEarly, LeaseOutlived, LostRevision, WatchBookmarkBroken, WatchDuplicate,
-            WatchGap, WatchMissed, WatchNotAskedFor, WatchNotOrdered,
+            Divergence, LeaseExpiredEarly, LeaseOutlived, LostRevision, StaleRead, WatchBookmarkBroken,
+            WatchDuplicate, WatchGap, WatchMissed, WatchNotAskedFor, WatchNotOrdered,
         };
         let kinds = [
             Divergence,
             LeaseExpiredEarly,
             LeaseOutlived,
             LostRevision,
+            StaleRead,
             WatchBookmarkBroken,
             WatchDuplicate,
             WatchGap,
