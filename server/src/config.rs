@@ -2,18 +2,19 @@
 
 use crate::{
     api,
-    cli::{Flags, SNAPSHOT_COUNT},
     cluster::{self, Roster},
     compactor::Mode,
     disk::IDENTITY,
     duration,
+    flags::{Flags, SNAPSHOT_COUNT},
     telemetry::Logging,
     tls::TlsVersions,
 };
+pub use crate::{api::tokens::JwtFiles, url::Url};
 use raft::types::NodeId;
 use std::{collections::BTreeMap, fmt, path::PathBuf, time::Duration};
 pub use transport::{Certificate, Transport};
-pub use values::{AuthToken, JwtFiles};
+pub use values::AuthToken;
 
 mod transport;
 mod values;
@@ -110,19 +111,6 @@ impl InitialCluster {
         let members = self.roster.members.values();
         members.flat_map(|member| &member.peer_urls).filter_map(|text| Url::parse(text).ok())
     }
-}
-
-/// A URL to listen on.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Url {
-    /// The original text.
-    pub text: String,
-    /// `host:port`, or the path of a Unix socket.
-    pub address: String,
-    /// Whether it is a Unix socket.
-    pub unix: bool,
-    /// Whether connections are encrypted.
-    pub tls: bool,
 }
 
 /// An invalid flag. The message names the flag and the remedy.
@@ -424,40 +412,6 @@ fn parse_members(list: &str, mistakes: &mut Mistakes) -> BTreeMap<String, Vec<St
         }
     }
     members
-}
-
-impl Url {
-    /// Parses `http://host:port`, `https://host:port`, `unix://path` or `unixs://path`.
-    ///
-    /// # Errors
-    /// The problem with the URL, and the expected form.
-    pub fn parse(text: &str) -> Result<Url, String> {
-        let Some((scheme, rest)) = text.split_once("://") else {
-            return Err(format!("{text:?} is no URL; write http://HOST:PORT"));
-        };
-        match scheme {
-            "http" | "https" => {}
-            "unix" | "unixs" if rest.is_empty() => return Err(format!("{text:?} names no file")),
-            "unix" | "unixs" => {
-                let (address, tls) = (rest.to_string(), scheme == "unixs");
-                return Ok(Url { text: text.into(), address, unix: true, tls });
-            }
-            _ => return Err(format!("{text:?}: {scheme:?} is not supported; write http://HOST:PORT")),
-        }
-        let address = rest.strip_suffix('/').unwrap_or(rest);
-        let good = address.rsplit_once(':').is_some_and(|(host, port)| {
-            let bracketed = host.starts_with('[') && host.ends_with(']');
-            !host.is_empty()
-                && !host.contains(['/', '?', '#', '@'])
-                && (bracketed || !host.contains(':'))
-                && port.parse::<u16>().is_ok()
-        });
-        if !good {
-            return Err(format!("{text:?} is not http://HOST:PORT"));
-        }
-        let (text, address) = (format!("{scheme}://{address}"), address.to_string());
-        Ok(Url { text, address, unix: false, tls: scheme == "https" })
-    }
 }
 
 #[cfg(test)]

@@ -2,12 +2,14 @@
 pub mod api;
 pub mod backend;
 pub mod cli;
+mod client_port;
 pub mod clock;
 pub mod compactor;
 pub mod config;
 pub mod disk;
 pub mod duration;
 pub mod fake;
+mod flags;
 pub mod fuzz;
 pub mod gateway;
 pub mod health;
@@ -19,6 +21,7 @@ pub mod replica;
 pub mod run;
 pub mod telemetry;
 pub mod trace;
+mod url;
 pub mod watch;
 
 pub use run::run;

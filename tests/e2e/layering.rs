@@ -89,9 +89,6 @@ const FORBIDDEN: &[(&str, &[&str], &str)] = &[
     ("checker/src", &["server::"], "spec and code must not share a bug"),
 ];
 
-/// Number of forbidden import cycles in crates that still have some. It may only become smaller.
-const IMPORT_CYCLES: &[(&str, usize)] = &[("assay-server", 3), ("assay-cluster", 2), ("assay", 3)];
-
 /// The root folder of the workspace.
 pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("tests/ lies in the workspace").to_path_buf()
@@ -185,14 +182,10 @@ fn files_do_not_import_each_other_in_cycles() {
     for package in metadata().packages {
         let folder = package.manifest_path.with_file_name("src");
         let cycles = imports::forbidden_cycles(folder.as_std_path());
-        let allowed = IMPORT_CYCLES.iter().find(|(name, _)| *name == package.name.as_str());
-        let allowed = allowed.map_or(0, |(_, count)| *count);
         assert!(
-            cycles.len() == allowed,
-            "{} has {} import cycles instead of {allowed}. Move the types that they share to a file of their own, or \
-             lower the number in IMPORT_CYCLES.\n{}",
+            cycles.is_empty(),
+            "{} has import cycles. Move the types that they share to a file of their own.\n{}",
             package.name,
-            cycles.len(),
             cycles.join("\n")
         );
     }

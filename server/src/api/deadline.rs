@@ -15,7 +15,7 @@ const UNITS: [(char, u64); 6] = [
 ];
 
 /// The time limit of a call: a number of at most eight digits and a unit. `None` if there is no valid one.
-pub(super) fn from_headers(headers: &HeaderMap) -> Option<Duration> {
+pub(crate) fn from_headers(headers: &HeaderMap) -> Option<Duration> {
     let text = headers.get("grpc-timeout")?.to_str().ok()?;
     let unit = text.chars().next_back()?;
     let (_, nanoseconds) = UNITS.into_iter().find(|(name, _)| *name == unit)?;
@@ -29,7 +29,7 @@ pub(super) fn from_headers(headers: &HeaderMap) -> Option<Duration> {
 ///
 /// # Errors
 /// `DEADLINE_EXCEEDED` at the limit.
-pub(super) async fn run_within<T>(
+pub(crate) async fn run_within<T>(
     limit: Option<Duration>,
     call: impl Future<Output = T>,
 ) -> Result<T, Status> {
@@ -40,7 +40,7 @@ pub(super) async fn run_within<T>(
 }
 
 /// The error with the text that Go uses.
-pub(super) fn exceeded() -> Status {
+pub(crate) fn exceeded() -> Status {
     Status::deadline_exceeded("context deadline exceeded")
 }
 

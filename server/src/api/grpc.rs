@@ -32,21 +32,21 @@ use tower::service_fn;
 
 /// All gRPC services.
 #[derive(Debug)]
-pub(super) struct Grpc<B> {
-    pub(super) api: Arc<Api<B>>,
-    pub(super) counters: Arc<MethodCounters>,
+pub(crate) struct Grpc<B> {
+    pub(crate) api: Arc<Api<B>>,
+    pub(crate) counters: Arc<MethodCounters>,
 }
 
 impl<B: Backend> Grpc<B> {
-    pub(super) fn new(api: &Arc<Api<B>>) -> Grpc<B> {
+    pub(crate) fn new(api: &Arc<Api<B>>) -> Grpc<B> {
         Grpc { api: Arc::clone(api), counters: Arc::new(MethodCounters::logging(api.limits().slow_after)) }
     }
 
-    pub(super) fn close(&self) {
+    pub(crate) fn close(&self) {
         self.api.close();
     }
 
-    pub(super) async fn call<R>(&self, request: Request<R>) -> Response<Body>
+    pub(crate) async fn call<R>(&self, request: Request<R>) -> Response<Body>
     where
         R: hyper::body::Body<Data = Bytes> + Send + 'static,
         R::Error: Into<Box<dyn Error + Send + Sync>> + Send,
@@ -162,12 +162,12 @@ fn count_response(mut call: Call, body: Body) -> Body {
 }
 
 /// Whether a request is a gRPC request.
-pub(super) fn is_grpc(headers: &HeaderMap) -> bool {
+pub(crate) fn is_grpc(headers: &HeaderMap) -> bool {
     let rest = headers.get(CONTENT_TYPE).and_then(|value| value.as_bytes().strip_prefix(b"application/grpc"));
     matches!(rest, Some([] | [b'+' | b';', ..]))
 }
 
 /// Whether the client wants an error if there is no leader.
-pub(super) fn wants_leader(headers: &HeaderMap) -> bool {
+pub(crate) fn wants_leader(headers: &HeaderMap) -> bool {
     headers.get("hasleader").is_some_and(|value| value == "true")
 }

@@ -9,16 +9,13 @@ use std::{sync::Arc, time::Duration};
 use tokens::Tokens;
 use tokio::sync::{Semaphore, watch as watch_channel};
 
-mod app;
 mod auth;
 mod bytes_codec;
 mod caller;
 mod cluster;
-mod counted;
-mod deadline;
+pub(crate) mod deadline;
 pub(crate) mod election;
-mod front;
-mod grpc;
+pub(crate) mod grpc;
 mod header;
 mod health;
 mod jwt_key;
@@ -30,22 +27,21 @@ pub(crate) mod maintenance;
 mod messages;
 mod methods;
 pub(crate) mod operations;
-mod serve;
 mod slow;
 pub mod status;
 pub(crate) mod streams;
 pub mod tokens;
-mod unary;
+pub(crate) mod unary;
 pub mod validate;
 pub(crate) mod watch;
 
 #[cfg(test)]
 pub(crate) mod tests;
 
-pub use app::{App, Body, app, app_with};
+pub use crate::client_port::{App, ClientListener, Encryption, app, app_with, serve, serve_with};
+pub use crate::gateway::Body;
 pub use caller::{Caller, CommonName};
 pub use methods::{METHODS, Method, MethodCounters};
-pub use serve::{ClientListener, Encryption, serve, serve_with};
 pub use slow::SlowAfter;
 
 /// The etcd release whose behaviour this server follows. Clients enable and disable features by it.

@@ -9,7 +9,6 @@
 use super::jwt_key;
 use crate::{
     auth::{AuthStore, Principal},
-    config::JwtFiles,
     error::ApiError,
 };
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation, decode, encode};
@@ -18,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use std::{
     collections::HashMap,
     fmt, fs,
-    path::Path,
+    path::{Path, PathBuf},
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
@@ -184,6 +183,19 @@ fn read(token: &str, key: &DecodingKey, method: Algorithm) -> Option<Claims> {
 
 fn unix_s(time: SystemTime) -> u64 {
     time.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
+}
+
+/// Key files and signature settings for jwt tokens.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct JwtFiles {
+    /// The verification key; for HMAC the secret itself.
+    pub verify: PathBuf,
+    /// The signing key. Without it, this member issues no tokens.
+    pub sign: Option<PathBuf>,
+    /// The signature algorithm.
+    pub method: Algorithm,
+    /// Lifetime of a token.
+    pub ttl: Duration,
 }
 
 #[cfg(test)]

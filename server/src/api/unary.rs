@@ -24,7 +24,7 @@ const PREFIX_BYTES: usize = 5;
 
 /// The decoded headers of a call, shared by all calls with the same headers.
 #[derive(Clone, Debug)]
-pub(super) struct Call {
+pub(crate) struct Call {
     /// Index of the method in [`METHODS`].
     at: usize,
     caller: Caller,
@@ -34,7 +34,7 @@ pub(super) struct Call {
 
 impl Call {
     /// Decodes a request's headers; `None` for calls that are not served here.
-    pub(super) fn of(request: &Request<()>, name: Option<&CommonName>) -> Option<Call> {
+    pub(crate) fn of(request: &Request<()>, name: Option<&CommonName>) -> Option<Call> {
         let headers = request.headers();
         let at = methods::find(request.uri().path())?;
         let is_served = matches!(METHODS[at].name(), "Range" | "Put" | "DeleteRange" | "Txn");
@@ -52,7 +52,7 @@ impl Call {
 
 /// The message of a call.
 #[derive(Debug)]
-pub(super) enum Unary {
+pub(crate) enum Unary {
     Range(RangeRequest),
     Put(PutRequest),
     DeleteRange(DeleteRangeRequest),
@@ -60,7 +60,7 @@ pub(super) enum Unary {
 }
 
 /// Whether these bytes are one complete uncompressed message with its prefix, of at most `limit` bytes.
-pub(super) fn is_one_message(bytes: &[u8], limit: usize) -> bool {
+pub(crate) fn is_one_message(bytes: &[u8], limit: usize) -> bool {
     let Some((&[0, l0, l1, l2, l3], message)) = bytes.split_first_chunk::<PREFIX_BYTES>() else {
         return false;
     };
@@ -69,7 +69,7 @@ pub(super) fn is_one_message(bytes: &[u8], limit: usize) -> bool {
 
 impl Unary {
     /// Decodes bytes that passed [`is_one_message`]; `None` if they are malformed.
-    pub(super) fn decode(call: &Call, bytes: &Bytes) -> Option<Unary> {
+    pub(crate) fn decode(call: &Call, bytes: &Bytes) -> Option<Unary> {
         let message = bytes.slice(PREFIX_BYTES..);
         match METHODS[call.at].name() {
             "Range" => Some(Unary::Range(RangeRequest::decode(message).ok()?)),
@@ -81,7 +81,7 @@ impl Unary {
     }
 
     /// Whether the call takes so little time here that it does not delay other calls of the connection.
-    pub(super) fn is_quick(&self) -> bool {
+    pub(crate) fn is_quick(&self) -> bool {
         match self {
             Unary::Range(range) => range.range_end.is_empty(),
             Unary::Txn(txn) => !is_read_only(txn),
@@ -93,7 +93,7 @@ impl Unary {
 
 impl<B: Backend> Grpc<B> {
     /// Serves a call. Returns the response message with its prefix, or the error.
-    pub(super) async fn unary(&self, call: &Call, unary: Unary) -> Result<Vec<u8>, Status> {
+    pub(crate) async fn unary(&self, call: &Call, unary: Unary) -> Result<Vec<u8>, Status> {
         let mut call_counter = self.counters.start(call.at);
         self.counters.add_received(call.at, 1);
         let answer = || call.caller.clone().calls(self.answer(call, unary));
@@ -126,7 +126,7 @@ impl<B: Backend> Grpc<B> {
     ///
     /// # Errors
     /// [`ApiError::NoLeader`], and [`Api::admit`](super::Api::admit).
-    pub(super) fn check_served(&self, at: usize, wants_leader: bool) -> Result<(), ApiError> {
+    pub(crate) fn check_served(&self, at: usize, wants_leader: bool) -> Result<(), ApiError> {
         if wants_leader && self.api.backend().status().leader.is_none() {
             return Err(ApiError::NoLeader);
         }

@@ -3,13 +3,13 @@
 //! Pure functions. The rules, their order and their gaps are etcd's, so that a client gets the same errors from both.
 
 use crate::{
-    config::Url,
     error::ApiError,
     proto::etcdserverpb::{
         DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
         range_request::{SortOrder, SortTarget},
         request_op::Request,
     },
+    url::Url,
 };
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -5,17 +5,11 @@
 //! operators do not rely on a missing feature.
 
 mod config_file;
-mod connection_flags;
 mod etcd_flags;
-mod flags;
-mod peer_flags;
 mod program;
 mod restore;
 mod setting;
 mod snapshot;
 
-pub use connection_flags::ConnectionFlags;
-pub use flags::Flags;
-pub(crate) use flags::SNAPSHOT_COUNT;
-pub use peer_flags::PeerFlags;
+pub use crate::flags::{ConnectionFlags, Flags, PeerFlags};
 pub use program::main;

@@ -2,7 +2,7 @@
 
 use super::{Mistakes, Url};
 use crate::{
-    cli::Flags,
+    flags::Flags,
     tls::{Allowed, Own, system_authorities},
 };
 use std::path::PathBuf;

@@ -1,9 +1,10 @@
 //! Parses flags whose values have a grammar of their own.
 
 use crate::{
-    cli::Flags,
+    api::tokens::JwtFiles,
     compactor::Mode,
     duration,
+    flags::Flags,
     telemetry::{LogFormat, LogLevel, LogOutput, Logging},
 };
 use jsonwebtoken::Algorithm;
@@ -16,19 +17,6 @@ pub enum AuthToken {
     Simple,
     /// Signed with the operator's keys.
     Jwt(JwtFiles),
-}
-
-/// Key files and signature settings for jwt tokens.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct JwtFiles {
-    /// The verification key; for HMAC the secret itself.
-    pub verify: PathBuf,
-    /// The signing key. Without it, this member issues no tokens.
-    pub sign: Option<PathBuf>,
-    /// The signature algorithm.
-    pub method: Algorithm,
-    /// Lifetime of a token.
-    pub ttl: Duration,
 }
 
 /// The history that automatic compaction keeps; `None` to keep everything.

@@ -6,7 +6,7 @@ use super::{
     streams,
 };
 use crate::{
-    api::{self, Api, CLUSTER_VERSION, ETCD_VERSION, METHODS, MethodCounters, status},
+    api::{Api, CLUSTER_VERSION, ETCD_VERSION, METHODS, MethodCounters, status},
     backend::Backend,
     health::{self, Check},
     metrics::{Counter, Metrics},
@@ -50,7 +50,11 @@ impl<B: Backend> Gateway<B> {
     }
 
     /// Handles one request; errors are returned as responses too. Calls are counted like those over gRPC.
-    pub async fn handle<R>(&self, request: Request<R>, counters: &Arc<MethodCounters>) -> Response<api::Body>
+    pub async fn handle<R>(
+        &self,
+        request: Request<R>,
+        counters: &Arc<MethodCounters>,
+    ) -> Response<super::Body>
     where
         R: Body<Data = Bytes>,
         R::Error: Into<Box<dyn Error + Send + Sync>>,
@@ -71,7 +75,7 @@ impl<B: Backend> Gateway<B> {
         response
     }
 
-    async fn find<R>(&self, request: Request<R>, counters: &Arc<MethodCounters>) -> Response<api::Body>
+    async fn find<R>(&self, request: Request<R>, counters: &Arc<MethodCounters>) -> Response<super::Body>
     where
         R: Body<Data = Bytes>,
         R::Error: Into<Box<dyn Error + Send + Sync>>,
@@ -90,7 +94,7 @@ impl<B: Backend> Gateway<B> {
         method: &Method,
         uri: &Uri,
         counters: &MethodCounters,
-    ) -> Response<api::Body> {
+    ) -> Response<super::Body> {
         full_body(match Page::find(uri.path()) {
             Some(Page::Version) | None => text(StatusCode::NOT_FOUND, NO_PAGE),
             Some(Page::Health | Page::Metrics | Page::Probe(_)) => self.page(method, uri, counters).await,
@@ -103,7 +107,7 @@ impl<B: Backend> Gateway<B> {
         path: &str,
         body: R,
         counters: &Arc<MethodCounters>,
-    ) -> Response<api::Body>
+    ) -> Response<super::Body>
     where
         R: Body<Data = Bytes>,
         R::Error: Into<Box<dyn Error + Send + Sync>>,
@@ -260,7 +264,7 @@ fn has(query: &str, name: &str, value: &str) -> bool {
 }
 
 /// Wraps a response whose body is complete.
-fn full_body(response: Response<Full<Bytes>>) -> Response<api::Body> {
+fn full_body(response: Response<Full<Bytes>>) -> Response<super::Body> {
     response.map(Either::Right)
 }
 

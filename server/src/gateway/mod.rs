@@ -8,6 +8,7 @@
 //! Not supported: services that this server lacks (their paths are unknown), cross-origin rules (every origin is
 //! allowed), and the v2 API.
 
+mod body;
 mod exposition;
 mod http;
 mod json;
@@ -17,5 +18,6 @@ mod streams;
 #[cfg(test)]
 mod tests;
 
+pub use body::Body;
 pub use http::Gateway;
 pub(crate) use json::fuzz;

@@ -4,7 +4,7 @@
 //! stores the image durably, passes the message to its Raft node, and confirms the transfer.
 
 use super::{
-    Receiver, Settings,
+    ImageSink, Receiver, Settings,
     frame::{self, Frame, FrameError, FrameReader},
     handshake::Purpose,
     introduce,
@@ -31,21 +31,6 @@ pub trait ImageSource: Send + 'static {
     /// # Errors
     /// If the image cannot be read; then the transfer is aborted.
     fn chunk(&mut self) -> io::Result<Option<Vec<u8>>>;
-}
-
-/// Stores an image, chunk by chunk. If it is dropped before `finish`, no image remains.
-pub trait ImageSink {
-    /// Appends a chunk.
-    ///
-    /// # Errors
-    /// If the image cannot be stored; then the transfer is aborted.
-    fn chunk(&mut self, chunk: &[u8]) -> io::Result<()>;
-
-    /// Makes the image durable.
-    ///
-    /// # Errors
-    /// As [`chunk`](Self::chunk).
-    fn finish(self: Box<Self>) -> io::Result<()>;
 }
 
 /// Sends an image and `message`, an `InstallSnapshot`, to the message's receiver. Returns `Ok` once the receiver has

@@ -1,12 +1,10 @@
 //! Connections from peers. Each has a thread that reads messages and passes them on.
 
 use super::{
-    Receiver, Settings,
+    Port, Receiver, Settings,
     frame::{self, Frame, FrameError, FrameReader},
     handshake::{self, Call, HandshakeError, Purpose},
-    image, introduce,
-    network::Port,
-    question, socket,
+    image, introduce, question, socket,
     stream::PeerStream,
 };
 use crate::{metrics::Traffic, replica::peer::PeerMessage};

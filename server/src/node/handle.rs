@@ -5,8 +5,7 @@ use super::{
     members::addresses,
     peers::{QUEUED_BYTES_MAX, QUEUED_BYTES_MIN},
     questions::Question,
-    running::net_settings,
-    shared::{Event, Shared},
+    shared::{Event, Shared, net_settings},
     waiters::{Waiter, Waiters},
 };
 use crate::{

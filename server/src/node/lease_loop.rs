@@ -8,11 +8,12 @@ use super::{
     handle::Node,
     peers::{QUEUED_BYTES_MAX, QUEUED_BYTES_MIN},
     shared::Event,
+    shared_leases::{LeaseQuestion, SharedLeases},
 };
 use crate::{
     backend::{Backend as _, LeaseTime},
     error::ApiError,
-    lease::{Change, Lessor},
+    lease::Lessor,
     proto::internal::{LeaseAnswer, LeaseQuery, command::Request},
     replica::{
         Outgoing, PeerMessage, Tag,
@@ -20,87 +21,22 @@ use crate::{
     },
 };
 use bytes::Bytes;
-use parking_lot::Mutex;
 use prost::Message as _;
 use raft::types::{NodeId, Term};
-use rustc_hash::FxHashMap;
 use std::{
     io,
     time::{Duration, Instant},
 };
 use tokio::{
-    sync::{mpsc, oneshot, watch},
+    sync::{mpsc, oneshot},
     task::JoinSet,
     time::{MissedTickBehavior, interval, sleep, timeout},
 };
 
 /// Interval at which leases are checked for expiry.
 const SCAN_INTERVAL: Duration = Duration::from_millis(100);
-/// Maximum number of queued questions from peers. Peers repeat unanswered questions.
-const QUESTIONS_MAX: usize = 1024;
 /// Pause before a question is repeated.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
-
-/// A peer's question about leases.
-#[derive(Debug)]
-pub(super) struct LeaseQuestion {
-    pub(super) from: NodeId,
-    pub(super) tag: Tag,
-    pub(super) query: Bytes,
-}
-
-/// Passes lease changes, questions and answers between threads.
-#[derive(Debug)]
-pub(super) struct SharedLeases {
-    lessor: Mutex<Lessor>,
-    questions: mpsc::Sender<LeaseQuestion>,
-    waiting: Mutex<FxHashMap<u64, oneshot::Sender<LeaseAnswer>>>,
-    stopped: watch::Sender<bool>,
-}
-
-impl SharedLeases {
-    pub(super) fn new() -> (SharedLeases, mpsc::Receiver<LeaseQuestion>) {
-        let (questions, receiver) = mpsc::channel(QUESTIONS_MAX);
-        let leases = SharedLeases {
-            lessor: Mutex::default(),
-            questions,
-            waiting: Mutex::default(),
-            stopped: watch::Sender::new(false),
-        };
-        (leases, receiver)
-    }
-
-    /// Records lease changes of applied entries.
-    pub(super) fn note(&self, changes: &[Change]) {
-        if !changes.is_empty() {
-            self.lessor.lock().note(changes, Instant::now());
-        }
-    }
-
-    /// Queues a question of a peer.
-    pub(super) fn queue_question(&self, question: LeaseQuestion) {
-        if self.questions.try_send(question).is_err() {
-            tracing::debug!("dropped a question about leases: too many wait");
-        }
-    }
-
-    /// Handles a peer's answer.
-    pub(super) fn deliver_answer(&self, number: u64, answer: &[u8]) {
-        match LeaseAnswer::decode(answer) {
-            Ok(answer) => {
-                if let Some(waiting) = self.waiting.lock().remove(&number) {
-                    // The caller may have stopped waiting.
-                    let _ = waiting.send(answer);
-                }
-            }
-            Err(error) => tracing::warn!(%error, "a peer's answer about leases cannot be read"),
-        }
-    }
-
-    pub(super) fn stop(&self) {
-        self.stopped.send_replace(true);
-    }
-}
 
 /// Creates the runtime for [`run`].
 pub(super) fn runtime() -> io::Result<tokio::runtime::Runtime> {

@@ -17,6 +17,7 @@ mod queue;
 mod raft_loop;
 mod running;
 mod shared;
+mod shared_leases;
 #[cfg(test)]
 mod tests;
 mod waiters;

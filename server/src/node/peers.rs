@@ -1,10 +1,9 @@
 //! Passes data from peers to the Raft thread.
 
 use super::{
-    lease_loop::LeaseQuestion,
     questions::{self, MembersAnswer, Question},
-    running::net_settings,
-    shared::{Event, Shared},
+    shared::{Event, Shared, net_settings},
+    shared_leases::LeaseQuestion,
 };
 use crate::{
     disk::{Files, ImageWriter, Images, Introduction, KnownPeers, Meeting},

@@ -3,20 +3,20 @@
 use super::{
     apply_loop::{self, ApplyWorker, Snapshots, Work},
     handle::Node,
-    images,
-    lease_loop::{self, SharedLeases},
+    images, lease_loop,
     members::Members,
     peers::Peers,
     queue::Queue,
     raft_loop::RaftLoop,
-    shared::{Event, Options, Shared, StatusCell},
+    shared::{Event, Options, Shared, StatusCell, net_settings},
+    shared_leases::SharedLeases,
     waiters::Waiters,
 };
 use crate::{
     clock::Ticker,
     disk::{Files, Opened},
     metrics::Metrics,
-    net::{self, Network, Port},
+    net::{Network, Port},
     replica::{self, Applier, ImagePolicy, Replica},
     state_machine::StateMachine,
     trace,
@@ -273,13 +273,6 @@ fn other_voters(options: &Options) -> BTreeSet<NodeId> {
     let joins = !options.contacts.members.is_empty();
     let roster = if joins { &options.contacts } else { &options.roster };
     roster.voters().map(|(id, _)| id).filter(|id| *id != options.id).collect()
-}
-
-/// The settings of all peer connections.
-pub(super) fn net_settings(options: &Options, metrics: &Arc<Metrics>) -> net::Settings {
-    let own = net::Party { cluster: options.cluster_id, node: options.id };
-    let (heartbeat, election) = (options.heartbeat, options.election);
-    net::Settings { own, heartbeat, election, tls: options.peer_tls.clone(), metrics: metrics.clone() }
 }
 
 /// Derives an epoch from the seed (splitmix64); different seeds give different epochs.

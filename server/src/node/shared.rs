@@ -1,10 +1,11 @@
 //! Data shared by the threads of a node.
 
-use super::{lease_loop::SharedLeases, queue::Queue, waiters::Waiters};
+use super::{queue::Queue, shared_leases::SharedLeases, waiters::Waiters};
 use crate::{
     backend::NodeStatus,
     cluster::Roster,
     metrics::Metrics,
+    net,
     replica::{Input, Outgoing, PeerMessage},
     state_machine::StateMachine,
     tls::PeerTls,
@@ -214,4 +215,11 @@ impl StatusCell {
             is_learner: false,
         }
     }
+}
+
+/// The settings of all peer connections.
+pub(super) fn net_settings(options: &Options, metrics: &Arc<Metrics>) -> net::Settings {
+    let own = net::Party { cluster: options.cluster_id, node: options.id };
+    let (heartbeat, election) = (options.heartbeat, options.election);
+    net::Settings { own, heartbeat, election, tls: options.peer_tls.clone(), metrics: metrics.clone() }
 }

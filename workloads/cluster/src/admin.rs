@@ -9,6 +9,7 @@ use proto::etcdserverpb::{
 use std::time::Duration;
 use tonic::{
     Status, Streaming,
+    metadata::{Ascii, MetadataValue},
     transport::{Channel, Endpoint},
 };
 
@@ -129,5 +130,17 @@ impl Cluster {
             self.credentials(index).clone(),
         );
         cluster.member_promote(MemberPromoteRequest { id }).await.map(drop)
+    }
+
+    /// Sets the token of a user with the role `root`, for all later requests to a member.
+    ///
+    /// # Errors
+    /// If the text is no valid metadata value.
+    pub fn set_token(&self, index: NodeIndex, text: &str) -> Result<(), String> {
+        let mut token: MetadataValue<Ascii> =
+            text.parse().map_err(|error| format!("the token of {index} cannot be sent back: {error}"))?;
+        token.set_sensitive(true);
+        self.credentials(index).set(token);
+        Ok(())
     }
 }

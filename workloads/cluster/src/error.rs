@@ -1,6 +1,6 @@
 //! Errors of clusters.
 
-use super::netns::Why;
+use super::netns_error::Why;
 use std::{fmt, io, path::PathBuf, time::Duration};
 
 /// An external program that failed.

@@ -1,12 +1,16 @@
 //! A running cluster, and the operations that faults apply to it.
 
 use super::{
-    Block, ClusterError, Cuts, Disturbed, Hindrance, Kind, Link, MemberStatus, Node, NodeIndex, Probe, Spec,
-    clocks, credentials::Credentials, netns::Why, network::Network, node_process::NodeProcess,
-    process::Process, status::MemberClient,
+    Block, ClusterError, Crash, Cuts, Disturbed, Ended, Hindrance, Kind, Link, MemberStatus, Node, NodeIndex,
+    Probe, ProcessState, Spec, clocks,
+    credentials::Credentials,
+    netns::Why,
+    network::{Network, remove_data},
+    node_process::NodeProcess,
+    process::Process,
+    status::MemberClient,
 };
 use nix::sys::statvfs::statvfs;
-use serde::Serialize;
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
@@ -47,58 +51,6 @@ fn enough_disk(dir: &Path) -> Result<(), ClusterError> {
         free >> 20,
         DISK_FREE_MIN >> 20
     ))))
-}
-
-/// Removes a node's data directory if it exists.
-pub(super) fn remove_data(node: &Node) -> Result<(), ClusterError> {
-    match fs::remove_dir_all(&node.data) {
-        Err(e) if e.kind() != std::io::ErrorKind::NotFound => {
-            Err(ClusterError::io(format!("clearing {}", node.data.display()))(e))
-        }
-        Ok(()) | Err(_) => Ok(()),
-    }
-}
-
-/// State of a node's process.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ProcessState {
-    /// The process runs.
-    Running {
-        /// Process id.
-        pid: u32,
-    },
-    /// The process is stopped by [`Cluster::pause`].
-    Paused {
-        /// Process id.
-        pid: u32,
-    },
-    /// The process was ended by [`Cluster::kill`].
-    Killed,
-    /// The process ended by itself, without a request of the harness.
-    Exited {
-        /// Exit status or signal.
-        status: String,
-    },
-}
-
-/// A process that the harness ended.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Ended {
-    /// Process id.
-    pub pid: u32,
-    /// Exit status or signal, as the kernel reports it to the parent process.
-    pub status: String,
-}
-
-/// A process that ended by itself.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Crash {
-    /// Name of the node.
-    pub node: String,
-    /// Exit status or signal.
-    pub status: String,
-    /// Last lines of the process's log when the crash was noticed.
-    pub log_tail: String,
 }
 
 /// A running cluster. Its processes end when it is dropped, and when this process ends for any reason.

@@ -7,6 +7,7 @@
 //!
 //! A cluster neither plans faults nor writes a history. The nemesis does that.
 mod ability;
+mod address;
 mod admin;
 mod clocks;
 pub mod compose;
@@ -20,6 +21,7 @@ pub mod local;
 mod memory;
 pub mod nemesis;
 pub mod netns;
+mod netns_error;
 mod network;
 mod node_process;
 mod place;
@@ -35,11 +37,11 @@ mod tool;
 pub use ability::{Ability, Lack};
 pub use error::{ClusterError, Tool};
 pub use failpoint::{Armed, Failpoint, Tampering};
-pub use handle::{Cluster, Crash, Ended, ProcessState};
+pub use handle::Cluster;
 pub use hosts::Hosts;
 pub use links::{Block, Cuts, Disturbance, Disturbed, Hindrance, Link, Probe};
 pub use memory::MemoryLimit;
-pub use process::is_panic;
+pub use process::{Crash, Ended, ProcessState, is_panic};
 pub use spec::{Kind, Node, NodeIndex, Spec, Tuning};
 pub use status::MemberStatus;
 pub use system::{SERVER_ARGV0, System, etcd_dir};

@@ -1,44 +1,16 @@
 //! The network of a cluster of any kind.
 
 use super::{
-    ClusterError, Disturbed, Hindrance, Kind, Link, Node, NodeIndex, Probe, Spec, System, compose::Fleet,
-    handle::remove_data, local::Loopback, netns::Disk, netns::Lab, node_process::NodeProcess,
+    ClusterError, Disturbed, Hindrance, Kind, Link, Node, NodeIndex, Probe, Spec, System,
+    address::Address,
+    compose::Fleet,
+    local::Loopback,
+    netns::{Disk, Lab},
+    node_process::NodeProcess,
     process::Process,
 };
-use std::{
-    collections::BTreeMap,
-    io,
-    path::{Path, PathBuf},
-    process::Command,
-};
+use std::{collections::BTreeMap, fs, io, process::Command};
 use tokio::process::Child;
-
-/// The addresses of a node.
-#[derive(Clone, Debug)]
-pub(super) struct Address {
-    pub(super) index: NodeIndex,
-    pub(super) client_url: String,
-    pub(super) peer_url: String,
-    pub(super) peer_listen_url: String,
-    /// Its data directory, if that is not in the run's folder.
-    pub(super) data: Option<PathBuf>,
-}
-
-impl Address {
-    /// The node at this address, with its files in `dir`.
-    pub(super) fn into_node(self, dir: &Path) -> Node {
-        let name = self.index.to_string();
-        Node {
-            index: self.index,
-            client_url: self.client_url,
-            peer_url: self.peer_url,
-            peer_listen_url: self.peer_listen_url,
-            log: dir.join(format!("{name}.log")),
-            data: self.data.unwrap_or_else(|| dir.join(format!("{name}.data"))),
-            name,
-        }
-    }
-}
 
 /// The network of a cluster. When it is dropped, all processes in it end.
 #[derive(Debug)]
@@ -158,5 +130,15 @@ impl Network {
             Network::Local(loopback) => Ok(loopback.dropped()),
             Network::Compose(fleet) => fleet.dropped().await,
         }
+    }
+}
+
+/// Removes a node's data directory if it exists.
+pub(super) fn remove_data(node: &Node) -> Result<(), ClusterError> {
+    match fs::remove_dir_all(&node.data) {
+        Err(e) if e.kind() != std::io::ErrorKind::NotFound => {
+            Err(ClusterError::io(format!("clearing {}", node.data.display()))(e))
+        }
+        Ok(()) | Err(_) => Ok(()),
     }
 }

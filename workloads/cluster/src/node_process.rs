@@ -25,7 +25,9 @@ impl NodeProcess {
         network: &Network,
     ) -> Result<u32, ClusterError> {
         match self {
-            NodeProcess::Child(process) => process.start(node, command, network).await,
+            NodeProcess::Child(process) => {
+                process.start(node, command, |command| network.spawn(node.index, command)).await
+            }
             NodeProcess::Container(server) => server.start(node, &command()?).await,
         }
     }

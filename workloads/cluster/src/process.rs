@@ -1,13 +1,14 @@
 //! The process of a node.
 
-use super::{ClusterError, Crash, Ended, Node, ProcessState, network::Network};
+use super::{ClusterError, Node};
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
 };
+use serde::Serialize;
 use std::{
     fs::{self, OpenOptions},
-    io::{Read, Seek, SeekFrom, Write},
+    io::{self, Read, Seek, SeekFrom, Write},
     process::{Command, Stdio},
     time::{Duration, Instant},
 };
@@ -51,11 +52,11 @@ pub(super) struct Process {
 impl Process {
     /// Starts the process, unless it already runs. Its output is appended to the node's log, after a line with the
     /// number of the start.
-    pub(super) async fn start(
+    pub(super) async fn start<F: Future<Output = io::Result<Child>>>(
         &mut self,
         node: &Node,
         command: impl FnOnce() -> Result<Command, ClusterError>,
-        network: &Network,
+        spawn: impl FnOnce(Command) -> F,
     ) -> Result<u32, ClusterError> {
         if self.killed {
             self.wait_for_end(node, RELEASE_TIMEOUT).await?;
@@ -74,7 +75,7 @@ impl Process {
         let errors = log.try_clone().map_err(opening())?;
         command.stdin(Stdio::null()).stdout(log).stderr(errors);
         let program = command.get_program().to_owned();
-        let child = network.spawn(node.index, command).await.map_err(|e| ClusterError::Program {
+        let child = spawn(command).await.map_err(|e| ClusterError::Program {
             program: program.into(),
             message: format!("cannot be run: {e}"),
             remedy: "see that the file is there and may be executed".to_owned(),
@@ -272,6 +273,48 @@ fn signal(pid: u32, signal: Signal) -> Result<(), ClusterError> {
 
 fn timed_out() -> std::io::Error {
     std::io::Error::new(std::io::ErrorKind::TimedOut, "no effect in time")
+}
+
+/// State of a node's process.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ProcessState {
+    /// The process runs.
+    Running {
+        /// Process id.
+        pid: u32,
+    },
+    /// The process is stopped by [`Cluster::pause`](crate::Cluster::pause).
+    Paused {
+        /// Process id.
+        pid: u32,
+    },
+    /// The process was ended by [`Cluster::kill`](crate::Cluster::kill).
+    Killed,
+    /// The process ended by itself, without a request of the harness.
+    Exited {
+        /// Exit status or signal.
+        status: String,
+    },
+}
+
+/// A process that the harness ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Ended {
+    /// Process id.
+    pub pid: u32,
+    /// Exit status or signal, as the kernel reports it to the parent process.
+    pub status: String,
+}
+
+/// A process that ended by itself.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Crash {
+    /// Name of the node.
+    pub node: String,
+    /// Exit status or signal.
+    pub status: String,
+    /// Last lines of the process's log when the crash was noticed.
+    pub log_tail: String,
 }
 
 #[cfg(test)]

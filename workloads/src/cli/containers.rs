@@ -36,7 +36,7 @@ pub(super) fn front(system: &System, nodes: usize, store: &Path, program: &str) 
     // The file for the CI job's summary is not visible in the harness's container.
     let summaries = [store.join(report::SUMMARY), store.join("latest").join(report::SUMMARY)];
     if let Some(summary) = summaries.iter().find_map(|path| fs::read_to_string(path).ok()) {
-        super::run::tell_ci(&summary);
+        super::output::tell_ci(&summary);
     }
     Ok(status)
 }

@@ -8,6 +8,7 @@ mod check;
 mod compare;
 mod containers;
 mod duration;
+mod failure;
 mod gallery;
 mod init;
 mod levels;
@@ -17,10 +18,10 @@ mod model;
 #[cfg(feature = "plant")]
 mod mutants;
 mod out;
+mod output;
 mod replay;
 mod report;
 mod run;
-mod series;
 mod serve;
 mod settings;
 mod shrink;
@@ -30,24 +31,15 @@ mod validate;
 mod words;
 
 use crate::cluster::compose;
-use clap::{Parser, Subcommand, ValueEnum, error::ErrorKind};
+use clap::{Parser, Subcommand, error::ErrorKind};
+use failure::{Failure, UNKNOWN, USAGE};
 use levels::level;
+use output::{Format, colour, log, print};
 use std::{
     ffi::OsString,
-    io::{self, IsTerminal, Write},
+    io::{self, Write},
     process::ExitCode,
 };
-use tracing_subscriber::{
-    Layer as _,
-    filter::{LevelFilter, Targets},
-    layer::SubscriberExt as _,
-    util::SubscriberInitExt as _,
-};
-
-/// Exit status for errors that the user must fix.
-const USAGE: u8 = 2;
-/// Exit status if there is no verdict.
-const UNKNOWN: u8 = 3;
 
 /// Verifies replicated stores, through etcd's API or an adapter: load, faults, and a verdict.
 #[derive(Debug, Parser)]
@@ -97,30 +89,6 @@ enum Command {
     /// Monitor a run in containers.
     #[command(hide = true, name = compose::WATCHDOG)]
     Watchdog { compose: String, project: String },
-}
-
-/// Output formats.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-enum Format {
-    /// Text for people.
-    #[default]
-    Text,
-    /// One JSON document on stdout.
-    Json,
-}
-
-/// Why a subcommand ended without a verdict.
-enum Failure {
-    /// An error that the user must fix.
-    Usage(String),
-    /// The command failed, or its result is unknown.
-    Unknown(String),
-}
-
-impl From<io::Error> for Failure {
-    fn from(error: io::Error) -> Failure {
-        Failure::Unknown(error.to_string())
-    }
 }
 
 /// Runs the program with these arguments. The first one is the program's name.
@@ -215,27 +183,6 @@ fn refuse(error: &clap::Error) -> ExitCode {
 fn fail(text: &str, code: u8) -> ExitCode {
     let _ = writeln!(io::stderr(), "assay: {text}");
     ExitCode::from(code)
-}
-
-/// Enables logging to stderr: warnings, or the levels in `ASSAY_LOG` (`debug`, or `cluster=debug,warn`).
-fn log() {
-    let wanted = std::env::var("ASSAY_LOG").ok().and_then(|text| text.parse::<Targets>().ok());
-    let filter = wanted.unwrap_or_else(|| Targets::new().with_default(LevelFilter::WARN));
-    let lines = tracing_subscriber::fmt::layer().with_writer(io::stderr).with_filter(filter);
-    tracing_subscriber::registry().with(lines).init();
-}
-
-/// Prints to stdout. A closed pipe, as after `head`, is no error.
-fn print(text: &str) -> Result<(), Failure> {
-    match io::stdout().write_all(text.as_bytes()).and_then(|()| io::stdout().flush()) {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
-        Ok(()) | Err(_) => Ok(()),
-    }
-}
-
-/// Whether to use colours: stdout is a terminal, and `NO_COLOR` is not set (<https://no-color.org>).
-fn colour() -> bool {
-    io::stdout().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
 }
 
 /// The definition of the command line, for tests.

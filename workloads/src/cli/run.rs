@@ -3,9 +3,11 @@
 mod args;
 mod baseline;
 mod program;
+mod program_args;
 mod repeat;
+mod series;
 
-use super::{Failure, Format, colour, containers, log, out, print, replay::plan_file, series};
+use super::{Failure, Format, colour, containers, log, out, output::tell_ci, print, replay::plan_file};
 use crate::{
     cluster::{Kind, System, Tuning, compose, netns},
     report,
@@ -221,13 +223,6 @@ pub(super) async fn carry_out(config: Config, stop: Stop) -> Result<report::Resu
         }
         RunError::Report(_) => Failure::Unknown(error.to_string()),
     })
-}
-
-/// Adds a summary to the page of the CI job, if there is one.
-pub(super) fn tell_ci(summary: &str) {
-    if let Err(error) = report::tell_ci(summary, |name| std::env::var(name).ok()) {
-        let _ = writeln!(std::io::stderr(), "assay: the summary is not on the job's page: {error}");
-    }
 }
 
 /// Prefix of a run's keys in a running store.

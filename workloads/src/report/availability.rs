@@ -99,7 +99,7 @@ impl Service {
     /// Adds a history of the phase. `rate_per_s` is the rate at which its operations were due.
     pub(crate) fn add(&mut self, history: &History, rate_per_s: u64) {
         self.rate_per_s += rate_per_s;
-        let (from, to) = super::series::load_span(history);
+        let (from, to) = load_span(history);
         let begun = history.operations().iter().filter(|op| (from..to).contains(&op.invoked.t));
         self.calls.extend(begun.map(|op| Call { invoked: op.invoked.t, served: served_at(op) }));
         self.load = Some((from, to));
@@ -214,6 +214,13 @@ fn ns(s: f64) -> u64 {
 #[expect(clippy::cast_precision_loss, reason = "a run is far shorter than 2^52 ns")]
 fn seconds(ns: u64) -> f64 {
     ns as f64 / 1e9
+}
+
+/// Start of the phase `load` and start of the next phase, in ns.
+pub(super) fn load_span(history: &History) -> (u64, u64) {
+    let phases = history.phases();
+    let Some(index) = phases.iter().position(|phase| phase.f == "load") else { return (0, u64::MAX) };
+    (phases[index].at.t, phases.get(index + 1).map_or(u64::MAX, |next| next.at.t))
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Statistics of a history: outcomes, errors and latencies, in total and over time.
 
 use super::{
+    availability::load_span,
     latency::Latencies,
     results::{Counts, FaultResult, WorkloadResult},
 };
@@ -97,13 +98,6 @@ fn count<'a>(operation: &'a Operation, counts: &mut Counts) -> Option<&'a str> {
             Some(error.as_ref().map_or("never completed", |error| error.kind.as_str()))
         }
     }
-}
-
-/// Start of the phase `load` and start of the next phase, in ns.
-pub(super) fn load_span(history: &History) -> (u64, u64) {
-    let phases = history.phases();
-    let Some(index) = phases.iter().position(|phase| phase.f == "load") else { return (0, u64::MAX) };
-    (phases[index].at.t, phases.get(index + 1).map_or(u64::MAX, |next| next.at.t))
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a run is far shorter than 2^52 ns")]

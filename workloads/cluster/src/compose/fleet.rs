@@ -8,7 +8,7 @@ use super::{
     remote_rules::{RemoteRules, ask_once},
     server::{self, Server},
 };
-use crate::{Block, ClusterError, Hindrance, Link, NodeIndex, Probe, System, network::Address};
+use crate::{Block, ClusterError, Hindrance, Link, NodeIndex, Probe, System, address::Address};
 use std::{
     collections::BTreeMap,
     fs, io,

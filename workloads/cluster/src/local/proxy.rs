@@ -3,7 +3,7 @@
 use super::owner::owner;
 use crate::{
     Block, ClusterError, Link, NodeIndex, Probe,
-    network::Address,
+    address::Address,
     place::Place,
     probe::{ACCEPT_RETRY, Responder},
 };

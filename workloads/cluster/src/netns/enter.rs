@@ -6,6 +6,7 @@
 //! returned outwards. Each process dies with the one outside it. When process 1 ends, the kernel kills all others in
 //! its pid namespace.
 
+use super::Why;
 use nix::{
     errno::Errno,
     mount::{MsFlags, mount},
@@ -21,8 +22,8 @@ use nix::{
 use std::{
     env,
     ffi::OsString,
-    fmt, fs, io,
-    io::Write,
+    fmt, fs,
+    io::{self, Write},
     os::unix::process::CommandExt,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio, exit},
@@ -34,65 +35,6 @@ const PART: &str = "ASSAY_NETNS";
 
 /// Folders of the network tools, which are often missing in an ordinary user's search path.
 const TOOL_DIRS: [&str; 3] = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
-
-/// Why network namespaces are unavailable. The error text contains a remedy.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Why {
-    /// This process has not called [`enter`].
-    NotEntered,
-    /// A program is missing.
-    Missing {
-        /// Name of the program.
-        program: String,
-        /// Debian package that contains it.
-        package: String,
-    },
-    /// The kernel does not let this user create namespaces.
-    Refused {
-        /// The kernel's error.
-        message: String,
-    },
-    /// The namespaces were created, but their network could not be set up.
-    Network {
-        /// The error.
-        message: String,
-    },
-    /// A folder of the harness would be hidden, because the namespaces have their own /run.
-    Hidden {
-        /// The folder.
-        path: PathBuf,
-    },
-}
-
-impl fmt::Display for Why {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Why::NotEntered => f.write_str("this process has not entered namespaces of its own"),
-            Why::Missing { program, package } => {
-                write!(f, "no program `{program}`; install {package}, or use --cluster local")
-            }
-            Why::Refused { message } => write!(
-                f,
-                "namespaces are not allowed here ({message}); run as root, allow user namespaces \
-                 (sysctl kernel.apparmor_restrict_unprivileged_userns=0, kernel.unprivileged_userns_clone=1, \
-                 user.max_user_namespaces), or use --cluster local"
-            ),
-            Why::Network { message } => write!(
-                f,
-                "no network can be made inside namespaces ({message}); the kernel needs veth and iptables' filter \
-                 table; or use --cluster local"
-            ),
-            Why::Hidden { path } => write!(
-                f,
-                "{} lies below /run, which is not to be seen inside namespaces; work elsewhere, or use \
-                 --cluster local",
-                path.display()
-            ),
-        }
-    }
-}
-
-impl std::error::Error for Why {}
 
 /// Whether this process runs in the namespaces created by [`enter`].
 pub(super) fn entered() -> bool {

@@ -2,14 +2,15 @@
 
 use super::{
     Why,
+    addresses::{HUB, address},
     disk::Disk,
     enter::entered,
     rules::{self, Counters},
     shaper::Shaper,
 };
 use crate::{
-    ClusterError, Disturbed, Hindrance, Link, NodeIndex, Probe, Spec,
-    network::Address,
+    ClusterError, Disturbed, Hindrance, Link, NodeIndex, Probe,
+    address::Address,
     place::Place,
     probe::Responder,
     tool::{run, run_in},
@@ -28,9 +29,6 @@ use tokio::{
     sync::{Mutex, OnceCell},
 };
 
-/// The hub's address.
-pub(super) const HUB: Ipv4Addr = Ipv4Addr::new(10, 99, 0, 1);
-
 /// Port of the responder in every namespace: that of the echo service.
 const PROBE_PORT: u16 = 7;
 
@@ -44,18 +42,6 @@ pub(crate) struct Lab {
     shaper: OnceCell<Shaper>,
     /// One per node, or empty.
     disks: Vec<Disk>,
-}
-
-/// The address of a node.
-pub(crate) fn address(node: NodeIndex) -> Ipv4Addr {
-    let last = u8::try_from(10 + node.number()).expect("at most 99 nodes");
-    Ipv4Addr::new(10, 99, 0, last)
-}
-
-/// The node that has this address.
-pub(super) fn node_at(ip: Ipv4Addr) -> Option<NodeIndex> {
-    let index = NodeIndex(usize::from(ip.octets()[3]).checked_sub(11)?);
-    (index.number() <= Spec::NODES_MAX && address(index) == ip).then_some(index)
 }
 
 impl Lab {

@@ -7,6 +7,7 @@
 //! kernel module that only root can load.)
 //!
 //! Addresses: the hub is 10.99.0.1, node `nI` is 10.99.0.(10+I).
+mod addresses;
 mod disk;
 mod enter;
 mod lab;
@@ -15,9 +16,11 @@ mod rules;
 mod shaper;
 mod throttle;
 
+pub use crate::netns_error::Why;
+pub(super) use addresses::address;
 pub(super) use disk::Disk;
-pub use enter::{Why, available, enter};
-pub(super) use lab::{Lab, address};
+pub use enter::{available, enter};
+pub(super) use lab::Lab;
 pub(super) use payload::available as payload_available;
 pub(super) use rules::PAYLOAD;
 pub(super) use shaper::available as packets_available;

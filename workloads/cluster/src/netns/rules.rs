@@ -1,6 +1,6 @@
 //! Converts blocked links to iptables rules in a separate chain.
 
-use super::lab::{HUB, address, node_at};
+use super::addresses::{HUB, address, node_at};
 use crate::{Block, Hindrance, Link, NodeIndex};
 use std::{collections::BTreeMap, fmt::Write};
 

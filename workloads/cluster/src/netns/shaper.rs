@@ -3,7 +3,7 @@
 //! The kernel passes packets to this program through a queue (NFQUEUE), because not every kernel has netem. The program
 //! returns them later, or drops them. Duplicates are sent from a raw socket of the hub.
 
-use super::{lab::node_at, rules::QUEUE};
+use super::{addresses::node_at, rules::QUEUE};
 use crate::{
     ClusterError, Disturbance, Disturbed, Link,
     shape::{Fate, Lane},

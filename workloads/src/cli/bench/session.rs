@@ -6,12 +6,7 @@ use super::{
     target::{Place, Target},
 };
 use crate::{
-    cli::{
-        Failure,
-        access::{access, greet},
-        out,
-        run::own_prefix,
-    },
+    cli::{Failure, access::access, out, run::own_prefix},
     cluster::Kind,
     load::{self, Bench, BenchResults, Endpoint, Load, Machine, Row, Workload},
     nemesis::FaultSet,
@@ -216,18 +211,5 @@ pub(super) async fn stop_on_signals(flag: &Arc<AtomicBool>) -> Result<(), Failur
         flag.store(true, Ordering::Relaxed);
         let _ = writeln!(std::io::stderr(), "\nassay: told to stop: writing what there is");
     })?;
-    Ok(())
-}
-
-/// Checks that each endpoint accepts connections, and that the TLS flags match it.
-pub(super) fn reach(endpoints: &[Endpoint]) -> Result<(), Failure> {
-    load::check_reachable(endpoints)
-        .map_err(|error| Failure::Usage(format!("{error}; is the store running there?")))?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    for endpoint in endpoints {
-        let access = access(endpoint).map_err(Failure::Usage)?;
-        let greeted = runtime.block_on(greet(&endpoint.url, &access));
-        greeted.map_err(|error| Failure::Usage(format!("--endpoints: {error}")))?;
-    }
     Ok(())
 }

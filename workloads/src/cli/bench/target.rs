@@ -1,10 +1,12 @@
 //! The target of `assay bench`: a new cluster, or a running store.
 
-use super::session::reach;
 use crate::{
-    cli::Failure,
+    cli::{
+        Failure,
+        access::{access, greet},
+    },
     cluster::{Cluster, Kind, ProcessState, Spec, System, etcd_dir},
-    load::{Endpoint, MonitoredServer, Security},
+    load::{self, Endpoint, MonitoredServer, Security},
     nemesis::{self, FaultSet},
 };
 use std::{
@@ -232,4 +234,17 @@ impl Place {
             }
         }
     }
+}
+
+/// Checks that each endpoint accepts connections, and that the TLS flags match it.
+pub(super) fn reach(endpoints: &[Endpoint]) -> Result<(), Failure> {
+    load::check_reachable(endpoints)
+        .map_err(|error| Failure::Usage(format!("{error}; is the store running there?")))?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    for endpoint in endpoints {
+        let access = access(endpoint).map_err(Failure::Usage)?;
+        let greeted = runtime.block_on(greet(&endpoint.url, &access));
+        greeted.map_err(|error| Failure::Usage(format!("--endpoints: {error}")))?;
+    }
+    Ok(())
 }

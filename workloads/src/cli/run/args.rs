@@ -1,6 +1,6 @@
 //! The arguments of `assay run`, and their validation.
 
-use super::{baseline, program::ProgramArgs};
+use super::{baseline, program_args::ProgramArgs};
 use crate::{
     cli::{Failure, Format, access::AccessArgs, duration, settings::Settings},
     cluster::{SERVER_ARGV0, Spec, System, compose, etcd_dir},

@@ -9,10 +9,11 @@
 use super::body::{self, Incoming, PARTS_MAX, ResponseSender, StreamMessage};
 use crate::{
     api::{
-        App, CommonName, ConnectionLimits,
+        CommonName, ConnectionLimits,
         unary::{Call, Unary, is_one_message},
     },
     backend::Backend,
+    client_port::App,
     http2::{Broken, Connection, Event, code},
 };
 use bytes::Bytes;

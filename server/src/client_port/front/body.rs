@@ -1,8 +1,9 @@
 //! Requests that have a task of their own, and the messages from that task to the connection.
 
 use crate::{
-    api::{App, CommonName, deadline},
+    api::{CommonName, deadline},
     backend::Backend,
+    client_port::App,
     http2::code,
 };
 use bytes::Bytes;

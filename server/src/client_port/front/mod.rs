@@ -3,8 +3,8 @@
 mod body;
 mod driver;
 
-use super::{App, CommonName, counted::Counted};
-use crate::{backend::Backend, http2::frame::PREFACE};
+use super::{App, counted::Counted};
+use crate::{api::CommonName, backend::Backend, http2::frame::PREFACE};
 use bytes::{Bytes, BytesMut};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};

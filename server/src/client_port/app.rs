@@ -1,19 +1,20 @@
 //! The application behind a client port.
 
-use super::{
-    Api, Caller, CommonName, ConnectionLimits, Limits, TOKEN_TTL,
-    grpc::{Grpc, is_grpc},
-    tokens::Tokens,
-    unary::{Call, Unary},
+use crate::{
+    api::{
+        Api, Caller, CommonName, ConnectionLimits, Limits, TOKEN_TTL,
+        grpc::{Grpc, is_grpc},
+        tokens::Tokens,
+        unary::{Call, Unary},
+    },
+    backend::Backend,
+    gateway::{Body, Gateway},
+    metrics::Metrics,
 };
-use crate::{backend::Backend, gateway::Gateway, metrics::Metrics};
 use bytes::Bytes;
 use http::{Request, Response};
-use http_body_util::{Either, Full};
+use http_body_util::Either;
 use std::{error::Error, sync::Arc};
-
-/// The response body of an [`App`]: a stream for gRPC, a single piece for all other responses.
-pub type Body = Either<tonic::body::Body, Full<Bytes>>;
 
 /// gRPC, the JSON gateway, and the pages for probes and dashboards. Shared by all connections of all ports.
 #[derive(Debug)]

@@ -1,10 +1,11 @@
 //! The client ports: accepts connections, encrypts them, and closes them when the server stops.
 
 use super::{
-    App, CommonName,
+    App,
     front::{self, PrefixedSocket, Socket},
 };
 use crate::{
+    api::CommonName,
     backend::Backend,
     tls::{self, Tls},
 };

@@ -1,6 +1,11 @@
 //! etcd's flags and `ETCD_*` variables that have an effect in this server.
 
-use super::{ConnectionFlags, PeerFlags};
+mod connection;
+mod peer;
+
+pub use connection::ConnectionFlags;
+pub use peer::PeerFlags;
+
 use clap::Parser;
 use std::{path::PathBuf, time::Duration};
 

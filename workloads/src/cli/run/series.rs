@@ -4,11 +4,11 @@
 //! `series.json` and a `summary.md`, which are rewritten after every run, so that they exist even if a later run
 //! crashes.
 
-use super::{
-    Failure, Format, colour, duration, log, out, print,
-    run::{self, Profile, RunArgs, Setting},
-};
 use crate::{
+    cli::{
+        Failure, Format, colour, duration, log, out, print,
+        run::{self, Profile, RunArgs, Setting},
+    },
     report::{self, Anomaly, Check, Conclusion, Results},
     runner::Stop,
     scenario::Scenario,

@@ -1,0 +1,23 @@
+//! The errors of subcommands, and their exit status.
+
+use std::io;
+
+/// Exit status for errors that the user must fix.
+pub(super) const USAGE: u8 = 2;
+
+/// Exit status if there is no verdict.
+pub(super) const UNKNOWN: u8 = 3;
+
+/// Why a subcommand ended without a verdict.
+pub(super) enum Failure {
+    /// An error that the user must fix.
+    Usage(String),
+    /// The command failed, or its result is unknown.
+    Unknown(String),
+}
+
+impl From<io::Error> for Failure {
+    fn from(error: io::Error) -> Failure {
+        Failure::Unknown(error.to_string())
+    }
+}

@@ -1,0 +1,50 @@
+//! Output of the subcommands: results, logs, and summaries for CI.
+
+use super::Failure;
+use crate::report;
+use clap::ValueEnum;
+use std::io::{self, IsTerminal, Write};
+use tracing_subscriber::{
+    Layer as _,
+    filter::{LevelFilter, Targets},
+    layer::SubscriberExt as _,
+    util::SubscriberInitExt as _,
+};
+
+/// Output formats.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(super) enum Format {
+    /// Text for people.
+    #[default]
+    Text,
+    /// One JSON document on stdout.
+    Json,
+}
+
+/// Enables logging to stderr: warnings, or the levels in `ASSAY_LOG` (`debug`, or `cluster=debug,warn`).
+pub(super) fn log() {
+    let wanted = std::env::var("ASSAY_LOG").ok().and_then(|text| text.parse::<Targets>().ok());
+    let filter = wanted.unwrap_or_else(|| Targets::new().with_default(LevelFilter::WARN));
+    let lines = tracing_subscriber::fmt::layer().with_writer(io::stderr).with_filter(filter);
+    tracing_subscriber::registry().with(lines).init();
+}
+
+/// Prints to stdout. A closed pipe, as after `head`, is no error.
+pub(super) fn print(text: &str) -> Result<(), Failure> {
+    match io::stdout().write_all(text.as_bytes()).and_then(|()| io::stdout().flush()) {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
+
+/// Whether to use colours: stdout is a terminal, and `NO_COLOR` is not set (<https://no-color.org>).
+pub(super) fn colour() -> bool {
+    io::stdout().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
+}
+
+/// Adds a summary to the page of the CI job, if there is one.
+pub(super) fn tell_ci(summary: &str) {
+    if let Err(error) = report::tell_ci(summary, |name| std::env::var(name).ok()) {
+        let _ = writeln!(std::io::stderr(), "assay: the summary is not on the job's page: {error}");
+    }
+}
