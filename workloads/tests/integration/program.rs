@@ -61,7 +61,7 @@ fn runs_of_programs_have_verdicts_and_reports() {
 }
 
 #[test]
-fn workload_file_gives_a_run_for_each_table_and_the_worst_verdict() {
+fn several_workloads_end_with_the_worst_verdict() {
     if without_python() {
         return;
     }
