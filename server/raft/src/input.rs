@@ -35,7 +35,7 @@ pub enum Input {
     Transfer(NodeId),
     /// Start an election now.
     Campaign,
-    /// A state image that ends at `index` is durable, so the log before it may be dropped.
+    /// A state image that ends at `index` or later can be sent to followers, so the log before it may leave the memory.
     SnapshotTaken {
         /// Last entry that the image contains; `Ready::committed` has already delivered it.
         index: LogIndex,

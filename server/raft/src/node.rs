@@ -266,7 +266,7 @@ impl Node {
         self.outbox.install = Some(meta);
     }
 
-    /// Records that this node's own state image is durable, and drops the log before it.
+    /// Records that this node's own state image is available, and drops the log before it.
     pub(crate) fn snapshot_taken(&mut self, index: LogIndex, keep: u64) -> Result<(), StepError> {
         let applied = self.delivered.min(self.commit);
         if index > applied {

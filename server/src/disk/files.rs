@@ -4,7 +4,10 @@
 use super::{private, reclaim};
 use crate::metrics::Metrics;
 use nix::fcntl::{PosixFadviseAdvice, posix_fadvise};
-use std::{fmt::Debug, fs, io, io::Read, os::unix::fs::FileExt as _, path::Path, sync::Arc, time::Instant};
+use std::{
+    fmt::Debug, fs, io, io::Read, ops::Range, os::unix::fs::FileExt as _, path::Path, sync::Arc,
+    time::Instant,
+};
 
 /// Flushed data leaves the page cache in steps of this size: that of the largest pages, which leave it only as a whole.
 const EVICTED_BYTES: u64 = 2 << 20;
@@ -28,11 +31,13 @@ pub trait Files: Clone + Debug + Send + Sync + 'static {
     fn create_dir(&self, dir: &Path) -> io::Result<()>;
     /// Renames a file within its directory, replacing an existing file.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
-    /// Removes a file. An open reader must still be able to read it to its end, because an image may be in transfer to
-    /// a peer.
+    /// Removes a file. An open reader must still be able to read it to its end.
     fn remove(&self, path: &Path) -> io::Result<()>;
     /// Makes creations, renames and removals in a directory durable.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
+
+    /// Advises that the first `bytes` of a file will not be read again.
+    fn evict(&self, _path: &Path, _bytes: u64) {}
 
     /// Reads a whole file.
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
@@ -132,6 +137,12 @@ impl Files for RealFiles {
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
         if self.fsync { fs::File::open(dir)?.sync_all() } else { Ok(()) }
     }
+
+    fn evict(&self, path: &Path, bytes: u64) {
+        if let Ok(file) = fs::File::open(path) {
+            evict(&file, 0..bytes);
+        }
+    }
 }
 
 /// Whether a file is in a directory of log segments.
@@ -139,17 +150,12 @@ fn is_log(path: &Path) -> bool {
     path.parent().is_some_and(|dir| dir.ends_with("log"))
 }
 
-impl RealFile {
-    /// Drops flushed data from the page cache. It would take twice the memory of the state, and a virtual machine that
-    /// returns free memory to its host stalls for 100 ms and more after a cached image is removed.
-    fn evict(&mut self) {
-        let end = self.end - self.end % EVICTED_BYTES;
-        if end > self.evicted {
-            let (from, length) = (self.evicted as _, (end - self.evicted) as _);
-            // It is only advice.
-            let _ = posix_fadvise(&self.file, from, length, PosixFadviseAdvice::POSIX_FADV_DONTNEED);
-            self.evicted = end;
-        }
+/// Drops flushed data from the page cache. It would take twice the memory of the state, and a virtual machine that
+/// returns free memory to its host stalls for 100 ms and more after a cached image is removed.
+fn evict(file: &fs::File, Range { start, end }: Range<u64>) {
+    if end > start {
+        // It is only advice.
+        let _ = posix_fadvise(file, start as _, (end - start) as _, PosixFadviseAdvice::POSIX_FADV_DONTNEED);
     }
 }
 
@@ -172,7 +178,11 @@ impl AppendFile for RealFile {
         let metrics = &self.files.metrics;
         let flushes = if self.is_log { &metrics.wal_fsync } else { &metrics.image_fsync };
         flushes.observe(begun.elapsed());
-        result.map(|()| self.evict())
+        result?;
+        let end = self.end - self.end % EVICTED_BYTES;
+        evict(&self.file, self.evicted..end);
+        self.evicted = end;
+        Ok(())
     }
 
     fn truncate(&mut self, len: u64) -> io::Result<()> {

@@ -26,7 +26,7 @@ pub(super) fn in_background(file: File) {
     });
 }
 
-/// Truncates a file step by step, unless it can still be read: an image may be on its way to a peer.
+/// Truncates a file step by step, unless it can still be read: another program may be copying it.
 fn shrink(file: &File) -> io::Result<()> {
     let metadata = file.metadata()?;
     if metadata.nlink() > 0 || !is_only_descriptor(file) {

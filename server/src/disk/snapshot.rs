@@ -119,6 +119,11 @@ impl<F: Files> Images<F> {
         }
     }
 
+    /// Drops the part of an image that has been read from the page cache.
+    pub(crate) fn evict_read_part(&self, reader: &ImageReader<F::Reader>) {
+        self.files.evict(&reader.path, reader.offset);
+    }
+
     /// Last entry of the newest image, intact or not.
     ///
     /// # Errors

@@ -138,6 +138,7 @@ impl<F: Files> Wal<F> {
             }
             let path = dir.join(segment::name(seq));
             let bytes = files.read(&path).doing("read", &path)?;
+            files.evict(&path, bytes.len() as u64);
             let header = Header::read(&bytes, &path, seq, identity)?;
             let (last_index, end) = replay.segment(&bytes, &header, &path, seq == last)?;
             segments.push(Segment { seq, last_index });

@@ -15,12 +15,9 @@ use crate::{
     state_machine::StateMachine,
 };
 use parking_lot::{Mutex, RwLockWriteGuard};
-use raft::types::{Entry, SnapshotMeta};
+use raft::{Entry, LogIndex, Message, SnapshotMeta};
 use std::{
-    sync::{
-        Arc,
-        atomic::Ordering::{Acquire, Relaxed, Release},
-    },
+    sync::{Arc, atomic::Ordering::Relaxed},
     thread,
     time::{Duration, Instant},
 };
@@ -48,6 +45,8 @@ pub(super) enum Work {
     Lost(Vec<u64>),
     /// Replace the state by this image.
     Install(SnapshotMeta),
+    /// Pin the state for this `InstallSnapshot` message.
+    Pin(Message),
     /// Stop.
     Stop,
 }
@@ -59,6 +58,8 @@ pub(super) struct ApplyWorker<F: Files> {
     pub(super) snapshots: Snapshots,
     /// Version of the last roster that was published.
     pub(super) roster_version: u64,
+    /// Last entry that was read from the disk at the start.
+    pub(super) recovered: LogIndex,
 }
 
 /// Writes images in the background, one at a time.
@@ -128,6 +129,11 @@ impl<F: Files> ApplyWorker<F> {
                     self.apply(std::mem::take(&mut entries), &mut answers);
                     self.install(meta, &mut answers)?;
                 }
+                Work::Pin(message) => {
+                    let image = Box::new(self.shared.state.read().begin_image());
+                    let meta = Box::new(self.applier.meta().clone());
+                    self.shared.events.push(Event::Pinned { message: Box::new(message), meta, image });
+                }
                 Work::Stop => {
                     if let Some(writer) = self.snapshots.writer.take() {
                         let _ = writer.join();
@@ -183,6 +189,8 @@ impl<F: Files> ApplyWorker<F> {
         batch: Batch,
         answers: &mut Answers,
     ) {
+        // New entries leave the memory soon. Recovered ones are there all at once, so copies would raise the peak.
+        state.copy_medium_values(self.applier.applied() >= self.recovered);
         state.record_events(self.shared.hub.is_watched());
         self.applier.apply(&mut state, batch, answers);
         let (news, revision) = (state.take_effects(), state.kv().revision());
@@ -238,7 +246,6 @@ impl<F: Files> ApplyWorker<F> {
         #[cfg(feature = "plant")]
         state.set_plant(self.shared.options.plant);
         let mut current = self.shared.state.write();
-        self.shared.generation.fetch_add(1, Release);
         let revision = state.kv().revision();
         let old = std::mem::replace(&mut *current, state);
         drop(current);
@@ -264,9 +271,8 @@ impl<F: Files> ApplyWorker<F> {
         let meta = self.applier.meta().clone();
         self.snapshots.policy.restart(meta.index);
         let (shared, images) = (self.shared.clone(), self.images.clone());
-        let generation = shared.generation.load(Acquire);
         let write = move || {
-            images::write(&shared, &images, meta, image, generation).unwrap_or_else(|error| {
+            images::write(&shared, &images, meta, image).unwrap_or_else(|error| {
                 tracing::error!(%error, "cannot write a snapshot image; the log is kept");
                 None
             })

@@ -3,18 +3,14 @@
 use super::shared::{Event, Shared};
 use crate::{
     cluster::Roster,
-    disk::{Files, ImageReader, Images, OpenError},
+    disk::{Files, Images, OpenError},
     net::ImageSource,
     state_machine::{Image, Restore, RestoreError, StateMachine},
 };
 use raft::types::{LogIndex, SnapshotMeta};
 use std::{
-    fmt,
-    io::{self, Read},
-    sync::{
-        Arc,
-        atomic::Ordering::{Acquire, Relaxed},
-    },
+    fmt, io,
+    sync::{Arc, atomic::Ordering::Relaxed},
     time::Instant,
 };
 
@@ -67,30 +63,32 @@ pub fn load<F: Files>(
     let mut restore = Restore::new();
     while let Some(chunk) = reader.chunk().map_err(LoadError::File)? {
         restore = restore.push(&chunk).map_err(LoadError::State)?;
+        images.evict_read_part(&reader);
     }
     let state = restore.finish().map_err(LoadError::State)?;
     let got = state.applied();
     if got == index { Ok(state) } else { Err(LoadError::Index { wanted: index, got }) }
 }
 
-/// Opens the newest image for sending.
-pub(super) fn newest<F: Files>(images: &Images<F>) -> Result<Source<F::Reader>, OpenError> {
-    let meta = images.newest_index()?;
-    images.read_at(meta).map(Source)
+/// An image of the state in memory, which is read while further entries are applied.
+pub(super) struct LiveImage {
+    shared: Arc<Shared>,
+    image: Image,
 }
 
-/// An image that is being sent to a peer.
-pub(super) struct Source<R>(ImageReader<R>);
-
-impl<R> Source<R> {
-    pub(super) fn meta(&self) -> &SnapshotMeta {
-        &self.0.meta
+impl LiveImage {
+    pub(super) fn new(shared: &Arc<Shared>, image: Image) -> LiveImage {
+        LiveImage { shared: shared.clone(), image }
     }
 }
 
-impl<R: Read + Send + 'static> ImageSource for Source<R> {
+impl ImageSource for LiveImage {
     fn chunk(&mut self) -> io::Result<Option<Vec<u8>>> {
-        self.0.chunk().map_err(io::Error::other)
+        let state = self.shared.state.read();
+        if !state.owns(&self.image) || self.shared.stopping.load(Relaxed) {
+            return Err(io::Error::other("the member stops, or has received a newer image itself"));
+        }
+        Ok(state.image_chunk(&mut self.image, CHUNK_BYTES))
     }
 }
 
@@ -100,24 +98,19 @@ pub(super) fn write<F: Files>(
     shared: &Arc<Shared>,
     images: &Images<F>,
     meta: SnapshotMeta,
-    mut image: Image,
-    generation: u64,
+    image: Image,
 ) -> io::Result<Option<u64>> {
     let (begun, index) = (Instant::now(), meta.index);
     let mut writer = images.write(meta, "own")?;
+    let mut image = LiveImage::new(shared, image);
     let mut bytes = 0;
     loop {
-        let state = shared.state.read();
-        if shared.generation.load(Acquire) != generation || shared.stopping.load(Relaxed) {
-            return Ok(None);
-        }
-        let chunk = state.image_chunk(&mut image, CHUNK_BYTES);
-        drop(state);
+        let Ok(chunk) = image.chunk() else { return Ok(None) };
         let Some(chunk) = chunk else { break };
         bytes += chunk.len() as u64;
         writer.chunk(&chunk)?;
     }
-    shared.state.read().end_image(image);
+    drop(image);
     writer.finish()?;
     let oldest = images.remove_older()?;
     shared.metrics.snapshot_save.observe(begun.elapsed());

@@ -2,17 +2,18 @@
 
 use super::{
     apply_loop::{ApplyWorker, Work},
-    images,
+    images::LiveImage,
     members::Members,
     queue::Queue,
     shared::{Event, Shared},
 };
 use crate::{
     clock::{Due, Ticker},
-    disk::{Files, Images, SaveError, Wal},
+    disk::{Files, SaveError, Wal},
     error::ApiError,
     net::Network,
     replica::{Decided, Host, Input, Outgoing, PeerMessage, Replica},
+    state_machine::Image,
 };
 use parking_lot::Mutex;
 use raft::{
@@ -26,7 +27,6 @@ pub(super) struct RaftLoop<F: Files> {
     pub(super) shared: Arc<Shared>,
     pub(super) replica: Replica,
     pub(super) wal: Wal<F>,
-    pub(super) images: Images<F>,
     pub(super) network: Network,
     pub(super) apply: Arc<Queue<Work>>,
     pub(super) worker: Arc<Mutex<ApplyWorker<F>>>,
@@ -62,6 +62,7 @@ impl<F: Files> RaftLoop<F> {
                         self.members.set_roster(roster, self.replica.raft(), &mut self.network);
                     }
                     Event::ImageWritten { index, oldest } => self.on_image_written(index, oldest),
+                    Event::Pinned { message, meta, image } => self.send_image(*message, *meta, *image),
                     Event::TakesPart => {}
                     Event::Stop { graceful: true } => return self.wal.flush(),
                     Event::Stop { graceful: false } => return Ok(()),
@@ -196,7 +197,7 @@ impl<F: Files> RaftLoop<F> {
         for message in messages {
             let to = message.to;
             if matches!(message.body, Body::InstallSnapshot { .. }) {
-                self.send_image(message);
+                self.apply.push(Work::Pin(message));
             } else if !self.network.queue(to, &PeerMessage::Raft(message)) {
                 self.shared.metrics.peer_send_failures.inc();
                 self.shared.metrics.peers.of(to).failures.inc();
@@ -208,24 +209,14 @@ impl<F: Files> RaftLoop<F> {
         }
     }
 
-    fn send_image(&mut self, mut message: Message) {
-        let to = message.to;
-        match images::newest(&self.images) {
-            Ok(source) => {
-                let newest = source.meta().clone();
-                tracing::info!(peer = %to, index = newest.index.0, "sending a snapshot image");
-                if let Body::InstallSnapshot { meta } = &mut message.body
-                    && newest.index > meta.index
-                {
-                    *meta = newest;
-                }
-                self.network.send_image(message, Box::new(source));
-            }
-            Err(error) => {
-                tracing::error!(peer = %to, %error, "cannot read a snapshot image");
-                self.step(Input::SnapshotReport { to, ok: false });
-            }
+    fn send_image(&mut self, message: Message, meta: SnapshotMeta, image: Image) {
+        // After another election the state may contain entries of a later term than the message's.
+        if message.term != self.replica.raft().term() {
+            return;
         }
+        tracing::info!(peer = %message.to, index = meta.index.0, "sending a snapshot image");
+        let message = Message { body: Body::InstallSnapshot { meta }, ..message };
+        self.network.send_image(message, Box::new(LiveImage::new(&self.shared, image)));
     }
 
     fn send_outgoing(&mut self, outgoing: Vec<Outgoing>) {

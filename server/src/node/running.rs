@@ -17,7 +17,7 @@ use crate::{
     disk::{Files, Opened},
     metrics::Metrics,
     net::{Network, Port},
-    replica::{self, Applier, ImagePolicy, Replica},
+    replica::{self, Applier, ImagePolicy, LogWindow, Replica},
     state_machine::StateMachine,
     trace,
     watch::Hub,
@@ -42,6 +42,10 @@ use tokio::sync::watch;
 
 /// Maximum number of requests that wait for a leader.
 const PARKED_MAX: usize = 10_000;
+/// Size of the applied entries that stay in memory; see [`LogWindow`]. Small in tests, so that the window moves.
+const LOG_WINDOW_BYTES: usize = if cfg!(test) { 4 << 10 } else { 8 << 20 };
+/// Election timeouts for which a leader keeps the entries that a silent follower lacks: enough for a restart.
+const ABSENCE_ELECTIONS: u64 = if cfg!(test) { 1 } else { 10 };
 
 /// Why a node could not be started.
 #[derive(Debug)]
@@ -143,6 +147,8 @@ impl Running {
             remember_ticks: (options.request_timeout.as_nanos() / timing.tick.as_nanos()) as u64 + 1,
         };
         let mut replica = Replica::new(raft, settings, image.index);
+        let absence_ticks = ABSENCE_ELECTIONS * u64::from(timing.election_ticks);
+        replica.set_log_window(LogWindow::new(LOG_WINDOW_BYTES, options.catch_up_entries, absence_ticks));
         if let Some(trace) = trace {
             replica.record(Box::new(trace));
         }
@@ -151,16 +157,16 @@ impl Running {
         let worker = ApplyWorker {
             shared: shared.clone(),
             applier,
-            images: images.clone(),
+            images,
             snapshots,
             roster_version,
+            recovered: last,
         };
         let worker = Arc::new(Mutex::new(worker));
         let raft_loop = RaftLoop {
             shared: shared.clone(),
             replica,
             wal,
-            images,
             network,
             apply: work.clone(),
             worker: worker.clone(),
@@ -263,7 +269,6 @@ fn new_shared(
         metrics,
         stopping: AtomicBool::new(false),
         failure: watch::Sender::new(None),
-        generation: AtomicU64::new(0),
         reachable: Mutex::default(),
     }
 }

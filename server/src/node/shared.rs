@@ -7,12 +7,12 @@ use crate::{
     metrics::Metrics,
     net,
     replica::{Input, Outgoing, PeerMessage},
-    state_machine::StateMachine,
+    state_machine::{Image, StateMachine},
     tls::PeerTls,
     watch::Hub,
 };
 use parking_lot::{Mutex, RwLock};
-use raft::types::{LogIndex, Membership, NodeId, Role, Term};
+use raft::{LogIndex, Membership, Message, NodeId, Role, SnapshotMeta, Term};
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
@@ -82,6 +82,8 @@ pub(super) enum Event {
         /// Last entry of the oldest image kept; the log before it may be dropped.
         oldest: LogIndex,
     },
+    /// The state is pinned for an `InstallSnapshot` message.
+    Pinned { message: Box<Message>, meta: Box<SnapshotMeta>, image: Box<Image> },
     /// Enough other members have recorded this one's data directory: it may vote, acknowledge entries and lead.
     TakesPart,
     /// Stop the node. A graceful stop flushes the log first; a simulated crash does not.
@@ -115,8 +117,6 @@ pub(super) struct Shared {
     pub(super) stopping: AtomicBool,
     /// The reason why the node had to stop.
     pub(super) failure: watch::Sender<Option<String>>,
-    /// Incremented when an image replaces the state. An image of an older state is then abandoned.
-    pub(super) generation: AtomicU64,
     /// Sends applied changes to watchers.
     pub(super) hub: Arc<Hub>,
     /// The time of leases, and questions about them.

@@ -274,6 +274,31 @@ fn a_follower_that_is_too_far_behind_gets_an_image() {
 }
 
 #[test]
+fn leader_without_an_image_on_disk_sends_its_current_state() {
+    let mut cluster = Cluster::new(3, 1_000_000);
+    let runtime = runtime();
+    let follower = (cluster.leader() + 1) % 3;
+    cluster.kill(follower);
+    let leader = cluster.node(cluster.leader());
+    let images = cluster.dir.path().join(follower.to_string()).join("images");
+    let mut puts = 100;
+    eventually("the follower gets an image", || {
+        // The leader keeps its log for a while, so each absence is twice as long as the one before.
+        puts *= 2;
+        for key in 0..puts {
+            put_surely(&runtime, &leader, &format!("k{key}"), "value");
+        }
+        cluster.start(follower);
+        cluster.converges();
+        cluster.kill(follower);
+        (std::fs::read_dir(&images).unwrap().count() >= 2).then_some(())
+    });
+    cluster.start(follower);
+    put_surely(&runtime, &cluster.node(follower), "after", "all");
+    cluster.converges();
+}
+
+#[test]
 fn requests_without_a_majority_fail_without_effect() {
     let mut cluster = Cluster::new(3, 1000);
     let leader = cluster.leader();

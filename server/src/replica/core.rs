@@ -1,6 +1,7 @@
 //! The Raft node, and the requests that wait for it.
 
 use super::{
+    log_window::LogWindow,
     peer::{Outgoing, PeerMessage, Refusal, Tag},
     reads::{Decided, Reads, Resolved},
     traced::{Recorder, Traced},
@@ -152,6 +153,7 @@ pub struct Replica {
     decided: Vec<Decided>,
     /// Whether the last turn ended a round of reads while others were waiting for the next one.
     next_round: bool,
+    log_window: Option<LogWindow>,
 }
 
 impl Replica {
@@ -173,12 +175,19 @@ impl Replica {
             refused: Vec::new(),
             decided: Vec::new(),
             next_round: false,
+            log_window: None,
         }
     }
 
     /// Records all further inputs and outputs of Raft.
     pub fn record(&mut self, recorder: Box<dyn Recorder>) {
         self.raft.record(recorder);
+    }
+
+    /// Releases applied entries without waiting for an image on disk. The host must then answer `InstallSnapshot` with an
+    /// image of its current state.
+    pub fn set_log_window(&mut self, window: LogWindow) {
+        self.log_window = Some(window);
     }
 
     /// The Raft node, for inspection.
@@ -295,7 +304,11 @@ impl Replica {
         }
         self.reads.abandon(Some(self.now.saturating_sub(self.settings.read_retry_ticks)), self.now);
         self.unpark();
-        result
+        result?;
+        match self.log_window.as_mut().and_then(|window| window.tick(&self.raft, self.applied)) {
+            Some(index) => self.raft.step(raft::Input::SnapshotTaken { index, keep: 0 }),
+            None => Ok(()),
+        }
     }
 
     /// Appends, forwards, parks or refuses a request that arrived at tick `since`.

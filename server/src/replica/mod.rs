@@ -4,11 +4,12 @@
 //! A [`Replica`] decides how to handle proposals and reads: append them, forward them to the leader (once), keep them
 //! until there is a leader, or refuse them. An [`Applier`] applies committed entries and determines which requests they
 //! answer. [`Turn::begin`] and [`Unsaved::finish`] put the work of a turn in order, [`ImagePolicy`] decides when the state
-//! is written, and [`office`] handles leases.
+//! is written, [`LogWindow`] when entries leave the memory, and [`office`] handles leases.
 mod apply;
 mod command;
 mod core;
 mod image_policy;
+mod log_window;
 pub mod office;
 pub mod peer;
 mod reads;
@@ -21,6 +22,7 @@ pub use self::core::{Input, Replica, Settings, Turn};
 pub use apply::{Answers, Applier, Batch};
 pub use command::command;
 pub use image_policy::{ImagePolicy, command_bytes};
+pub use log_window::LogWindow;
 pub use peer::{Outgoing, PeerMessage, Refusal, Tag};
 pub use reads::Decided;
 pub use traced::Recorder;

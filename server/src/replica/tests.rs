@@ -499,6 +499,37 @@ fn a_former_leader_cannot_end_leases() {
     assert!(net.members.iter().all(|member| member.state.applied() == net.members[0].state.applied()));
 }
 
+/// Writes one entry at each tick, and returns the number of entries in each member's memory.
+fn write_for_ticks(net: &mut Net, ticks: u32) -> [usize; 3] {
+    for _ in 0..ticks {
+        let number = net.member(1).replica.raft().commit().0;
+        net.put(1, number);
+        net.tick_all(1);
+    }
+    [1, 2, 3].map(|id| net.member(id).replica.raft().log().entries().len())
+}
+
+#[test]
+fn log_window_releases_applied_entries_without_an_image() {
+    let mut net = Net::led();
+    for member in &mut net.members {
+        member.replica.set_log_window(LogWindow::new(1, 5, 0));
+    }
+    let held = write_for_ticks(&mut net, 100);
+    assert!(held.iter().all(|held| (5..10).contains(held)), "{held:?}");
+}
+
+#[test]
+fn log_window_waits_a_limited_time_for_an_absent_follower() {
+    let mut net = Net::led();
+    net.member(1).replica.set_log_window(LogWindow::new(1, 5, 50));
+    net.cut.push(NodeId(3));
+    let [held, ..] = write_for_ticks(&mut net, 40);
+    assert!(held >= 40, "{held}");
+    let [held, ..] = write_for_ticks(&mut net, 40);
+    assert!(held < 10, "{held}");
+}
+
 #[test]
 fn malformed_commands_are_skipped_by_all_members() {
     let mut net = Net::led();

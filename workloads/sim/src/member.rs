@@ -25,7 +25,7 @@ use server::{
     node::{LoadError, load_image},
     proto::internal::{Command, LeaseAnswer, LeaseQuery, command::Request},
     replica::{
-        Applier, ImagePolicy, Input, PeerMessage, Replica, Settings, Unsaved, command,
+        Applier, ImagePolicy, Input, LogWindow, PeerMessage, Replica, Settings, Unsaved, command,
         office::{self, Office as _},
     },
     state_machine::StateMachine,
@@ -127,6 +127,7 @@ pub(super) struct Member {
     known_peers: Option<KnownPeers<SimFiles>>,
     snapshot_count: u64,
     entries_kept: u64,
+    log_window_bytes: usize,
     segment_bytes: u64,
     chunk_bytes: usize,
     scrub: usize,
@@ -157,6 +158,7 @@ impl Member {
             known_peers: None,
             snapshot_count: plan.snapshot_count,
             entries_kept: plan.entries_kept,
+            log_window_bytes: plan.log_window_bytes,
             segment_bytes: plan.segment_bytes,
             chunk_bytes: plan.chunk_bytes,
             scrub: plan.scrub,
@@ -230,7 +232,8 @@ impl Member {
         self.backend = SimBackend::new(self.id, epoch, self.time.clone(), self.watches, state);
         self.backend.set_serving(image.index >= serves_from);
         self.api.connect(self.backend.clone());
-        let replica = Replica::new(raft, settings, image.index);
+        let mut replica = Replica::new(raft, settings, image.index);
+        replica.set_log_window(LogWindow::new(self.log_window_bytes, self.entries_kept, election_ticks));
         let image_policy = ImagePolicy::new(self.snapshot_count, image.index);
         self.running = Some(Running {
             epoch,

@@ -42,6 +42,8 @@ pub struct Plan {
     pub snapshot_count: u64,
     /// Number of log entries kept before a snapshot.
     pub entries_kept: u64,
+    /// Size in bytes of the applied entries that stay in memory.
+    pub log_window_bytes: usize,
     /// Size of a log segment in bytes.
     pub segment_bytes: u64,
     /// Size of a snapshot chunk in bytes.
@@ -105,6 +107,7 @@ impl Plan {
             snapshot_count: [20, 60, 200, 100_000][rng.random_range(0..4)],
             entries_kept: [0, 5, 50][rng.random_range(0..3)],
             segment_bytes: [1, 500, 2_000, 20_000, 1 << 20][rng.random_range(0..5)],
+            log_window_bytes: usize::MAX,
             chunk_bytes: 1 << 14,
             scrub: 100,
             parked_max: 100,
@@ -171,6 +174,7 @@ impl Plan {
             }
             self.faults.sort_by_key(|fault| fault.at_us);
         }
+        self.log_window_bytes = [1, 2_000, 8 << 20, 8 << 20][rng.random_range(0..4)];
     }
 
     /// Uses the workload `roles` in a few runs.
@@ -434,8 +438,8 @@ impl fmt::Display for Plan {
         writeln!(
             f,
             "  messages take {} us, {}% lost, {}% twice, {}% late; flushes take {} us; image every {} entries, {} \
-             kept; segments of {} bytes, image chunks of {}; {} versions freed per tick; at most {} requests wait for a \
-             leader; crashes {}",
+             kept; log window of {} bytes, segments of {}, image chunks of {}; {} versions freed per tick; at most {} \
+             requests wait for a leader; crashes {}",
             self.delay_us,
             self.loss_percent,
             self.duplicate_percent,
@@ -443,6 +447,7 @@ impl fmt::Display for Plan {
             self.flush_us,
             self.snapshot_count,
             self.entries_kept,
+            self.log_window_bytes,
             self.segment_bytes,
             self.chunk_bytes,
             self.scrub,

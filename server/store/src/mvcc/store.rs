@@ -50,6 +50,8 @@ pub struct Store {
     pub(super) moved: Vec<Moved>,
     /// Shared with every image that is being written; while there is one, nothing is scrubbed.
     pub(super) pin: Arc<()>,
+    /// Not part of the replicated state; see `StateMachine::copy_medium_values`.
+    pub(crate) copies_medium_values: bool,
     #[cfg(feature = "plant")]
     plant: Option<Plant>,
 }
@@ -92,6 +94,7 @@ impl Store {
             written: Written::default(),
             moved: Vec::new(),
             pin: Arc::new(()),
+            copies_medium_values: false,
             #[cfg(feature = "plant")]
             plant: None,
         }

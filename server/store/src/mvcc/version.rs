@@ -12,13 +12,13 @@ use bytes::Bytes;
 /// the revision log, and the overhead of allocations.
 pub(super) const VERSION_BYTES: usize = 160;
 
-/// Size in bytes from which a written value is not copied: it shares the memory of the log's entry. The entry does not
+/// Size in bytes from which a written value can share the memory of the log's entry. The entry does not
 /// share memory with others then.
 pub const SHARED_VALUE_BYTES: usize = OWNED_BYTES;
 
-/// Size in bytes from which a restored value has memory that responses can share. Smaller ones are copied for each
+/// Size in bytes from which a value always has memory that responses can share. Smaller ones are copied for each
 /// response, which takes less time than the rest of the response.
-const RESTORED_SHARED_BYTES: usize = 4096;
+const LARGE_VALUE_BYTES: usize = 4096;
 
 /// One write of a key: a put, or a tombstone.
 #[derive(Clone, Debug)]
@@ -52,14 +52,21 @@ struct SharedContent {
 impl Version {
     /// Creates a put. `numbers` are the creation revision, the version number and the lease. A large `value` is kept,
     /// and with it the memory buffer that contains it.
-    pub(super) fn put(key: &[u8], at: Revision, numbers: [i64; 3], value: Bytes) -> Version {
-        Version::new(key, at, numbers, &value, || (value.len() >= SHARED_VALUE_BYTES).then(|| value.clone()))
+    pub(super) fn put(
+        key: &[u8],
+        at: Revision,
+        numbers: [i64; 3],
+        value: Bytes,
+        copies_medium: bool,
+    ) -> Version {
+        let shared_bytes = if copies_medium { LARGE_VALUE_BYTES } else { SHARED_VALUE_BYTES };
+        Version::new(key, at, numbers, &value, || (value.len() >= shared_bytes).then(|| value.clone()))
     }
 
     /// Like [`put`](Self::put), but always copies the value.
     pub(super) fn restored(key: &[u8], at: Revision, numbers: [i64; 3], value: &[u8]) -> Version {
         Version::new(key, at, numbers, value, || {
-            (value.len() >= RESTORED_SHARED_BYTES).then(|| Bytes::copy_from_slice(value))
+            (value.len() >= LARGE_VALUE_BYTES).then(|| Bytes::copy_from_slice(value))
         })
     }
 

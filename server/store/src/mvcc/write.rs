@@ -143,7 +143,7 @@ impl<'a> Write<'a> {
                 if request.prev_kv {
                     prev_kv = live.map(|version| version.to_kv(&key));
                 }
-                let version = next_version(request, at, live);
+                let version = next_version(request, at, live, self.store.copies_medium_values);
                 #[cfg(feature = "plant")]
                 let version = if live.is_none() && crate::plant::is(Plant::VersionSurvivesDeletion) {
                     Version::restored(&key, at, [at.main, 2, version.lease()], version.value())
@@ -164,7 +164,7 @@ impl<'a> Write<'a> {
             }
             None => {
                 let key = Key::from(&request.key[..]);
-                let version = next_version(request, at, None);
+                let version = next_version(request, at, None, self.store.copies_medium_values);
                 self.store.live += 1;
                 record_lease_change(&mut self.store.moved, &key, 0, version.lease());
                 let added = Sum { digest: version.digest(), bytes: version.bytes(&key) };
@@ -273,7 +273,7 @@ fn record_lease_change(moved: &mut Vec<Moved>, key: &Key, from: i64, to: i64) {
 }
 
 /// The new version that a put creates after the live one.
-fn next_version(request: &PutRequest, at: Revision, live: Option<&Version>) -> Version {
+fn next_version(request: &PutRequest, at: Revision, live: Option<&Version>, copies_medium: bool) -> Version {
     let (created, number) = match live {
         #[cfg(feature = "plant")]
         Some(live) if crate::plant::is(Plant::CreateRevisionMoves) => (at.main, live.number() + 1),
@@ -298,7 +298,7 @@ fn next_version(request: &PutRequest, at: Revision, live: Option<&Version>) -> V
         },
         _ => request.value.clone(),
     };
-    Version::put(&request.key, at, [created, number, lease], value)
+    Version::put(&request.key, at, [created, number, lease], value, copies_medium)
 }
 
 /// Updates the sums, because `old` now has a successor.

@@ -115,9 +115,15 @@ impl StateMachine {
         outcome
     }
 
-    /// Sets whether [`take_effects`](Self::take_news) returns the changes of future revisions.
+    /// Sets whether [`take_effects`](Self::take_effects) returns the changes of future revisions.
     pub fn record_events(&mut self, record: bool) {
         self.record_events = record;
+    }
+
+    /// Sets whether future puts copy values below 4 KiB instead of sharing the memory of their command. A copy is about
+    /// 150 bytes smaller once the command is dropped.
+    pub fn copy_medium_values(&mut self, copy: bool) {
+        self.kv.copies_medium_values = copy;
     }
 
     /// Returns the effects of all commands applied since the last call.

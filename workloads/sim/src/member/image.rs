@@ -1,13 +1,11 @@
 //! Snapshots of a member: writing, storing and sending them.
 
 use super::{Effects, Member, turn::step};
-use crate::disk::SimFiles;
 use raft::SnapshotMeta;
 use server::{
-    disk::{Images, OpenError},
     node::{LoadError, load_image},
     replica::{Answers, Input},
-    state_machine::AppliedEffects,
+    state_machine::{AppliedEffects, StateMachine},
 };
 
 impl Member {
@@ -52,12 +50,7 @@ impl Member {
         running.image_policy.restart(index);
         let meta = running.applier.meta().clone();
         let written = running.images.write(meta, "own").and_then(|mut writer| {
-            let state = self.backend.state();
-            let mut image = state.begin_image();
-            while let Some(chunk) = state.image_chunk(&mut image, self.chunk_bytes) {
-                writer.chunk(&chunk)?;
-            }
-            state.end_image(image);
+            chunks(&self.backend.state(), self.chunk_bytes).try_for_each(|chunk| writer.chunk(&chunk))?;
             writer.finish()?;
             running.images.remove_older()
         });
@@ -69,15 +62,8 @@ impl Member {
     }
 }
 
-/// Reads the latest snapshot for sending: its metadata and its chunks.
-///
-/// # Errors
-/// If there is none, or it cannot be read.
-pub(super) fn read_image(images: &Images<SimFiles>) -> Result<(SnapshotMeta, Vec<Vec<u8>>), OpenError> {
-    let mut reader = images.read_at(images.newest_index()?)?;
-    let mut chunks = Vec::new();
-    while let Some(chunk) = reader.chunk()? {
-        chunks.push(chunk);
-    }
-    Ok((reader.meta, chunks))
+/// Returns a snapshot of the current state.
+pub(super) fn chunks(state: &StateMachine, chunk_bytes: usize) -> impl Iterator<Item = Vec<u8>> {
+    let mut image = state.begin_image();
+    std::iter::from_fn(move || state.image_chunk(&mut image, chunk_bytes))
 }

@@ -1,6 +1,6 @@
 //! A member's turns, in the order that the server's replica determines.
 
-use super::{Effects, Member, Packet, StateDigest, Task, image::read_image};
+use super::{Effects, Member, Packet, StateDigest, Task, image::chunks};
 use crate::backend::Reply;
 use raft::{Body, Entry, Message, Ready, Saved, SnapshotMeta};
 use server::{
@@ -112,18 +112,9 @@ impl Host for Acting<'_> {
                 self.effects.packets.push((to, Packet::Peer(PeerMessage::Raft(message))));
                 continue;
             };
-            let read = read_image(&running.images);
-            match read {
-                Ok((newest, chunks)) => {
-                    if newest.index > meta.index {
-                        *meta = newest;
-                    }
-                    self.effects.packets.push((to, Packet::Image { message, chunks }));
-                }
-                Err(_) => {
-                    step(&mut running.replica, Input::SnapshotReport { to, ok: false }, self.effects);
-                }
-            }
+            meta.clone_from(running.applier.meta());
+            let chunks = chunks(&self.member.backend.state(), self.member.chunk_bytes).collect();
+            self.effects.packets.push((to, Packet::Image { message, chunks }));
         }
         let outgoing = outgoing.into_iter().map(|Outgoing { to, message }| (to, Packet::Peer(message)));
         self.effects.packets.extend(outgoing);
