@@ -6,7 +6,7 @@ use crate::{
     compactor::Mode,
     disk::IDENTITY,
     duration,
-    flags::{Flags, SNAPSHOT_COUNT},
+    flags::{CATCH_UP_ENTRIES, Flags, SNAPSHOT_COUNT},
     telemetry::Logging,
     tls::TlsVersions,
 };
@@ -49,6 +49,8 @@ pub struct Config {
     pub election_head_start: bool,
     /// Entries applied between two snapshots.
     pub snapshot_count: u64,
+    /// Applied entries that stay in memory for slow followers.
+    pub catch_up_entries: u64,
     /// Maximum size of a request in bytes.
     pub max_request_bytes: usize,
     /// Maximum number of operations in a transaction.
@@ -235,6 +237,10 @@ impl Config {
             election_head_start: flags.initial_election_tick_advance,
             // As in etcd, 0 stands for the default.
             snapshot_count: if flags.snapshot_count == 0 { SNAPSHOT_COUNT } else { flags.snapshot_count },
+            catch_up_entries: match flags.snapshot_catchup_entries {
+                0 => CATCH_UP_ENTRIES,
+                entries => entries,
+            },
             max_request_bytes: flags.max_request_bytes as usize,
             max_txn_ops: flags.max_txn_ops as usize,
             progress_interval: flags.watch_progress_notify_interval,

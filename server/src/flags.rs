@@ -11,6 +11,8 @@ use std::{path::PathBuf, time::Duration};
 
 /// Default of `--snapshot-count`.
 pub(crate) const SNAPSHOT_COUNT: u64 = 10_000;
+/// Default of `--snapshot-catchup-entries`. As in etcd.
+pub(crate) const CATCH_UP_ENTRIES: u64 = 5000;
 
 /// A replicated key-value store that speaks etcd's v3 API.
 ///
@@ -88,6 +90,21 @@ pub struct Flags {
     /// large as that snapshot.
     #[arg(long, env = "ETCD_SNAPSHOT_COUNT", value_name = "ENTRIES", default_value_t = SNAPSHOT_COUNT)]
     pub snapshot_count: u64,
+
+    /// Number of applied entries that stay in memory for slow followers. A follower that lacks older ones gets a
+    /// snapshot.
+    #[arg(
+        long,
+        aliases = [
+            "snapshot-catch-up-entries",
+            "experimental-snapshot-catchup-entries",
+            "experimental-snapshot-catch-up-entries"
+        ],
+        env = "ETCD_SNAPSHOT_CATCHUP_ENTRIES",
+        value_name = "ENTRIES",
+        default_value_t = CATCH_UP_ENTRIES
+    )]
+    pub snapshot_catchup_entries: u64,
 
     /// Maximum size of a request in bytes; at most 16 MiB.
     #[arg(long, env = "ETCD_MAX_REQUEST_BYTES", value_name = "BYTES", default_value_t = 1_572_864)]

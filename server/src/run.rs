@@ -219,7 +219,7 @@ fn options(
         election: config.election,
         election_head_start: config.election_head_start,
         snapshot_count: config.snapshot_count,
-        catch_up_entries: Options::CATCH_UP_ENTRIES,
+        catch_up_entries: config.catch_up_entries,
         // The API has already checked the request's size like etcd; the log's overhead is added to the limit.
         max_request_bytes: config.max_request_bytes + COMMAND_HEAD_BYTES_MAX,
         request_timeout: config.request_timeout(),

@@ -49,8 +49,6 @@ const ETCD_FLAGS: &[EtcdFlag] = &[
     value("raft-write-timeout", FlagSupport::Tuning),
     value("compaction-batch-limit", FlagSupport::Tuning),
     value("compaction-sleep-interval", FlagSupport::Tuning),
-    value("snapshot-catchup-entries", FlagSupport::Tuning),
-    value("snapshot-catch-up-entries", FlagSupport::Tuning),
     value("bootstrap-defrag-threshold-megabytes", FlagSupport::Tuning),
     value("downgrade-check-time", FlagSupport::Tuning),
     value("log-package-levels", FlagSupport::Tuning),

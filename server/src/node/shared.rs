@@ -63,7 +63,7 @@ pub struct Options {
 
 impl Options {
     /// etcd's value of [`Options::catch_up_entries`].
-    pub const CATCH_UP_ENTRIES: u64 = 5000;
+    pub const CATCH_UP_ENTRIES: u64 = crate::flags::CATCH_UP_ENTRIES;
 }
 
 /// An event for the Raft thread.

@@ -75,8 +75,8 @@ pub struct Tuning {
     /// Maximum number of revisions that etcd's compaction removes at a time; `None` for etcd's default. Our own server
     /// has no such setting.
     pub compaction_batch: Option<u64>,
-    /// Number of entries that etcd keeps after a snapshot for followers that lag; `None` for etcd's default. Our own
-    /// server and older releases of etcd have no such setting.
+    /// Number of entries that a member keeps after a snapshot for followers that lag; `None` for the system's default.
+    /// Older releases of etcd have no such setting.
     pub catch_up: Option<u64>,
     /// Interval of progress notifications on idle watches; `None` for the system's default.
     pub progress_interval: Option<Duration>,

@@ -11,6 +11,7 @@ use std::{
 
 /// Time limit for a program to print its version.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
+const CATCH_UP_FLAG: &str = "experimental-snapshot-catchup-entries";
 
 /// A system under test.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,13 +56,32 @@ impl System {
     /// # Errors
     /// [`ClusterError::Program`] if it is missing, cannot be run, or prints something else.
     pub fn version(&self) -> Result<String, ClusterError> {
+        self.version_after(&[])
+    }
+
+    /// Whether the program accepts [`Tuning::catch_up`]; etcd before 3.5.14 does not. Blocks like
+    /// [`version`](Self::version).
+    pub fn accepts_catch_up(&self) -> bool {
+        match self {
+            System::Assay { .. } => true,
+            // etcd parses all flags before it prints its version.
+            System::Etcd { .. } => self.version_after(&[&format!("--{CATCH_UP_FLAG}=1")]).is_ok(),
+        }
+    }
+
+    fn version_after(&self, flags: &[&str]) -> Result<String, ClusterError> {
         let fault = |message: String| ClusterError::Program {
             program: self.program(),
             message,
             remedy: self.remedy(),
         };
         let mut command = self.command();
-        command.arg("--version").stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command
+            .args(flags)
+            .arg("--version")
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
         let mut child = command.spawn().map_err(|e| fault(format!("cannot be run: {e}")))?;
         let start = Instant::now();
         while let Ok(None) = child.try_wait() {
@@ -141,6 +161,9 @@ impl System {
         if let Some(count) = tuning.snapshot_count {
             flag("snapshot-count", &count.to_string());
         }
+        if let Some(entries) = tuning.catch_up {
+            flag(CATCH_UP_FLAG, &entries.to_string());
+        }
         if let Some(interval) = tuning.progress_interval {
             let interval = format!("{}ms", interval.as_millis());
             flag("experimental-watch-progress-notify-interval", &interval);
@@ -170,9 +193,6 @@ impl System {
                 }
                 if let Some(pre_vote) = tuning.pre_vote {
                     flag("pre-vote", &pre_vote.to_string());
-                }
-                if let Some(entries) = tuning.catch_up {
-                    flag("experimental-snapshot-catchup-entries", &entries.to_string());
                 }
             }
         }
@@ -235,7 +255,7 @@ mod tests {
     fn members_know_the_same_peer_addresses() {
         let nodes = [node(1), node(2)];
         let assay = System::Assay { program: "assay".into(), plant: Some("stale-read".to_owned()) };
-        let tuning = Tuning { snapshot_count: Some(50), ..Tuning::default() };
+        let tuning = Tuning { snapshot_count: Some(50), catch_up: Some(7), ..Tuning::default() };
         let command = assay.node_command(&nodes[1], &nodes, "token", &tuning, false);
         let words: Vec<_> = command.get_args().map(|word| word.to_string_lossy().into_owned()).collect();
         for word in [
@@ -247,6 +267,7 @@ mod tests {
             "--heartbeat-interval=100",
             "--election-timeout=1000",
             "--snapshot-count=50",
+            "--experimental-snapshot-catchup-entries=7",
             "--plant=stale-read",
             "n2.data",
         ] {

@@ -126,7 +126,11 @@ impl Setting {
         let txn_rewrites = args.txn_rewrites == Some(TxnRewritesArg::Any);
         let replay = args.replay.as_deref().map(plan_file).transpose();
         let replay = replay.map_err(|error| Failure::Usage(format!("--replay: {error}")))?;
-        let mut tuning = Tuning { trace: args.trace, ..args.settings.tuning(seed, &mut notes) };
+        let system = match &target {
+            Target::Start { system, .. } => Some(system),
+            Target::Running { .. } => None,
+        };
+        let mut tuning = Tuning { trace: args.trace, ..args.settings.tuning(seed, system, &mut notes) };
         if args.auth {
             tuning.bcrypt_cost = Some(BCRYPT_COST);
         }

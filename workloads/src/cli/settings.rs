@@ -1,7 +1,7 @@
 //! `--settings`: configuration of the system under test.
 
 use super::duration;
-use crate::cluster::Tuning;
+use crate::cluster::{System, Tuning};
 use rand::{SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 use std::{fmt, str::FromStr, time::Duration};
@@ -88,17 +88,19 @@ impl fmt::Display for Settings {
 }
 
 impl Settings {
-    /// The settings for every node. Random ones are added to the notes.
-    pub(super) fn tuning(&self, seed: u64, notes: &mut Vec<String>) -> Tuning {
+    /// The settings for every node of `system`, if the run starts one. Random ones are added to the notes.
+    pub(super) fn tuning(&self, seed: u64, system: Option<&System>, notes: &mut Vec<String>) -> Tuning {
         match self {
             Settings::Default => Tuning::default(),
             Settings::Named(_, tuning) => *tuning,
             Settings::Swarm => {
-                let tuning = draw(seed);
+                let mut tuning = draw(seed);
+                tuning.catch_up = tuning.catch_up.filter(|_| system.is_some_and(System::accepts_catch_up));
                 notes.push(format!(
-                    "settings drawn from the seed: snapshot-count={}, heartbeat={}, election={}, progress={}, and for \
+                    "settings drawn from the seed: snapshot-count={}, {}heartbeat={}, election={}, progress={}, and for \
                      etcd batch-interval={}, batch-limit={}, compaction-batch={}, pre-vote={}",
                     tuning.snapshot_count.unwrap_or_default(),
+                    tuning.catch_up.map(|entries| format!("catch-up={entries}, ")).unwrap_or_default(),
                     duration::format(tuning.heartbeat),
                     duration::format(tuning.election),
                     duration::format(tuning.progress_interval.unwrap_or_default()),
@@ -129,6 +131,7 @@ fn draw(seed: u64) -> Tuning {
     let compaction_batch = Some(one_of(&[10, 100, 1000]));
     let progress_interval = Some(Duration::from_millis(one_of(&[100, 1000, 600_000])));
     let pre_vote = Some(one_of(&[0, 1]) == 1);
+    let catch_up = Some(one_of(&[10, 100, 5000]));
     Tuning {
         heartbeat: Duration::from_millis(heartbeat),
         election: Duration::from_millis(election),
@@ -136,8 +139,7 @@ fn draw(seed: u64) -> Tuning {
         batch_interval,
         batch_limit,
         compaction_batch,
-        // Releases before 3.5.14 refuse to start with it.
-        catch_up: None,
+        catch_up,
         progress_interval,
         pre_vote,
         bcrypt_cost: None,
@@ -184,5 +186,16 @@ mod tests {
         assert_eq!(draw(7), draw(7));
         let counts: std::collections::BTreeSet<_> = (0..50).map(|seed| draw(seed).snapshot_count).collect();
         assert_eq!(counts.len(), 4);
+    }
+
+    #[test]
+    fn a_swarm_draws_catch_up_only_for_programs_that_accept_it() {
+        let drawn = |system: System| {
+            let mut notes = Vec::new();
+            let tuning = Settings::Swarm.tuning(7, Some(&system), &mut notes);
+            (tuning.catch_up.is_some(), notes[0].contains("catch-up"))
+        };
+        assert_eq!(drawn(System::Assay { program: "assay".into(), plant: None }), (true, true));
+        assert_eq!(drawn(System::Etcd { dir: "/nonexistent".into() }), (false, false));
     }
 }
