@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::{Decoded, Typed, decode_each, decode_into, unknown, wrong};
 use crate::history::codes::Codes;
 use crate::history::lint::{Problem, ProblemKind};
-use crate::history::text::{Parts, natural_numbers, parts as parts_of, string, triple};
+use crate::history::text::{natural_numbers, parts as parts_of, string, triple};
 use crate::history::{History, Json, Operation};
 use crate::isolation::txns::Lists;
 use crate::linearizability::Call;
@@ -43,36 +43,42 @@ fn typed_txn(history: &History) -> impl FnMut(&Operation) -> Result<Typed<ListTx
         if operation.f != "txn" {
             return Err(unknown(operation));
         }
-        let mut answered = operation.answer().map(|answer| texts(operation, answer)).transpose()?;
-        let mut txn = Vec::new();
-        for asked in texts(operation, &operation.value)? {
-            let answer = answered.as_mut().map(|steps| steps.next().ok_or_else(|| other_length(operation)));
-            txn.push(typed_step(operation, asked, answer.transpose()?, &mut keys, history.codes())?);
+        let asked = texts(operation, &operation.value)?;
+        let answered = operation.answer().map(|answer| texts(operation, answer)).transpose()?;
+        if answered.as_ref().is_some_and(|answered| answered.len() != asked.len()) {
+            return Err(wrong(operation, "the answer has another number of steps"));
         }
-        if answered.is_some_and(|mut rest| rest.next().is_some()) {
-            return Err(other_length(operation));
+        let mut txn = Vec::with_capacity(asked.len());
+        for (at, asked) in asked.into_iter().enumerate() {
+            let answer = answered.as_ref().map(|answered| answered[at]);
+            txn.push(typed_step(operation, asked, answer, &mut keys, history.codes())?);
         }
         Ok(Typed { op: ListTxn(txn), serializable: false })
     }
 }
 
-/// The steps of a transaction as JSON text. Lists make up most of a history, so no tree is built of them.
-fn texts<'a>(operation: &Operation, value: &'a Json) -> Result<Parts<'a>, ProblemKind> {
-    value.parts().ok_or_else(|| no_array(operation))
+/// Name, key and argument of a step as JSON text. Lists make up most of a history, so no tree is built of them.
+type StepText<'a> = [&'a str; 3];
+
+fn texts<'a>(operation: &Operation, value: &'a Json) -> Result<Vec<StepText<'a>>, ProblemKind> {
+    value.triples().ok_or_else(|| {
+        let malformed = value.parts().and_then(|mut steps| steps.find(|step| triple(step).is_none()));
+        malformed.map_or_else(|| no_array(operation), |step| no_step(operation, step))
+    })
+}
+
+fn shown(step: StepText<'_>) -> String {
+    format!("[{}]", step.join(","))
 }
 
 fn no_array(operation: &Operation) -> ProblemKind {
     wrong(operation, "a transaction is an array of steps")
 }
 
-fn other_length(operation: &Operation) -> ProblemKind {
-    wrong(operation, "the answer has another number of steps")
-}
-
 fn typed_step(
     operation: &Operation,
-    asked: &str,
-    answered: Option<&str>,
+    asked: StepText<'_>,
+    answered: Option<StepText<'_>>,
     keys: &mut FxHashMap<String, Arc<str>>,
     codes: &Codes,
 ) -> Result<ListStep, ProblemKind> {
@@ -81,7 +87,7 @@ fn typed_step(
         Some(answered) => {
             let (answered_name, answered_key, answer) = text_parts(operation, answered)?;
             if (&answered_name, &answered_key) != (&name, &key) {
-                return Err(wrong(operation, format!("{answered} answers {asked}")));
+                return Err(wrong(operation, format!("{} answers {}", shown(answered), shown(asked))));
             }
             Some(answer)
         }
@@ -108,10 +114,10 @@ fn typed_step(
 
 fn text_parts<'a>(
     operation: &Operation,
-    step: &'a str,
+    step @ [name, key, argument]: StepText<'a>,
 ) -> Result<(Cow<'a, str>, Cow<'a, str>, &'a str), ProblemKind> {
-    let parts = triple(step).and_then(|[name, key, argument]| Some((string(name)?, string(key)?, argument)));
-    parts.ok_or_else(|| no_step(operation, step))
+    let (name, key) = string(name).zip(string(key)).ok_or_else(|| no_step(operation, shown(step)))?;
+    Ok((name, key, argument))
 }
 
 fn no_step(operation: &Operation, step: impl Display) -> ProblemKind {

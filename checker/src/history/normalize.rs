@@ -268,15 +268,21 @@ fn name_keys(value: &Json) -> Option<Json> {
             "\"write\"" => "\"w\"",
             name => name,
         };
-        text.extend(["[", name, ","]);
-        if key.starts_with('"') {
+        text.push('[');
+        text.push_str(name);
+        text.push(',');
+        if JsonKind::of(key) == JsonKind::String {
             text.push_str(key);
-        } else if !key.contains(['"', '\\']) {
-            text.extend(["\"", key, "\""]);
+        } else if !key.bytes().any(|byte| matches!(byte, b'"' | b'\\')) {
+            text.push('"');
+            text.push_str(key);
+            text.push('"');
         } else {
             text.push_str(&Value::from(key).to_string());
         }
-        text.extend([",", argument, "]"]);
+        text.push(',');
+        text.push_str(argument);
+        text.push(']');
     }
     text.push(']');
     (text.len() > 1).then(|| Json::from_parts(text))

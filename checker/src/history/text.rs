@@ -27,7 +27,7 @@ fn after(text: &str, first: u8) -> Option<&str> {
 /// Returns the elements of an array that holds only natural numbers, without spaces; `None` for another value.
 pub(crate) fn natural_numbers(text: &str) -> Option<Vec<i64>> {
     const DIGITS_MAX: usize = 18;
-    let elements = text.strip_prefix('[')?.strip_suffix(']')?.as_bytes();
+    let [b'[', elements @ .., b']'] = text.as_bytes() else { return None };
     if elements.is_empty() {
         return Some(Vec::new());
     }
@@ -60,14 +60,13 @@ pub(crate) fn triple(text: &str) -> Option<[&str; 3]> {
 
 /// Returns the elements of each array of three in an array, in one pass; `None` if the value has another form.
 pub(crate) fn triples(text: &str) -> Option<Vec<[&str; 3]>> {
-    let is_space = |letter: char| letter.is_ascii_whitespace();
-    let mut rest = after(text, b'[')?.trim_start_matches(is_space);
+    let mut rest = after(text, b'[')?.trim_ascii_start();
     let mut triples = Vec::new();
-    while !rest.starts_with(']') {
+    while after(rest, b']').is_none() {
         let mut parts = Parts { rest: after(rest, b'[')? };
         triples.push([parts.next()?, parts.next()?, parts.next()?]);
-        rest = parts.rest.trim_start_matches(is_space).strip_prefix(']')?.trim_start_matches(is_space);
-        rest = rest.strip_prefix(',').unwrap_or(rest).trim_start_matches(is_space);
+        rest = after(parts.rest.trim_ascii_start(), b']')?.trim_ascii_start();
+        rest = after(rest, b',').unwrap_or(rest).trim_ascii_start();
     }
     Some(triples)
 }
@@ -83,7 +82,7 @@ pub(crate) fn fields(text: &str) -> Option<impl Iterator<Item = (&str, &str)>> {
 pub(crate) fn string(text: &str) -> Option<Cow<'_, str>> {
     let [b'"', .., b'"'] = text.as_bytes() else { return None };
     let quoted = text.get(1..text.len() - 1)?;
-    if quoted.as_bytes().contains(&b'\\') {
+    if find(quoted.as_bytes(), |byte| byte == b'\\').is_some() {
         serde_json::from_str(text).ok().map(Cow::Owned)
     } else {
         Some(quoted.into())
@@ -117,7 +116,7 @@ pub(super) fn find(bytes: &[u8], stops: impl Fn(u8) -> bool) -> Option<usize> {
 impl<'a> Iterator for Parts<'a> {
     type Item = &'a str;
 
-    #[inline]
+    #[inline(always)]
     fn next(&mut self) -> Option<&'a str> {
         let bytes = self.rest.as_bytes();
         let start =
@@ -132,30 +131,11 @@ impl<'a> Iterator for Parts<'a> {
 }
 
 /// Returns the length of the value at the start of `bytes`.
-#[inline]
+#[inline(always)]
 fn length(bytes: &[u8]) -> usize {
     match bytes.first() {
         Some(b'"') => string_length(bytes),
-        Some(b'[' | b'{') => {
-            let (mut at, mut depth) = (0, 0_usize);
-            // `[` and `{`, like `]` and `}`, differ only in one bit.
-            while let Some(found) =
-                find(&bytes[at..], |byte| byte == b'"' || matches!(byte | 0x20, b'{' | b'}'))
-            {
-                at += found;
-                match bytes[at] {
-                    b'"' => {
-                        at += string_length(&bytes[at..]);
-                        continue;
-                    }
-                    b'[' | b'{' => depth += 1,
-                    _ if depth == 1 => return at + 1,
-                    _ => depth -= 1,
-                }
-                at += 1;
-            }
-            bytes.len()
-        }
+        Some(b'[' | b'{') => nested_length(bytes),
         _ => {
             let ends = |byte: &u8| matches!(byte, b',' | b':' | b']' | b'}' | b' ' | b'\t' | b'\r' | b'\n');
             bytes.iter().position(ends).unwrap_or(bytes.len())
@@ -163,7 +143,28 @@ fn length(bytes: &[u8]) -> usize {
     }
 }
 
+/// Returns the length of the array or object at the start of `bytes`.
+fn nested_length(bytes: &[u8]) -> usize {
+    let (mut at, mut depth) = (1, 1_usize);
+    // `[` and `{`, like `]` and `}`, differ only in one bit.
+    while let Some(found) = find(&bytes[at..], |byte| byte == b'"' || matches!(byte | 0x20, b'{' | b'}')) {
+        at += found;
+        match bytes[at] {
+            b'"' => {
+                at += string_length(&bytes[at..]);
+                continue;
+            }
+            b'[' | b'{' => depth += 1,
+            _ if depth == 1 => return at + 1,
+            _ => depth -= 1,
+        }
+        at += 1;
+    }
+    bytes.len()
+}
+
 /// Returns the length of the string at the start of `bytes`, with its quotes.
+#[inline]
 fn string_length(bytes: &[u8]) -> usize {
     let mut at = 1;
     while let Some(found) = bytes.get(at..).and_then(|rest| find(rest, |byte| byte == b'"' || byte == b'\\'))

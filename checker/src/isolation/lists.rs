@@ -305,9 +305,10 @@ impl TransactionView {
         let fits = match touched.read {
             Some((from, len)) => {
                 let before = lists.found(from, len);
-                found.strip_prefix(before) == Some(touched.own.as_slice())
+                found.strip_prefix(before).is_some_and(|rest| rest.iter().eq(&touched.own))
             }
-            None => found.ends_with(&touched.own),
+            // `memcmp` takes a slow path for the dangling pointer of an empty vector.
+            None => touched.own.is_empty() || found.ends_with(&touched.own),
         };
         if !fits {
             let before = touched.read.map(|(from, len)| lists.found(from, len)).unwrap_or_default();

@@ -152,6 +152,17 @@ pub struct Lists {
     /// The appends of transactions that certainly failed.
     pub aborted: Vec<(Key, i64, OpId)>,
     elements: Vec<i64>,
+    /// For each key, the newest version in `elements`. Reads of its prefixes share it, so memory grows with the appends
+    /// and not with their square.
+    newest: Vec<StoredList>,
+}
+
+/// A range of [`Lists::elements`], with room to grow.
+#[derive(Clone, Copy, Debug, Default)]
+struct StoredList {
+    from: u32,
+    len: u32,
+    capacity: u32,
 }
 
 impl Lists {
@@ -203,9 +214,28 @@ impl Lists {
 
     /// Adds a read with its result to the newest transaction.
     pub fn read(&mut self, key: Key, found: &[i64]) {
-        let from = number(self.elements.len());
-        self.elements.extend_from_slice(found);
+        let from = self.store(key, found);
         self.txns.step(ListAccess::Read { key, from, len: number(found.len()) });
+    }
+
+    /// Returns the place of a version in `elements`, and stores it if no stored version begins with it.
+    fn store(&mut self, key: Key, found: &[i64]) -> u32 {
+        if self.newest.len() <= key as usize {
+            self.newest.resize(key as usize + 1, StoredList::default());
+        }
+        let (newest, len) = (&mut self.newest[key as usize], number(found.len()));
+        let room = &mut self.elements[newest.from as usize..][..newest.capacity as usize];
+        let agrees = room[..newest.len as usize].iter().zip(found).all(|(stored, found)| stored == found);
+        if !agrees || len > newest.capacity {
+            let (from, capacity) = (self.elements.len(), if agrees { 2 * found.len() } else { found.len() });
+            self.elements.extend_from_slice(found);
+            self.elements.resize(from + capacity, 0);
+            *newest = StoredList { from: number(from), len, capacity: number(capacity) };
+        } else if len > newest.len {
+            room[..found.len()].copy_from_slice(found);
+            newest.len = len;
+        }
+        newest.from
     }
 
     /// Returns the elements that a read found.
@@ -222,3 +252,31 @@ pub(crate) fn number(index: usize) -> u32 {
 #[doc(hidden)]
 #[deprecated = "use `ListAccess`"]
 pub type OnList = ListAccess;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn stored(reads: &[Vec<i64>]) -> Lists {
+        let mut lists = Lists::default();
+        lists.txns.begin(Span { id: OpId(0), process: 0, invoked: 0, returned: 1 });
+        reads.iter().for_each(|found| lists.read(0, found));
+        for (step, want) in lists.txns.steps(0).iter().zip(reads) {
+            let ListAccess::Read { from, len, .. } = *step else { panic!("{step:?} is no read") };
+            assert_eq!(lists.found(from, len), want);
+        }
+        lists
+    }
+
+    #[test]
+    fn reads_of_a_growing_list_share_their_elements() {
+        let reads: Vec<Vec<i64>> =
+            (0..100).flat_map(|len| [len, len / 2]).map(|len| (1..=len).collect()).collect();
+        assert!(stored(&reads).elements.len() <= 400);
+    }
+
+    #[test]
+    fn reads_that_disagree_keep_their_elements() {
+        stored(&[vec![1], vec![1, 2], vec![1, 3], vec![], vec![1, 3, 0], vec![2], vec![1, 3, 0, 4], vec![1]]);
+    }
+}
