@@ -34,6 +34,7 @@ struct State {
     served: BTreeMap<Arc<str>, Served>,
     /// Number of answers to requests that had an answer.
     repeated: u64,
+    refuses_repeats: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -90,6 +91,12 @@ impl Calls {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Makes every second answer a violation, also an equal one. An adapter that repeats an answer may have repeated
+    /// the request.
+    pub(crate) fn refuse_repeats(&self) {
+        self.lock().refuses_repeats = true;
+    }
+
     /// Registers a request, and formats its message.
     pub(crate) fn begin(&self, client: u64, node: &str, request: &Body) -> Sent {
         let (sender, response) = oneshot::channel();
@@ -141,7 +148,8 @@ impl Calls {
         if let Progress::Answered(first) = call.progress {
             state.repeated += 1;
             // Nodes that replay a log may repeat an answer. That does no harm.
-            return if first == hash { Ok(()) } else { Err(ComplaintKind::AnsweredTwice) };
+            let is_harmless = first == hash && !state.refuses_repeats;
+            return if is_harmless { Ok(()) } else { Err(ComplaintKind::AnsweredTwice) };
         }
         let before = mem::replace(&mut call.progress, Progress::Answered(hash));
         if let Some(served) = state.served.get_mut(&call.node).filter(|_| call.client != HARNESS) {
@@ -232,5 +240,7 @@ mod tests {
         let late = calls.begin(3, "n1", &Body::new());
         calls.give_up(late.id);
         assert_eq!(answer(&calls, "c3", late.id), Ok(()), "late answers are no fault");
+        calls.refuse_repeats();
+        assert_eq!(answer(&calls, "c3", 1), Err(ComplaintKind::AnsweredTwice));
     }
 }

@@ -22,7 +22,7 @@ pub enum ComplaintKind {
     UnknownDestination,
     /// A message to a client answers no request.
     AnswersNothing,
-    /// A request got two different answers.
+    /// A request got two different answers, or two from an adapter.
     AnsweredTwice,
     /// An answer went to another client than the one that sent the request.
     AnsweredAnother,
@@ -50,7 +50,7 @@ impl ComplaintKind {
             ComplaintKind::WrongSource => "sent a message whose `src` is another node",
             ComplaintKind::UnknownDestination => "sent a message to a `dest` that does not exist",
             ComplaintKind::AnswersNothing => "sent a client a message that answers no request",
-            ComplaintKind::AnsweredTwice => "gave a request a second, different answer",
+            ComplaintKind::AnsweredTwice => "gave a request a second answer",
             ComplaintKind::AnsweredAnother => {
                 "answered a request of another client; `in_reply_to` or `dest` is wrong"
             }

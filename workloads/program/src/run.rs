@@ -256,6 +256,9 @@ pub async fn run(
         }
         (None, None) => (Program::Node(program), Store::Nodes),
     };
+    if !matches!(store, Store::Nodes) {
+        network.calls.refuse_repeats();
+    }
     let nodes = Nodes::new(hosts, Arc::clone(&network), program, ids, &folder, setup);
     let mut all = Deployment { nodes, store };
     let done = tokio::select! {

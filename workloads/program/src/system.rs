@@ -39,7 +39,7 @@ pub struct System {
     /// Runs the adapter, a program that speaks the protocol of `--program`.
     pub adapter: String,
     /// Further variables for all commands.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "environment")]
     pub environment: BTreeMap<String, String>,
     /// The consistency level that the store promises, by workload.
     #[serde(default)]
@@ -70,6 +70,33 @@ pub const TEMPLATE_PROGRAMS: [(&str, &str); 4] = [
 
 fn three() -> usize {
     3
+}
+
+/// Reads the variables. A key of the file among them was written below the table's heading by mistake, and a run would
+/// silently lack it.
+fn environment<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<String, String>, D::Error> {
+    const KEYS: [&str; 9] =
+        ["nodes", "port", "ready", "user", "image", "prepare", "start", "adapter", "faults"];
+
+    #[derive(PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+    #[serde(try_from = "String")]
+    struct Name(String);
+
+    impl TryFrom<String> for Name {
+        type Error = String;
+
+        fn try_from(name: String) -> Result<Name, String> {
+            if KEYS.contains(&name.as_str()) {
+                return Err(format!(
+                    "`{name}` is below [environment], so it would be a variable; move it above the first table"
+                ));
+            }
+            Ok(Name(name))
+        }
+    }
+
+    let variables = BTreeMap::<Name, String>::deserialize(deserializer)?;
+    Ok(variables.into_iter().map(|(Name(name), value)| (name, value)).collect())
 }
 
 /// The name of a consistency level that the checker knows.
@@ -159,6 +186,8 @@ mod tests {
             (format!("{LEAST}nodes = 'x'"), 4, "invalid type"),
             (format!("{LEAST}faults = ['kill', 'puase']"), 4, "did you mean `pause`?"),
             (format!("{LEAST}[workloads.bank]\nsteps = 1"), 4, "`steps` does not apply"),
+            (format!("{LEAST}[environment]\nA = 'b'\nfaults = 'kill'"), 6, "above the first table"),
+            (format!("{LEAST}[environment]\nfaults = ['kill']"), 5, "above the first table"),
             ("port = 70000".to_owned(), 1, "70000"),
             ("port = 5\nstart = 'x'".to_owned(), 1, "missing field `adapter`"),
         ] {

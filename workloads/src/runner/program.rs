@@ -10,7 +10,10 @@ use super::{
 use crate::report::{
     self, Conclusion, Doubt, DoubtKind, NodeResult, Progress, Results, Run, Service, Tally, WorkloadResult,
 };
-use checker::{History, history::event::What};
+use checker::{
+    History,
+    history::{Outcome as OpOutcome, event::What},
+};
 use program::{Complaint, ComplaintKind, Config, Fault, Outcome};
 use std::{
     fs, io,
@@ -18,6 +21,9 @@ use std::{
     sync::Arc,
     time::{Instant, SystemTime},
 };
+
+/// Maximum length of a quoted error, in characters.
+const CRASH_CHARS_MAX: usize = 240;
 
 /// A run of a program or a store.
 #[derive(Clone, Debug)]
@@ -121,6 +127,7 @@ fn judge(run: &ProgramRun, outcome: Outcome, started: SystemTime, stop: &Stop) -
             service.impacts(&mut results.faults);
             results.availability = service.availability(outcome.not_sent);
             let missing = writes::missing(&history);
+            results.notes.extend(first_crash(&history, &run.config));
             // An adapter for another workload reads values that this one never wrote.
             let is_foreign =
                 outcome.complaints.iter().any(|complaint| complaint.kind == ComplaintKind::NotSupported);
@@ -150,6 +157,10 @@ fn judge(run: &ProgramRun, outcome: Outcome, started: SystemTime, stop: &Stop) -
             let sentence = format!("{}: its history cannot be read: {error}", workload.name);
             results.doubt(Doubt::new(DoubtKind::HarnessError, sentence));
         }
+    }
+    // The checks saw only those answers that followed the protocol.
+    if !outcome.complaints.is_empty() {
+        workload.verdict = workload.verdict.max(Conclusion::Unknown);
     }
     results.verdict = results.verdict.max(workload.verdict);
     results.workloads.push(workload);
@@ -184,11 +195,29 @@ fn never_succeeded(workload: &WorkloadResult) -> Option<String> {
     Some(format!("none of {} calls of `{f}` succeeded", counts.total()))
 }
 
+/// Quotes the first answer with the error `crash`, which is usually an exception in the program.
+fn first_crash(history: &History, config: &Config) -> Option<String> {
+    let (operation, error) = history.operations().iter().find_map(|operation| match &operation.outcome {
+        OpOutcome::Fail { error, .. } | OpOutcome::Info { error: Some(error), .. } => {
+            (error.kind == "crash" && !error.text.is_empty()).then_some((operation, error))
+        }
+        OpOutcome::Ok { .. } | OpOutcome::Info { error: None, .. } => None,
+    })?;
+    let (node, f) = (operation.node.as_deref()?, &operation.f);
+    let text: String = error.text.chars().take(CRASH_CHARS_MAX).collect();
+    let log = if is_program(config) { "log" } else { "adapter.log" };
+    Some(format!("the first `crash` was {node}'s answer to `{f}`: {text:?}; see nodes/{node}.{log}"))
+}
+
+/// Whether the nodes speak the protocol themselves, without adapters.
+fn is_program(config: &Config) -> bool {
+    config.system.is_none() && config.compose.is_none()
+}
+
 fn skeleton(run: &ProgramRun, started: SystemTime) -> Results {
     let config = &run.config;
-    let is_program = config.system.is_none() && config.compose.is_none();
     let node = |name: String| NodeResult {
-        url: if is_program { "its standard input" } else { "its adapter" }.to_owned(),
+        url: if is_program(config) { "its standard input" } else { "its adapter" }.to_owned(),
         log: Some(format!("nodes/{name}.log").into()),
         name,
     };
@@ -229,7 +258,7 @@ fn doubts(outcome: &Outcome) -> Vec<Doubt> {
         doubts.push(Doubt::new(DoubtKind::NotSettled, sentence));
     }
     if !outcome.unread.is_empty() {
-        let sentence = format!("{} answered no read after the faults were healed", outcome.unread.join(", "));
+        let sentence = format!("no final read succeeded on {}", outcome.unread.join(", "));
         doubts.push(Doubt::new(DoubtKind::NotSettled, sentence));
     }
     doubts
