@@ -87,7 +87,18 @@ pub struct LeaseStatus {
     pub keys: Vec<String>,
 }
 
-/// The result of a final read.
+/// The result of a final read of leases.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FinalLeaseRead {
+    /// The keys that did not end.
+    #[serde(flatten)]
+    pub left: RemainingKeys,
+    /// The remaining and the granted TTL of a lease that was not renewed, in s, asked at most four times a second.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub countdown: Vec<(i64, i64)>,
+}
+
+/// The keys of leases after a wait for their end.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemainingKeys {
     /// How long it waited for the keys to be deleted, in ms.

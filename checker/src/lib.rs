@@ -56,6 +56,7 @@ mod options;
 mod readings;
 pub mod render;
 pub mod revision;
+pub mod session;
 pub mod spec;
 pub mod text_file;
 pub mod verdict;

@@ -14,7 +14,7 @@ const fn workload(name: &'static str, meaning: &'static str) -> Workload {
 }
 
 /// All workloads, those of other tools first.
-pub const ALL: [Workload; 31] = [
+pub const ALL: [Workload; 32] = [
     workload("register", "read, write, cas and delete of registers, or get and put: linearizable"),
     workload("append", "transactions of reads and appends on lists: the level of --model"),
     workload("list-append", "the same as append"),
@@ -45,6 +45,7 @@ pub const ALL: [Workload; 31] = [
     workload("lock", "fenced locks, as assay run records them"),
     workload("lock-unfenced", "locks without fencing tokens, as assay run records them"),
     workload("election", "elections, as assay run records them"),
+    workload("api", "sessions on keys and leases of their own, as assay run records them"),
     workload("comments", "write of elements and read of all: as set"),
 ];
 

@@ -10,7 +10,7 @@
 
 use super::context::{Context, REPORTED_MAX, ResultBuilder, not_observed};
 use super::lease_keys;
-use crate::answers::{AlteredValue, LeaseLife, RemainingKeys};
+use crate::answers::{AlteredValue, FinalLeaseRead, LeaseLife, RemainingKeys};
 use crate::history::OpId;
 use crate::history::lint::{Problem, ProblemKind};
 use crate::render::who;
@@ -40,10 +40,12 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
                 judge(&life)
             }
             "read" => {
-                let left = answer.parse::<RemainingKeys>().map_err(wrong)?;
+                let FinalLeaseRead { left, countdown } = answer.parse().map_err(wrong)?;
                 let until = operation.ended().unwrap_or(operation.invoked).t;
                 let faults = context.history.faults_between(operation.invoked.t, until).count();
-                if faults == 0 { outlived(&left, ttl_s_max.max(left.ttl_s_max)) } else { Vec::new() }
+                let mut found = outlived(&left, ttl_s_max.max(left.ttl_s_max));
+                found.extend(never_fell(&countdown));
+                if faults == 0 { found } else { Vec::new() }
             }
             f => {
                 let kind = ProblemKind::UnknownFunction { f: f.to_owned() };
@@ -120,9 +122,28 @@ fn outlived(left: &RemainingKeys, ttl_s_max: i64) -> Vec<(AnomalyKind, String)> 
     vec![(AnomalyKind::LeaseOutlived, text)]
 }
 
+/// The remaining time is in whole seconds, so it must change within six answers, which span more than one.
+fn never_fell(countdown: &[(i64, i64)]) -> Option<(AnomalyKind, String)> {
+    const ANSWERS_MIN: usize = 6;
+    let answers = countdown.len();
+    (answers >= ANSWERS_MIN && countdown.iter().all(|(remaining, granted)| remaining == granted)).then(|| {
+        let text = format!(
+            "a lease was not renewed, but all {answers} answers gave its whole TTL as the remaining time"
+        );
+        (AnomalyKind::WrongAnswer, text)
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn remaining_time_must_fall() {
+        assert!(never_fell(&[(2, 2); 6]).is_some());
+        assert_eq!(never_fell(&[(2, 2); 5]), None);
+        assert_eq!(never_fell(&[[(2, 2); 4], [(1, 2); 4]].concat()), None);
+    }
 
     #[test]
     fn wrong_responses_about_a_lease_are_named() {

@@ -19,7 +19,7 @@ const BOUND_NS: u64 = 30_000_000_000;
 const NO_BY_THE_STORE: [&str; 5] = ["taken", "contention", "funds", "guard", "revision"];
 
 /// Functions whose duration does not depend on the speed of the store.
-const LONG: [&str; 4] = ["lease", "hold", "campaign", "watch"];
+const LONG: [&str; 5] = ["lease", "hold", "campaign", "watch", "session"];
 
 /// Returns `None` if there were no faults to recover from.
 pub(super) fn check(context: Context<'_>) -> Option<CheckResult> {

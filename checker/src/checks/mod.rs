@@ -22,6 +22,7 @@ mod queue;
 mod register;
 mod replayed;
 mod serializable;
+mod session;
 mod set;
 mod try_lock;
 mod unique_ids;
@@ -74,6 +75,7 @@ pub(crate) fn all(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>
         "watch" => watch_checks(context)?,
         scenario @ ("lock" | "lock-unfenced") => lock_checks(context, scenario == "lock")?,
         "lease" => vec![lease::check(context)?],
+        "api" => vec![session::check(context)?],
         "election" => vec![election::check(context)?],
         scenario if objects::NAMES.contains(&scenario) => {
             vec![objects::check(context, scenario)?]

@@ -13,7 +13,7 @@ const SHARE: u64 = 20;
 /// Required number of successful writes in a history of this project, or a third of `ok_min` if that is less.
 const WRITES_MIN: u64 = 10;
 /// Workloads whose operations take seconds, so that there are only few of them.
-const LASTING: [&str; 5] = ["watch", "lease", "lock", "lock-unfenced", "election"];
+const LASTING: [&str; 6] = ["api", "watch", "lease", "lock", "lock-unfenced", "election"];
 /// Required number of successful operations, and of successful writes among them, for these workloads.
 const LASTING_MIN: (u64, u64) = (10, 5);
 
@@ -177,7 +177,7 @@ fn effect(workload: &str, operation: &Operation) -> Effect {
             let mentions = |step| operation.value.mentions(step);
             Effect { writes: mentions("[\"send\""), shows: mentions("[\"poll\"") }
         }
-        ("g2", _) => both,
+        ("g2" | "api", _) => both,
         (_, "txn") => Effect { writes: txn_writes(operation), shows: true },
         // The responses may also tell whether the operation changed something, or where.
         ("members" | "log" | "counter" | "linearizable-counter", "add" | "remove" | "append") => {

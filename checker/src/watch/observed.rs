@@ -186,7 +186,8 @@ impl<'a> Watch<'a> {
     /// notification, whichever is higher.
     pub fn last(&self) -> i64 {
         let told = |response: &Response| match response.events.last() {
-            Some(event) => event.mod_revision,
+            // The next fragment may continue the revision.
+            Some(event) => event.mod_revision - i64::from(response.fragment),
             None => response.rev,
         };
         self.seen.responses.iter().map(told).max().unwrap_or(0)

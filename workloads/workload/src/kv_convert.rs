@@ -76,11 +76,11 @@ pub(super) fn txn_request(txn: &TxnRequest) -> pb::TxnRequest {
     }
 }
 
-fn key_range(keys: &KeyRange) -> (String, String) {
+pub(super) fn key_range(keys: &KeyRange) -> (String, String) {
     (keys.key.clone(), keys.end.clone().unwrap_or_default())
 }
 
-fn compare(compare: &Compare) -> pb::Compare {
+pub(super) fn compare(compare: &Compare) -> pb::Compare {
     let (key, range_end) = key_range(&compare.keys);
     let result = match compare.op {
         CompareOp::Equal => CompareResult::Equal,

@@ -65,7 +65,7 @@ impl Generator for KvGenerator {
         }
         match self.rng.random_range(0..1000) {
             0..380 => {
-                let range = self.range(&seen, Place::Alone);
+                let range = self.range(&seen);
                 // Half of the reads at past revisions.
                 let choice = self.rng.random_range(0..2 * LOOKS_AT_ONCE);
                 let looks = (1..=seen.revision).contains(&range.revision) && choice < LOOKS_AT_ONCE;
@@ -86,6 +86,13 @@ impl Generator for KvGenerator {
                 self.planned = self.planned_compaction();
                 Request::Txn(self.rewrite())
             }
+            // One serializable range must not weaken the other.
+            800..815 => {
+                let success = [true, false].map(|serializable| {
+                    Request::Range(RangeRequest { serializable, revision: 0, ..self.range(&seen) })
+                });
+                Request::Txn(TxnRequest { success: success.into(), ..TxnRequest::default() })
+            }
             780..993 => {
                 let txn = Request::Txn(self.txn(&seen, 1));
                 match self.places.revisions {
@@ -99,7 +106,7 @@ impl Generator for KvGenerator {
                 if self.places.alone {
                     Request::Compact { revision }
                 } else {
-                    Request::Range(self.range(&seen, Place::Alone))
+                    Request::Range(self.range(&seen))
                 }
             }
         }
@@ -120,13 +127,6 @@ impl Generator for KvGenerator {
 pub(super) fn all(space: &Space, revision: i64) -> RangeRequest {
     let keys = KeyRange { key: space.prefix().to_string(), end: Some(space.end()) };
     RangeRequest { keys, revision, ..RangeRequest::default() }
-}
-
-/// The position of a range. A serializable range inside a transaction would have no defined meaning.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Place {
-    Alone,
-    InTxn,
 }
 
 impl KvGenerator {
@@ -169,7 +169,7 @@ impl KvGenerator {
         }
     }
 
-    fn range(&mut self, seen: &Seen, place: Place) -> RangeRequest {
+    fn range(&mut self, seen: &Seen) -> RangeRequest {
         let keys = self.keys();
         let limit = if self.rng.random_bool(0.2) { self.rng.random_range(1..4) } else { 0 };
         let revision = if self.rng.random_bool(0.25) { self.revision(seen) } else { 0 };
@@ -179,7 +179,7 @@ impl KvGenerator {
             keys,
             limit,
             revision,
-            serializable: serializable && place == Place::Alone,
+            serializable,
             count_only,
             keys_only: keys_only && !count_only,
             selection: self.selection(seen, limit > 0),
@@ -308,7 +308,11 @@ impl KvGenerator {
                 let nested = self.txn(seen, depth + 1);
                 Request::Txn(if deletes { without_puts(nested) } else { only_free(nested, free) })
             }
-            _ => Request::Range(self.range(seen, Place::InTxn)),
+            _ => {
+                let range = self.range(seen);
+                // Stores differ in whether a nested transaction can be serializable.
+                Request::Range(RangeRequest { serializable: range.serializable && depth == 1, ..range })
+            }
         }
     }
 

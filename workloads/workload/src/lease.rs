@@ -2,8 +2,8 @@
 //! the time.
 //!
 //! Before that, some keys are written again under the same lease, under another one, or without any. Only keys that
-//! are still attached to the lease may end with it. The final read also writes a key of a lease that is not renewed:
-//! writes must not keep it alive.
+//! are still attached to the lease may end with it. The final read also writes a key of a lease that is not renewed,
+//! and asks for its remaining time: neither may keep it alive.
 //!
 //! The server chooses some of their ids, and the client the others, negative ones too.
 //!
@@ -17,9 +17,9 @@ use crate::{
     driver::{Client, Clock, DriverError, WatchStream},
     generator::{Purpose, rng},
 };
-use checker::answers::{LeaseLife, RemainingKeys};
+use checker::answers::{FinalLeaseRead, LeaseLife, RemainingKeys};
 use keys::{Keys, Rewrite, ends_with_lease};
-use proto::etcdserverpb::{LeaseGrantResponse, PutRequest, RangeRequest};
+use proto::etcdserverpb::{LeaseGrantResponse, LeaseTimeToLiveRequest, PutRequest, RangeRequest};
 use rand::{RngExt, seq::IndexedRandom as _};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -178,7 +178,7 @@ impl Workload for Lease {
                 }
             }
             LeaseOp::Read => match self.left(client).await {
-                Ok(left) => Completion::Ok { value: json!(left), rev: None },
+                Ok(read) => Completion::Ok { value: json!(read), rev: None },
                 Err(error) => Completion::of_read_error(&error),
             },
         }
@@ -307,12 +307,16 @@ impl Lease {
         Ok(answer.kvs.iter().map(|kv| String::from_utf8_lossy(&kv.key).into_owned()).collect())
     }
 
-    async fn left(&self, client: &mut Client) -> Result<RemainingKeys, DriverError> {
+    async fn left(&self, client: &mut Client) -> Result<FinalLeaseRead, DriverError> {
         let clock = client.clock();
         let start = clock.now();
         let written = self.written(client).await;
+        let mut countdown = Vec::new();
         loop {
-            if let Some(key) = &written {
+            if let Some((lease, key)) = &written {
+                let request = LeaseTimeToLiveRequest { id: *lease, keys: false };
+                let status = client.start_operation().lease_time_to_live(request).await.ok();
+                countdown.extend(status.filter(|it| it.ttl >= 0).map(|it| (it.ttl, it.granted_ttl)));
                 let request = PutRequest {
                     key: key.clone().into(),
                     value: "y".into(),
@@ -326,20 +330,21 @@ impl Lease {
             keys.retain(|key| ends_with_lease(key));
             if keys.is_empty() || clock.now() - start >= FINAL_PATIENCE {
                 let waited_ms = u64::try_from((clock.now() - start).as_millis()).unwrap_or(u64::MAX);
-                return Ok(RemainingKeys { waited_ms, ttl_s_max: *TTL_S.end(), keys });
+                let left = RemainingKeys { waited_ms, ttl_s_max: *TTL_S.end(), keys };
+                return Ok(FinalLeaseRead { left, countdown });
             }
             clock.sleep(LOOK_EVERY).await;
         }
     }
 
-    /// Puts a key under a new lease, which is not renewed. Returns its name, or `None` if that failed.
-    async fn written(&self, client: &mut Client) -> Option<String> {
+    /// Puts a key under a new lease, which is not renewed. Returns both, or `None` if that failed.
+    async fn written(&self, client: &mut Client) -> Option<(i64, String)> {
         let lease = client.start_operation().lease_grant(*TTL_S.start()).await.ok()?.id;
         let key = self.space.key(&format!("written-{lease}/0"));
         let request =
             PutRequest { key: key.clone().into(), value: "x".into(), lease, ..PutRequest::default() };
         client.start_operation().put(request).await.ok()?;
-        Some(key)
+        Some((lease, key))
     }
 }
 

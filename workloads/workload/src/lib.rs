@@ -3,6 +3,7 @@
 //!
 //! A workload is independent of faults and due times, which the runner controls.
 
+mod api;
 mod append;
 mod bank;
 mod definition;

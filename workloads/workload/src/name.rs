@@ -1,6 +1,8 @@
 //! The names of the workloads.
 
-use crate::{Definition, Space, append, bank, election, kv, lease, lock, register, roles, set, txn, watch};
+use crate::{
+    Definition, Space, api, append, bank, election, kv, lease, lock, register, roles, set, txn, watch,
+};
 use std::{fmt, str::FromStr};
 
 /// Lists the workloads, each with its definition.
@@ -38,6 +40,7 @@ workloads! {
     LockUnfenced = lock::UNFENCED,
     Election = election::DEFINITION,
     Roles = roles::DEFINITION,
+    Api = api::DEFINITION,
 }
 
 /// Number of workloads with this value of [`by_default`](crate::Definition::by_default).

@@ -92,12 +92,14 @@ impl Workload for Roles {
 
 impl Roles {
     async fn add(&self, role: String, permission: u64, client: &mut Client) -> Completion {
-        let key = self.space.key(&permission.to_string());
-        let mut granted = client.role_grant_read(role.clone(), key.clone()).await;
+        // Two permissions share each key: the key alone, and a range that begins with it.
+        let key = self.space.key(&(permission / 2).to_string());
+        let end = if permission % 2 == 1 { format!("{key}/") } else { String::new() };
+        let mut granted = client.role_grant_range(role.clone(), key.clone(), end.clone()).await;
         if granted.as_ref().is_err_and(is_missing) {
             // An error does not matter: another process may have added the role, and the second grant tells.
             let _ = client.role_add(role.clone()).await;
-            granted = client.role_grant_read(role, key).await;
+            granted = client.role_grant_range(role, key, end).await;
         }
         match granted {
             Ok(()) => Completion::Ok { value: Value::Null, rev: None },
@@ -112,7 +114,10 @@ impl Roles {
         };
         let permissions = found.and_then(|found| {
             let key = |key: &[u8]| number(self.space.strip(key)?.as_bytes());
-            found.iter().map(|permission| key(&permission.key)).collect::<Result<Vec<i64>, _>>()
+            let numbers = found.iter().map(|permission| {
+                Ok(key(&permission.key)?.saturating_mul(2) | i64::from(!permission.range_end.is_empty()))
+            });
+            numbers.collect::<Result<Vec<i64>, DriverError>>()
         });
         match permissions {
             Ok(mut permissions) => {

@@ -105,7 +105,20 @@ impl Client {
     /// # Errors
     /// See [`DriverError`].
     pub async fn role_grant_read(&mut self, name: String, key: String) -> Result<(), DriverError> {
-        let perm = Permission { perm_type: Type::Read.into(), key: key.into(), ..Permission::default() };
+        self.role_grant_range(name, key, String::new()).await
+    }
+
+    /// Permits a role to read a range; an empty `end` stands for the key alone.
+    ///
+    /// # Errors
+    /// See [`DriverError`].
+    pub async fn role_grant_range(
+        &mut self,
+        name: String,
+        key: String,
+        end: String,
+    ) -> Result<(), DriverError> {
+        let perm = Permission { perm_type: Type::Read.into(), key: key.into(), range_end: end.into() };
         let request = AuthRoleGrantPermissionRequest { name, perm: Some(perm) };
         if let Some(port) = self.port() {
             let answer = port.role_grant_permission(request);

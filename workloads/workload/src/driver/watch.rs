@@ -1,12 +1,12 @@
-//! A watch on a stream of its own.
+//! A stream of watches.
 
 use super::{
     client::{Client, millis},
     error::DriverError,
 };
 use proto::etcdserverpb::{
-    WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse, watch_client::WatchClient,
-    watch_request::RequestUnion,
+    WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
+    watch_client::WatchClient, watch_request::RequestUnion,
 };
 use std::pin::Pin;
 use tokio::{sync::mpsc, time::Instant};
@@ -16,7 +16,7 @@ use tonic::Streaming;
 /// Maximum number of queued requests per stream.
 const REQUESTS_MAX: usize = 16;
 
-/// An active watch. It ends when dropped.
+/// An open stream. Its watches end when it is dropped.
 pub struct WatchStream {
     requests: mpsc::Sender<WatchRequest>,
     responses: Responses,
@@ -78,8 +78,21 @@ impl WatchStream {
 
     /// Requests a progress notification, unless earlier requests are still queued.
     pub fn ask_progress(&self) {
-        let request = RequestUnion::ProgressRequest(WatchProgressRequest {});
-        // A full queue already contains such a request. A closed one shows at the next response.
+        self.send(RequestUnion::ProgressRequest(WatchProgressRequest {}));
+    }
+
+    /// Requests another watch on this stream. It exists once a response confirms that.
+    pub fn create(&self, create: WatchCreateRequest) {
+        self.send(RequestUnion::CreateRequest(create));
+    }
+
+    /// Requests the end of a watch. It has ended once a response confirms that.
+    pub fn cancel(&self, watch_id: i64) {
+        self.send(RequestUnion::CancelRequest(WatchCancelRequest { watch_id }));
+    }
+
+    fn send(&self, request: RequestUnion) {
+        // The queue is full only if the connection hangs. A closed one shows at the next response.
         let _ = self.requests.try_send(WatchRequest { request_union: Some(request) });
     }
 }

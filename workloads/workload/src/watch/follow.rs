@@ -201,7 +201,7 @@ fn not_reached(goal: i64, stopped: StopReason) -> DriverError {
 
 /// The revision up to which all events have arrived with this response.
 fn told(response: &Response) -> i64 {
-    response.events.last().map_or(response.rev, |event| event.mod_revision)
+    response.events.last().map_or(response.rev, |event| event.mod_revision - i64::from(response.fragment))
 }
 
 #[cfg(test)]
