@@ -12,7 +12,14 @@ use crate::{
     watch::Hub,
 };
 use raft::types::{LogIndex, Membership, NodeId, Role, Term};
-use std::{future::Future, ops::Deref, sync::Arc, time::Instant};
+use std::{
+    future::Future,
+    hash::{BuildHasher as _, RandomState},
+    ops::Deref,
+    pin::Pin,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 use tokio::sync::watch;
 
 /// The state of a member, including its view of Raft.
@@ -36,6 +43,9 @@ pub struct NodeStatus {
     pub is_learner: bool,
 }
 
+/// A future that completes after some time.
+pub type Timer = Pin<Box<dyn Future<Output = ()> + Send + Sync>>;
+
 /// A server as seen by its API. A clone is another handle to the same server.
 pub trait Backend: Clone + Send + Sync + 'static {
     /// Replicates a request on behalf of `principal` and waits until it is applied on this member.
@@ -54,6 +64,12 @@ pub trait Backend: Clone + Send + Sync + 'static {
     /// As [`propose_as`](Self::propose_as).
     fn propose(&self, request: Request) -> impl Future<Output = Result<Response, ApiError>> + Send {
         self.propose_as(request, Principal::Server)
+    }
+
+    /// A timer for `period` and up to a tenth more. The jitter spreads the work of timers that were started together.
+    fn jittered_timer(&self, period: Duration) -> Timer {
+        let percent = u32::try_from(RandomState::new().hash_one(period) % 100).unwrap_or(0);
+        Box::pin(tokio::time::sleep(period + period / 10 * percent / 100))
     }
 
     /// Whether authentication is enabled, as far as this member knows.

@@ -162,6 +162,8 @@ impl Node {
     /// sender is a voter in this node's membership: a node may not know yet that it was made a voter.
     pub(crate) fn on_pre_vote(&mut self, from: NodeId, term: Term, last_index: LogIndex, last_term: Term) {
         let free = !self.has_recent_leader() && (term > self.term || self.could_vote_for(from));
+        #[cfg(feature = "plant")]
+        let free = free || self.config.plants(Mutation::PreVoteDespiteLeader) && term > self.term;
         let granted = free && self.log_allows(last_index, last_term);
         // A refusal carries this node's own term, so that a candidate that is behind catches up.
         let reply_term = if granted { term } else { self.term };

@@ -404,6 +404,10 @@ impl Leader {
     fn has_active_majority(&mut self, node: &Node) -> bool {
         let active = |id| id == node.id() || self.peers.get(&id).is_some_and(|peer| peer.active);
         let majority = node.membership().majority_has(active);
+        #[cfg(feature = "plant")]
+        if node.config.plants(Mutation::ActiveForever) {
+            return majority;
+        }
         for peer in self.peers.values_mut() {
             peer.active = false;
         }

@@ -123,6 +123,12 @@ mutations! {
     PreVoteSkipped = "pre-vote-skipped",
     /// A transfer of leadership to a node that does not take it over never ends, so the leader accepts no proposals.
     TransferNeverEnds = "transfer-never-ends",
+    /// The target of a transfer asks for votes like any candidate, so nodes that know a leader refuse it.
+    TransferVoteUnmarked = "transfer-vote-unmarked",
+    /// A node grants pre-votes although it hears from a leader.
+    PreVoteDespiteLeader = "pre-vote-despite-leader",
+    /// A follower that has answered once counts as active for good, so a leader without a majority stays.
+    ActiveForever = "active-forever",
     /// A restart accepts a write that a crash cut short as complete: see [`torn`].
     TornTailAccepted = "torn-tail-accepted",
 }

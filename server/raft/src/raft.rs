@@ -334,6 +334,12 @@ impl Raft {
 
     fn on_timeout_now(&mut self) {
         match &self.role_state {
+            #[cfg(feature = "plant")]
+            RoleState::Follower
+                if self.node.may_campaign() && self.node.config.plants(Mutation::TransferVoteUnmarked) =>
+            {
+                self.become_candidate(false);
+            }
             RoleState::Follower if self.node.may_campaign() => self.become_candidate(true),
             RoleState::Follower
             | RoleState::PreCandidate(_)

@@ -62,6 +62,10 @@ pub fn delete_range(request: &DeleteRangeRequest) -> Result<(), ApiError> {
 pub fn txn(request: &TxnRequest, max_ops: usize) -> Result<(), ApiError> {
     ops(request, max_ops)?;
     Effects::of(&request.success)?;
+    #[cfg(feature = "plant")]
+    if crate::plant::is(crate::plant::Plant::FailureBranchUnchecked) {
+        return Ok(());
+    }
     Effects::of(&request.failure)?;
     Ok(())
 }

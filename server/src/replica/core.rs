@@ -424,6 +424,10 @@ impl Replica {
                 if let Some(at) =
                     self.pending_proposals.iter().rposition(|proposal| proposal.number == tag.number)
                 {
+                    #[cfg(feature = "plant")]
+                    if crate::plant::is(Plant::UndeliveredStaysPending) {
+                        self.pending_proposals.insert(at, PendingProposal { ..self.pending_proposals[at] });
+                    }
                     self.pending_proposals.remove(at);
                 }
                 let parked = self.unparked.iter().find(|(number, _)| *number == tag.number);

@@ -12,13 +12,15 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Maximum number of leases that one command revokes.
-const EXPIRE_MAX: usize = 512;
-
 /// The functions of a member that the lease code needs.
 pub trait Office: Sync {
     /// The term that this member leads, as far as it knows.
     fn leading(&self) -> Option<Term>;
+
+    /// Maximum number of leases that one command revokes.
+    fn expire_max(&self) -> usize {
+        512
+    }
 
     /// A monotonic clock.
     fn now(&self) -> Instant;
@@ -68,7 +70,7 @@ pub fn expired<O: Office>(office: &O) -> Option<Expired> {
         return None;
     };
     let now = office.now();
-    let ids = office.in_office(term, |lessor| lessor.take_expired(now, EXPIRE_MAX));
+    let ids = office.in_office(term, |lessor| lessor.take_expired(now, office.expire_max()));
     (!ids.is_empty()).then_some(Expired { term, ids })
 }
 
@@ -93,13 +95,17 @@ impl Expired {
                 }
             }
             // There may be more expired leases than one command can revoke.
-            let full = ids.len() == EXPIRE_MAX && office.leading() == Some(term);
+            let full = ids.len() == office.expire_max() && office.leading() == Some(term);
             let now = office.now();
             ids = if full {
-                office.in_office(term, |lessor| lessor.take_expired(now, EXPIRE_MAX))
+                office.in_office(term, |lessor| lessor.take_expired(now, office.expire_max()))
             } else {
                 Vec::new()
             };
+            #[cfg(feature = "plant")]
+            if crate::plant::is(crate::plant::Plant::SecondExpiryLost) {
+                return;
+            }
         }
     }
 }
@@ -171,6 +177,8 @@ async fn times_here<O: Office>(
             let mut still_ending = Vec::new();
             for at in std::mem::take(&mut ending) {
                 let id = ids[at];
+                #[cfg(feature = "plant")]
+                let renew = renew && !(at > 0 && crate::plant::is(crate::plant::Plant::FirstRenewalOnly));
                 if renew {
                     match lessor.renew(term.0, id, now) {
                         Renewal::NotLeader => return None,
@@ -201,6 +209,8 @@ async fn times_of<O: Office>(
     ids: &[i64],
     renew: bool,
 ) -> Option<Vec<Option<LeaseTime>>> {
+    #[cfg(feature = "plant")]
+    let renew = renew || crate::plant::is(crate::plant::Plant::TimeToLiveRenews);
     let answer = office.ask(leader, LeaseQuery { renew, ids: ids.to_vec() }).await?;
     if !answer.leads || answer.leases.len() != ids.len() {
         return None;

@@ -17,6 +17,8 @@ pub struct Limits {
     pub merged_bytes: usize,
     /// Bytes of history that are read at once, under a lock that delays others.
     pub history_bytes: usize,
+    /// Bytes from which a response is divided for a watch that allows fragments, if the limit of messages is larger.
+    pub fragment_bytes: usize,
 }
 
 impl Default for Limits {
@@ -28,6 +30,7 @@ impl Default for Limits {
             queued_bytes: 4 << 20,
             merged_bytes: 512 << 10,
             history_bytes: 512 << 10,
+            fragment_bytes: usize::MAX,
         }
     }
 }

@@ -103,6 +103,8 @@ impl Outbox {
         let mut bytes = 0;
         while let Some(item) = state.items.front() {
             let more = into.last().is_none_or(|last| last.ticket == item.ticket && bytes < max_bytes);
+            #[cfg(feature = "plant")]
+            let more = more || crate::plant::is(crate::plant::Plant::WatchesMixed);
             if !more {
                 break;
             }

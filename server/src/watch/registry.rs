@@ -232,6 +232,8 @@ impl Range<'_> {
     fn of(interest: &Interest) -> Range<'_> {
         match &interest.range_end[..] {
             [] => Range::Key(&interest.key),
+            #[cfg(feature = "plant")]
+            [0] if crate::plant::is(crate::plant::Plant::OpenRangeUnwatched) => Range::Key(&interest.key),
             [0] => Range::Between(&interest.key, Edge::End),
             _ => Range::Between(&interest.key, Edge::Key(interest.range_end.clone())),
         }

@@ -62,6 +62,8 @@ pub enum Area {
     Members,
     /// Users and roles.
     Auth,
+    /// Rare options, sizes and refusals of requests.
+    Api,
 }
 
 plants! {
@@ -249,6 +251,56 @@ plants! {
     RoleReadLocally = "role-read-locally" in Auth,
     /// At every fifth revision of users and roles, a granted permission is acknowledged but not recorded.
     GrantLost = "grant-lost" in Auth,
+    /// A put with `ignore_value` empties a large value.
+    LargeValueNotKept = "large-value-not-kept" in Api,
+    /// A range with `keys_only` returns large values.
+    KeysOnlyHasLargeValues = "keys-only-has-large-values" in Api,
+    /// The lease of every key equals every operand.
+    LeaseComparesEqual = "lease-compares-equal" in Api,
+    /// A put within a transaction may name a lease that does not exist.
+    TxnAcceptsDeadLease = "txn-accepts-dead-lease" in Api,
+    /// The failure branch of a transaction may write a key twice.
+    FailureBranchUnchecked = "failure-branch-unchecked" in Api,
+    /// A sort target without a sort order is ignored.
+    SortTargetNeedsOrder = "sort-target-needs-order" in Api,
+    /// Two leaves of the key map are merged in the wrong order.
+    LeavesMergeBackwards = "leaves-merge-backwards" in Api,
+    /// A lease deletes at most 128 keys.
+    RevokeStopsEarly = "revoke-stops-early" in Api,
+    /// Returned pairs have no lease.
+    PairHidesLease = "pair-hides-lease" in Api,
+    /// A grant replaces an existing lease with the same id.
+    GrantReplacesLease = "grant-replaces-lease" in Api,
+    /// A revocation is acknowledged, and has no effect.
+    RevokeIgnored = "revoke-ignored" in Api,
+    /// The end of a watch is confirmed, but its events go on.
+    CanceledWatchGoesOn = "canceled-watch-goes-on" in Api,
+    /// Events of different watches of a stream are merged into one response.
+    WatchesMixed = "watches-mixed" in Api,
+    /// A watch without an upper end gets no new events.
+    OpenRangeUnwatched = "open-range-unwatched" in Api,
+    /// A compaction frees versions that an unfinished image still needs.
+    ScrubIgnoresImage = "scrub-ignores-image" in Image,
+    /// Fragments of a response are not marked as such.
+    FragmentsUnmarked = "fragments-unmarked" in Watch,
+    /// Periodic progress notifications overtake events.
+    PeriodicProgressTooEarly = "periodic-progress-too-early" in Watch,
+    /// One serializable range makes a whole transaction serializable.
+    OneRangeMakesSerializable = "one-range-makes-serializable" in Read,
+    /// The remaining time of a lease is always its whole TTL.
+    TtlNeverFalls = "ttl-never-falls" in Lease,
+    /// A follower's question for the remaining time renews the lease.
+    TimeToLiveRenews = "time-to-live-renews" in Lease,
+    /// Of the renewals that are confirmed together, only the first takes effect.
+    FirstRenewalOnly = "first-renewal-only" in Lease,
+    /// Expired leases that do not fit into one command are never revoked.
+    SecondExpiryLost = "second-expiry-lost" in Lease,
+    /// A promotion is acknowledged, and has no effect.
+    PromotionIgnored = "promotion-ignored" in Members,
+    /// A proposal that could not be sent still counts as sent in its old term.
+    UndeliveredStaysPending = "undelivered-stays-pending" in Reply,
+    /// A permission replaces those with the same first key and another end.
+    GrantReplacesOtherRange = "grant-replaces-other-range" in Auth,
 }
 
 impl fmt::Display for Plant {

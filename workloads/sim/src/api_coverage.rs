@@ -37,9 +37,13 @@ fn api_coverage(workload: WorkloadName) -> BTreeMap<String, u64> {
                         *counts.entry(format!("{f} sent")).or_default() += 1;
                         open.insert(*p, value.read().into_owned());
                     }
-                    What::Ok { p, .. } => {
+                    What::Ok { p, f, value, .. } => {
                         if let Some(request) = open.remove(p) {
                             count(&request, &mut counts);
+                        }
+                        // The requests of a session are in its result.
+                        if f == "session" {
+                            count(&value.read(), &mut counts);
                         }
                     }
                     _ => {}
@@ -92,9 +96,30 @@ fn runs_exercise_the_api() {
     ];
     let watch =
         ["put", "delete", "from", "end", "no_put", "no_delete", "prev_kv", "fragment", "compact sent"];
-    for (workload, names) in
-        [(WorkloadName::Kv, &kv[..]), (WorkloadName::Lease, &lease), (WorkloadName::Watch, &watch)]
-    {
+    let api = [
+        "grant",
+        "revoke",
+        "lease",
+        "ignore_value",
+        "ignore_lease",
+        "keys_only",
+        "by_value",
+        "none",
+        "key_not_found",
+        "lease_not_found",
+        "lease_exists",
+        "duplicate_key",
+        "deleted",
+        "prev",
+        "canceled_at",
+        "\0",
+    ];
+    for (workload, names) in [
+        (WorkloadName::Kv, &kv[..]),
+        (WorkloadName::Lease, &lease),
+        (WorkloadName::Watch, &watch),
+        (WorkloadName::Api, &api),
+    ] {
         let counts = api_coverage(workload);
         eprintln!("{workload}: {counts:?}");
         for name in names {

@@ -9,7 +9,7 @@ use prost::Message as _;
 use raft::{LogIndex, Membership, NodeId, Role, Term};
 use server::{
     auth::Principal,
-    backend::{Backend, LeaseTime, NodeStatus},
+    backend::{Backend, LeaseTime, NodeStatus, Timer},
     cluster::Roster,
     error::ApiError,
     lease::Lessor,
@@ -28,7 +28,7 @@ use std::{
         atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
     task::Poll,
-    time::Instant,
+    time::{Duration, Instant},
 };
 use tokio::sync::watch;
 
@@ -82,6 +82,7 @@ struct Inner {
     /// The term in which this member leads, or 0.
     leading: AtomicU64,
     lessor: Mutex<Lessor>,
+    expire_max: usize,
 }
 
 #[derive(Default)]
@@ -99,6 +100,7 @@ impl SimBackend {
         epoch: u64,
         time: SimTime,
         watches: Limits,
+        expire_max: usize,
         state: StateMachine,
     ) -> SimBackend {
         SimBackend(Arc::new(Inner {
@@ -115,6 +117,7 @@ impl SimBackend {
             leader: watch::Sender::new(None),
             leading: AtomicU64::new(0),
             lessor: Mutex::default(),
+            expire_max,
         }))
     }
 
@@ -223,6 +226,13 @@ impl Backend for SimBackend {
         }
     }
 
+    fn jittered_timer(&self, period: Duration) -> Timer {
+        let time = self.0.time.clone();
+        let at = time.us() + Micros::try_from(period.as_micros()).expect("the period is short");
+        time.wake(at);
+        Box::pin(poll_fn(move |_| if time.us() >= at { Poll::Ready(()) } else { Poll::Pending }))
+    }
+
     fn auth_enabled(&self) -> bool {
         SimBackend::state(self).auth().enabled
     }
@@ -293,6 +303,10 @@ impl Office for SimBackend {
     fn leading(&self) -> Option<Term> {
         let term = self.0.leading.load(Relaxed);
         (term != 0).then_some(Term(term))
+    }
+
+    fn expire_max(&self) -> usize {
+        self.0.expire_max
     }
 
     fn now(&self) -> Instant {

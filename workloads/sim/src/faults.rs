@@ -43,6 +43,8 @@ pub enum FaultKind {
         /// Whether it remains a learner.
         learner: bool,
     },
+    /// A learner is promoted to a voter.
+    Promote(usize),
     /// A member is removed.
     Leave(usize),
     /// A member's flushes do not complete before the end.
@@ -133,6 +135,7 @@ impl FaultKind {
             | FaultKind::FlushFails(_)
             | FaultKind::DiskFull(_)
             | FaultKind::Join { .. }
+            | FaultKind::Promote(_)
             | FaultKind::Leave(_)
             | FaultKind::SlowFlush(_)
             | FaultKind::Leader(_)
@@ -172,6 +175,7 @@ impl fmt::Display for Fault {
             FaultKind::DiskLost(node) => write!(f, "{} crashes, and loses its disk", name(node)),
             FaultKind::Join { at, learner: false } => write!(f, "{} joins", name(at)),
             FaultKind::Join { at, learner: true } => write!(f, "{} joins as a learner", name(at)),
+            FaultKind::Promote(node) => write!(f, "{} is promoted", name(node)),
             FaultKind::Leave(node) => write!(f, "{} is removed", name(node)),
             FaultKind::SlowFlush(node) => write!(f, "{}'s flushes get stuck", name(node)),
             FaultKind::Leader(leader_fault) => write!(f, "the leader {leader_fault}"),

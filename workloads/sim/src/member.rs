@@ -36,6 +36,7 @@ use std::{
     path::Path,
     pin::Pin,
     task::{Context, Waker},
+    time::Duration,
 };
 
 /// Maximum number of attempts for a change of the roster.
@@ -107,6 +108,7 @@ struct Running {
     unsaved: Option<Unsaved>,
     inbox: Vec<Input>,
     image_policy: ImagePolicy,
+    image: Option<image::PendingImage>,
     /// Index known to be committed at the start. Requests are accepted after it is applied.
     serves_from: LogIndex,
 }
@@ -122,26 +124,16 @@ pub(super) struct Member {
     time: SimTime,
     /// Number of starts. Events for an earlier incarnation are ignored.
     pub(super) incarnation: u64,
+    /// Peers to which no message can be queued.
+    pub(super) disconnected: Vec<NodeId>,
     running: Option<Running>,
     /// The data directories that this member has on record for its peers; `None` before the first start.
     known_peers: Option<KnownPeers<SimFiles>>,
-    snapshot_count: u64,
-    entries_kept: u64,
-    log_window_bytes: usize,
-    segment_bytes: u64,
-    chunk_bytes: usize,
-    scrub: usize,
-    parked_max: usize,
-    watches: server::watch::Limits,
+    plan: Plan,
     /// The initial members of the cluster.
     roster: Roster,
-    seed: u64,
-    /// Configuration of the Raft core.
-    raft_config: raft::Config,
     /// Numbers of the requests that wait for an answer.
     open_requests: Vec<u64>,
-    #[cfg(feature = "plant")]
-    plant: Option<server::plant::Plant>,
 }
 
 impl Member {
@@ -150,26 +142,16 @@ impl Member {
         Member {
             id,
             files: SimFiles::default(),
-            backend: SimBackend::new(id, 0, time.clone(), plan.watches, StateMachine::new()),
+            backend: SimBackend::new(id, 0, time.clone(), plan.watches, plan.expire_max, StateMachine::new()),
             api: MemberApi::default(),
             time: time.clone(),
             incarnation: 0,
+            disconnected: Vec::new(),
             running: None,
             known_peers: None,
-            snapshot_count: plan.snapshot_count,
-            entries_kept: plan.entries_kept,
-            log_window_bytes: plan.log_window_bytes,
-            segment_bytes: plan.segment_bytes,
-            chunk_bytes: plan.chunk_bytes,
-            scrub: plan.scrub,
-            parked_max: plan.parked_max,
-            watches: plan.watches,
+            plan: plan.clone(),
             roster: Roster { members: (1..=plan.nodes).map(known).collect(), ..Roster::default() },
-            seed: plan.seed,
-            raft_config: plan.core.clone(),
             open_requests: Vec::new(),
-            #[cfg(feature = "plant")]
-            plant: plan.plant,
         }
     }
 
@@ -199,7 +181,7 @@ impl Member {
             .map_err(StartFailure::Disk)?;
         let Opened { mut wal, images, image, hard_state, entries, roster: _, restarted: _, peers } = opened;
         self.known_peers = Some(peers);
-        wal.set_segment_bytes(self.segment_bytes);
+        wal.set_segment_bytes(self.plan.segment_bytes);
         let epoch = self.id.0 << 32 | self.incarnation;
         #[cfg_attr(not(feature = "plant"), expect(unused_mut, reason = "a plant is set in it"))]
         let mut state = load_image(&images, image.index, &self.roster).map_err(StartFailure::Image)?;
@@ -207,8 +189,8 @@ impl Member {
         let mut applier = Applier::new(self.id, epoch, image.clone());
         #[cfg(feature = "plant")]
         {
-            state.set_plant(self.plant);
-            if self.plant == Some(server::plant::Plant::ApplyTwiceAfterRestart) && self.incarnation > 1 {
+            state.set_plant(self.plan.plant);
+            if self.plan.plant == Some(server::plant::Plant::ApplyTwiceAfterRestart) && self.incarnation > 1 {
                 applier.apply_again(hard_state.commit);
             }
         }
@@ -217,8 +199,8 @@ impl Member {
         let durable = Durable { hard_state, snapshot: Some(image.clone()), entries };
         let config = raft::Config {
             id: self.id,
-            seed: self.seed.wrapping_add(self.incarnation),
-            ..self.raft_config.clone()
+            seed: self.plan.seed.wrapping_add(self.incarnation),
+            ..self.plan.core.clone()
         };
         let election_ticks = u64::from(config.election_ticks);
         let raft = Raft::new(config, durable).map_err(StartFailure::Raft)?;
@@ -226,15 +208,26 @@ impl Member {
             epoch,
             leader_wait_ticks: 2 * election_ticks,
             read_retry_ticks: election_ticks / 2 + 1,
-            parked_max: self.parked_max,
+            parked_max: self.plan.parked_max,
             remember_ticks: 500,
         };
-        self.backend = SimBackend::new(self.id, epoch, self.time.clone(), self.watches, state);
+        self.backend = SimBackend::new(
+            self.id,
+            epoch,
+            self.time.clone(),
+            self.plan.watches,
+            self.plan.expire_max,
+            state,
+        );
         self.backend.set_serving(image.index >= serves_from);
-        self.api.connect(self.backend.clone());
+        self.api.connect(self.backend.clone(), Duration::from_micros(self.plan.progress_us));
         let mut replica = Replica::new(raft, settings, image.index);
-        replica.set_log_window(LogWindow::new(self.log_window_bytes, self.entries_kept, election_ticks));
-        let image_policy = ImagePolicy::new(self.snapshot_count, image.index);
+        replica.set_log_window(LogWindow::new(
+            self.plan.log_window_bytes,
+            self.plan.entries_kept,
+            election_ticks,
+        ));
+        let image_policy = ImagePolicy::new(self.plan.snapshot_count, image.index);
         self.running = Some(Running {
             epoch,
             ticks: 0,
@@ -248,6 +241,7 @@ impl Member {
             unsaved: None,
             inbox: Vec::new(),
             image_policy,
+            image: None,
             serves_from,
         });
         Ok(())
@@ -348,7 +342,10 @@ impl Member {
         running.tasks.push(Box::pin(async move {
             for _ in 0..ADMINISTER_TRIES {
                 let again = match backend.propose(request.clone()).await {
-                    Ok(_) => false,
+                    Ok(_) => {
+                        assert_took_effect(&request, backend.state().roster());
+                        false
+                    }
                     Err(error) => matches!(error, ApiError::NoLeader | ApiError::TooManyRequests),
                 };
                 if !again || backend.pause().await.is_err() {
@@ -384,4 +381,17 @@ impl Member {
         // The regular ticks poll all waiting tasks often enough.
         drop(self.time.take_wakes());
     }
+}
+
+/// Checks an acknowledged change of the roster. A later change may have removed the member.
+fn assert_took_effect(change: &Request, roster: &Roster) {
+    let (id, has_effect): (u64, fn(&Known) -> bool) = match change {
+        Request::MemberAdd(add) => (add.member_id, |_| true),
+        Request::MemberPromote(promote) => (promote.member_id, |member| !member.is_learner),
+        Request::MemberRemove(remove) => (remove.member_id, |_| false),
+        _ => return,
+    };
+    let took_effect =
+        roster.members.get(&NodeId(id)).map_or(roster.removed.contains(&NodeId(id)), has_effect);
+    assert!(took_effect, "{change:?} was acknowledged, but the roster is {roster:?}");
 }

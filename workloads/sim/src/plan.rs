@@ -52,6 +52,14 @@ pub struct Plan {
     pub scrub: usize,
     /// Maximum number of requests of a member that wait for a leader.
     pub parked_max: usize,
+    /// Maximum number of leases that one command revokes.
+    pub expire_max: usize,
+    /// Interval of progress notifications for idle watches.
+    pub progress_us: Micros,
+    /// Number of ticks over which a snapshot is written, while entries are applied.
+    pub image_ticks: u64,
+    /// Whether a member notices at once that a peer is down, as after a reset connection.
+    pub notices_disconnects: bool,
     /// Whether a member is unreachable for a while after the healing.
     pub absence: bool,
     /// Limits of watches.
@@ -73,7 +81,7 @@ pub struct Plan {
 }
 
 /// The workloads that are simulated.
-pub const WORKLOADS: [WorkloadName; 8] = [
+pub const WORKLOADS: [WorkloadName; 9] = [
     WorkloadName::Kv,
     WorkloadName::Register,
     WorkloadName::Append,
@@ -82,6 +90,7 @@ pub const WORKLOADS: [WorkloadName; 8] = [
     WorkloadName::Lease,
     WorkloadName::Txn,
     WorkloadName::Roles,
+    WorkloadName::Api,
 ];
 /// Number of these that the main random stream draws from; others draw the rest.
 const DRAWN_FIRST: usize = 6;
@@ -111,6 +120,10 @@ impl Plan {
             chunk_bytes: 1 << 14,
             scrub: 100,
             parked_max: 100,
+            expire_max: 512,
+            progress_us: 600 * SECOND,
+            image_ticks: 0,
+            notices_disconnects: false,
             watches: Limits::default(),
             absence: false,
             torn: rng.random_bool(0.8),
@@ -137,6 +150,7 @@ impl Plan {
         plan.draw_lost_disk();
         plan.draw_limits_and_transfers();
         plan.draw_roles();
+        plan.draw_thresholds_and_promotions();
         plan.set_workload(plan.workload);
         plan
     }
@@ -185,6 +199,35 @@ impl Plan {
         if rng.random_ratio(1, 25) {
             self.workload = WorkloadName::Roles;
         }
+    }
+
+    /// Draws further small limits, the promotion of learners, and sometimes the workload `api`.
+    fn draw_thresholds_and_promotions(&mut self) {
+        let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
+        // A separate random stream keeps all other choices unchanged.
+        rng.set_stream(46);
+        if rng.random_ratio(1, 8) {
+            self.workload = WorkloadName::Api;
+        }
+        self.expire_max = [1, 512][rng.random_range(0..2)];
+        self.progress_us = [TICK_US, SECOND / 2, 600 * SECOND][rng.random_range(0..3)];
+        self.image_ticks = [0, 3, 30][rng.random_range(0..3)];
+        self.notices_disconnects = rng.random();
+        if rng.random_ratio(1, 5) {
+            self.core.max_uncommitted_bytes = [200, 2_000][rng.random_range(0..2)];
+        }
+        if rng.random() {
+            self.watches.fragment_bytes = 150;
+        }
+        for fault in self.faults.clone() {
+            if let FaultKind::Join { at, learner: true } = fault.kind
+                && rng.random()
+            {
+                let at_us = rng.random_range(fault.at_us..self.safety_us);
+                self.faults.push(Fault { at_us, for_us: 0, kind: FaultKind::Promote(at) });
+            }
+        }
+        self.faults.sort_by_key(|fault| fault.at_us);
     }
 
     fn lose_disk(&mut self, rng: &mut ChaCha8Rng) {
@@ -404,6 +447,7 @@ fn draw_watch_limits(seed: u64) -> Limits {
         queued_bytes: draw(100, usual.queued_bytes),
         merged_bytes: draw(1, usual.merged_bytes),
         history_bytes: draw(1, usual.history_bytes),
+        ..usual
     }
 }
 
@@ -465,6 +509,16 @@ impl fmt::Display for Plan {
             self.core.max_append_bytes,
             self.core.max_inflight,
         )?;
+        writeln!(
+            f,
+            "  an image takes {} ticks; at most {} bytes are uncommitted, and {} leases expire at once; progress every {} \
+             ms; members notice that a peer is down: {}",
+            self.image_ticks,
+            self.core.max_uncommitted_bytes,
+            self.expire_max,
+            self.progress_us / 1000,
+            self.notices_disconnects,
+        )?;
         if self.watches != Limits::default() {
             let Limits {
                 retained_bytes,
@@ -473,12 +527,13 @@ impl fmt::Display for Plan {
                 queued_bytes,
                 merged_bytes,
                 history_bytes,
+                fragment_bytes,
             } = self.watches;
             writeln!(
                 f,
                 "  for watches at most {retained_bytes} bytes are held, {inbox_bytes} of them undistributed; a stream \
                  queues {queued_items} items or {queued_bytes} bytes, merges up to {merged_bytes}, and reads \
-                 {history_bytes} of history at once",
+                 {history_bytes} of history at once; fragments have at most {fragment_bytes} bytes",
             )?;
         }
         for (number, fault) in (1..).zip(&self.faults) {

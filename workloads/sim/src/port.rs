@@ -10,7 +10,6 @@ use server::{
         CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, LeaseGrantRequest, LeaseGrantResponse,
         LeaseRevokeRequest, LeaseRevokeResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, PutRequest,
         PutResponse, RangeRequest, RangeResponse, TxnRequest, TxnResponse, WatchRequest, WatchResponse,
-        watch_request::RequestUnion,
     },
 };
 use std::{
@@ -32,9 +31,9 @@ pub(super) struct MemberApi(Arc<Mutex<Option<Arc<Api<SimBackend>>>>>);
 
 impl MemberApi {
     /// Connects it to a new backend.
-    pub(super) fn connect(&self, backend: SimBackend) {
+    pub(super) fn connect(&self, backend: SimBackend, progress_interval: Duration) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) =
-            Some(Arc::new(Api::new(backend, Limits::default())));
+            Some(Arc::new(Api::new(backend, Limits { progress_interval, ..Limits::default() })));
     }
 
     /// The API, if the member accepts requests.
@@ -119,8 +118,9 @@ impl Port for SimPort {
 
     fn lease_keep_alive(&self, id: i64) -> Answer<i64> {
         self.call(|api| async move {
-            let answers = api.lease_renew(vec![id]).await?;
-            Ok(answers.first().map_or(0, |answer| answer.ttl))
+            // The server confirms all waiting renewals of a stream together. No lease has the id 0.
+            let answers = api.lease_renew(if id % 2 == 0 { vec![id] } else { vec![0, id] }).await?;
+            Ok(answers.last().map_or(0, |answer| answer.ttl))
         })
     }
 
@@ -141,13 +141,7 @@ impl Port for SimPort {
 
     fn watch(&self, requests: mpsc::Receiver<WatchRequest>) -> Result<Responses, DriverError> {
         let api = self.api.serving()?;
-        let requests = ReceiverStream::new(requests).map(|mut request| {
-            if let Some(RequestUnion::CreateRequest(create)) = &mut request.request_union {
-                // The server's timer for these needs the machine's clock.
-                create.progress_notify = false;
-            }
-            Ok(request)
-        });
+        let requests = ReceiverStream::new(requests).map(Ok);
         let answers = Box::pin(api.watch(Box::pin(requests)));
         Ok(Responses::Here(Box::pin(WatchStream { api, answers })))
     }

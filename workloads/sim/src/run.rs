@@ -177,6 +177,12 @@ fn recover(plan: &Plan, world: &mut World) -> Result<(), String> {
         // A new member has no data yet.
         await_convergence(world)?;
     }
+    if let Some((leader, _)) = world.leader().filter(|(leader, _)| world.counts_committed_bytes(*leader)) {
+        return Err(format!(
+            "n{} has committed all entries, and still refuses writes as too many",
+            leader + 1
+        ));
+    }
     if plan.absence {
         absence::check(plan, world)?;
         await_leader(plan, world)?;

@@ -470,6 +470,7 @@ impl World {
                 let first = if self.plan.simultaneous_ticks { TICK_US - self.now % TICK_US } else { phase };
                 self.log(|| format!("n{} starts", at + 1));
                 self.record_restart(at);
+                self.announce_connection(at, true);
                 self.queue_in(first, Event::Tick(at, incarnation));
                 if self.members[at].takes_part() {
                     self.on_admission(at);
@@ -486,6 +487,17 @@ impl World {
                 } else {
                     self.violation.get_or_insert(format!("n{} cannot start again: {error}", at + 1));
                 }
+            }
+        }
+    }
+
+    /// Tells the members that their connections to one of them exist again, or were reset.
+    fn announce_connection(&mut self, at: usize, is_up: bool) {
+        let id = self.members[at].id;
+        for member in &mut self.members {
+            member.disconnected.retain(|peer| *peer != id);
+            if !is_up && self.plan.notices_disconnects {
+                member.disconnected.push(id);
             }
         }
     }
@@ -529,6 +541,7 @@ impl World {
         self.leaders.remove(&at);
         if self.members[at].is_up() {
             self.members[at].stop();
+            self.announce_connection(at, false);
             let torn = self.plan.torn;
             self.members[at].files.lose_power(&mut self.rng, torn);
             self.log(|| format!("n{} is down", at + 1));

@@ -47,7 +47,8 @@ pub(super) struct SimArgs {
     /// Simulate each seed twice, and check that both runs are identical.
     #[arg(long)]
     check_determinism: bool,
-    /// Workload for all seeds: kv, register, append, set, watch, lease, txn or roles [default: random for each seed].
+    /// Workload for all seeds: kv, register, append, set, watch, lease, txn, roles or api [default: random for each
+    /// seed].
     #[arg(long, value_name = "NAME", value_parser = simulated)]
     workload: Option<WorkloadName>,
     /// Number of events to show before a failure; the last ones.

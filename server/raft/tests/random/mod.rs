@@ -107,9 +107,9 @@ mod planted {
 
     /// Mutations that this driver has not detected within that many seeds. The first three need one particular order of
     /// messages; golden scripts show them (`script::planted`), and the model finds the first. The others break no
-    /// safety property; the simulator finds the last of these by its effect on a working leader. The last two need
-    /// about four thousand seeds; the simulator and golden scripts show them sooner.
-    const UNSEEN: [Mutation; 9] = [
+    /// safety property; the simulator finds the last four of these by their effect on the leadership. The last two
+    /// need about four thousand seeds; the simulator and golden scripts show them sooner.
+    const UNSEEN: [Mutation; 12] = [
         Mutation::StaleRoundConfirmed,
         Mutation::StaleRejectionBelieved,
         Mutation::ReadByMinority,
@@ -117,6 +117,9 @@ mod planted {
         Mutation::UnsafeTransfer,
         Mutation::ChangeTooEarly,
         Mutation::PreVoteSkipped,
+        Mutation::TransferVoteUnmarked,
+        Mutation::PreVoteDespiteLeader,
+        Mutation::ActiveForever,
         Mutation::NewMajorityElects,
         Mutation::OwnVoteCountsUnsaved,
     ];

@@ -4,9 +4,9 @@ use super::Outgoing;
 #[cfg(feature = "plant")]
 use crate::plant::{self, Plant};
 use crate::{
-    api::{Api, Caller, random, streams::End},
+    api::{Api, Caller, streams::End},
     auth::Needs,
-    backend::Backend,
+    backend::{Backend, Timer},
     proto::{
         etcdserverpb::{
             WatchCreateRequest, WatchRequest, watch_create_request::FilterType, watch_request::RequestUnion,
@@ -19,11 +19,8 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use prost::Message as _;
 use rustc_hash::FxHashMap;
-use std::{borrow::Cow, collections::VecDeque, sync::Arc, time::Duration};
-use tokio::{
-    sync::watch,
-    time::{Instant, Interval, MissedTickBehavior, interval_at},
-};
+use std::{borrow::Cow, collections::VecDeque, sync::Arc};
+use tokio::sync::watch;
 use tonic::Status;
 
 /// Watch id in responses that concern all watches of the stream, or none.
@@ -51,7 +48,7 @@ pub(crate) struct Session<B: Backend, R> {
     delivered: watch::Receiver<i64>,
     /// Revision of a pending progress request, which is answered once this revision is reached.
     asked: Option<i64>,
-    progress_timer: Option<ProgressTimer>,
+    progress_timer: ProgressTimer,
     end: End,
     ended: bool,
     caller: Caller,
@@ -78,9 +75,11 @@ enum WatchState {
 }
 
 /// The timer of progress notifications.
-struct ProgressTimer {
-    timer: Interval,
-    due: bool,
+enum ProgressTimer {
+    /// No watch has requested them.
+    Off,
+    Running(Timer),
+    Due,
 }
 
 impl<B, R> Session<B, R>
@@ -105,7 +104,7 @@ where
             behind: VecDeque::new(),
             ready: VecDeque::new(),
             asked: None,
-            progress_timer: None,
+            progress_timer: ProgressTimer::Off,
             end,
             ended: false,
             caller: Caller::current(),
@@ -153,7 +152,7 @@ where
                 () = self.outbox.ready(), if idle => self.deliver(),
                 () = tokio::task::yield_now(), if !idle => self.deliver(),
                 Ok(()) = self.delivered.changed(), if waiting => {}
-                () = tick(&mut self.progress_timer) => {}
+                () = self.progress_timer.tick() => {}
             }
         }
     }
@@ -259,13 +258,22 @@ where
         if watch.state == WatchState::Behind {
             self.behind.push_back(id);
         }
-        if watch.progress_notify && self.progress_timer.is_none() {
-            self.progress_timer = Some(ProgressTimer::every(self.api.limits().progress_interval));
+        if watch.progress_notify && matches!(self.progress_timer, ProgressTimer::Off) {
+            self.restart_progress_timer();
         }
         self.watches.insert(id, watch);
     }
 
+    fn restart_progress_timer(&mut self) {
+        let timer = self.api.backend().jittered_timer(self.api.limits().progress_interval);
+        self.progress_timer = ProgressTimer::Running(timer);
+    }
+
     fn cancel(&mut self, id: i64) {
+        #[cfg(feature = "plant")]
+        if plant::is(Plant::CanceledWatchGoesOn) {
+            return self.answer(Outgoing { watch_id: id, canceled: true, ..Outgoing::default() }, 0);
+        }
         let Some(watch) = self.watches.remove(&id) else { return };
         if let WatchState::Joined(ticket) = watch.state {
             self.hub.leave(ticket);
@@ -360,7 +368,7 @@ where
         let Some(watch) = self.watches.get_mut(&id) else { return };
         watch.received_events = true;
         let prev_kv = watch.prev_kv;
-        let limit = self.api.limits().max_message_bytes();
+        let limit = self.api.limits().max_message_bytes().min(self.hub.limits().fragment_bytes);
         let cut = watch.fragment && events.len() > 1;
         let header = self.api.header(revision).unwrap_or_default();
         #[cfg(feature = "plant")]
@@ -384,7 +392,7 @@ where
 
     /// Sends progress responses if they are due and no events are pending.
     fn send_progress(&mut self) {
-        let due = self.progress_timer.as_ref().is_some_and(|progress_timer| progress_timer.due);
+        let due = matches!(self.progress_timer, ProgressTimer::Due);
         if self.watches.is_empty() {
             // As in etcd, a progress request without watches is dropped.
             self.asked = None;
@@ -401,7 +409,10 @@ where
             self.asked = None;
             return self.answer(Outgoing { watch_id: NO_WATCH, ..Outgoing::default() }, asked);
         }
-        if !self.behind.is_empty() || !self.outbox.is_empty() {
+        let has_events = !self.behind.is_empty() || !self.outbox.is_empty();
+        #[cfg(feature = "plant")]
+        let has_events = has_events && !(due && plant::is(Plant::PeriodicProgressTooEarly));
+        if has_events {
             return;
         }
         let reached = |watch: &Watch| watch.interest.next <= delivered + 1;
@@ -416,9 +427,7 @@ where
             for id in ids {
                 self.answer(Outgoing { watch_id: id, ..Outgoing::default() }, delivered);
             }
-            if let Some(progress_timer) = &mut self.progress_timer {
-                progress_timer.due = false;
-            }
+            self.restart_progress_timer();
         }
         if self.asked.is_some_and(|asked| asked <= delivered) && self.watches.values().all(reached) {
             self.asked = None;
@@ -444,23 +453,11 @@ impl<B: Backend, R> Drop for Session<B, R> {
 }
 
 impl ProgressTimer {
-    /// Random jitter spreads the notifications of streams that were created together.
-    fn every(period: Duration) -> ProgressTimer {
-        let jitter = period / 10 * u32::try_from(random() % 100).unwrap_or(0) / 100;
-        let mut timer = interval_at(Instant::now() + period + jitter, period + jitter);
-        timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        ProgressTimer { timer, due: false }
-    }
-}
-
-/// Returns once a notification is due. Never returns if no watch requests notifications.
-async fn tick(progress_timer: &mut Option<ProgressTimer>) {
-    match progress_timer {
-        Some(progress_timer) => {
-            progress_timer.timer.tick().await;
-            progress_timer.due = true;
-        }
-        None => std::future::pending().await,
+    /// Returns when a notification becomes due.
+    async fn tick(&mut self) {
+        let ProgressTimer::Running(timer) = self else { return std::future::pending().await };
+        timer.await;
+        *self = ProgressTimer::Due;
     }
 }
 

@@ -197,6 +197,10 @@ impl AuthStore {
         }
         // A range has only one permission. In etcd up to 3.6, a role with a permission for the same key and another end
         // can get a second one, so imported data may have several.
+        #[cfg(feature = "plant")]
+        if crate::plant::is(crate::plant::Plant::GrantReplacesOtherRange) {
+            permissions.retain(|known| known.key != permission.key);
+        }
         permissions.retain(|known| known.key != permission.key || known.range_end != permission.range_end);
         let end = permissions.partition_point(|known| known.key <= permission.key);
         permissions.insert(end, permission.clone());

@@ -88,6 +88,10 @@ impl Leases {
         if ttl_s > TTL_S_MAX {
             return Err(ApiError::LeaseTtlTooLarge);
         }
+        #[cfg(feature = "plant")]
+        if crate::plant::is(crate::plant::Plant::GrantReplacesLease) {
+            let _ = self.revoke(id);
+        }
         if self.contains(id) {
             return Err(ApiError::LeaseExists);
         }

@@ -140,6 +140,10 @@ impl Lessor {
     /// lead or the lease does not exist.
     pub fn remaining(&self, id: i64, now: Instant) -> Option<(i64, Duration)> {
         let lease = self.timers.as_ref()?.leases.get(&id)?;
+        #[cfg(feature = "plant")]
+        if plant::is(Plant::TtlNeverFalls) {
+            return Some((lease.ttl_s, Duration::from_secs(lease.ttl_s.unsigned_abs())));
+        }
         Some((lease.ttl_s, lease.deadline.saturating_duration_since(now)))
     }
 

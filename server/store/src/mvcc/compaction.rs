@@ -51,9 +51,17 @@ impl Store {
         if self.compaction_done() {
             return Scrub::Done;
         }
+        #[cfg(feature = "plant")]
+        if crate::plant::is(crate::plant::Plant::ScrubIgnoresImage) {
+            return self.scrub_unpinned(budget);
+        }
         if Arc::strong_count(&self.pin) > 1 {
             return Scrub::Pinned;
         }
+        self.scrub_unpinned(budget)
+    }
+
+    fn scrub_unpinned(&mut self, budget: usize) -> Scrub {
         let mut left = budget;
         let until = self.compacted;
         loop {

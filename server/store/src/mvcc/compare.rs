@@ -43,6 +43,10 @@ fn holds_for(compare: &Compare, version: Option<&Version>) -> bool {
             let operand = if let Some(TargetUnion::ModRevision(operand)) = operand { *operand } else { 0 };
             number(|version| version.main, operand)
         }
+        #[cfg(feature = "plant")]
+        Ok(CompareTarget::Lease) if crate::plant::is(crate::plant::Plant::LeaseComparesEqual) => {
+            std::cmp::Ordering::Equal
+        }
         Ok(CompareTarget::Lease) => {
             let operand = if let Some(TargetUnion::Lease(operand)) = operand { *operand } else { 0 };
             number(Version::lease, operand)

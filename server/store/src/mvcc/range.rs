@@ -160,6 +160,10 @@ pub(super) fn check_range(request: &RangeRequest) -> Result<Order, ApiError> {
         Ok(SortOrder::Descend) => Direction::Descend,
         Err(_) => return Err(ApiError::InvalidSortOption),
     };
+    #[cfg(feature = "plant")]
+    if request.sort_order == 0 && crate::plant::is(crate::plant::Plant::SortTargetNeedsOrder) {
+        return Ok(Order::Key(direction));
+    }
     match SortTarget::try_from(request.sort_target) {
         Ok(SortTarget::Key) => Ok(Order::Key(direction)),
         Ok(SortTarget::Version) => Ok(Order::Version(direction)),
@@ -234,6 +238,8 @@ fn to_kvs(pairs: &[Pair<'_>], keys_only: bool) -> Vec<KeyValue> {
     let to_kv = |(key, version): &Pair<'_>| {
         let key = buffer.split_to(key.len());
         let value = match version.shared_value() {
+            #[cfg(feature = "plant")]
+            Some(value) if crate::plant::is(crate::plant::Plant::KeysOnlyHasLargeValues) => value.clone(),
             _ if keys_only => Bytes::new(),
             Some(value) => value.clone(),
             None => buffer.split_to(version.value().len()),

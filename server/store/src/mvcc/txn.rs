@@ -95,6 +95,10 @@ impl Store {
             if (put.ignore_value || put.ignore_lease) && !self.exists_after_steps(&steps[..place], &put.key) {
                 return Err(ApiError::KeyNotFound);
             }
+            #[cfg(feature = "plant")]
+            if crate::plant::is(crate::plant::Plant::TxnAcceptsDeadLease) {
+                continue;
+            }
             if put.lease != 0 && !lease_exists(put.lease) {
                 return Err(ApiError::LeaseNotFound);
             }

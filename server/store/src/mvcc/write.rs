@@ -62,6 +62,8 @@ impl Store {
     pub fn delete_keys(&mut self, keys: impl IntoIterator<Item = Key>) {
         #[cfg(feature = "plant")]
         let keys = keys.into_iter().skip(usize::from(self.planted(Plant::KeyOutlivesLease)));
+        #[cfg(feature = "plant")]
+        let keys = keys.take(if crate::plant::is(Plant::RevokeStopsEarly) { 128 } else { usize::MAX });
         let mut write = Write::begin(self);
         for key in keys {
             if write.store.exists(&key) {
@@ -293,6 +295,8 @@ fn next_version(request: &PutRequest, at: Revision, live: Option<&Version>, copi
         #[cfg(feature = "plant")]
         Some(_) if request.ignore_value && crate::plant::is(Plant::IgnoreValueEmpties) => bytes::Bytes::new(),
         Some(live) if request.ignore_value => match live.shared_value() {
+            #[cfg(feature = "plant")]
+            Some(_) if crate::plant::is(crate::plant::Plant::LargeValueNotKept) => bytes::Bytes::new(),
             Some(value) => value.clone(),
             None => return Version::restored(&request.key, at, [created, number, lease], live.value()),
         },

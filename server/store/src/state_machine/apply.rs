@@ -238,6 +238,13 @@ impl StateMachine {
                 self.auth.apply(change).map(|()| Response::Auth { revision: self.kv.revision() })
             }
             Some(Request::LeaseGrant(request)) => self.grant(request.id, request.ttl),
+            #[cfg(feature = "plant")]
+            Some(Request::LeaseRevoke(request))
+                if self.leases.contains(request.id)
+                    && crate::plant::is(crate::plant::Plant::RevokeIgnored) =>
+            {
+                Ok(Response::LeaseRevoke(LeaseRevokeResponse { header: self.header() }))
+            }
             Some(Request::LeaseRevoke(request)) => self
                 .revoke(request.id)
                 .map(|()| Response::LeaseRevoke(LeaseRevokeResponse { header: self.header() })),

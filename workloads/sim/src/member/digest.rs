@@ -1,7 +1,7 @@
 //! Digests of replicated states, which show whether members with equal logs agree.
 
 use rustc_hash::FxHasher;
-use server::state_machine::StateMachine;
+use server::{cluster::Member, state_machine::StateMachine};
 use std::hash::{Hash, Hasher as _};
 
 /// Digests of the parts of a replicated state, which members with equal logs share.
@@ -16,8 +16,12 @@ impl StateDigest {
         let keys = kv.hash_kv(0).map(|hash| hash.hash).unwrap_or_default();
         let leases: Vec<_> =
             state.leases().iter().map(|(id, lease)| (id, lease.ttl_s, &lease.keys)).collect();
-        let members: Vec<_> =
-            state.roster().members.iter().map(|(id, member)| (id, member.is_learner)).collect();
+        let members = state.roster().members.iter();
+        let members: Vec<_> = members
+            .map(|(id, Member { name, peer_urls, client_urls, is_learner })| {
+                (id, name, peer_urls, client_urls, is_learner)
+            })
+            .collect();
         StateDigest([
             digest(&(keys, kv.revision(), kv.compact_revision())),
             digest(&leases),

@@ -5,8 +5,16 @@ use raft::SnapshotMeta;
 use server::{
     node::{LoadError, load_image},
     replica::{Answers, Input},
-    state_machine::{AppliedEffects, StateMachine},
+    state_machine::{AppliedEffects, Image, StateMachine},
 };
+
+/// A snapshot that is read from the state while further entries are applied.
+pub(super) struct PendingImage {
+    meta: SnapshotMeta,
+    image: Image,
+    chunks: Vec<Vec<u8>>,
+    ends_at_tick: u64,
+}
 
 impl Member {
     /// Stores a snapshot from a peer. Returns whether that succeeded.
@@ -28,7 +36,7 @@ impl Member {
         #[cfg_attr(not(feature = "plant"), expect(unused_mut, reason = "a plant is set in it"))]
         let mut state = load_image(&running.images, meta.index, &self.roster)?;
         #[cfg(feature = "plant")]
-        state.set_plant(self.plant);
+        state.set_plant(self.plan.plant);
         let revision = state.kv().revision();
         *self.backend.state_mut() = state;
         self.backend.publish(AppliedEffects::default(), revision);
@@ -40,24 +48,43 @@ impl Member {
         Ok(())
     }
 
-    /// Writes a snapshot if one is due. The policy never learns its size, so that snapshots stay frequent.
-    pub(super) fn take_image(&mut self, effects: &mut Effects) {
+    /// Begins a snapshot if one is due. The policy never learns its size, so that snapshots stay frequent.
+    pub(super) fn begin_image(&mut self) {
         let Some(running) = &mut self.running else { return };
         let index = running.applier.applied();
-        if !running.image_policy.is_due(index) {
+        if running.image.is_none() && running.image_policy.is_due(index) {
+            running.image_policy.restart(index);
+            let (meta, image) = (running.applier.meta().clone(), self.backend.state().begin_image());
+            let ends_at_tick = running.ticks + self.plan.image_ticks;
+            running.image = Some(PendingImage { meta, image, chunks: Vec::new(), ends_at_tick });
+        }
+    }
+
+    /// Reads one more chunk of the snapshot. When its time is over, reads the rest and writes it.
+    pub(super) fn continue_image(&mut self, effects: &mut Effects) {
+        let Some(running) = &mut self.running else { return };
+        let state = self.backend.state();
+        // A snapshot from a peer may have replaced the state.
+        let Some(mut pending) = running.image.take().filter(|pending| state.owns(&pending.image)) else {
+            return;
+        };
+        let mut rest = std::iter::from_fn(|| state.image_chunk(&mut pending.image, self.plan.chunk_bytes));
+        if running.ticks < pending.ends_at_tick {
+            pending.chunks.extend(rest.next());
+            running.image = Some(pending);
             return;
         }
-        running.image_policy.restart(index);
-        let meta = running.applier.meta().clone();
-        let written = running.images.write(meta, "own").and_then(|mut writer| {
-            chunks(&self.backend.state(), self.chunk_bytes).try_for_each(|chunk| writer.chunk(&chunk))?;
+        pending.chunks.extend(rest);
+        let index = pending.meta.index;
+        let written = running.images.write(pending.meta, "own").and_then(|mut writer| {
+            pending.chunks.iter().try_for_each(|chunk| writer.chunk(chunk))?;
             writer.finish()?;
             running.images.remove_older()
         });
         // After an error the log is kept, and the next snapshot is attempted later.
         let Ok(oldest) = written else { return };
         effects.has_new_image = true;
-        step(&mut running.replica, Input::SnapshotTaken { index, keep: self.entries_kept }, effects);
+        step(&mut running.replica, Input::SnapshotTaken { index, keep: self.plan.entries_kept }, effects);
         let _ = running.wal.release(oldest).remove();
     }
 }

@@ -25,7 +25,7 @@ impl Member {
             for input in inbox.drain(..) {
                 first = true;
                 if matches!(input, Input::Tick) {
-                    self.backend.state_mut().scrub(self.scrub);
+                    self.backend.state_mut().scrub(self.plan.scrub);
                     running.ticks += 1;
                     if running.ticks.is_multiple_of(SCAN_TICKS) && running.revocation.is_none() {
                         let backend = self.backend.clone();
@@ -75,7 +75,8 @@ impl Member {
         step(&mut running.replica, Input::Persisted(mark), effects);
         let applied = running.applier.applied();
         step(&mut running.replica, Input::Applied(applied), effects);
-        self.take_image(effects);
+        self.begin_image();
+        self.continue_image(effects);
     }
 
     pub(super) fn answer_all(&mut self, answers: Answers) {
@@ -109,15 +110,24 @@ impl Host for Acting<'_> {
         for mut message in messages {
             let to = message.to;
             let Body::InstallSnapshot { meta } = &mut message.body else {
-                self.effects.packets.push((to, Packet::Peer(PeerMessage::Raft(message))));
+                if self.member.disconnected.contains(&to) {
+                    step(&mut running.replica, Input::Unreachable(to), self.effects);
+                } else {
+                    self.effects.packets.push((to, Packet::Peer(PeerMessage::Raft(message))));
+                }
                 continue;
             };
             meta.clone_from(running.applier.meta());
-            let chunks = chunks(&self.member.backend.state(), self.member.chunk_bytes).collect();
+            let chunks = chunks(&self.member.backend.state(), self.member.plan.chunk_bytes).collect();
             self.effects.packets.push((to, Packet::Image { message, chunks }));
         }
-        let outgoing = outgoing.into_iter().map(|Outgoing { to, message }| (to, Packet::Peer(message)));
-        self.effects.packets.extend(outgoing);
+        for outgoing in outgoing {
+            if self.member.disconnected.contains(&outgoing.to) {
+                step(&mut running.replica, Input::Undelivered(outgoing), self.effects);
+            } else {
+                self.effects.packets.push((outgoing.to, Packet::Peer(outgoing.message)));
+            }
+        }
     }
 
     fn refuse(&mut self, refused: Vec<(u64, ApiError)>) {
@@ -127,10 +137,11 @@ impl Host for Acting<'_> {
     }
 
     fn apply(&mut self, entries: Vec<Entry>) {
-        let Member { backend, running: Some(running), .. } = &mut *self.member else { return };
+        let Member { id, backend, running: Some(running), .. } = &mut *self.member else { return };
         let mut answers = Answers::default();
         for entry in entries {
             let mut state = backend.state_mut();
+            state.copy_medium_values(id.0.is_multiple_of(2));
             state.record_events(backend.is_watched());
             running.applier.apply(&mut state, Batch::prepare(vec![entry.clone()]), &mut answers);
             let (news, revision) = (state.take_effects(), state.kv().revision());

@@ -8,14 +8,26 @@ use rand::RngExt as _;
 impl World {
     /// The leader of the latest term, and that term.
     pub(crate) fn leader(&self) -> Option<(usize, Term)> {
-        let leads = |at: &usize| self.members[*at].raft().is_some_and(|raft| raft.role() == Role::Leader);
-        let terms = (0..self.members.len()).filter(leads).filter_map(|at| Some((at, self.term(at)?)));
+        let terms =
+            (0..self.members.len()).filter(|at| self.leads(*at)).filter_map(|at| Some((at, self.term(at)?)));
         terms.max_by_key(|(_, term)| *term)
+    }
+
+    pub(crate) fn leads(&self, at: usize) -> bool {
+        self.members[at].raft().is_some_and(|raft| raft.role() == Role::Leader)
     }
 
     /// The term of a member, if it is up.
     pub(crate) fn term(&self, at: usize) -> Option<Term> {
         self.members[at].raft().map(raft::Raft::term)
+    }
+
+    /// This voter, or another one that takes part if this one leads.
+    pub(crate) fn follower_near(&self, voter: usize) -> Option<usize> {
+        let (leader, _) = self.leader()?;
+        let voters = &self.members[leader].raft()?.membership().voters;
+        let follows = |at: &usize| *at != leader && voters.contains(&self.members[*at].id);
+        [voter].into_iter().chain(self.participants()).find(follows)
     }
 
     /// A random voter without which the others are still a majority.
@@ -50,6 +62,24 @@ impl World {
         let Some(raft) = self.members[leader].raft() else { return false };
         let proposed = raft.clone().step(raft::Input::Propose(Bytes::new()));
         matches!(proposed, Err(StepError::Transferring { .. }))
+    }
+
+    /// Blocks the messages from one member to another.
+    pub(crate) fn block(&mut self, from: usize, to: usize) {
+        self.log(|| format!("nothing passes from n{} to n{}", from + 1, to + 1));
+        self.blocked_links.insert((from, to));
+    }
+
+    /// Whether a leader without uncommitted entries would refuse a proposal for their size. Asks a copy.
+    pub(crate) fn counts_committed_bytes(&self, leader: usize) -> bool {
+        /// Larger limits are not reached in a run.
+        const LIMIT_MAX: usize = 1 << 20;
+        let Some(raft) = self.members[leader].raft() else { return false };
+        let limit = raft.config().max_uncommitted_bytes;
+        limit <= LIMIT_MAX
+            && raft.commit() == raft.log().last_index()
+            && raft.clone().step(raft::Input::Propose(vec![0; limit].into()))
+                == Err(StepError::TooManyUncommitted)
     }
 
     /// Unblocks all messages.

@@ -11,7 +11,7 @@ use crate::{
 use raft::Role;
 use rand::RngExt as _;
 use server::{
-    proto::internal::{MemberAdd, MemberRemove, command::Request},
+    proto::internal::{MemberAdd, MemberPromote, MemberRemove, command::Request},
     replica::Input,
 };
 use std::{cmp::Reverse, collections::BTreeSet};
@@ -56,6 +56,10 @@ impl World {
                     Request::MemberAdd(MemberAdd { member_id, peer_urls, is_learner: learner }),
                 );
             }
+            FaultKind::Promote(at) => {
+                let member_id = self.members[at].id.0;
+                self.change_roster(at, Request::MemberPromote(MemberPromote { member_id }));
+            }
             FaultKind::Leave(at) => {
                 let member_id = self.members[at].id.0;
                 self.change_roster(at, Request::MemberRemove(MemberRemove { member_id }));
@@ -90,7 +94,7 @@ impl World {
     }
 
     /// Asks the leader of the latest term to hand over to another member, which may be unreachable.
-    pub(super) fn transfer(&mut self, to: usize) {
+    pub(crate) fn transfer(&mut self, to: usize) {
         let newest = self.leaders.iter().max_by_key(|(_, term)| **term).map(|(at, _)| *at);
         if let Some(at) = newest.filter(|at| *at != to && !self.paused.contains_key(at)) {
             let mut effects = Effects::default();
@@ -199,7 +203,11 @@ impl World {
             | FaultKind::DiskLost(at)
             | FaultKind::RepeatedRestarts(at) => self.start(at),
             FaultKind::Blackout => (0..self.members.len()).for_each(|at| self.start(at)),
-            FaultKind::Join { .. } | FaultKind::Leave(_) | FaultKind::Leader(_) | FaultKind::Transfer(_) => {}
+            FaultKind::Join { .. }
+            | FaultKind::Promote(_)
+            | FaultKind::Leave(_)
+            | FaultKind::Leader(_)
+            | FaultKind::Transfer(_) => {}
             FaultKind::FlushFails(at) | FaultKind::DiskFull(at) => {
                 self.crash(at);
                 self.start(at);

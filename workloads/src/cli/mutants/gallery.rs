@@ -72,6 +72,7 @@ impl Mutant {
                 Area::Lease => "Leases",
                 Area::Watch => "Watches",
                 Area::Members => "Membership",
+                Area::Api => "Options, sizes and refusals",
                 Area::Auth => "Users and roles",
             },
         }
@@ -167,6 +168,8 @@ pub(super) const CI: &[(&str, &[Altitude])] = &[
     ("renewal-forgotten", &[Altitude::Sim]),
     ("keys-end-apart", &[Altitude::Sim]),
     ("directory-ignored", &[Altitude::Sim]),
+    ("revoke-ignored", &[Altitude::Sim]),
+    ("watches-mixed", &[Altitude::Sim]),
 ];
 
 #[cfg(test)]

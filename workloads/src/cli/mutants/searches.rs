@@ -231,6 +231,7 @@ fn simulation(args: &MutantsArgs, mutant: Mutant, seed: u64) -> Option<String> {
                     Area::Store => plan.set_workload(WorkloadName::Kv),
                     Area::Lease => plan.set_workload(WorkloadName::Lease),
                     Area::Watch => plan.set_workload(WorkloadName::Watch),
+                    Area::Api => plan.set_workload(WorkloadName::Api),
                     Area::Auth => plan.set_workload(WorkloadName::Roles),
                     Area::Raft | Area::Disk | Area::Image | Area::Read | Area::Reply | Area::Members => {}
                 }
