@@ -19,6 +19,7 @@ mod objects;
 mod order;
 mod provenance;
 mod queue;
+mod refusals;
 mod register;
 mod replayed;
 mod serializable;
@@ -162,6 +163,7 @@ fn kv(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
     let search_can = !context.options.shared_store && decoded.calls.len() <= KV_SEARCH_MAX;
     let unjudged = steps.is_none() && !decoded.serializable.is_empty();
     let mut results = store_checks(context, steps, &failed, search_can.then_some(exact));
+    results.extend(refusals::check(context, &failed));
     results.extend(unjudged.then(|| {
         let verdict = not_observed("the revision of every answer, which serializable ranges are judged by");
         ResultBuilder::new("serializable").end("nothing", verdict)

@@ -56,7 +56,7 @@ fn name(request: &Request) -> &'static str {
 
 /// Returns whether a member may answer from its local state: a serializable range request, or a transaction with
 /// nothing else. For etcd, this includes a transaction that only compares.
-pub(super) fn serializable(request: &Request) -> bool {
+pub(crate) fn serializable(request: &Request) -> bool {
     match request {
         Request::Range(range) => range.serializable,
         Request::Txn(txn) => {

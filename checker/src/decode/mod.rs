@@ -21,6 +21,7 @@ pub(crate) use counter::additions;
 pub use counter::counter;
 pub use kv::kv;
 pub(crate) use kv::kv_op;
+pub(crate) use kv::serializable as is_serializable;
 pub(crate) use objects::multi_register_from;
 pub use objects::{log, members, multi_register, mutex, queue, strings};
 pub use register::register;

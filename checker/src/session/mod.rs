@@ -40,12 +40,13 @@ pub fn judge(session: &Session) -> Option<(AnomalyKind, String)> {
         if *answer != right {
             return wrong(format!("was answered {}, but the right answer is {}", json(answer), json(&right)));
         }
-        if reference.events().len() > before && *rev <= newest {
-            return wrong(format!("wrote revision {rev}, but the client had already seen revision {newest}"));
+        let wrote = reference.events().len() > before;
+        if *rev < newest + i64::from(wrote) {
+            return wrong(format!("has revision {rev}, but the client had already seen revision {newest}"));
         }
         newest = newest.max(*rev);
     }
-    session.watches.iter().find_map(|log| events::judge(log, reference.events()))
+    session.watches.iter().find_map(|log| events::judge(log, reference.events(), session.compacted))
 }
 
 /// Formats a value for a message.
@@ -96,11 +97,34 @@ mod tests {
             ("/exchanges/4/rev", json!(8), AnomalyKind::WrongAnswer),
             ("/watches/0/batches/0/0/pair/value", json!("v2"), AnomalyKind::WatchWrongEvent),
             ("/watches/0/batches/1", json!([]), AnomalyKind::WatchMissed),
+            ("/exchanges/3/rev", json!(4), AnomalyKind::WrongAnswer),
+            ("/exchanges/3/answer", json!({"refused": "invalid"}), AnomalyKind::WrongAnswer),
             ("/watches/0/from", json!(6), AnomalyKind::WatchWrongEvent),
         ] {
             let mut damaged = session();
             *damaged.pointer_mut(place).expect(place) = value;
             assert_eq!(kind(damaged), Some(want), "{place}");
+        }
+    }
+
+    #[test]
+    fn a_missing_previous_pair_needs_a_compaction() {
+        let mut session = session();
+        session["watches"][0]["watch"]["prev_kv"] = json!(true);
+        for (compacted, want) in
+            [(json!(null), None), (json!(9), None), (json!(8), Some(AnomalyKind::WatchWrongEvent))]
+        {
+            session["compacted"] = compacted;
+            assert_eq!(kind(session.clone()), want);
+        }
+    }
+
+    #[test]
+    fn a_watch_may_be_refused_only_for_its_user_or_member() {
+        for (reason, want) in [("permission denied", None), ("", Some(AnomalyKind::WrongAnswer))] {
+            let mut session = session();
+            session["watches"][0]["refused"] = json!(reason);
+            assert_eq!(kind(session), want);
         }
     }
 

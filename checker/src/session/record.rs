@@ -16,6 +16,9 @@ pub struct Session {
     /// Its watches. They share one stream.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub watches: Vec<WatchLog>,
+    /// The latest revision whose compaction was requested before the session ended; `None` if other clients may compact.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compacted: Option<i64>,
     /// The error of the next request, if one ended the session early.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
@@ -159,6 +162,8 @@ pub enum Refusal {
     LeaseExists,
     /// A branch of a transaction puts a key that it also puts or deletes elsewhere.
     DuplicateKey,
+    /// The request is malformed, or exceeds etcd's default limits. No request of a session deserves this.
+    Invalid,
 }
 
 /// A key with its value and metadata.
@@ -215,6 +220,12 @@ pub struct WatchLog {
     /// The latest revision that the session had seen when the store confirmed the end of the watch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub canceled_at: Option<i64>,
+    /// The store's reason, if it refused or ended the watch neither on request nor for a compaction.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refused: Option<String>,
+    /// Whether the store answered a later request of the stream, but not the cancellation of this watch.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub cancellation_skipped: bool,
 }
 
 /// A put or a deletion, as a watch receives it.

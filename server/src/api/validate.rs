@@ -39,6 +39,13 @@ pub fn put(request: &PutRequest) -> Result<(), ApiError> {
     if request.ignore_value && !request.value.is_empty() {
         return Err(ApiError::ValueProvided);
     }
+    #[cfg(feature = "plant")]
+    if request.ignore_value
+        && request.lease != 0
+        && crate::plant::is(crate::plant::Plant::IgnoreValueRefusesLease)
+    {
+        return Err(ApiError::LeaseProvided);
+    }
     if request.ignore_lease && request.lease != 0 {
         return Err(ApiError::LeaseProvided);
     }
@@ -118,6 +125,12 @@ impl<'a> Effects<'a> {
 
     /// Only one branch is executed, so both may put the same key.
     fn add_nested(&mut self, success: Effects<'a>, failure: Effects<'a>) -> Result<(), ApiError> {
+        #[cfg(feature = "plant")]
+        if !failure.puts.is_disjoint(&success.puts)
+            && crate::plant::is(crate::plant::Plant::BranchesShareNoKey)
+        {
+            return Err(ApiError::DuplicateKey);
+        }
         for key in failure.puts.difference(&success.puts).chain(&success.puts) {
             self.put(key)?;
         }

@@ -212,6 +212,10 @@ async fn times_of<O: Office>(
     #[cfg(feature = "plant")]
     let renew = renew || crate::plant::is(crate::plant::Plant::TimeToLiveRenews);
     let answer = office.ask(leader, LeaseQuery { renew, ids: ids.to_vec() }).await?;
+    #[cfg(feature = "plant")]
+    if renew && crate::plant::is(crate::plant::Plant::FollowerNeverRenews) {
+        return None;
+    }
     if !answer.leads || answer.leases.len() != ids.len() {
         return None;
     }

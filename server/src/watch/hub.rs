@@ -114,7 +114,7 @@ impl Hub {
     pub fn run(&self) {
         loop {
             let mut inbox = self.inbox.lock();
-            while !(inbox.stop || inbox.wanted && self.is_behind(&inbox)) {
+            while !(inbox.stop || self.is_due(&inbox)) {
                 self.wake.wait(&mut inbox);
             }
             if inbox.stop {
@@ -123,6 +123,18 @@ impl Hub {
             drop(inbox);
             self.pass_on();
         }
+    }
+
+    /// Does the work that [`run`](Self::run) would wake up for, in place of its thread.
+    pub fn pass_on_if_due(&self) {
+        let is_due = self.is_due(&self.inbox.lock());
+        if is_due {
+            self.pass_on();
+        }
+    }
+
+    fn is_due(&self, inbox: &Inbox) -> bool {
+        inbox.wanted && self.is_behind(inbox)
     }
 
     /// Ends [`run`](Self::run).
@@ -174,6 +186,10 @@ impl Hub {
     pub fn leave(&self, ticket: Ticket) {
         let mut registry = self.registry.lock();
         registry.leave(ticket);
+        #[cfg(feature = "plant")]
+        if registry.len() == 1 && crate::plant::is(crate::plant::Plant::HubIdleTooEarly) {
+            self.inbox.lock().wanted = false;
+        }
         if registry.len() == 0 {
             // This must happen before another watch can join.
             self.watched.store(false, Release);

@@ -62,8 +62,10 @@ pub enum Area {
     Members,
     /// Users and roles.
     Auth,
-    /// Rare options, sizes and refusals of requests.
+    /// Rare options and sizes of requests.
     Api,
+    /// Refusals of valid requests.
+    Refusal,
 }
 
 plants! {
@@ -301,6 +303,28 @@ plants! {
     UndeliveredStaysPending = "undelivered-stays-pending" in Reply,
     /// A permission replaces those with the same first key and another end.
     GrantReplacesOtherRange = "grant-replaces-other-range" in Auth,
+    /// A range at the current revision is refused as a future one.
+    CurrentRevisionRefused = "current-revision-refused" in Refusal,
+    /// A future revision within a transaction is reported as compacted.
+    FutureToldAsCompacted = "future-told-as-compacted" in Refusal,
+    /// A nested transaction is refused if both its branches put the same key.
+    BranchesShareNoKey = "branches-share-no-key" in Refusal,
+    /// A put with `ignore_value` and a lease is refused.
+    IgnoreValueRefusesLease = "ignore-value-refuses-lease" in Api,
+    /// A watch without an upper end is refused.
+    OpenRangeRefused = "open-range-refused" in Api,
+    /// The cancellation of a watch is not confirmed.
+    CancellationUnanswered = "cancellation-unanswered" in Api,
+    /// Periodic progress notifications are never sent.
+    NoPeriodicProgress = "no-periodic-progress" in Watch,
+    /// Events are no longer distributed when only one watch is left.
+    HubIdleTooEarly = "hub-idle-too-early" in Watch,
+    /// An event lacks the previous pair if its value is large.
+    LargePrevKvOmitted = "large-prev-kv-omitted" in Api,
+    /// Renewals through a follower never succeed.
+    FollowerNeverRenews = "follower-never-renews" in Lease,
+    /// A lease whose revocation was refused is not tried again.
+    RefusedExpiryForgotten = "refused-expiry-forgotten" in Lease,
 }
 
 impl fmt::Display for Plant {

@@ -38,6 +38,8 @@ pub(super) const CLUSTER: u64 = 0xa55a;
 const ASK_US: Micros = 1_000_000;
 /// Timeout of client requests in a member. Equals `server::config::Config::request_timeout` with default flags.
 const REQUEST_US: Micros = 7_000_000;
+/// One in this many revocations of expired leases is refused.
+const FULL_ONE_IN: u64 = 7;
 /// How long to wait for a leader.
 const LEADERLESS_US: Micros = 2_000_000;
 
@@ -158,7 +160,6 @@ impl SimBackend {
     pub(super) fn publish(&self, news: AppliedEffects, revision: i64) {
         self.lessor(|lessor| lessor.note(&news.leases, self.now()));
         self.0.hub.publish(revision, news.events);
-        self.0.hub.pass_on();
     }
 
     /// Takes the messages to peers that were queued since the last call.
@@ -330,6 +331,10 @@ impl Office for SimBackend {
     }
 
     async fn replicate(&self, request: Request) -> Result<(), ApiError> {
+        // The queue of a real member may be full at any time.
+        if self.number().is_multiple_of(FULL_ONE_IN) {
+            return Err(ApiError::TooManyRequests);
+        }
         self.with_timeout(self.propose(request)).await.map(drop)
     }
 

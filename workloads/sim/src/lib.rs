@@ -27,6 +27,7 @@ mod member;
 mod plan;
 mod port;
 mod run;
+mod service;
 #[cfg(test)]
 mod tests;
 mod time;

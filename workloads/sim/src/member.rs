@@ -373,6 +373,7 @@ impl Member {
             running.published = (raft.leader(), leads);
             self.backend.set_leader(raft.leader(), leads);
         }
+        self.backend.hub().pass_on_if_due();
         let mut context = Context::from_waker(Waker::noop());
         running.tasks.retain_mut(|task| task.as_mut().poll(&mut context).is_pending());
         if running.revocation.as_mut().is_some_and(|task| task.as_mut().poll(&mut context).is_ready()) {

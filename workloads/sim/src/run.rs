@@ -3,6 +3,7 @@
 use super::{
     absence,
     plan::Plan,
+    service,
     time::{SECOND, TICK_US},
     world::World,
 };
@@ -12,7 +13,7 @@ use checker::{
 };
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, fmt, time::Duration};
-use workload::{Operations, Setup, TxnRevisions, WatchPace};
+use workload::{Operation, Operations, Setup, TxnRevisions, WatchPace};
 
 /// Name of the finder if no check could decide.
 const UNDECIDED: &str = "unknown";
@@ -189,14 +190,35 @@ fn recover(plan: &Plan, world: &mut World) -> Result<(), String> {
         await_convergence(world)?;
     }
     observe(world);
+    check_services(plan, world)
+}
+
+/// Uses all services of each member. The workload's checks must not see these requests.
+fn check_services(plan: &Plan, world: &mut World) -> Result<(), String> {
+    let (part, recorded) = (world.participants(), world.history.len());
+    for member in part.iter().copied() {
+        if !succeeds(plan, world, member, vec![service::operation(plan)])? && world.participants() == part {
+            let why = match world.history.last().map(|event| &event.what) {
+                Some(What::Fail { error, .. }) => error.text.as_str(),
+                Some(_) | None => "",
+            };
+            return Err(format!("n{} lacks a service after all faults ended: {why}", member + 1));
+        }
+    }
+    world.history.truncate(recorded);
     Ok(())
 }
 
-/// Reads all data from a member. Late effects of faults, such as a stuck flush, may still depose a leader. So failed
-/// reads are retried until a time limit, or until the set of members changes.
+/// Reads all data from a member.
 pub(super) fn serves(plan: &Plan, world: &mut World, member: usize) -> Result<bool, String> {
+    succeeds(plan, world, member, world.operations.final_reads())
+}
+
+/// Executes operations at a member. Late effects of faults, such as a stuck flush, may still depose a leader. So failed
+/// ones are retried until a time limit, or until the set of members changes.
+fn succeeds(plan: &Plan, world: &mut World, member: usize, ops: Vec<Operation>) -> Result<bool, String> {
     let (part, until) = (world.participants(), world.now + ELECTIONS_MAX * plan.election_timeout_us());
-    for op in world.operations.final_reads() {
+    for op in ops {
         while !world.operate_at(member, op.clone()) {
             if world.now >= until || world.violation.is_some() || world.participants() != part {
                 return Ok(false);

@@ -335,7 +335,9 @@ impl World {
     fn deliver(&mut self, from: usize, to: usize, packet: Packet) {
         self.hash_event(2, to);
         let image = matches!(packet, Packet::Image { .. });
-        let cut = self.blocked_links.contains(&(from, to));
+        // A transfer takes long, so its connection breaks more often than a message is lost.
+        let breaks = image && !self.healed && self.plan.loss_percent > 0 && self.rng.random_ratio(1, 4);
+        let cut = breaks || self.blocked_links.contains(&(from, to));
         self.log(|| {
             let fate = if cut { " (lost: the link is cut)" } else { "" };
             format!("{}{fate}", diagram::arrow(from, to, &packet))

@@ -339,9 +339,10 @@ impl Env {
         }
         // Each phase has a plan of its own, derived from the same seed.
         let seed = self.config.seed.wrapping_add(number as u64);
-        // Random compactions would confuse a workload that runs alone, as it accounts for every revision, and `watch`,
-        // which must know the compacted revisions.
-        let counts = workloads.len() == 1 || workloads.any(|workload| workload == WorkloadName::Watch);
+        // Random compactions would confuse a workload that runs alone, as it accounts for every revision, and `watch`
+        // and `api`, which must know the compacted revisions.
+        let counts = workloads.len() == 1
+            || workloads.any(|workload| matches!(workload, WorkloadName::Watch | WorkloadName::Api));
         let faults = &self.config.faults;
         let faults = if counts { faults.without_compaction() } else { faults.clone() };
         let mut options = nemesis::Options::new(seed, duration, faults);

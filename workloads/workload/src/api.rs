@@ -20,7 +20,7 @@ use rand_chacha::ChaCha8Rng;
 use script::{Script, Step};
 use serde_json::json;
 use std::{
-    sync::atomic::{AtomicU64, Ordering::Relaxed},
+    sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed},
     time::Duration,
 };
 use watches::Watches;
@@ -41,7 +41,16 @@ pub(crate) const DEFINITION: Definition = Definition {
     online: None,
     operations: |setup| {
         let (space, may_compact, own_store) = (setup.space, setup.may_compact, setup.own_store);
-        operations(Api { space, may_compact, own_store, sessions: AtomicU64::new(0) }, setup.seed)
+        operations(
+            Api {
+                space,
+                may_compact,
+                own_store,
+                sessions: AtomicU64::new(0),
+                compacted: AtomicI64::new(setup.base),
+            },
+            setup.seed,
+        )
     },
 };
 
@@ -49,10 +58,12 @@ pub(crate) const DEFINITION: Definition = Definition {
 struct Api {
     space: Space,
     may_compact: bool,
-    /// Whether watches may reach beyond the workload's keys.
+    /// Whether the store has no other users. Then watches may reach beyond the workload's keys.
     own_store: bool,
     /// Number of sessions so far. Final operations are repeated, and each execution needs new keys.
     sessions: AtomicU64,
+    /// The latest revision whose compaction was requested.
+    compacted: AtomicI64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -96,6 +107,7 @@ impl Workload for Api {
             Err(error) if session.exchanges.is_empty() => return Completion::of_write_error(&error),
             Err(error) => session.error = Some(error.to_string()),
         }
+        session.compacted = self.own_store.then(|| self.compacted.load(Relaxed));
         session.watches = watches.into_logs();
         Completion::Ok { value: json!(session), rev: None }
     }
@@ -125,6 +137,7 @@ impl Api {
                 }
                 Step::Cancel(id) => watches.cancel(id),
                 Step::Compact if self.may_compact => {
+                    self.compacted.fetch_max(newest, Relaxed);
                     // Another session may have compacted a later revision.
                     let _ = client.compact(CompactionRequest { revision: newest, physical: false }).await;
                 }

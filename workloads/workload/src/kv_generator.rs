@@ -364,7 +364,7 @@ fn without_puts(txn: TxnRequest) -> TxnRequest {
 /// The transaction without writes that are not allowed in its place: puts of keys that are not in `free`, and deletes,
 /// which could conflict with a put elsewhere. Its own puts are removed from `free`.
 fn only_free(txn: TxnRequest, free: &mut BTreeSet<String>) -> TxnRequest {
-    let mut keep = |requests: Vec<Request>| -> Vec<Request> {
+    let keep = |requests: Vec<Request>, free: &mut BTreeSet<String>| -> Vec<Request> {
         requests
             .into_iter()
             .filter_map(|request| match request {
@@ -375,7 +375,10 @@ fn only_free(txn: TxnRequest, free: &mut BTreeSet<String>) -> TxnRequest {
             })
             .collect()
     };
-    let (success, failure) = (keep(txn.success), keep(txn.failure));
+    // Only one branch is executed, so both may put the same key.
+    let mut free_in_failure = free.clone();
+    let (success, failure) = (keep(txn.success, free), keep(txn.failure, &mut free_in_failure));
+    free.retain(|key| free_in_failure.contains(key));
     TxnRequest { compare: txn.compare, success, failure }
 }
 

@@ -212,6 +212,10 @@ where
         if !matches!(end, [] | [0]) && end <= key.max(&[0][..]) {
             return Err(EMPTY_RANGE);
         }
+        #[cfg(feature = "plant")]
+        if end == [0] && plant::is(Plant::OpenRangeRefused) {
+            return Err(EMPTY_RANGE);
+        }
         if request.start_revision < 0 {
             return Err(COMPACTED);
         }
@@ -277,6 +281,10 @@ where
         let Some(watch) = self.watches.remove(&id) else { return };
         if let WatchState::Joined(ticket) = watch.state {
             self.hub.leave(ticket);
+        }
+        #[cfg(feature = "plant")]
+        if plant::is(Plant::CancellationUnanswered) {
+            return;
         }
         let revision = self.api.backend().state().kv().revision();
         self.answer(Outgoing { watch_id: id, canceled: true, ..Outgoing::default() }, revision);
@@ -423,6 +431,8 @@ where
                     ids.push(*id);
                 }
             }
+            #[cfg(feature = "plant")]
+            ids.retain(|_| !plant::is(Plant::NoPeriodicProgress));
             ids.sort_unstable();
             for id in ids {
                 self.answer(Outgoing { watch_id: id, ..Outgoing::default() }, delivered);

@@ -187,6 +187,10 @@ impl Lessor {
         for id in ids {
             if let Some(lease) = timers.leases.get_mut(id).filter(|lease| lease.ending) {
                 lease.ending = false;
+                #[cfg(feature = "plant")]
+                if plant::is(Plant::RefusedExpiryForgotten) {
+                    continue;
+                }
                 lease.queued = lease.deadline;
                 timers.heap.push(Reverse((lease.deadline, *id)));
             }

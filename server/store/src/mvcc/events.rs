@@ -147,6 +147,10 @@ impl Store {
         let is_new = !version.is_tombstone() && version.created() == version.main;
         let readable =
             before.filter(|before| !is_new && !before.is_tombstone() && version.main > self.oldest());
+        #[cfg(feature = "plant")]
+        let readable = readable.filter(|before| {
+            before.shared_value().is_none() || !crate::plant::is(crate::plant::Plant::LargePrevKvOmitted)
+        });
         let prev_kv = readable.map(|before| before.to_kv(key));
         let kind = if version.is_tombstone() { EventType::Delete } else { EventType::Put };
         #[cfg(feature = "plant")]

@@ -34,6 +34,10 @@ impl Store {
         let serves_future = self.planted(Plant::FutureRevisionServed);
         #[cfg(not(feature = "plant"))]
         let serves_future = false;
+        #[cfg(feature = "plant")]
+        if request.revision == current && crate::plant::is(crate::plant::Plant::CurrentRevisionRefused) {
+            return Err(ApiError::FutureRevision);
+        }
         if request.revision > current && !serves_future {
             return Err(ApiError::FutureRevision);
         }

@@ -105,6 +105,12 @@ impl Store {
         }
         for step in &steps {
             let Step::Range(range, _) = step else { continue };
+            #[cfg(feature = "plant")]
+            if range.revision > self.revision()
+                && crate::plant::is(crate::plant::Plant::FutureToldAsCompacted)
+            {
+                return Err(ApiError::Compacted);
+            }
             if range.revision > self.revision() {
                 return Err(ApiError::FutureRevision);
             }

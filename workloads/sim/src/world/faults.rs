@@ -146,6 +146,8 @@ impl World {
     pub(super) fn recover(&mut self, at: usize, leader_fault: LeaderFault) {
         match leader_fault {
             LeaderFault::PowerLoss => self.start(at),
+            // Links that are blocked after the healing belong to a check.
+            LeaderFault::Isolation if self.healed => {}
             LeaderFault::Isolation => self.blocked_links.clear(),
             LeaderFault::Pause => self.resume(at),
             // The end was set at the start.

@@ -72,7 +72,7 @@ impl Mutant {
                 Area::Lease => "Leases",
                 Area::Watch => "Watches",
                 Area::Members => "Membership",
-                Area::Api => "Options, sizes and refusals",
+                Area::Api | Area::Refusal => "Options, sizes and refusals",
                 Area::Auth => "Users and roles",
             },
         }

@@ -228,7 +228,7 @@ fn simulation(args: &MutantsArgs, mutant: Mutant, seed: u64) -> Option<String> {
                 plan.plant = Some(plant);
                 // A bug in the store shows best under the most demanding workload.
                 match plant.area() {
-                    Area::Store => plan.set_workload(WorkloadName::Kv),
+                    Area::Store | Area::Refusal => plan.set_workload(WorkloadName::Kv),
                     Area::Lease => plan.set_workload(WorkloadName::Lease),
                     Area::Watch => plan.set_workload(WorkloadName::Watch),
                     Area::Api => plan.set_workload(WorkloadName::Api),

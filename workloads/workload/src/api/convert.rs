@@ -18,11 +18,17 @@ use proto::{
 const TTL_S: i64 = 3_600;
 const PADDING: &str = ".";
 /// The ends of etcd's error texts.
-const REFUSALS: [(&str, Refusal); 4] = [
+const REFUSALS: [(&str, Refusal); 10] = [
     ("key not found", Refusal::KeyNotFound),
     ("requested lease not found", Refusal::LeaseNotFound),
     ("lease already exists", Refusal::LeaseExists),
     ("duplicate key given in txn request", Refusal::DuplicateKey),
+    ("key is not provided", Refusal::Invalid),
+    ("value is provided", Refusal::Invalid),
+    ("lease is provided", Refusal::Invalid),
+    ("invalid sort option", Refusal::Invalid),
+    ("too many operations in txn request", Refusal::Invalid),
+    ("too large lease TTL", Refusal::Invalid),
 ];
 
 /// Returns the answer and its revision. A [`Refusal`] is an answer.

@@ -37,7 +37,11 @@ struct Followed {
 enum State {
     Requested,
     Created,
-    /// The client has asked for its end, the store has announced it, or the stream has failed.
+    /// The client has asked for its end, before it requested the watch with the id `next`.
+    Canceling {
+        next: i64,
+    },
+    /// The store has announced its end, or the stream has failed.
     Ended,
 }
 
@@ -72,16 +76,26 @@ impl Watches {
             Some(stream) => stream.create(request),
             None => self.stream = Some(client.watch(request).await?),
         }
-        let log = WatchLog { watch, from, batches: Vec::new(), complete_to: 0, canceled_at: None };
+        let log = WatchLog {
+            watch,
+            from,
+            batches: Vec::new(),
+            complete_to: 0,
+            canceled_at: None,
+            refused: None,
+            cancellation_skipped: false,
+        };
         self.watches.push(Followed { log, state: State::Requested, fragments: Vec::new() });
         Ok(())
     }
 
     pub(super) fn cancel(&mut self, id: i64) {
-        let watch = self.watches.iter_mut().find(|watch| watch.log.watch.id == id);
+        let next = self.watches.last().map_or(0, |last| last.log.watch.id + 1);
+        let watch =
+            self.watches.iter_mut().find(|watch| watch.log.watch.id == id && watch.state == State::Created);
         if let (Some(stream), Some(watch)) = (&self.stream, watch) {
             stream.cancel(id);
-            watch.state = State::Ended;
+            watch.state = State::Canceling { next };
         }
     }
 
@@ -104,8 +118,7 @@ impl Watches {
     /// Requests progress notifications until the watches are complete up to `newest`, for a limited time.
     pub(super) async fn finish(&mut self, clock: &Clock, newest: i64) {
         for _ in 0..PROGRESS_TRIES {
-            if self.watches.iter().all(|watch| watch.state == State::Ended || watch.log.complete_to >= newest)
-            {
+            if self.watches.iter().all(|watch| !watch.is_open() || watch.log.complete_to >= newest) {
                 return;
             }
             // A notification says nothing about a watch that was created after it was requested.
@@ -122,15 +135,29 @@ impl Watches {
 
     fn record(&mut self, response: &WatchResponse, newest: i64) {
         let is_progress = response.events.is_empty() && !response.created && !response.canceled;
+        // The refusal of a watch has no id. Requests are answered in order.
+        let refused = self
+            .watches
+            .iter()
+            .find(|watch| watch.state == State::Requested)
+            .filter(|_| response.created && response.canceled);
+        let id = refused.map_or(response.watch_id, |watch| watch.log.watch.id);
         for watch in &mut self.watches {
-            let is_addressed = response.watch_id == watch.log.watch.id;
+            let is_addressed = id == watch.log.watch.id;
+            if response.created && watch.state == (State::Canceling { next: id }) {
+                watch.log.cancellation_skipped = true;
+            }
             if is_progress
                 && watch.state == State::Created
                 && (is_addressed || response.watch_id == ALL_WATCHES)
             {
                 watch.log.complete_to = response.header.map_or(0, |header| header.revision);
             } else if is_addressed && response.canceled {
+                if watch.is_open() && response.compact_revision == 0 {
+                    watch.log.refused = Some(response.cancel_reason.clone());
+                }
                 watch.state = State::Ended;
+                watch.log.cancellation_skipped = false;
                 watch.log.canceled_at.get_or_insert(newest);
             } else if is_addressed && response.created && watch.state == State::Requested {
                 watch.state = State::Created;
@@ -142,6 +169,10 @@ impl Watches {
 }
 
 impl Followed {
+    fn is_open(&self) -> bool {
+        matches!(self.state, State::Requested | State::Created)
+    }
+
     fn receive(&mut self, response: &WatchResponse, space: &Space) {
         let is_open_ended = self.log.watch.keys.end.as_deref() == Some("\0");
         let is_recorded = |event: &Event| !is_open_ended || event.pair.key.starts_with(space.prefix());
