@@ -8,7 +8,7 @@ use crate::verdict::{Anomaly, CheckResult, Verdict};
 use crate::witness::{circumstances, witness};
 
 pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
-    let mut builder = ResultBuilder::new("session");
+    let mut builder = ResultBuilder::new("reference");
     let (mut requests, mut events, mut anomalies) = (0, 0, Vec::new());
     for operation in context.history.operations() {
         let problem = |kind| vec![Problem { line: None, kind }];
@@ -34,5 +34,5 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     builder.count("requests", requests);
     builder.count("events", events);
     let verdict = if requests == 0 { not_observed("a single answer") } else { Verdict::of(anomalies) };
-    Ok(builder.end("sequential reference", verdict))
+    Ok(builder.end("replay of sessions", verdict))
 }

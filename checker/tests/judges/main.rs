@@ -30,6 +30,7 @@ mod published;
 mod published_transactions;
 mod random_histories;
 mod recorded;
+mod refusals;
 mod register_transactions;
 mod revisions;
 mod script;

@@ -50,8 +50,12 @@ impl Script {
     }
 
     pub fn fail(&mut self, p: u64) -> &mut Script {
+        self.fail_with(p, error("refused"))
+    }
+
+    pub fn fail_with(&mut self, p: u64, error: OpError) -> &mut Script {
         let (f, key) = self.close(p);
-        self.push(What::Fail { p, f, key, error: error("refused") })
+        self.push(What::Fail { p, f, key, error })
     }
 
     pub fn info(&mut self, p: u64) -> &mut Script {
