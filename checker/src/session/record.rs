@@ -16,7 +16,8 @@ pub struct Session {
     /// Its watches. They share one stream.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub watches: Vec<WatchLog>,
-    /// The latest revision whose compaction was requested before the session ended; `None` if other clients may compact.
+    /// The latest revision whose compaction was requested before the session ended; `None` if other clients may
+    /// compact.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compacted: Option<i64>,
     /// The error of the next request, if one ended the session early.

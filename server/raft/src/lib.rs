@@ -67,8 +67,8 @@
 //!   then replaces the one in the message. The receiver stores the image before it handles the message. The sender's
 //!   node is told the outcome ([`Input::SnapshotReport`]).
 //! - An image is durable before its entries are dropped from the disk; [`Input::SnapshotTaken`] only drops them from
-//!   memory. After a start, [`Raft::log`] and [`Raft::snapshot`] show which part of the stored state is still valid; the
-//!   rest must be dropped from the disk before the next write.
+//!   memory. After a start, [`Raft::log`] and [`Raft::snapshot`] show which part of the stored state is still valid;
+//!   the rest must be dropped from the disk before the next write.
 //! - After a disk error the node must stop. The same holds after a panic: an invariant is broken.
 //!
 //! # Features

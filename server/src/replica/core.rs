@@ -184,8 +184,8 @@ impl Replica {
         self.raft.record(recorder);
     }
 
-    /// Releases applied entries without waiting for an image on disk. The host must then answer `InstallSnapshot` with an
-    /// image of its current state.
+    /// Releases applied entries without waiting for an image on disk. The host must then answer `InstallSnapshot` with
+    /// an image of its current state.
     pub fn set_log_window(&mut self, window: LogWindow) {
         self.log_window = Some(window);
     }

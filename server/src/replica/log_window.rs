@@ -1,5 +1,5 @@
-//! Decides when applied entries leave the memory. Images are too rare for that: the entries between two images of a large
-//! state have half its size.
+//! Decides when applied entries leave the memory. Images are too rare for that: the entries between two images of a
+//! large state have half its size.
 
 use raft::{Entry, LogIndex, NodeId, Raft, progress::ProgressState};
 use std::collections::BTreeMap;
@@ -21,8 +21,8 @@ pub struct LogWindow {
 }
 
 impl LogWindow {
-    /// Keeps between `bytes` and twice as many, and at least `entries_min` entries. A leader also keeps the entries that
-    /// a follower lacks, until the follower has been inactive for `absence_ticks`.
+    /// Keeps between `bytes` and twice as many, and at least `entries_min` entries. A leader also keeps the entries
+    /// that a follower lacks, until the follower has been inactive for `absence_ticks`.
     pub fn new(bytes: usize, entries_min: u64, absence_ticks: u64) -> LogWindow {
         let (mark, counted, counted_bytes, absences) = Default::default();
         LogWindow { bytes, entries_min, absence_ticks, mark, counted, counted_bytes, absences }

@@ -101,10 +101,16 @@ impl Workload for Api {
     async fn execute(&self, op: &SessionOp, client: &mut Client) -> Completion {
         let space = Space::new(self.space.prefix(), &self.sessions.fetch_add(1, Relaxed).to_string());
         let steps = Script::new(space.clone(), op.seed, self.own_store).steps(op.steps);
+        let duration = PAUSE * u32::try_from(steps.len()).expect("a session is short");
+        let (clock, ends) = (client.clock(), client.clock().now() + duration);
         let (mut session, mut watches) = (Session::default(), Watches::new(space));
         match self.run(steps, &mut session.exchanges, &mut watches, client).await {
             Ok(()) => {}
-            Err(error) if session.exchanges.is_empty() => return Completion::of_write_error(&error),
+            Err(error) if session.exchanges.is_empty() => {
+                // Quick failures would outnumber the sessions that succeed, and so understate the availability.
+                clock.sleep_until(ends).await;
+                return Completion::of_write_error(&error);
+            }
             Err(error) => session.error = Some(error.to_string()),
         }
         session.compacted = self.own_store.then(|| self.compacted.load(Relaxed));
