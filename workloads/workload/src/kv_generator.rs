@@ -456,8 +456,12 @@ mod tests {
                 Request::Put(put) => puts.push(&put.key),
                 Request::Delete(_) => *deletes += 1,
                 Request::Txn(txn) => {
-                    writes(&txn.success, puts, deletes);
-                    writes(&txn.failure, puts, deletes);
+                    let (mut success, mut failure) = (Vec::new(), Vec::new());
+                    writes(&txn.success, &mut success, deletes);
+                    writes(&txn.failure, &mut failure, deletes);
+                    // Only one of the branches is executed.
+                    failure.retain(|key| !success.contains(key));
+                    puts.extend(success.into_iter().chain(failure));
                 }
                 Request::Range(_) | Request::Compact { .. } => {}
             }
