@@ -3,9 +3,9 @@
 use super::Key;
 use std::{collections::VecDeque, ops};
 
-/// Number of revisions in a segment. Because of the segments, a long log is never moved or freed as a whole. Small in
-/// debug tests, so that small stores have several.
-const SEGMENT: usize = if cfg!(all(test, debug_assertions)) { 4 } else { 1024 };
+/// Number of revisions in a segment. Because of the segments, a long log is never moved or freed as a whole. A
+/// simulated run fills several; in debug tests, the smallest stores do.
+const SEGMENT: usize = if cfg!(all(test, debug_assertions)) { 4 } else { 64 };
 
 /// A sum over versions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
