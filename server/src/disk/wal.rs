@@ -275,6 +275,8 @@ impl<F: Files> Wal<F> {
         }
         if let Some(entry) = write.entries.last() {
             self.next_index = entry.index.next();
+            #[cfg(feature = "plant")]
+            let entry = if plant::is(Plant::SegmentEndsEarly) { &write.entries[0] } else { entry };
             let segment = self.segments.last_mut().expect("there is a last segment");
             segment.last_index = segment.last_index.max(entry.index);
         }

@@ -223,6 +223,10 @@ impl Applier {
         let (old, new) = (self.meta.index, meta.index);
         assert!(new >= old, "an image of {new} replaces a state at {old}");
         self.meta = meta;
+        #[cfg(feature = "plant")]
+        if crate::plant::is(crate::plant::Plant::ImageDropsReads) {
+            self.reads.clear();
+        }
         self.serve_reads(answers);
     }
 

@@ -359,6 +359,11 @@ impl Replica {
             if crate::plant::is(Plant::RefusedAndProposed) {
                 self.refused.push((number, ApiError::NoLeader));
             }
+            #[cfg(feature = "plant")]
+            if crate::plant::is(Plant::ParkedRefused) {
+                self.refused.push((number, ApiError::NoLeader));
+                continue;
+            }
             self.propose(number, command, since);
         }
     }

@@ -130,6 +130,10 @@ impl Reads {
         for id in lost {
             // Rounds with peers' requests are never sent to another member.
             let _ = self.resolve(id, None, now);
+            #[cfg(feature = "plant")]
+            if before.is_some() && crate::plant::is(crate::plant::Plant::RetryReusesRound) {
+                self.next = id.0 - 1;
+            }
         }
     }
 

@@ -156,6 +156,10 @@ impl Hub {
             if block.revision <= registry.delivered {
                 continue;
             }
+            #[cfg(feature = "plant")]
+            if crate::plant::is(crate::plant::Plant::HubIgnoresGap) {
+                registry.delivered = block.revision - 1;
+            }
             registry.skip(block.revision - 1);
             registry.deliver(&block, below_memory_limit);
             drop(registry);

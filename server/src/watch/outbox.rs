@@ -106,6 +106,12 @@ impl Outbox {
             #[cfg(feature = "plant")]
             let more = more || crate::plant::is(crate::plant::Plant::WatchesMixed);
             if !more {
+                #[cfg(feature = "plant")]
+                if into.last().is_some_and(|last| last.ticket == item.ticket)
+                    && crate::plant::is(crate::plant::Plant::MergeDropsEvents)
+                {
+                    state.bytes -= state.items.pop_front().map_or(0, |dropped| dropped.bytes);
+                }
                 break;
             }
             bytes += item.block.bytes();

@@ -325,6 +325,30 @@ plants! {
     FollowerNeverRenews = "follower-never-renews" in Lease,
     /// A lease whose revocation was refused is not tried again.
     RefusedExpiryForgotten = "refused-expiry-forgotten" in Lease,
+    /// A round of reads that is retried keeps its number, so the answer to the first try confirms later reads.
+    RetryReusesRound = "retry-reuses-round" in Read,
+    /// The reads that wait for an entry are dropped when an image is installed.
+    ImageDropsReads = "image-drops-reads" in Read,
+    /// Requests that wait for a leader are refused once there is one.
+    ParkedRefused = "parked-refused" in Reply,
+    /// The events that no longer fit into a merged response are dropped.
+    MergeDropsEvents = "merge-drops-events" in Watch,
+    /// The hub does not notice that events are missing before a revision.
+    HubIgnoresGap = "hub-ignores-gap" in Watch,
+    /// A watch that has not reached its start revision gets progress notifications.
+    ProgressBeforeStart = "progress-before-start" in Watch,
+    /// A watch may take the id of another one on its stream.
+    WatchIdReused = "watch-id-reused" in Watch,
+    /// Large responses are divided also for watches that do not allow fragments.
+    FragmentsUnasked = "fragments-unasked" in Api,
+    /// Users keep a role that is deleted.
+    DeletedRoleStays = "deleted-role-stays" in Auth,
+    /// A new member of a young cluster gets its vote before it has answered.
+    UnstartedVotes = "unstarted-votes" in Members,
+    /// An image lacks the alarms.
+    ImageForgetsAlarms = "image-forgets-alarms" in Image,
+    /// A segment records the first entry of a write as its last one, and so is removed too early.
+    SegmentEndsEarly = "segment-ends-early" in Disk,
 }
 
 impl fmt::Display for Plant {

@@ -2,11 +2,13 @@
 //!
 //! The others must serve. With the check of the quorum, the member must not go on leading. With pre-vote, it must not
 //! raise its own term meanwhile; with both, it must not depose the leader, also if it only misses the leader's messages
-//! (Raft thesis, sections 4.2.3, 6.2 and 9.6). A transfer of the leadership to a reachable voter must succeed.
+//! (Raft thesis, sections 4.2.3, 6.2 and 9.6). A transfer of the leadership to a reachable voter must succeed. A
+//! member with a higher term than the leader must rejoin, and one without a leader must keep requests until it has one.
 
 use super::{
     plan::Plan,
-    run::{await_leader, serves},
+    run::{await_convergence, await_leader, serves},
+    service,
     world::World,
 };
 use raft::Term;
@@ -20,24 +22,126 @@ const TRIALS: usize = 8;
 type Trial = fn(&Plan, &mut World, usize) -> Result<bool, String>;
 
 pub(super) fn check(plan: &Plan, world: &mut World) -> Result<(), String> {
-    let trials: [(Trial, &str); 3] = [
+    minority_serves_no_read(plan, world)?;
+    rejoins_with_higher_term(plan, world)?;
+    let trials: [(Trial, &str); 5] = [
+        (
+            deposes_at_return,
+            "the leader was deposed while a minority was away, or by its first request for votes",
+        ),
         (deposes, "a returning member deposed a working leader"),
         (deposes_while_deaf, "a member that missed only the leader's messages deposed it"),
         (misses_transfer, "a transfer did not make its reachable target the leader of the next term"),
+        (misses_transfer_during_write, "a transfer during a write did not make its target the next leader"),
     ];
-    for (trial, failure) in trials {
-        let mut failures = 0;
-        while let Some(voter) = world.spare_voter()
-            && trial(plan, world, voter)?
-        {
-            failures += 1;
-            if failures == TRIALS {
-                return Err(format!("{failure}, {TRIALS} times in a row"));
-            }
-            await_leader(plan, world)?;
+    trials.into_iter().try_for_each(|(trial, failure)| repeat(plan, world, trial, failure))?;
+    ignores_old_messages(world)
+}
+
+/// Like [`check`], for the promises whose trials write keys.
+pub(super) fn check_writes(plan: &Plan, world: &mut World) -> Result<(), String> {
+    repeat(
+        plan,
+        world,
+        drops_request,
+        "a request failed that reached a member just before it found its leader",
+    )
+}
+
+/// Repeats a trial until it succeeds.
+fn repeat(plan: &Plan, world: &mut World, trial: Trial, failure: &str) -> Result<(), String> {
+    let mut failures = 0;
+    while let Some(voter) = world.spare_voter()
+        && trial(plan, world, voter)?
+    {
+        failures += 1;
+        if failures == TRIALS {
+            return Err(format!("{failure}, {TRIALS} times in a row"));
         }
+        await_leader(plan, world)?;
     }
     Ok(())
+}
+
+/// Repeats messages of earlier terms, as a slow network might. No member may change its term or its leader for them.
+fn ignores_old_messages(world: &mut World) -> Result<(), String> {
+    await_convergence(world)?;
+    let views = |world: &World| -> Vec<_> {
+        let rafts = world.participants().into_iter().map(|at| world.members[at].raft());
+        rafts.map(|raft| raft.map(|raft| (raft.term(), raft.leader()))).collect()
+    };
+    let before = views(world);
+    let Some((term, _)) = before.iter().flatten().min() else { return Ok(()) };
+    world.repeat_messages_before(*term);
+    if views(world) != before {
+        return Err(format!("a message of a term before {term} changed the term or the leader of a member"));
+    }
+    Ok(())
+}
+
+/// Cuts a follower and the learners off, and connects them again when the follower has just asked for pre-votes. Returns
+/// whether the leader was deposed.
+fn deposes_at_return(plan: &Plan, world: &mut World, voter: usize) -> Result<bool, String> {
+    let Some(follower) = world.follower_near(voter).filter(|_| plan.core.pre_vote && plan.core.check_quorum)
+    else {
+        return Ok(false);
+    };
+    let (before, timeout_us) = (world.leader(), plan.election_timeout_us());
+    world.cut_off_with_learners(vec![follower]);
+    world.run_until(world.now + timeout_us);
+    world.run_until_campaign(follower, world.now + timeout_us);
+    let is_spare = world.can_spare(follower);
+    world.reconnect();
+    world.run_until(world.now + timeout_us / 2);
+    Ok(is_spare && world.leader() != before)
+}
+
+/// Cuts the leader and the learners off, for less than an election timeout. They must not confirm a read.
+fn minority_serves_no_read(plan: &Plan, world: &mut World) -> Result<(), String> {
+    let Some((leader, _)) = world.leader().filter(|(leader, _)| world.can_spare(*leader)) else {
+        return Ok(());
+    };
+    world.cut_off_with_learners(vec![leader]);
+    world.probe_read(leader);
+    world.run_until(world.now + plan.election_timeout_us() / 5);
+    world.reconnect();
+    if world.leads(leader) && !world.members[leader].has_read_older_than(world.now) {
+        return Err(format!("n{} has answered a read while it reached no other voter", leader + 1));
+    }
+    await_convergence(world)
+}
+
+/// Hands over to a follower whose messages are lost. It raises its term, also with pre-vote, while the leader goes on.
+fn rejoins_with_higher_term(plan: &Plan, world: &mut World) -> Result<(), String> {
+    let Some(mute) = world.spare_voter().and_then(|voter| world.follower_near(voter)) else { return Ok(()) };
+    (0..world.members.len()).for_each(|to| world.block(mute, to));
+    world.transfer(mute);
+    world.run_until(world.now + plan.election_timeout_us() / 2);
+    world.reconnect();
+    await_convergence(world)?;
+    await_leader(plan, world)
+}
+
+/// Sends requests to a follower that has just lost its leader and is reachable again. Returns whether they failed.
+fn drops_request(plan: &Plan, world: &mut World, voter: usize) -> Result<bool, String> {
+    let Some(follower) = world.follower_near(voter) else { return Ok(false) };
+    // Without pre-vote its return begins an election, which may rightly cost the request.
+    if !plan.core.pre_vote {
+        return Ok(false);
+    }
+    world.cut_off(&[follower]);
+    world.run_until_campaign(follower, world.now + 2 * plan.election_timeout_us());
+    world.reconnect();
+    Ok(!world.operate_at(follower, service::operation(plan, world.has_old_lease(follower)))
+        && world.participants().contains(&follower))
+}
+
+/// Like [`misses_transfer`], while the target lacks the last entry.
+fn misses_transfer_during_write(plan: &Plan, world: &mut World, voter: usize) -> Result<bool, String> {
+    if let Some((leader, _)) = world.leader() {
+        world.propose_blanks(leader, 1);
+    }
+    misses_transfer(plan, world, voter)
 }
 
 /// Blocks the messages from the leader to a follower for a while. Returns whether the leader was deposed.

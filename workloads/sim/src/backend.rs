@@ -3,6 +3,7 @@
 
 use super::{
     mailbox::Mailbox,
+    plan::Plan,
     time::{Micros, SimTime, TICK_US},
 };
 use prost::Message as _;
@@ -16,7 +17,7 @@ use server::{
     proto::internal::{LeaseAnswer, LeaseQuery, command::Request},
     replica::{Outgoing, PeerMessage, Tag, office::Office},
     state_machine::{AppliedEffects, Response, StateMachine},
-    watch::{Hub, Limits},
+    watch::Hub,
 };
 use std::{
     collections::BTreeMap,
@@ -36,8 +37,6 @@ use tokio::sync::watch;
 pub(super) const CLUSTER: u64 = 0xa55a;
 /// Time until a lease query is sent to another leader.
 const ASK_US: Micros = 1_000_000;
-/// Timeout of client requests in a member. Equals `server::config::Config::request_timeout` with default flags.
-const REQUEST_US: Micros = 7_000_000;
 /// One in this many revocations of expired leases is refused.
 const FULL_ONE_IN: u64 = 7;
 /// How long to wait for a leader.
@@ -85,6 +84,9 @@ struct Inner {
     leading: AtomicU64,
     lessor: Mutex<Lessor>,
     expire_max: usize,
+    request_us: Micros,
+    stall_us: Micros,
+    safety_us: Micros,
 }
 
 #[derive(Default)]
@@ -97,19 +99,12 @@ struct Pending {
 
 impl SimBackend {
     /// Creates the backend for incarnation `epoch` of a member, starting with `state`.
-    pub(super) fn new(
-        id: NodeId,
-        epoch: u64,
-        time: SimTime,
-        watches: Limits,
-        expire_max: usize,
-        state: StateMachine,
-    ) -> SimBackend {
+    pub(super) fn new(id: NodeId, epoch: u64, time: SimTime, plan: &Plan, state: StateMachine) -> SimBackend {
         SimBackend(Arc::new(Inner {
             id,
             epoch,
             time,
-            hub: Arc::new(Hub::with_limits(state.kv().revision(), watches)),
+            hub: Arc::new(Hub::with_limits(state.kv().revision(), plan.watches)),
             state: RwLock::new(state),
             serving: AtomicBool::new(false),
             stopped: AtomicBool::new(false),
@@ -119,7 +114,10 @@ impl SimBackend {
             leader: watch::Sender::new(None),
             leading: AtomicU64::new(0),
             lessor: Mutex::default(),
-            expire_max,
+            expire_max: plan.expire_max,
+            request_us: plan.request_us,
+            stall_us: plan.stall_us,
+            safety_us: plan.safety_us,
         }))
     }
 
@@ -149,6 +147,14 @@ impl SimBackend {
     pub(super) fn set_leader(&self, leader: Option<NodeId>, leading: Option<Term>) {
         self.0.leading.store(leading.map_or(0, |term| term.0), Relaxed);
         self.0.leader.send_if_modified(|known| std::mem::replace(known, leader) != leader);
+    }
+
+    /// Whether the hub or a stream stands still, so that events queue up before it. Until the faults end, each does so in
+    /// one of three periods, which its `number` selects.
+    pub(super) fn is_stalled(&self, number: u64) -> bool {
+        let now = self.0.time.us();
+        now < self.0.safety_us
+            && now.checked_div(self.0.stall_us).is_some_and(|period| period % 3 == number % 3)
     }
 
     /// Whether there are any watchers.
@@ -181,7 +187,8 @@ impl SimBackend {
         (self.0.epoch << 24 | self.number()).cast_signed()
     }
 
-    fn number(&self) -> u64 {
+    /// A new number for a request.
+    pub(super) fn number(&self) -> u64 {
         let mut pending = self.pending();
         pending.next += 1;
         pending.next
@@ -365,7 +372,7 @@ impl SimBackend {
         &self,
         request: impl Future<Output = Result<T, ApiError>>,
     ) -> Result<T, ApiError> {
-        let deadline = self.0.time.us() + REQUEST_US;
+        let deadline = self.0.time.us() + self.0.request_us;
         self.0.time.wake(deadline);
         let mut request = pin!(request);
         poll_fn(|cx| match request.as_mut().poll(cx) {

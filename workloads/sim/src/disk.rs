@@ -143,6 +143,16 @@ impl SimFiles {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Returns another disk with the files of one directory.
+    pub(super) fn copy_of(&self, dir: &Path) -> SimFiles {
+        let copy = SimFiles::default();
+        for path in self.list(dir).into_iter().flatten().map(|name| dir.join(name)) {
+            let copied = self.read(&path).and_then(|bytes| copy.create(&path)?.append(&bytes));
+            copied.expect("a listed file exists, and a new disk does not fail");
+        }
+        copy
+    }
+
     /// Makes every flush fail from now on.
     pub(super) fn fail_sync(&self) {
         self.disk().fail_sync = true;

@@ -36,7 +36,7 @@ pub enum FaultKind {
     Misdirected(usize),
     /// A member's disk is replaced by an empty one while the member is down. It restarts under its old name at the end.
     DiskLost(usize),
-    /// A new member joins, as a learner or as a future voter.
+    /// A new member is added, as a learner or as a future voter. It is started at the end.
     Join {
         /// Index of the new member.
         at: usize,
@@ -57,6 +57,11 @@ pub enum FaultKind {
     Blackout,
     /// The current leader is asked to hand over to this member.
     Transfer(usize),
+    /// An operator changes users, roles and attributes of members.
+    Administration,
+    /// The alarm of a full store is raised, and disarmed after the end. Not with `kv` and `register`: a write that the
+    /// alarm refuses has an unknown outcome.
+    Alarm,
     /// Members that reach this moment usually lose power shortly afterwards, and restart soon.
     PowerLossAt {
         moment: Moment,
@@ -142,6 +147,8 @@ impl FaultKind {
             | FaultKind::RepeatedRestarts(_)
             | FaultKind::Blackout
             | FaultKind::Transfer(_)
+            | FaultKind::Administration
+            | FaultKind::Alarm
             | FaultKind::PowerLossAt { .. } => None,
         }
     }
@@ -180,6 +187,10 @@ impl fmt::Display for Fault {
             FaultKind::SlowFlush(node) => write!(f, "{}'s flushes get stuck", name(node)),
             FaultKind::Leader(leader_fault) => write!(f, "the leader {leader_fault}"),
             FaultKind::RepeatedRestarts(node) => write!(f, "{} crashes again and again", name(node)),
+            FaultKind::Administration => {
+                write!(f, "an operator changes users, roles and members' attributes")
+            }
+            FaultKind::Alarm => write!(f, "the alarm NOSPACE is active"),
             FaultKind::Blackout => write!(f, "all lose power"),
             FaultKind::Transfer(node) => write!(f, "the leader hands over to {}", name(node)),
             FaultKind::PowerLossAt { moment, after_us, down_us } => write!(

@@ -3,6 +3,7 @@
 mod admission;
 mod digest;
 mod image;
+mod reads;
 mod turn;
 
 pub(super) use digest::StateDigest;
@@ -12,12 +13,13 @@ use super::{
     disk::SimFiles,
     plan::Plan,
     port::MemberApi,
-    time::SimTime,
+    time::{Micros, SimTime},
 };
 use bytes::Bytes;
 use prost::Message as _;
-use raft::{Body, Durable, Entry, LogIndex, Membership, Message, NodeId, Raft, Role, StartError};
+use raft::{Body, Durable, Entry, LogIndex, Membership, Message, NodeId, Payload, Raft, Role, StartError};
 use server::{
+    auth::Principal,
     backend::Backend as _,
     cluster::{Member as Known, Roster},
     disk::{Birth, DataDir, Identity, Images, KnownPeers, OpenError, Opened, Wal},
@@ -61,6 +63,8 @@ pub(super) struct Effects {
     pub(super) saving: bool,
     /// The member has a new snapshot.
     pub(super) has_new_image: bool,
+    /// The last entry of that snapshot and the digest of its state, if it was read back.
+    pub(super) reread: Option<(LogIndex, StateDigest)>,
     /// The member had to stop, for this reason.
     pub(super) stopped: Option<String>,
     /// The member itself noticed a violated invariant.
@@ -102,6 +106,8 @@ struct Running {
     tasks: Vec<Task>,
     replica: Replica,
     applier: Applier,
+    digester: digest::Digester,
+    reads: reads::OpenReads,
     wal: Wal<SimFiles>,
     images: Images<SimFiles>,
     /// The turn that is being written to the disk.
@@ -142,7 +148,7 @@ impl Member {
         Member {
             id,
             files: SimFiles::default(),
-            backend: SimBackend::new(id, 0, time.clone(), plan.watches, plan.expire_max, StateMachine::new()),
+            backend: SimBackend::new(id, 0, time.clone(), plan, StateMachine::new()),
             api: MemberApi::default(),
             time: time.clone(),
             incarnation: 0,
@@ -153,6 +159,10 @@ impl Member {
             roster: Roster { members: (1..=plan.nodes).map(known).collect(), ..Roster::default() },
             open_requests: Vec::new(),
         }
+    }
+
+    fn identity(&self) -> Identity {
+        Identity { cluster: CLUSTER, node: self.id }
     }
 
     pub(super) fn is_up(&self) -> bool {
@@ -174,10 +184,9 @@ impl Member {
         let founds = self.roster.members.contains_key(&self.id);
         let membership = if founds { self.roster.membership() } else { Membership::default() };
         let birth = Birth { membership, roster: Bytes::new() };
-        let identity = Identity { cluster: CLUSTER, node: self.id };
         let opened = DataDir::new(self.files.clone(), Path::new("/data"))
             .with_directory(self.id.0 << 32 | self.incarnation)
-            .open(identity, birth)
+            .open(self.identity(), birth)
             .map_err(StartFailure::Disk)?;
         let Opened { mut wal, images, image, hard_state, entries, roster: _, restarted: _, peers } = opened;
         self.known_peers = Some(peers);
@@ -196,6 +205,11 @@ impl Member {
         }
         // Before the first commit there is no cluster state to serve.
         let serves_from = hard_state.commit.max(LogIndex(1));
+        let stored = entries.iter().rev().find_map(|entry| match &entry.payload {
+            Payload::Membership { membership, .. } if entry.index > image.index => Some(membership),
+            _ => None,
+        });
+        let stored = stored.unwrap_or(&image.membership).clone();
         let durable = Durable { hard_state, snapshot: Some(image.clone()), entries };
         let config = raft::Config {
             id: self.id,
@@ -204,6 +218,7 @@ impl Member {
         };
         let election_ticks = u64::from(config.election_ticks);
         let raft = Raft::new(config, durable).map_err(StartFailure::Raft)?;
+        assert_eq!(*raft.membership(), stored, "{} starts without the last membership on its disk", self.id);
         let settings = Settings {
             epoch,
             leader_wait_ticks: 2 * election_ticks,
@@ -211,14 +226,7 @@ impl Member {
             parked_max: self.plan.parked_max,
             remember_ticks: 500,
         };
-        self.backend = SimBackend::new(
-            self.id,
-            epoch,
-            self.time.clone(),
-            self.plan.watches,
-            self.plan.expire_max,
-            state,
-        );
+        self.backend = SimBackend::new(self.id, epoch, self.time.clone(), &self.plan, state);
         self.backend.set_serving(image.index >= serves_from);
         self.api.connect(self.backend.clone(), Duration::from_micros(self.plan.progress_us));
         let mut replica = Replica::new(raft, settings, image.index);
@@ -236,6 +244,8 @@ impl Member {
             tasks: Vec::new(),
             replica,
             applier,
+            digester: digest::Digester::default(),
+            reads: reads::OpenReads::default(),
             wal,
             images,
             unsaved: None,
@@ -258,24 +268,47 @@ impl Member {
         self.open_requests.clear();
     }
 
-    /// Handles a request from a client.
-    pub(super) fn on_request(&mut self, ask: ClientRequest, effects: &mut Effects) {
-        let (ClientRequest::Propose(number, ..) | ClientRequest::Read(number)) = &ask;
-        let number = *number;
-        let Some(running) = &self.running else {
-            self.backend.reply(number, Err(ApiError::NoLeader));
-            return;
-        };
+    /// Handles a request from a client. `committed` is the last entry that any member has applied.
+    pub(super) fn on_request(&mut self, ask: ClientRequest, committed: LogIndex, effects: &mut Effects) {
+        let (ClientRequest::Propose(number, ..) | ClientRequest::Read(number)) = ask;
+        if !self.is_up() {
+            return self.backend.reply(number, Err(ApiError::NoLeader));
+        }
         self.open_requests.push(number);
-        let input = match ask {
-            ClientRequest::Read(number) => Input::Read { number },
-            ClientRequest::Propose(number, request, principal) => {
-                let (origin, epoch) = (self.id.0, running.epoch);
-                let command = Command { origin, epoch, number, ..command(request, principal) };
-                Input::Propose { number, command: command.encode_to_vec().into() }
+        match ask {
+            ClientRequest::Read(_) => self.read(number, committed, effects),
+            ClientRequest::Propose(_, request, principal) => {
+                self.propose_as(number, request, principal, effects);
             }
-        };
-        self.input(input, effects);
+        }
+    }
+
+    /// Proposes a request for which no client waits.
+    pub(super) fn propose(&mut self, request: Request, effects: &mut Effects) {
+        self.propose_as(self.backend.number(), request, Principal::Server, effects);
+    }
+
+    /// Begins a linearizable read for which no client waits.
+    pub(super) fn probe_read(&mut self, committed: LogIndex, effects: &mut Effects) {
+        self.read(self.backend.number(), committed, effects);
+    }
+
+    fn propose_as(&mut self, number: u64, request: Request, principal: Principal, effects: &mut Effects) {
+        let Some(running) = &self.running else { return };
+        let command =
+            Command { origin: self.id.0, epoch: running.epoch, number, ..command(request, principal) };
+        self.input(Input::Propose { number, command: command.encode_to_vec().into() }, effects);
+    }
+
+    fn read(&mut self, number: u64, committed: LogIndex, effects: &mut Effects) {
+        let Some(running) = &mut self.running else { return };
+        running.reads.add(number, self.time.us(), committed);
+        self.input(Input::Read { number }, effects);
+    }
+
+    /// Whether a read that began before this time is neither served nor refused.
+    pub(super) fn has_read_older_than(&self, time_us: Micros) -> bool {
+        self.running.as_ref().is_some_and(|running| running.reads.has_older_than(time_us))
     }
 
     /// Handles a message from a peer. Returns whether a snapshot in it was stored.
@@ -373,7 +406,9 @@ impl Member {
             running.published = (raft.leader(), leads);
             self.backend.set_leader(raft.leader(), leads);
         }
-        self.backend.hub().pass_on_if_due();
+        if !self.backend.is_stalled(self.id.0) {
+            self.backend.hub().pass_on_if_due();
+        }
         let mut context = Context::from_waker(Waker::noop());
         running.tasks.retain_mut(|task| task.as_mut().poll(&mut context).is_pending());
         if running.revocation.as_mut().is_some_and(|task| task.as_mut().poll(&mut context).is_ready()) {

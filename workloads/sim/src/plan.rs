@@ -8,7 +8,7 @@ use raft::NodeId;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use server::watch::Limits;
-use std::fmt;
+use std::{fmt, ops::RangeInclusive};
 use workload::scenario::WorkloadName;
 
 /// Maximum number of members that join in one run.
@@ -62,6 +62,20 @@ pub struct Plan {
     pub notices_disconnects: bool,
     /// Whether a member is unreachable for a while after the healing.
     pub absence: bool,
+    /// Whether each member makes linearizable reads of its own, several times per second.
+    pub probes_reads: bool,
+    /// Whether a member reads each snapshot and the remaining log back after it has written the snapshot.
+    pub rereads_images: bool,
+    /// Whether a leader is isolated, or asked to hand over, whenever a joint membership begins or ends.
+    pub interrupts_changes: bool,
+    /// Number of entries that a leader appends just after it was isolated.
+    pub isolated_entries: usize,
+    /// Length of the periods in which the distribution of events, or the streams of watches, stand still; 0 for none.
+    pub stall_us: Micros,
+    /// Whether members often lose power between storing a peer's snapshot and installing it, and again soon after.
+    pub interrupts_installs: bool,
+    /// Timeout of the requests that a member makes itself, to confirm a renewal or to revoke leases.
+    pub request_us: Micros,
     /// Limits of watches.
     pub watches: Limits,
     /// Whether a crash may leave parts of unflushed writes on the disk.
@@ -126,6 +140,14 @@ impl Plan {
             notices_disconnects: false,
             watches: Limits::default(),
             absence: false,
+            probes_reads: false,
+            rereads_images: false,
+            interrupts_changes: false,
+            isolated_entries: 0,
+            stall_us: 0,
+            interrupts_installs: false,
+            // As `server::config::Config::request_timeout` with default flags.
+            request_us: 7 * SECOND,
             torn: rng.random_bool(0.8),
             simultaneous_ticks: rng.random_bool(0.2),
             deadline_us: [SECOND * 3 / 10, SECOND, 3 * SECOND][rng.random_range(0..3)],
@@ -151,6 +173,7 @@ impl Plan {
         plan.draw_limits_and_transfers();
         plan.draw_roles();
         plan.draw_thresholds_and_promotions();
+        plan.draw_probes_and_operator();
         plan.set_workload(plan.workload);
         plan
     }
@@ -230,6 +253,77 @@ impl Plan {
         self.faults.sort_by_key(|fault| fault.at_us);
     }
 
+    /// Draws probes, slow watchers, requests of an operator, and some scenarios that random faults rarely produce.
+    fn draw_probes_and_operator(&mut self) {
+        let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
+        // A separate random stream keeps all other choices unchanged.
+        rng.set_stream(47);
+        self.probes_reads = rng.random_ratio(1, 4);
+        self.rereads_images = rng.random_ratio(1, 4);
+        self.interrupts_changes = rng.random();
+        self.interrupts_installs = rng.random_ratio(1, 4);
+        if rng.random_ratio(1, 3) {
+            self.request_us = SECOND / 8;
+        }
+        self.stall_us = [0, 2 * TICK_US, SECOND / 4][rng.random_range(0..3)];
+        if rng.random_ratio(1, 3) {
+            self.watches.inbox_bytes = rng.random_range(100..1_000);
+            self.watches.merged_bytes = rng.random_range(1..500);
+        }
+        for fault in &mut self.faults {
+            if matches!(fault.kind, FaultKind::Join { .. }) && rng.random_ratio(1, 3) {
+                fault.for_us = rng.random_range(SECOND / 2..=3 * SECOND);
+            }
+        }
+        if rng.random_ratio(1, 4) {
+            self.add_faults(&mut rng, 3, 0..=0, &FaultKind::Administration);
+            self.add_faults(&mut rng, 1, SECOND / 2..=SECOND, &FaultKind::Alarm);
+            self.rereads_images = true;
+        }
+        let damaged = self.faults.iter().any(|fault| fault.kind.damages_disk_of().is_some());
+        match rng.random_range(0..10) {
+            0 if self.nodes >= 3 && !damaged && !self.changes_membership() => self.add_learner(&mut rng),
+            // With one entry per message, the others would need too long for such a log if it were committed.
+            1 if self.nodes >= 3 && self.core.max_append_bytes > 1 => {
+                // The log of the former leader is longer than the image that replaces it.
+                (self.isolated_entries, self.entries_kept, self.log_window_bytes) = (200, 0, 1);
+                self.isolate_leaders(&mut rng);
+            }
+            _ => {}
+        }
+        self.faults.sort_by_key(|fault| fault.at_us);
+    }
+
+    /// Adds a learner that stays one. It is a target of transfers, and may be the only member that a leader reaches.
+    fn add_learner(&mut self, rng: &mut ChaCha8Rng) {
+        let at = self.nodes as usize;
+        self.faults.push(Fault { at_us: SECOND, for_us: 0, kind: FaultKind::Join { at, learner: true } });
+        (self.core.pre_vote, self.core.check_quorum) = (true, true);
+        (self.probes_reads, self.absence) = (true, true);
+        self.add_faults(rng, 1, 0..=0, &FaultKind::Transfer(at));
+        self.isolate_leaders(rng);
+    }
+
+    /// Isolates the leader twice, for long enough that another one is elected.
+    fn isolate_leaders(&mut self, rng: &mut ChaCha8Rng) {
+        let for_us = self.election_timeout_us()..=2 * self.election_timeout_us();
+        self.add_faults(rng, 2, for_us, &FaultKind::Leader(LeaderFault::Isolation));
+    }
+
+    fn add_faults(
+        &mut self,
+        rng: &mut ChaCha8Rng,
+        count: usize,
+        for_us: RangeInclusive<Micros>,
+        kind: &FaultKind,
+    ) {
+        for _ in 0..count {
+            let (at_us, for_us) =
+                (rng.random_range(SECOND..self.safety_us), rng.random_range(for_us.clone()));
+            self.faults.push(Fault { at_us, for_us, kind: kind.clone() });
+        }
+    }
+
     fn lose_disk(&mut self, rng: &mut ChaCha8Rng) {
         let (nodes, first) = (self.nodes as usize, rng.random_range(0..self.nodes as usize));
         let [misses, loses, leaves] = [0, 1, 2].map(|offset| (first + offset) % nodes);
@@ -273,6 +367,7 @@ impl Plan {
         if matches!(workload, WorkloadName::Kv | WorkloadName::Register) {
             self.deadline_us = 3 * SECOND;
             self.loss_percent = self.loss_percent.min(15);
+            self.faults.retain(|fault| fault.kind != FaultKind::Alarm);
         }
     }
 
@@ -518,6 +613,19 @@ impl fmt::Display for Plan {
             self.expire_max,
             self.progress_us / 1000,
             self.notices_disconnects,
+        )?;
+        writeln!(
+            f,
+            "  watchers stall for {} ms; an isolated leader appends {} entries; members probe reads: {}, read their \
+             images back: {}; faults interrupt membership changes: {}, and installations of images: {}; a member's own \
+             requests take at most {} ms",
+            self.stall_us / 1000,
+            self.isolated_entries,
+            self.probes_reads,
+            self.rereads_images,
+            self.interrupts_changes,
+            self.interrupts_installs,
+            self.request_us / 1000,
         )?;
         if self.watches != Limits::default() {
             let Limits {

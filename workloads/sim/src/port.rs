@@ -143,7 +143,7 @@ impl Port for SimPort {
         let api = self.api.serving()?;
         let requests = ReceiverStream::new(requests).map(Ok);
         let answers = Box::pin(api.watch(Box::pin(requests)));
-        Ok(Responses::Here(Box::pin(WatchStream { api, answers })))
+        Ok(Responses::Here(Box::pin(WatchStream { number: api.backend().number(), api, answers })))
     }
 
     fn clock(&self) -> Clock {
@@ -153,6 +153,7 @@ impl Port for SimPort {
 
 /// A stream of watch responses. It breaks when the member stops.
 struct WatchStream {
+    number: u64,
     api: Arc<Api<SimBackend>>,
     answers: Pin<Box<dyn Stream<Item = Result<WatchResponse, Status>> + Send>>,
 }
@@ -163,6 +164,10 @@ impl Stream for WatchStream {
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         if self.api.backend().is_stopped() {
             return Poll::Ready(Some(Err(DriverError::Lost { text: "simulated: the member died".into() })));
+        }
+        if self.api.backend().is_stalled(self.number) {
+            // The member's next tick polls the client again.
+            return Poll::Pending;
         }
         let answer = self.answers.as_mut().poll_next(context);
         answer.map(|answer| answer.map(|answer| answer.map_err(|status| DriverError::from_status(&status))))

@@ -197,13 +197,20 @@ fn recover(plan: &Plan, world: &mut World) -> Result<(), String> {
 fn check_services(plan: &Plan, world: &mut World) -> Result<(), String> {
     let (part, recorded) = (world.participants(), world.history.len());
     for member in part.iter().copied() {
-        if !succeeds(plan, world, member, vec![service::operation(plan)])? && world.participants() == part {
+        let service = service::operation(plan, world.has_old_lease(member));
+        if !succeeds(plan, world, member, vec![service])? && world.participants() == part {
             let why = match world.history.last().map(|event| &event.what) {
                 Some(What::Fail { error, .. }) => error.text.as_str(),
                 Some(_) | None => "",
             };
             return Err(format!("n{} lacks a service after all faults ended: {why}", member + 1));
         }
+        if world.members[member].has_read_older_than(plan.safety_us) && world.participants() == part {
+            return Err(format!("n{} serves new reads, but has never answered an older one", member + 1));
+        }
+    }
+    if plan.absence {
+        absence::check_writes(plan, world)?;
     }
     world.history.truncate(recorded);
     Ok(())
@@ -246,7 +253,7 @@ pub(super) fn await_leader(plan: &Plan, world: &mut World) -> Result<(), String>
 }
 
 /// Waits until the cluster has converged.
-fn await_convergence(world: &mut World) -> Result<(), String> {
+pub(super) fn await_convergence(world: &mut World) -> Result<(), String> {
     let until = world.now + CONVERGE_US;
     while !world.has_converged() {
         if world.now >= until || world.violation.is_some() {

@@ -4,7 +4,13 @@
 
 use super::{backend::CLUSTER, plan::Plan, time::TICK_US};
 use serde_json::Value;
-use server::proto::etcdserverpb::{LeaseTimeToLiveRequest, PutRequest, WatchCreateRequest, WatchResponse};
+use server::proto::{
+    etcdserverpb::{
+        DeleteRangeRequest, LeaseGrantRequest, LeaseTimeToLiveRequest, PutRequest, RangeRequest, RequestOp,
+        TxnRequest, WatchCreateRequest, WatchResponse, request_op::Request, response_op::Response,
+    },
+    mvccpb::{Event, event::EventType},
+};
 use std::{error::Error, time::Duration};
 use workload::{
     Completion, Generator, Invocation, Operation, Workload,
@@ -12,21 +18,26 @@ use workload::{
     operations,
 };
 
-/// Outside the keys of all workloads.
-const KEY: &str = "service";
+/// After the keys of all workloads.
+const KEY: &str = "~service";
+/// The id of a watch whose start revision is never reached. The server would choose this id next.
+const FUTURE_WATCH: i64 = 1;
 const TTL_S: i64 = 60;
+/// A lease without keys that is granted at the start of a run, and outlasts it.
+pub(super) const OLD_LEASE: LeaseGrantRequest = LeaseGrantRequest { id: 1, ttl: 100_000 };
 /// Time limit for a response of a watch.
 const WATCH_LIMIT: Duration = Duration::from_secs(1);
 
 /// Returns an operation that succeeds if its member offers all services.
-pub(super) fn operation(plan: &Plan) -> Operation {
-    operations(Service { awaits_progress: plan.progress_us == TICK_US }, plan.seed).next()
+pub(super) fn operation(plan: &Plan, has_old_lease: bool) -> Operation {
+    operations(Service { awaits_progress: plan.progress_us == TICK_US, has_old_lease }, plan.seed).next()
 }
 
 #[derive(Clone, Copy)]
 struct Service {
     /// Whether periodic progress notifications are frequent enough to wait for one.
     awaits_progress: bool,
+    has_old_lease: bool,
 }
 
 impl Generator for Service {
@@ -78,6 +89,10 @@ impl Service {
             "a header does not name cluster and member",
         )?;
         require(client.lease_keep_alive(lease).await? == TTL_S, "a renewal does not return the TTL")?;
+        if self.has_old_lease {
+            let ttl_s = client.lease_keep_alive(OLD_LEASE.id).await?;
+            require(ttl_s == OLD_LEASE.ttl, "a lease from before the faults cannot be renewed")?;
+        }
         let left_s = client.lease_time_to_live(LeaseTimeToLiveRequest { id: lease, keys: false }).await?.ttl;
         let passed_s = (clock.now() - begun).as_secs().cast_signed();
         require(
@@ -89,18 +104,80 @@ impl Service {
             WatchCreateRequest { key: KEY.into(), progress_notify: true, ..WatchCreateRequest::default() };
         let mut watch = client.watch(create.clone()).await?;
         receive(&mut watch, &clock, "no creation", |response| response.created).await?;
+        try_watch_ids(&mut watch, &clock).await?;
         // The end of another watch must not affect this one.
-        receive(&mut client.watch(create).await?, &clock, "no creation", |response| response.created).await?;
-        client.put(PutRequest { key: KEY.into(), lease, ..PutRequest::default() }).await?;
+        receive(&mut client.watch(create.clone()).await?, &clock, "no creation", |response| response.created)
+            .await?;
+        let put = client.put(PutRequest { key: KEY.into(), lease, ..PutRequest::default() }).await?;
         receive(&mut watch, &clock, "no event of a put", |response| !response.events.is_empty()).await?;
         if self.awaits_progress {
             receive(&mut watch, &clock, "no progress notification", |response| response.events.is_empty())
                 .await?;
         }
+        try_rewrite(client, &mut watch, create, put.header.unwrap_or_default().revision).await?;
 
         client.lease_revoke(lease).await?;
         require(client.lease_keep_alive(lease).await? == 0, "a renewal of a revoked lease does not return 0")
     }
+}
+
+/// Creates watches with a given id, with the same id again, and without an id.
+async fn try_watch_ids(stream: &mut WatchStream, clock: &Clock) -> Result<(), Failure> {
+    let future = WatchCreateRequest {
+        key: KEY.into(),
+        start_revision: i64::from(i32::MAX),
+        progress_notify: true,
+        watch_id: FUTURE_WATCH,
+        ..WatchCreateRequest::default()
+    };
+    stream.create(future.clone());
+    stream.create(future);
+    stream.create(WatchCreateRequest { key: "none".into(), ..WatchCreateRequest::default() });
+    let is_created = |response: &WatchResponse| response.created;
+    let given = receive(stream, clock, "no creation", is_created).await?;
+    require(
+        given.watch_id == FUTURE_WATCH && !given.canceled,
+        "a watch does not get the id that it asks for",
+    )?;
+    require(receive(stream, clock, "no refusal", is_created).await?.canceled, "two watches get the same id")?;
+    let chosen = receive(stream, clock, "no creation", is_created).await?;
+    require(chosen.watch_id > FUTURE_WATCH && !chosen.canceled, "a watch without an id gets no new one")
+}
+
+/// Deletes and puts the key in one revision. The watch of the key, and one that reads history, must get both events.
+/// A range in the same transaction must find the key as it was put at `revision`.
+async fn try_rewrite(
+    client: &mut Client,
+    watch: &mut WatchStream,
+    create: WatchCreateRequest,
+    revision: i64,
+) -> Result<(), Failure> {
+    // Only a range without an upper end is accepted beside a put of one of its keys.
+    let delete = DeleteRangeRequest { key: KEY.into(), range_end: "\0".into(), prev_kv: false };
+    let put = PutRequest { key: KEY.into(), ..PutRequest::default() };
+    let range = RangeRequest { key: KEY.into(), revision, ..RangeRequest::default() };
+    let success =
+        [Request::RequestDeleteRange(delete), Request::RequestPut(put), Request::RequestRange(range)];
+    let success = success.map(|request| RequestOp { request: Some(request) }).into();
+    let mut answer = client.txn(TxnRequest { success, ..TxnRequest::default() }).await?;
+    let Some(Response::ResponseRange(past)) = answer.responses.pop().and_then(|last| last.response) else {
+        return Err("a transaction does not answer its range".into());
+    };
+    let is_past = past.kvs.iter().map(|pair| pair.mod_revision).eq([revision]);
+    require(is_past, "a range at a past revision sees the writes of its transaction")?;
+    let start_revision = answer.header.unwrap_or_default().revision;
+    let mut late = client.watch(WatchCreateRequest { start_revision, ..create }).await?;
+    let is_of_txn = |event: &Event| event.kv.as_ref().is_some_and(|pair| pair.mod_revision == start_revision);
+    for stream in [watch, &mut late] {
+        let has_events = |response: &WatchResponse| response.events.iter().any(is_of_txn);
+        let events = receive(stream, &client.clock(), "no event of a transaction", has_events).await?.events;
+        let kinds = events.iter().filter(|event| is_of_txn(event)).map(Event::r#type);
+        require(
+            kinds.eq([EventType::Delete, EventType::Put]),
+            "a watch does not receive a deletion and a put in order",
+        )?;
+    }
+    Ok(())
 }
 
 /// Waits for a response that is `wanted`.
@@ -108,12 +185,17 @@ async fn receive(
     watch: &mut WatchStream,
     clock: &Clock,
     missing: &str,
-    wanted: fn(&WatchResponse) -> bool,
-) -> Result<(), Failure> {
+    wanted: impl Fn(&WatchResponse) -> bool,
+) -> Result<WatchResponse, Failure> {
     let until = clock.now() + WATCH_LIMIT;
     while let Some(response) = clock.timeout_at(until, watch.next()).await.transpose()?.flatten() {
+        let is_unwanted = response.watch_id >= FUTURE_WATCH && !response.created;
+        require(
+            !is_unwanted,
+            "a watch is notified before its start revision, or without having asked for it",
+        )?;
         if wanted(&response) {
-            return Ok(());
+            return Ok(response);
         }
     }
     Err(format!("a watch receives {missing}").into())

@@ -4,6 +4,8 @@ mod absence;
 mod admission;
 mod clients;
 mod faults;
+mod learners;
+mod operator;
 
 use super::{
     backend::ClientRequest,
@@ -16,7 +18,7 @@ use super::{
 };
 use checker::history::event::{Event as Line, What};
 use model::raft_invariants::Observer;
-use raft::{Body, NodeId, Role};
+use raft::{Body, Message, NodeId, Role};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use rustc_hash::FxHasher;
@@ -27,7 +29,7 @@ use server::{
 };
 use std::{
     cmp::Reverse,
-    collections::{BTreeMap, BTreeSet, BinaryHeap},
+    collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque},
     fmt::Write as _,
     hash::{Hash, Hasher},
     panic::{AssertUnwindSafe, catch_unwind},
@@ -74,6 +76,8 @@ enum Event {
     },
     /// A leader fault ends.
     Recover(usize, LeaderFault),
+    /// A joint membership has begun or ended at this leader.
+    JointChanged(usize),
 }
 
 struct Queued {
@@ -125,6 +129,14 @@ pub(super) struct World {
     armed_faults: BTreeSet<usize>,
     /// Members known to be leaders, with their terms.
     leaders: BTreeMap<usize, raft::Term>,
+    /// Members that never get a vote.
+    learners: Vec<usize>,
+    /// Whether the last leader that made a step had a joint membership.
+    is_joint: bool,
+    /// Whether an active alarm is wanted.
+    keeps_alarm: bool,
+    /// The latest messages of elections and transfers.
+    campaign_messages: VecDeque<Message>,
     healed: bool,
     observer: Observer,
     pub(super) operations: Box<dyn Operations>,
@@ -169,6 +181,10 @@ impl World {
             flushes_stuck_until: BTreeMap::new(),
             armed_faults: BTreeSet::new(),
             leaders: BTreeMap::new(),
+            learners: learners::lasting(plan),
+            is_joint: false,
+            keeps_alarm: false,
+            campaign_messages: VecDeque::new(),
             healed: false,
             observer: Observer::new(),
             operations,
@@ -268,6 +284,7 @@ impl World {
             | Event::FaultBegins(_)
             | Event::FaultEnds(_)
             | Event::PowerLoss { .. }
+            | Event::JointChanged(_)
             | Event::Recover(..) => None,
         };
         if let Some(held) = place.and_then(|at| self.paused.get_mut(&at)) {
@@ -289,6 +306,9 @@ impl World {
                 }
                 self.queue_in(TICK_US, Event::Tick(at, incarnation));
                 self.process_effects(at, effects);
+                if self.members[at].takes_part() {
+                    self.on_tick(at);
+                }
                 if self.members[at].has_left() {
                     self.retire(at);
                 }
@@ -310,7 +330,7 @@ impl World {
             }
             Event::ClientRequest(at, incarnation, ask) if self.members[at].incarnation == incarnation => {
                 self.hash_event(5, at);
-                self.members[at].on_request(*ask, &mut effects);
+                self.members[at].on_request(*ask, self.observer.committed(), &mut effects);
                 self.process_effects(at, effects);
             }
             // Clients of an earlier incarnation see that it has ended.
@@ -329,6 +349,7 @@ impl World {
             Event::FaultEnds(fault) => self.end_fault(fault),
             Event::PowerLoss { at, incarnation, down_us } => self.lose_power(at, incarnation, down_us),
             Event::Recover(at, leader_fault) => self.recover(at, leader_fault),
+            Event::JointChanged(at) => self.interrupt_change(at),
         }
     }
 
@@ -349,11 +370,14 @@ impl World {
             self.report_image(from, to, stored);
         }
         self.process_effects(to, effects);
+        if image && stored && self.plan.interrupts_installs {
+            self.interrupt_install(to);
+        }
     }
 
     /// Processes the visible effects of a member's step.
     fn process_effects(&mut self, at: usize, effects: Effects) {
-        let Effects { packets, applied, saving, has_new_image, stopped, violation } = effects;
+        let Effects { packets, applied, saving, has_new_image, reread, stopped, violation } = effects;
         let id = self.members[at].id;
         if let Some(text) = violation {
             self.violation.get_or_insert(text);
@@ -368,6 +392,15 @@ impl World {
                 let differ = digest.difference(&first).map(|part| format!("; the {part} differ"));
                 self.violation.get_or_insert(format!("{broken}{}", differ.unwrap_or_default()));
             }
+        }
+        if let Some((index, digest)) = reread
+            && let Some(part) = self.digests.get(&index.0).and_then(|first| digest.difference(first))
+        {
+            self.violation
+                .get_or_insert(format!("the image of {id} at entry {index} has other {part} than its state"));
+        }
+        if let Err(broken) = self.check_newcomers(at) {
+            self.violation.get_or_insert(broken);
         }
         if let Some(raft) = self.members[at].raft()
             && let Err(broken) = self.observer.saw(&raft.view())
@@ -445,6 +478,7 @@ impl World {
                 Body::Appended { .. } => self.on_moment(from, Moment::Acknowledges),
                 _ => {}
             }
+            self.remember(message);
         }
         let lost = !self.healed && self.rng.random_range(0..100) < self.plan.loss_percent;
         let may_double = matches!(packet, Packet::Peer(PeerMessage::Raft(_)));
@@ -521,11 +555,15 @@ impl World {
     }
 
     fn notice_leader(&mut self, at: usize) {
-        let raft = self.members[at].raft();
-        let Some(term) = raft.filter(|raft| raft.role() == Role::Leader).map(raft::Raft::term) else {
+        let Some(raft) = self.members[at].raft().filter(|raft| raft.role() == Role::Leader) else {
             self.leaders.remove(&at);
             return;
         };
+        let (term, is_joint) = (raft.term(), raft.membership().is_joint());
+        let was_joint = std::mem::replace(&mut self.is_joint, is_joint);
+        if is_joint != was_joint && self.plan.interrupts_changes {
+            self.queue_in(0, Event::JointChanged(at));
+        }
         if self.leaders.insert(at, term) != Some(term) {
             self.on_moment(at, Moment::Leads);
         }

@@ -221,6 +221,8 @@ where
         }
         if request.watch_id != 0 {
             let known = self.watches.contains_key(&request.watch_id);
+            #[cfg(feature = "plant")]
+            let known = known && !plant::is(Plant::WatchIdReused);
             return if known { Err(DUPLICATE_ID) } else { Ok(request.watch_id) };
         }
         while self.watches.contains_key(&self.next_id) {
@@ -378,6 +380,8 @@ where
         let prev_kv = watch.prev_kv;
         let limit = self.api.limits().max_message_bytes().min(self.hub.limits().fragment_bytes);
         let cut = watch.fragment && events.len() > 1;
+        #[cfg(feature = "plant")]
+        let cut = cut || events.len() > 1 && plant::is(Plant::FragmentsUnasked);
         let header = self.api.header(revision).unwrap_or_default();
         #[cfg(feature = "plant")]
         if plant::is(Plant::RevisionSplit) {
@@ -424,6 +428,8 @@ where
             return;
         }
         let reached = |watch: &Watch| watch.interest.next <= delivered + 1;
+        #[cfg(feature = "plant")]
+        let reached = |watch: &Watch| reached(watch) || due && plant::is(Plant::ProgressBeforeStart);
         if due {
             let mut ids = Vec::new();
             for (id, watch) in &mut self.watches {

@@ -6,7 +6,7 @@ use crate::{
 };
 use prost::{
     DecodeError, Message,
-    bytes::{Buf, BufMut},
+    bytes::{Buf, BufMut, Bytes},
     encoding::{self, DecodeContext, WireType},
 };
 use std::{borrow::Cow, sync::Arc};
@@ -32,10 +32,9 @@ pub(crate) struct Outgoing {
 const EVENTS: u32 = 11;
 
 impl Outgoing {
-    /// Converts the response to a plain message.
+    /// Converts the response to a plain message, by way of its encoding. So a simulation checks the bytes that clients get.
     pub(crate) fn to_message(&self) -> WatchResponse {
-        let event = |(block, at): &(Arc<Block>, u32)| block.events[*at as usize].event(self.prev_kv);
-        WatchResponse { events: self.events.iter().map(event).collect(), ..self.frame() }
+        WatchResponse::decode(Bytes::from(self.encode_to_vec())).expect("a response decodes")
     }
 
     /// Splits the events into fragments smaller than `bytes`, except that a single event may be larger.

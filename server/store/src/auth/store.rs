@@ -179,6 +179,10 @@ impl AuthStore {
             return Err(ApiError::InvalidAuthManagement);
         }
         self.roles.remove(name).ok_or(ApiError::RoleNotFound)?;
+        #[cfg(feature = "plant")]
+        if crate::plant::is(crate::plant::Plant::DeletedRoleStays) {
+            return Ok(true);
+        }
         for user in self.users.values_mut() {
             user.roles.remove(name);
         }

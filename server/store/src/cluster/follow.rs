@@ -28,6 +28,8 @@ pub fn change_to_propose(roster: &Roster, raft: &Raft) -> Option<MembershipChang
     let last = raft.last_index();
     let may_vote = |id: NodeId| {
         let matched = matched.get(&id).copied().unwrap_or_default();
+        #[cfg(feature = "plant")]
+        let matched = matched.max(LogIndex(crate::plant::is(crate::plant::Plant::UnstartedVotes).into()));
         matched > LogIndex::ZERO && last.0 - matched.0.min(last.0) <= VOTE_LAG_MAX
     };
     next_change(roster, membership, may_vote)

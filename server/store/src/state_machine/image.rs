@@ -89,10 +89,14 @@ impl StateMachine {
                 ..member
             })
             .collect();
+        let alarms = self.alarms.list(AlarmType::None);
+        #[cfg(feature = "plant")]
+        let alarms =
+            if crate::plant::is(crate::plant::Plant::ImageForgetsAlarms) { Vec::new() } else { alarms };
         ClusterState {
             members,
             removed: removed.collect(),
-            alarms: self.alarms.list(AlarmType::None),
+            alarms,
             auth: Some(self.auth.record()),
             downgrade: self.downgrade.clone(),
         }

@@ -1,12 +1,14 @@
 //! Snapshots of a member: writing, storing and sending them.
 
-use super::{Effects, Member, turn::step};
-use raft::SnapshotMeta;
+use super::{Effects, Member, digest::Digester, turn::step};
+use raft::{LogIndex, SnapshotMeta};
 use server::{
+    disk::Wal,
     node::{LoadError, load_image},
     replica::{Answers, Input},
     state_machine::{AppliedEffects, Image, StateMachine},
 };
+use std::path::Path;
 
 /// A snapshot that is read from the state while further entries are applied.
 pub(super) struct PendingImage {
@@ -39,6 +41,7 @@ impl Member {
         state.set_plant(self.plan.plant);
         let revision = state.kv().revision();
         *self.backend.state_mut() = state;
+        running.digester = Digester::default();
         self.backend.publish(AppliedEffects::default(), revision);
         running.image_policy.restart(meta.index);
         effects.has_new_image = true;
@@ -86,6 +89,26 @@ impl Member {
         effects.has_new_image = true;
         step(&mut running.replica, Input::SnapshotTaken { index, keep: self.plan.entries_kept }, effects);
         let _ = running.wal.release(oldest).remove();
+        if self.plan.rereads_images {
+            self.reread(index, oldest, effects);
+        }
+    }
+
+    /// Reads the new snapshot at `index`, and the log that the `oldest` one needs. A restart would read the older data
+    /// only if the newer were damaged. Errors are left to restarts: the run may have damaged the disk.
+    fn reread(&self, index: LogIndex, oldest: LogIndex, effects: &mut Effects) {
+        let Some(running) = &self.running else { return };
+        let state = load_image(&running.images, index, &self.roster).ok();
+        effects.reread = state.map(|state| (index, Digester::default().digest(&state)));
+        let dir = Path::new("/data/log");
+        let Ok((wal, log)) = Wal::open(self.files.copy_of(dir), dir, self.identity()) else {
+            return;
+        };
+        let first = log.entries.first().map_or(wal.next_index(), |entry| entry.index);
+        if first > oldest.max(log.installed).next() {
+            let gap = format!("{} keeps an image at entry {oldest}, but its log begins at {first}", self.id);
+            effects.violation.get_or_insert(gap);
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! A member's turns, in the order that the server's replica determines.
 
-use super::{Effects, Member, Packet, StateDigest, Task, image::chunks};
+use super::{Effects, Member, Packet, Task, image::chunks};
 use crate::backend::Reply;
 use raft::{Body, Entry, Message, Ready, Saved, SnapshotMeta};
 use server::{
@@ -74,6 +74,7 @@ impl Member {
         let Some(running) = &mut self.running else { return };
         step(&mut running.replica, Input::Persisted(mark), effects);
         let applied = running.applier.applied();
+        running.reads.assert_served_up_to(applied);
         step(&mut running.replica, Input::Applied(applied), effects);
         self.begin_image();
         self.continue_image(effects);
@@ -89,6 +90,11 @@ impl Member {
     }
 
     fn answer(&mut self, number: u64, reply: Result<Reply, ApiError>) {
+        match (&mut self.running, &reply) {
+            (Some(running), Ok(Reply::Serve)) => running.reads.serve(number, running.applier.applied()),
+            (Some(running), Err(_)) => running.reads.refuse(number),
+            (None, _) | (_, Ok(Reply::Applied(_))) => {}
+        }
         if let Some(at) = self.open_requests.iter().position(|open| *open == number) {
             self.open_requests.swap_remove(at);
             self.backend.reply(number, reply);
@@ -145,7 +151,7 @@ impl Host for Acting<'_> {
             state.record_events(backend.is_watched());
             running.applier.apply(&mut state, Batch::prepare(vec![entry.clone()]), &mut answers);
             let (news, revision) = (state.take_effects(), state.kv().revision());
-            self.effects.applied.push((entry, StateDigest::of(&state)));
+            self.effects.applied.push((entry, running.digester.digest(&state)));
             drop(state);
             backend.publish(news, revision);
         }
@@ -159,6 +165,7 @@ impl Host for Acting<'_> {
         let Some(running) = &mut self.member.running else { return };
         let mut answers = Answers::default();
         for decided in reads {
+            running.reads.decide(&decided);
             running.applier.wait(decided, &mut answers);
         }
         self.member.answer_all(answers);

@@ -1,9 +1,14 @@
 //! Takes a member away from a healthy cluster, and brings it back.
 
 use super::World;
+use crate::{member::Packet, time::Micros};
 use bytes::Bytes;
-use raft::{Role, StepError, Term};
+use raft::{Body, Message, Role, StepError, Term};
 use rand::RngExt as _;
+use server::replica::PeerMessage;
+
+/// Number of messages of elections and transfers that are kept.
+const CAMPAIGN_MESSAGES_MAX: usize = 64;
 
 impl World {
     /// The leader of the latest term, and that term.
@@ -15,6 +20,39 @@ impl World {
 
     pub(crate) fn leads(&self, at: usize) -> bool {
         self.members[at].raft().is_some_and(|raft| raft.role() == Role::Leader)
+    }
+
+    /// Keeps a message that was sent, if it belongs to an election or a transfer.
+    pub(super) fn remember(&mut self, message: &Message) {
+        if let Body::PreVote { .. }
+        | Body::PreVoteReply { .. }
+        | Body::Vote { .. }
+        | Body::VoteReply { .. }
+        | Body::TimeoutNow = message.body
+        {
+            self.campaign_messages.truncate(CAMPAIGN_MESSAGES_MAX - 1);
+            self.campaign_messages.push_front(message.clone());
+        }
+    }
+
+    /// Delivers the kept messages of the terms before `term` once more.
+    pub(crate) fn repeat_messages_before(&mut self, term: Term) {
+        for message in self.campaign_messages.clone().into_iter().rev().filter(|message| message.term < term)
+        {
+            let [from, to] = [message.from, message.to].map(|id| (id.0 - 1) as usize);
+            self.deliver(from, to, Packet::Peer(PeerMessage::Raft(message)));
+        }
+    }
+
+    /// Runs until a member has just sent a request for votes, at most until `until`.
+    pub(crate) fn run_until_campaign(&mut self, at: usize, until: Micros) {
+        let id = self.members[at].id;
+        self.campaign_messages.retain(|message| message.from != id);
+        while let Some(next) = self.next_at().filter(|next| *next <= until && self.violation.is_none())
+            && !self.campaign_messages.iter().any(|message| message.from == id)
+        {
+            self.run_until(next);
+        }
     }
 
     /// The term of a member, if it is up.

@@ -6,10 +6,10 @@ use crate::{
     disk::Part,
     faults::{FaultKind, LeaderFault, Moment},
     member::{Effects, Member},
-    time::Micros,
+    time::{Micros, SECOND, TICK_US},
 };
 use raft::Role;
-use rand::RngExt as _;
+use rand::{RngExt as _, seq::IndexedRandom as _};
 use server::{
     proto::internal::{MemberAdd, MemberPromote, MemberRemove, command::Request},
     replica::Input,
@@ -48,7 +48,9 @@ impl World {
             }
             FaultKind::Join { at, learner } => {
                 self.non_members.remove(&at);
-                self.start(at);
+                if self.plan.faults[fault].for_us == 0 {
+                    self.start(at);
+                }
                 let member_id = self.members[at].id.0;
                 let peer_urls = vec![format!("http://n{member_id}")];
                 self.change_roster(
@@ -85,6 +87,8 @@ impl World {
                 }
             }
             FaultKind::Transfer(to) => self.transfer(to),
+            FaultKind::Administration => self.administer(),
+            FaultKind::Alarm => self.raise_alarm(),
             FaultKind::RepeatedRestarts(at) => self.restart_again(at, fault),
             FaultKind::Blackout => everyone.for_each(|at| self.crash(at)),
             FaultKind::PowerLossAt { .. } => {
@@ -95,8 +99,7 @@ impl World {
 
     /// Asks the leader of the latest term to hand over to another member, which may be unreachable.
     pub(crate) fn transfer(&mut self, to: usize) {
-        let newest = self.leaders.iter().max_by_key(|(_, term)| **term).map(|(at, _)| *at);
-        if let Some(at) = newest.filter(|at| *at != to && !self.paused.contains_key(at)) {
+        if let Some(at) = self.working_leader().filter(|at| *at != to) {
             let mut effects = Effects::default();
             let to = self.members[to].id;
             self.members[at].input(Input::Transfer(to), &mut effects);
@@ -115,10 +118,15 @@ impl World {
     }
 
     /// Blocks all links between these members and the others.
-    pub(super) fn cut_off(&mut self, side: &[usize]) {
+    pub(crate) fn cut_off(&mut self, side: &[usize]) {
         for other in (0..self.members.len()).filter(|other| !side.contains(other)) {
             self.blocked_links.extend(side.iter().flat_map(|one| [(*one, other), (other, *one)]));
         }
+    }
+
+    pub(crate) fn cut_off_with_learners(&mut self, mut side: Vec<usize>) {
+        side.extend(&self.learners);
+        self.cut_off(&side);
     }
 
     /// Injects a leader fault at a member for a limited time.
@@ -129,8 +137,10 @@ impl World {
                 // A minority of the initial members may stay connected to it.
                 let nodes = self.plan.nodes as usize;
                 let with = if nodes < 5 { 0 } else { self.rng.random_range(0..nodes.div_ceil(2) - 1) };
-                let side: Vec<usize> = (0..=with).map(|offset| (at + offset) % self.members.len()).collect();
-                self.cut_off(&side);
+                self.cut_off_with_learners(
+                    (0..=with).map(|offset| (at + offset) % self.members.len()).collect(),
+                );
+                self.propose_blanks(at, self.plan.isolated_entries);
             }
             LeaderFault::Pause => {
                 self.paused.entry(at).or_default();
@@ -183,6 +193,34 @@ impl World {
         }
     }
 
+    /// Isolates a leader in the middle of a membership change, or asks it to hand over, possibly to a member that is out
+    /// of reach.
+    pub(super) fn interrupt_change(&mut self, leader: usize) {
+        let others: Vec<usize> = self.participants().into_iter().filter(|at| *at != leader).collect();
+        let Some(&to) = others.choose(&mut self.rng).filter(|_| !self.healed) else { return };
+        let for_us = self.plan.election_timeout_us();
+        match self.rng.random_range(0..3) {
+            0 => return self.inject(leader, LeaderFault::Isolation, for_us),
+            1 => {
+                self.block(leader, to);
+                self.queue_in(for_us, Event::Recover(to, LeaderFault::Isolation));
+            }
+            _ => {}
+        }
+        self.transfer(to);
+    }
+
+    /// A member that has just stored a snapshot may lose power. Its next start must complete the installation, and the
+    /// start after that shows whether it did.
+    pub(super) fn interrupt_install(&mut self, at: usize) {
+        if self.rng.random() {
+            let (incarnation, down_us) = (self.members[at].incarnation, TICK_US);
+            self.lose_power(at, incarnation, down_us);
+            let after = self.rng.random_range(SECOND / 4..SECOND);
+            self.queue_in(after, Event::PowerLoss { at, incarnation: incarnation + 1, down_us });
+        }
+    }
+
     /// A member loses power for a short time.
     pub(super) fn lose_power(&mut self, at: usize, incarnation: u64, down_us: Micros) {
         if !self.healed && self.members[at].incarnation == incarnation && self.members[at].is_up() {
@@ -203,9 +241,11 @@ impl World {
             | FaultKind::BitRot(at)
             | FaultKind::Misdirected(at)
             | FaultKind::DiskLost(at)
+            | FaultKind::Join { at, .. }
             | FaultKind::RepeatedRestarts(at) => self.start(at),
+            FaultKind::Alarm => self.keeps_alarm = false,
             FaultKind::Blackout => (0..self.members.len()).for_each(|at| self.start(at)),
-            FaultKind::Join { .. }
+            FaultKind::Administration
             | FaultKind::Promote(_)
             | FaultKind::Leave(_)
             | FaultKind::Leader(_)
@@ -250,6 +290,7 @@ impl World {
     /// Ends all faults permanently.
     pub(crate) fn heal(&mut self) {
         self.healed = true;
+        self.keeps_alarm = false;
         self.blocked_links.clear();
         self.extra_delay_us = 0;
         self.flushes_stuck_until.clear();
@@ -292,6 +333,7 @@ impl World {
             && leaders.len() == 1
             && leaders.first().is_some_and(|leader| members().any(|member| Some(member.id) == *leader))
             && self.membership_is_settled()
+            && !part.iter().any(|at| self.has_alarm(*at))
             && self.processes.iter().all(Process::is_free)
     }
 

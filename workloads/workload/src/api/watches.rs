@@ -69,7 +69,7 @@ impl Watches {
                 .collect(),
             prev_kv: watch.prev_kv,
             watch_id: watch.id,
-            fragment: watch.id % 2 == 1,
+            fragment: allows_fragments(&watch),
             progress_notify: false,
         };
         match &self.stream {
@@ -177,10 +177,16 @@ impl Followed {
         let is_open_ended = self.log.watch.keys.end.as_deref() == Some("\0");
         let is_recorded = |event: &Event| !is_open_ended || event.pair.key.starts_with(space.prefix());
         self.fragments.extend(response.events.iter().map(event).filter(is_recorded));
-        if !response.fragment && !self.fragments.is_empty() {
+        // A client that did not allow fragments takes each one for a whole response.
+        let is_fragment = response.fragment && allows_fragments(&self.log.watch);
+        if !is_fragment && !self.fragments.is_empty() {
             self.log.batches.push(std::mem::take(&mut self.fragments));
         }
     }
+}
+
+fn allows_fragments(watch: &Watch) -> bool {
+    watch.id % 2 == 1
 }
 
 fn event(event: &mvccpb::Event) -> Event {
