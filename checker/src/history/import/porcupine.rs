@@ -52,14 +52,21 @@ pub fn read(mut input: impl BufRead, path: &Path) -> Result<History, ReadError> 
             others += u64::from(!line.trim().is_empty());
             continue;
         };
-        let fields: Vec<&str> = text.split_whitespace().collect();
-        let what = event(&fields).map_err(|why| ReadError::new(path, number, ReadErrorKind::Foreign(why)))?;
+        let what =
+            event(&words(text)).map_err(|why| ReadError::new(path, number, ReadErrorKind::Foreign(why)))?;
         builder.push(number, Event { i, t: 0, what });
         i += 1;
     }
     let mut history = builder.finish();
     history.count_others("log lines without an event", others);
     Ok(history)
+}
+
+/// Splits a text at white space. Usual lines are split by bytes, which is faster than by characters.
+fn words(text: &str) -> Vec<&str> {
+    const VERTICAL_TAB: u8 = 0x0b;
+    let is_usual = text.bytes().fold(true, |all, byte| all & byte.is_ascii() & (byte != VERTICAL_TAB));
+    if is_usual { text.split_ascii_whitespace().collect() } else { text.split_whitespace().collect() }
 }
 
 fn event(fields: &[&str]) -> Result<What, String> {
