@@ -1,10 +1,11 @@
-//! The simulated world: virtual time, an event queue, and the network.
+//! The simulated world: virtual time, an event queue, and the members.
 
 mod absence;
 mod admission;
 mod clients;
 mod faults;
 mod learners;
+mod network;
 mod operator;
 
 use super::{
@@ -18,14 +19,14 @@ use super::{
 };
 use checker::history::event::{Event as Line, What};
 use model::raft_invariants::Observer;
-use raft::{Body, Message, NodeId, Role};
+use raft::{Message, NodeId, Role};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use rustc_hash::FxHasher;
 use serde_json::{Value, json};
 use server::{
     disk::OpenError,
-    replica::{Input, Outgoing, PeerMessage},
+    replica::{Input, Outgoing},
 };
 use std::{
     cmp::Reverse,
@@ -39,8 +40,6 @@ use workload::Operations;
 
 /// Timeout of operations on the healed cluster. Their outcome is unknown after it.
 const DEADLINE_US: Micros = 3 * SECOND;
-/// Maximum additional delay of a late message.
-const LATE_US: Micros = 2 * SECOND;
 /// Time within which a resumed member processes the events that arrived during its pause.
 const RESUME_US: Micros = 1_000;
 /// Maximum number of events per run. Fifteen thousand are usual; an endless exchange of messages would exceed any
@@ -353,28 +352,6 @@ impl World {
         }
     }
 
-    fn deliver(&mut self, from: usize, to: usize, packet: Packet) {
-        self.hash_event(2, to);
-        let image = matches!(packet, Packet::Image { .. });
-        // A transfer takes long, so its connection breaks more often than a message is lost.
-        let breaks = image && !self.healed && self.plan.loss_percent > 0 && self.rng.random_ratio(1, 4);
-        let cut = breaks || self.blocked_links.contains(&(from, to));
-        self.log(|| {
-            let fate = if cut { " (lost: the link is cut)" } else { "" };
-            format!("{}{fate}", diagram::arrow(from, to, &packet))
-        });
-        let mut effects = Effects::default();
-        let arrives = !cut && self.members[to].takes_part();
-        let stored = arrives && self.members[to].receive(NodeId(from as u64 + 1), packet, &mut effects);
-        if image {
-            self.report_image(from, to, stored);
-        }
-        self.process_effects(to, effects);
-        if image && stored && self.plan.interrupts_installs {
-            self.interrupt_install(to);
-        }
-    }
-
     /// Processes the visible effects of a member's step.
     fn process_effects(&mut self, at: usize, effects: Effects) {
         let Effects { packets, applied, saving, has_new_image, reread, stopped, violation } = effects;
@@ -436,12 +413,6 @@ impl World {
         }
     }
 
-    /// Tells the sender of an image whether it was stored.
-    fn report_image(&mut self, from: usize, to: usize, ok: bool) {
-        let (after, incarnation) = (self.delay(), self.members[from].incarnation);
-        self.queue_in(after, Event::Report { of: from, to, incarnation, ok });
-    }
-
     fn queue_requests(&mut self, member: usize) {
         let incarnation = self.members[member].incarnation;
         for ask in self.members[member].backend.take_requests() {
@@ -454,45 +425,6 @@ impl World {
         // Usually near the mean, and sometimes far above it.
         let base = self.rng.random_range(mean / 2..=mean * 3 / 2);
         if self.rng.random_bool(0.02) { base * 8 } else { base }
-    }
-
-    fn delay(&mut self) -> Micros {
-        let late = !self.healed && self.rng.random_range(0..100) < self.plan.late_percent;
-        let late_us = if late { self.rng.random_range(0..LATE_US) } else { 0 };
-        self.draw_duration(self.plan.delay_us) + self.extra_delay_us + late_us
-    }
-
-    fn send(&mut self, from: usize, to: usize, packet: Packet) {
-        if !self.may_send(from, to) {
-            if matches!(packet, Packet::Image { .. }) {
-                self.report_image(from, to, false);
-            }
-            return;
-        }
-        if let Packet::Peer(PeerMessage::Raft(message)) = &packet {
-            if let Err(broken) = self.observer.sent(message) {
-                self.violation.get_or_insert(broken.to_string());
-            }
-            match message.body {
-                Body::VoteReply { granted: true } => self.on_moment(from, Moment::Votes),
-                Body::Appended { .. } => self.on_moment(from, Moment::Acknowledges),
-                _ => {}
-            }
-            self.remember(message);
-        }
-        let lost = !self.healed && self.rng.random_range(0..100) < self.plan.loss_percent;
-        let may_double = matches!(packet, Packet::Peer(PeerMessage::Raft(_)));
-        let twice = !self.healed && may_double && self.rng.random_range(0..100) < self.plan.duplicate_percent;
-        let image = matches!(packet, Packet::Image { .. });
-        if lost && !image {
-            return;
-        }
-        if twice {
-            let after = self.delay() * 3;
-            self.queue_in(after, Event::Packet { from, to, packet: Box::new(packet.clone()) });
-        }
-        let after = self.delay();
-        self.queue_in(after, Event::Packet { from, to, packet: Box::new(packet) });
     }
 
     fn start(&mut self, at: usize) {
@@ -523,17 +455,6 @@ impl World {
                 } else {
                     self.violation.get_or_insert(format!("n{} cannot start again: {error}", at + 1));
                 }
-            }
-        }
-    }
-
-    /// Tells the members that their connections to one of them exist again, or were reset.
-    fn announce_connection(&mut self, at: usize, is_up: bool) {
-        let id = self.members[at].id;
-        for member in &mut self.members {
-            member.disconnected.retain(|peer| *peer != id);
-            if !is_up && self.plan.notices_disconnects {
-                member.disconnected.push(id);
             }
         }
     }

@@ -1,0 +1,96 @@
+//! The text of a plan.
+
+use super::Plan;
+use crate::time::SECOND;
+use server::watch::Limits;
+use std::fmt;
+
+impl fmt::Display for Plan {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(
+            f,
+            "seed {}: {} members, {} with {} clients at {} op/s for {} s, then healing",
+            self.seed,
+            self.nodes,
+            self.workload,
+            self.clients,
+            self.rate,
+            self.safety_us / SECOND
+        )?;
+        writeln!(f, "  clients wait {} ms for an answer", self.deadline_us / 1000)?;
+        writeln!(
+            f,
+            "  messages take {} us, {}% lost, {}% twice, {}% late; flushes take {} us; image every {} entries, {} \
+             kept; log window of {} bytes, segments of {}, image chunks of {}; {} versions freed per tick; at most {} \
+             requests wait for a leader; crashes {}",
+            self.delay_us,
+            self.loss_percent,
+            self.duplicate_percent,
+            self.late_percent,
+            self.flush_us,
+            self.snapshot_count,
+            self.entries_kept,
+            self.log_window_bytes,
+            self.segment_bytes,
+            self.chunk_bytes,
+            self.scrub,
+            self.parked_max,
+            if self.torn { "tear writes" } else { "lose what was not flushed" }
+        )?;
+        let raft::Config { election_ticks, heartbeat_ticks, pre_vote, check_quorum, .. } = self.core;
+        writeln!(
+            f,
+            "  elections after {election_ticks} ticks, heartbeats every {heartbeat_ticks}, ticks {}; pre-vote {}, \
+             check of the quorum {}; at most {} bytes and {} appends under way",
+            if self.simultaneous_ticks { "in step" } else { "as they come" },
+            if pre_vote { "on" } else { "off" },
+            if check_quorum { "on" } else { "off" },
+            self.core.max_append_bytes,
+            self.core.max_inflight,
+        )?;
+        writeln!(
+            f,
+            "  an image takes {} ticks; at most {} bytes are uncommitted, and {} leases expire at once; progress every {} \
+             ms; members notice that a peer is down: {}",
+            self.image_ticks,
+            self.core.max_uncommitted_bytes,
+            self.expire_max,
+            self.progress_us / 1000,
+            self.notices_disconnects,
+        )?;
+        writeln!(
+            f,
+            "  watchers stall for {} ms; an isolated leader appends {} entries; members probe reads: {}, read their \
+             images back: {}; faults interrupt membership changes: {}, and installations of images: {}; a member's own \
+             requests take at most {} ms",
+            self.stall_us / 1000,
+            self.isolated_entries,
+            self.probes_reads,
+            self.rereads_images,
+            self.interrupts_changes,
+            self.interrupts_installs,
+            self.request_us / 1000,
+        )?;
+        if self.watches != Limits::default() {
+            let Limits {
+                retained_bytes,
+                inbox_bytes,
+                queued_items,
+                queued_bytes,
+                merged_bytes,
+                history_bytes,
+                fragment_bytes,
+            } = self.watches;
+            writeln!(
+                f,
+                "  for watches at most {retained_bytes} bytes are held, {inbox_bytes} of them undistributed; a stream \
+                 queues {queued_items} items or {queued_bytes} bytes, merges up to {merged_bytes}, and reads \
+                 {history_bytes} of history at once; fragments have at most {fragment_bytes} bytes",
+            )?;
+        }
+        for (number, fault) in (1..).zip(&self.faults) {
+            writeln!(f, "  fault {number:>2}: {fault}")?;
+        }
+        Ok(())
+    }
+}
