@@ -104,12 +104,12 @@ impl Service {
             WatchCreateRequest { key: KEY.into(), progress_notify: true, ..WatchCreateRequest::default() };
         let mut watch = client.watch(create.clone()).await?;
         receive(&mut watch, &clock, "no creation", |response| response.created).await?;
-        try_watch_ids(&mut watch, &clock).await?;
-        // The end of another watch must not affect this one.
+        // The end of another watch must not affect this one, which is then the member's last.
         receive(&mut client.watch(create.clone()).await?, &clock, "no creation", |response| response.created)
             .await?;
         let put = client.put(PutRequest { key: KEY.into(), lease, ..PutRequest::default() }).await?;
         receive(&mut watch, &clock, "no event of a put", |response| !response.events.is_empty()).await?;
+        try_watch_ids(&mut watch, &clock).await?;
         if self.awaits_progress {
             receive(&mut watch, &clock, "no progress notification", |response| response.events.is_empty())
                 .await?;

@@ -34,7 +34,7 @@ fn a_leader_that_acknowledges_too_early_is_found() {
 }
 
 /// Classic mistakes: counting replicas to commit entries of earlier terms (Raft paper, figure 8), a vote that is not on
-/// disk, and a torn write accepted as complete. The first seeds are known to reveal them; others do too.
+/// disk, and a torn write accepted as complete.
 #[cfg(feature = "plant")]
 #[test]
 fn classic_raft_bugs_are_found() {
@@ -42,15 +42,15 @@ fn classic_raft_bugs_are_found() {
     let figure_8: fn(&mut Plan) = |plan| plan.core.mutation = Some(raft::Mutation::CommitsOldTerm);
     let forgotten_vote: fn(&mut Plan) = |plan| plan.core.mutation = Some(raft::Mutation::VoteNotPersisted);
     let torn_tail: fn(&mut Plan) = |plan| plan.plant = Some(Plant::TornTailAccepted);
-    for (name, mistake, first) in
-        [("figure 8", figure_8, 215), ("forgotten vote", forgotten_vote, 1), ("torn tail", torn_tail, 1)]
+    for (name, mistake) in
+        [("figure 8", figure_8), ("forgotten vote", forgotten_vote), ("torn tail", torn_tail)]
     {
-        let found = (first..first + 100).find_map(|seed| {
+        let found = (1..=100).find_map(|seed| {
             let mut plan = Plan::of(seed);
             mistake(&mut plan);
             run(&plan, false).failure.filter(|failure| failure.finder() == "invariants")
         });
-        assert!(found.is_some(), "{name}: a hundred seeds from {first} on, and nothing");
+        assert!(found.is_some(), "{name}: a hundred seeds, and nothing");
     }
 }
 

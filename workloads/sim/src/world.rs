@@ -128,6 +128,8 @@ pub(super) struct World {
     armed_faults: BTreeSet<usize>,
     /// Members known to be leaders, with their terms.
     leaders: BTreeMap<usize, raft::Term>,
+    /// The commit index with which the leader of each term began.
+    inherited_commits: BTreeMap<raft::Term, raft::LogIndex>,
     /// Members that never get a vote.
     learners: Vec<usize>,
     /// Whether the last leader that made a step had a joint membership.
@@ -180,6 +182,7 @@ impl World {
             flushes_stuck_until: BTreeMap::new(),
             armed_faults: BTreeSet::new(),
             leaders: BTreeMap::new(),
+            inherited_commits: BTreeMap::new(),
             learners: learners::lasting(plan),
             is_joint: false,
             keeps_alarm: false,
@@ -481,6 +484,14 @@ impl World {
             return;
         };
         let (term, is_joint) = (raft.term(), raft.membership().is_joint());
+        // Raft paper, section 5.4.2. The harm of figure 8 needs two more elections, so it is rarely seen.
+        let commit = raft.commit();
+        if raft.log().term_at(commit).is_some_and(|committed| committed < term)
+            && *self.inherited_commits.entry(term).or_insert(commit) < commit
+        {
+            let why = format!("n{} commits entry {commit} of an earlier term without one of its own", at + 1);
+            self.violation.get_or_insert(why);
+        }
         let was_joint = std::mem::replace(&mut self.is_joint, is_joint);
         if is_joint != was_joint && self.plan.interrupts_changes {
             self.queue_in(0, Event::JointChanged(at));

@@ -141,7 +141,6 @@ const ELSEWHERE: &[(&str, &str)] = &[
     // The server sends the membership of its state instead of the core's.
     ("image-forgets-membership", "golden script membership_comes_with_the_image"),
     ("image-checksum-ignored", "the disk's test an_image_cut_or_flipped_anywhere_is_refused"),
-    ("read-joins-round", "the replica's test a_read_during_a_round_waits_for_the_next_one"),
     ("expiry-of-earlier-term", "the replica's test a_former_leader_cannot_end_leases"),
 ];
 
