@@ -1,7 +1,12 @@
 //! Finds the process at the other end of a connection.
 
 use crate::NodeIndex;
-use std::{collections::BTreeMap, fs, net::SocketAddrV4};
+use std::{
+    collections::BTreeMap,
+    fs,
+    io::{BufRead as _, BufReader},
+    net::SocketAddrV4,
+};
 
 /// The node whose process has the socket bound to `client` and connected to `server`; `None` if it belongs to no node,
 /// or is already closed.
@@ -10,20 +15,19 @@ pub(super) fn owner(
     server: SocketAddrV4,
     processes: &BTreeMap<NodeIndex, u32>,
 ) -> Option<NodeIndex> {
-    let table = fs::read_to_string("/proc/net/tcp").ok()?;
-    let inode = socket_inode(&table, client, server)?;
+    let inode = socket_inode(client, server)?;
     let link = format!("socket:[{inode}]");
     processes.iter().find(|(_, pid)| has_open(**pid, &link)).map(|(&node, _)| node)
 }
 
 /// The inode of a socket, from the kernel's table. Each line describes a socket, with the addresses as hexadecimal
 /// words in the machine's byte order, and the inode in the tenth column. Source: proc(5), /proc/net/tcp.
-fn socket_inode(table: &str, local: SocketAddrV4, remote: SocketAddrV4) -> Option<u64> {
-    let (local, remote) = (hex(local), hex(remote));
-    let mut lines = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
-    let line = lines.find(|columns| columns.get(1) == Some(&&*local) && columns.get(2) == Some(&&*remote))?;
+fn socket_inode(local: SocketAddrV4, remote: SocketAddrV4) -> Option<u64> {
+    let addresses = format!(": {} {} ", hex(local), hex(remote));
+    let mut lines = BufReader::new(fs::File::open("/proc/net/tcp").ok()?).lines().map_while(Result::ok);
+    let line = lines.find(|line| line.contains(&addresses))?;
     // 0 stands for a socket that no longer belongs to a process.
-    line.get(9)?.parse().ok().filter(|&inode| inode != 0)
+    line.split_whitespace().nth(9)?.parse().ok().filter(|&inode| inode != 0)
 }
 
 fn hex(address: SocketAddrV4) -> String {

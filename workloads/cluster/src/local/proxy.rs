@@ -23,7 +23,7 @@ use tokio::{
     },
     process::Child,
     sync::watch,
-    task::JoinSet,
+    task::{JoinSet, spawn_blocking},
 };
 
 const ANY_PORT: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
@@ -149,17 +149,20 @@ async fn serve(
         };
         let SocketAddr::V4(from) = from else { continue };
         let probing = lock(&shared.probes).remove(&from.port());
-        let source = match probing {
-            Some(source) => Some((source, shared.responder)),
-            None => {
-                let processes = lock(&shared.processes).clone();
-                owner(from, proxy, &processes).map(|source| (source, SocketAddr::V4(target)))
-            }
-        };
-        // Connections from other processes belong to no link, and are dropped.
-        let Some((source, target)) = source else { continue };
         let shared = Arc::clone(&shared);
         connections.spawn(async move {
+            let (source, target) = match probing {
+                Some(source) => (source, shared.responder),
+                None => {
+                    // The search takes tens of milliseconds if the machine has many sockets, and the peers of a dead
+                    // node connect all the time. A probe that waited for their searches would time out.
+                    let processes = lock(&shared.processes).clone();
+                    let found = spawn_blocking(move || owner(from, proxy, &processes)).await;
+                    // Connections from other processes belong to no link, and are dropped.
+                    let Ok(Some(source)) = found else { return };
+                    (source, SocketAddr::V4(target))
+                }
+            };
             // Broken connections are normal here, and both ends notice them.
             let _ = carry(&shared, Link::new(source, node), stream, target).await;
         });
