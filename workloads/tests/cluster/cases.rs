@@ -238,7 +238,9 @@ pub(crate) fn crash() {
         let cluster = start(Kind::Local, 3, bench.dir()).await;
         let ProcessState::Running { pid } = cluster.state(N2).await else { panic!("n2 runs") };
         let own = nix::unistd::Pid::from_raw(i32::try_from(pid).expect("a process id"));
-        let plan = plan(1, "pause-leader", 3, 1);
+        let mut plan = plan(1, "pause-leader", 3, 1);
+        // The plan must not end before the process has, which may take a second on a busy machine.
+        plan.faults[0].start_ms = plan.time_limit_ms / 2;
         let stop = async {
             nix::sys::signal::kill(own, nix::sys::signal::Signal::SIGABRT).expect("our own child");
             let gone = async || matches!(cluster.state(N2).await, ProcessState::Exited { .. });
