@@ -174,4 +174,4 @@ impl<'a> Components<'a> {
 
 #[doc(hidden)]
 #[deprecated = "use `WalkRule`"]
-pub type Walks = WalkRule;
+pub use WalkRule as Walks;

@@ -32,4 +32,4 @@ pub use wrong::VersionAnomaly;
 
 #[doc(hidden)]
 #[deprecated = "use `VersionAnomaly`"]
-pub type Wrong = VersionAnomaly;
+pub use VersionAnomaly as Wrong;

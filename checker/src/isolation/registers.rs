@@ -477,7 +477,7 @@ impl Versions {
 
 #[doc(hidden)]
 #[deprecated = "use `RegisterAccess`"]
-pub type OnRegister = RegisterAccess;
+pub use RegisterAccess as OnRegister;
 #[doc(hidden)]
 #[deprecated = "use `RegisterVersion`"]
 pub type Written = RegisterVersion;

@@ -251,7 +251,7 @@ pub(crate) fn number(index: usize) -> u32 {
 
 #[doc(hidden)]
 #[deprecated = "use `ListAccess`"]
-pub type OnList = ListAccess;
+pub use ListAccess as OnList;
 
 #[cfg(test)]
 mod tests {

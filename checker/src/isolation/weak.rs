@@ -465,4 +465,4 @@ pub type Demand = RequiredOrder;
 pub type Judged = LevelResult;
 #[doc(hidden)]
 #[deprecated = "use `WeakLevel`"]
-pub type Weak = WeakLevel;
+pub use WeakLevel as Weak;

@@ -30,7 +30,7 @@ pub use trail::{LongestOrder, longest_order};
 pub type Border<State> = QuiescentState<State>;
 #[doc(hidden)]
 #[deprecated = "use `OnlineResult`"]
-pub type Found<Op, State> = OnlineResult<Op, State>;
+pub use OnlineResult as Found;
 #[doc(hidden)]
 #[deprecated = "use `LongestOrder`"]
 pub type Longest<State> = LongestOrder<State>;

@@ -486,4 +486,4 @@ impl ClusterOrder {
 
 #[doc(hidden)]
 #[deprecated = "use `RegisterEffect`"]
-pub type Did = RegisterEffect;
+pub use RegisterEffect as Did;

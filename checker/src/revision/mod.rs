@@ -37,7 +37,7 @@ pub use step::{Expectation, Step, StepRequest, from_kv, from_register, kv_reques
 
 #[doc(hidden)]
 #[deprecated = "use `StepRequest`"]
-pub type Asked<'a> = StepRequest<'a>;
+pub use StepRequest as Asked;
 #[doc(hidden)]
 #[deprecated = "use `OrderViolation`"]
 pub type Backwards = OrderViolation;
@@ -46,7 +46,7 @@ pub type Backwards = OrderViolation;
 pub type Beginning = InitialStore;
 #[doc(hidden)]
 #[deprecated = "use `Expectation`"]
-pub type Expect<'a> = Expectation<'a>;
+pub use Expectation as Expect;
 #[doc(hidden)]
 #[deprecated = "use `MisplacedCompaction`"]
 pub type Misplaced = MisplacedCompaction;
@@ -58,4 +58,4 @@ pub type Seen<'a> = ObservedWrite<'a>;
 pub type Twice = DuplicateRevision;
 #[doc(hidden)]
 #[deprecated = "use `Contradiction`"]
-pub type Wrong = Contradiction;
+pub use Contradiction as Wrong;

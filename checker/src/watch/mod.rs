@@ -50,7 +50,7 @@ pub fn judge(watch: &Watch<'_>, log: &Log<'_>) -> Vec<WatchViolation> {
 
 #[doc(hidden)]
 #[deprecated = "use `Change`"]
-pub type Act = Change;
+pub use Change as Act;
 #[doc(hidden)]
 #[deprecated = "use `WatchRequest`"]
 pub type Asked = WatchRequest;
@@ -65,4 +65,4 @@ pub type Past = PreviousState;
 pub type Seen = WatchOutcome;
 #[doc(hidden)]
 #[deprecated = "use `StopReason`"]
-pub type Stopped = StopReason;
+pub use StopReason as Stopped;

@@ -32,6 +32,7 @@ mod random_histories;
 mod recorded;
 mod refusals;
 mod register_transactions;
+mod renamed_enums;
 mod revisions;
 mod script;
 mod simulated_store;

@@ -50,4 +50,4 @@ pub use walk::{WalkReport, Walks};
 
 #[doc(hidden)]
 #[deprecated = "use `PropertyViolation`"]
-pub type Broken = PropertyViolation;
+pub use PropertyViolation as Broken;

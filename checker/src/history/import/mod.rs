@@ -35,4 +35,4 @@ pub use elements::{ElementError, Elements, Notation};
 
 #[doc(hidden)]
 #[deprecated = "use `ElementError`"]
-pub type Broken = ElementError;
+pub use ElementError as Broken;

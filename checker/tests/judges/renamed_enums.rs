@@ -1,0 +1,15 @@
+//! Programs that import the variants of an enum by its old name still compile.
+
+use checker::{
+    history::import::{Broken::Io, ElementError},
+    isolation::weak::{Weak::Causal, WeakLevel},
+    watch::{Act::Delete, Change, StopReason, Stopped::*},
+};
+
+#[test]
+fn variants_are_imported_through_old_names() {
+    assert!(matches!(Io(std::io::ErrorKind::NotFound.into()), ElementError::Io(_)));
+    assert_eq!(Causal, WeakLevel::Causal);
+    assert_eq!(Delete { key: "k".into() }, Change::Delete { key: "k".into() });
+    assert_eq!(Enough, StopReason::Enough);
+}
