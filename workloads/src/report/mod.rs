@@ -44,6 +44,7 @@ pub use folder::{PAGE, tell_ci, write_all};
 pub use html::html;
 pub use junit::{FILE as JUNIT, junit};
 pub use latency::Percentiles;
+pub(crate) use page::cut;
 pub use progress::{Progress, Tally, Watched};
 pub use results::{
     Anomaly, Check, Conclusion, Counts, FILE as RESULTS, FaultResult, NodeResult, Results, Run, VERSION,

@@ -2,8 +2,11 @@
 
 use crate::{
     cluster::{Crash, is_panic},
-    report::{Anomaly, Check, Conclusion},
+    report::{Anomaly, Check, Conclusion, cut},
 };
+
+/// Maximum length of the quoted reason of a crash. etcd writes its whole stack trace into the same line.
+const REASON_CHARS: usize = 300;
 
 /// Checks that every member's process ran until it was stopped. A server that exits by itself violates a guarantee, and
 /// its log usually tells which one: servers stop if their state is inconsistent. A member killed by SIGKILL is no
@@ -17,7 +20,7 @@ pub(super) fn members_stay_up(crashes: &[Crash], fills_disks: bool) -> Check {
             check.reasons.push(format!("{node} was killed, and not by this run: {status}"));
             continue;
         }
-        let words = last_words(log_tail);
+        let words = cut(&last_words(log_tail), REASON_CHARS);
         if !fills_disks && log_tail.to_ascii_lowercase().contains("no space left on device") {
             check.verdict = check.verdict.max(Conclusion::Unknown);
             check.reasons.push(format!(
@@ -50,6 +53,15 @@ fn last_words(log_tail: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn long_reason_is_cut_in_the_sentence_only() {
+        let log_tail = format!("fatal: {}", "frame ".repeat(500));
+        let crash = Crash { node: "n1".into(), status: "exit status: 1".into(), log_tail: log_tail.clone() };
+        let Anomaly { sentence, text, .. } = members_stay_up(&[crash], false).anomalies.remove(0);
+        assert!(sentence.contains("fatal: frame") && sentence.len() < 2 * REASON_CHARS, "{sentence}");
+        assert_eq!(text, log_tail);
+    }
 
     #[test]
     fn crashed_member_is_an_anomaly() {

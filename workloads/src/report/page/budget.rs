@@ -35,7 +35,7 @@ pub(super) fn json_bytes(text: &str) -> usize {
 }
 
 /// Cuts `text` to at most `chars` characters, and marks the cut with an ellipsis.
-pub(super) fn cut(text: &str, chars: usize) -> String {
+pub(crate) fn cut(text: &str, chars: usize) -> String {
     match text.char_indices().nth(chars) {
         Some((at, _)) => format!("{}…", &text[..at]),
         None => text.to_string(),

@@ -16,4 +16,5 @@ mod roles;
 mod stack;
 mod tables;
 
+pub(crate) use budget::cut;
 pub(super) use layout::page;
