@@ -2,7 +2,7 @@
 
 use crate::{
     raft::{Raft, RoleState},
-    ready::{Ready, Write},
+    ready::Ready,
     rename::Rename,
     rng::Rng,
     types::NodeId,
@@ -47,7 +47,7 @@ impl Ready {
     /// # Errors
     /// The later turn, unchanged, if it has something to write.
     pub fn join(&mut self, later: Ready) -> Result<(), Box<Ready>> {
-        if later.write != Write::default() {
+        if !later.write.is_empty() {
             return Err(Box::new(later));
         }
         for message in later.after_save {

@@ -106,6 +106,13 @@ impl Log {
         self.entries.range(self.offset(after)..self.offset(last))
     }
 
+    /// Copies the entries of [`range`](Self::range). In most turns there are none.
+    #[inline]
+    pub(crate) fn copy(&self, after: LogIndex, last: LogIndex) -> Vec<Entry> {
+        let entries = self.range(after, last);
+        if entries.len() == 0 { Vec::new() } else { entries.cloned().collect() }
+    }
+
     /// Consecutive entries beginning at `from`: as many as fit into `bytes_max`, but at least one if there is any.
     pub(crate) fn batch(&self, from: LogIndex, bytes_max: usize) -> Vec<Entry> {
         let after = LogIndex(from.0 - 1);

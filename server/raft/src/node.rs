@@ -391,7 +391,7 @@ impl Node {
         if self.delivered > self.log.last_index() {
             return Vec::new(); // Entries that were delivered too early have been truncated since.
         }
-        let committed = self.log.range(self.delivered, last).cloned().collect();
+        let committed = self.log.copy(self.delivered, last);
         self.delivered = last;
         committed
     }
@@ -400,7 +400,7 @@ impl Node {
         let last = self.log.last_index();
         let hard_state = self.hard_state();
         let install = self.outbox.install.take();
-        let entries: Vec<Entry> = self.log.range(self.writes.written, last).cloned().collect();
+        let entries = self.log.copy(self.writes.written, last);
         let before = self.writes.hard_state;
         let voted = (hard_state.term, hard_state.vote) != (before.term, before.vote);
         let must_sync = install.is_some() || !entries.is_empty() || voted;

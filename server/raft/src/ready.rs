@@ -26,6 +26,14 @@ pub struct Write {
     pub must_sync: bool,
 }
 
+impl Write {
+    /// Whether the turn leaves the disk alone.
+    pub fn is_empty(&self) -> bool {
+        let Write { install, entries, hard_state, must_sync } = self;
+        install.is_none() && entries.is_empty() && hard_state.is_none() && !must_sync
+    }
+}
+
 /// Identifies a turn for `Input::Persisted`: everything up to it is durable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Mark(pub(crate) u64);
@@ -110,12 +118,23 @@ impl Ready {
         &self.write
     }
 
+    /// Whether the turn has no output at all.
+    pub fn is_empty(&self) -> bool {
+        let Ready { messages, committed, reads, soft_state, write, after_save, mark: _ } = self;
+        messages.is_empty()
+            && committed.is_empty()
+            && reads.is_empty()
+            && soft_state.is_none()
+            && write.is_empty()
+            && after_save.is_empty()
+    }
+
     /// Makes the turn durable and releases its messages.
     ///
     /// # Errors
     /// The storage's error. Then no message may be sent, and the node must stop.
     pub fn save<S: Storage>(self, storage: &mut S) -> Result<Saved, S::Error> {
-        if self.write != Write::default() {
+        if !self.write.is_empty() {
             storage.save(&self.write)?;
         }
         Ok(Saved { messages: self.after_save, mark: self.mark })

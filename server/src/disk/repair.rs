@@ -103,7 +103,9 @@ fn untorn(bytes: &[u8], number: u64) -> Option<Record> {
 fn flushed(bytes: &[u8], bad: usize, seed: u32, number: u64) -> Option<usize> {
     // At most this many records fit in between. Limiting the numbers makes accidental matches rare.
     let numbers = number + 1..=number + ((bytes.len() - bad) / record::HEADER_BYTES) as u64;
-    (bad + 1..bytes.len()).find(|&at| {
+    // No record begins in the reserved zeros, which may be most of the segment.
+    let reserved: usize = bytes.rchunks(256).take_while(|chunk| is_zeros(chunk)).map(<[u8]>::len).sum();
+    (bad + 1..bytes.len() - reserved).find(|&at| {
         record::header(&bytes[at..]).is_some_and(|header| {
             let durable = header.durable as usize;
             numbers.contains(&header.number)

@@ -53,11 +53,8 @@ impl Header {
 
     /// The seed of its records' checksums.
     pub fn seed(&self) -> u32 {
-        let mut bytes = Vec::with_capacity(24);
-        for word in [self.identity.cluster, self.identity.node.0, self.seq] {
-            bytes.put_u64_le(word);
-        }
-        crc32c::crc32c(&bytes)
+        let words = [self.identity.cluster, self.identity.node.0, self.seq];
+        crc32c::crc32c(words.map(u64::to_le_bytes).as_flattened())
     }
 
     /// Reads the header of the segment `path`, which should have sequence number `seq`.

@@ -344,7 +344,7 @@ fn new_segment<F: Files>(
 ) -> Result<(F::File, u64), SaveError> {
     let path = dir.join(segment::name(header.seq));
     let temporary = path.with_extension("tmp");
-    let mut bytes = Vec::new();
+    let mut bytes = Vec::with_capacity(2 * segment::HEADER_BYTES);
     header.put(&mut bytes);
     record::put_checkpoint(&mut bytes, header.seed(), header.first_record, hard_state, installed);
     let mut file = files.create(&temporary).saving("create", || temporary.clone())?;

@@ -4,7 +4,7 @@ use super::{Outgoing, core::Turn, reads::Decided};
 use crate::error::ApiError;
 use raft::{
     message::Message,
-    ready::{Mark, Ready, Saved, Write},
+    ready::{Mark, Ready, Saved},
     types::{Entry, SnapshotMeta},
 };
 use std::mem;
@@ -47,6 +47,12 @@ pub struct Unsaved {
 }
 
 impl Turn {
+    /// Whether the host has nothing to do, as after most ticks.
+    pub fn is_empty(&self) -> bool {
+        let Turn { ready, outgoing, refused, reads, lost } = self;
+        ready.is_empty() && outgoing.is_empty() && refused.is_empty() && reads.is_empty() && lost.is_empty()
+    }
+
     /// Does everything that need not wait for the disk.
     pub fn begin(self, host: &mut impl Host) -> Unsaved {
         let Turn { mut ready, outgoing, refused, reads, lost } = self;
@@ -65,7 +71,7 @@ impl Turn {
 impl Unsaved {
     /// Whether the turn has anything to write.
     pub fn writes(&self) -> bool {
-        *self.ready.write() != Write::default()
+        !self.ready.write().is_empty()
     }
 
     /// Returns Raft's output, to simulate a write that is interrupted.

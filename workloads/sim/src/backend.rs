@@ -168,6 +168,11 @@ impl SimBackend {
         self.0.hub.publish(revision, news.events);
     }
 
+    /// Whether there are requests or messages to take.
+    pub(super) fn has_output(&self) -> bool {
+        self.0.requests.has_items() || self.0.outgoing.has_items()
+    }
+
     /// Takes the messages to peers that were queued since the last call.
     pub(super) fn take_outgoing(&self) -> Vec<Outgoing> {
         self.0.outgoing.take()

@@ -2,9 +2,10 @@
 
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
+use rustc_hash::FxHashMap;
 use server::disk::{AppendFile, Files};
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     io,
     path::Path,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -27,45 +28,45 @@ struct Disk {
     fail_append: bool,
 }
 
-/// A directory. A flush only handles the names that changed since the last one, because a log with a thousand segments
-/// is flushed a thousand times.
+/// A directory. Its operations take constant time, because a log with a thousand segments is flushed a thousand times.
 #[derive(Debug, Default)]
 struct Dir {
     /// Current names of files, with the index of each file's content.
-    names: BTreeMap<String, usize>,
-    /// Names that survive a power loss.
-    durable: BTreeMap<String, usize>,
-    /// Names that may differ between the two.
-    unflushed: BTreeSet<String>,
+    names: FxHashMap<String, usize>,
+    /// The names that changed since the last flush, each with the file that it had before, oldest first.
+    unflushed: Vec<(String, Option<usize>)>,
 }
 
 impl Dir {
-    /// Points a name to a file, or removes the name.
-    fn set(&mut self, name: &str, id: Option<usize>) {
-        match id {
+    /// Points a name to a file, or removes the name. Returns the file that had the name.
+    fn set(&mut self, name: &str, id: Option<usize>) -> Option<usize> {
+        let before = match id {
             Some(id) => self.names.insert(name.into(), id),
-            None => self.names.remove(name),
+            None => Some(self.names.remove(name)?),
         };
-        self.unflushed.insert(name.into());
+        self.unflushed.push((name.into(), before));
+        before
     }
 
     fn flush(&mut self) {
-        for name in std::mem::take(&mut self.unflushed) {
-            match self.names.get(&name) {
-                Some(id) => self.durable.insert(name, *id),
-                None => self.durable.remove(&name),
+        self.unflushed.clear();
+    }
+
+    /// Restores the names of the last flush.
+    fn forget(&mut self) {
+        while let Some((name, before)) = self.unflushed.pop() {
+            match before {
+                Some(id) => self.names.insert(name, id),
+                None => self.names.remove(&name),
             };
         }
     }
 
-    /// Restores the durable names.
-    fn forget(&mut self) {
-        for name in std::mem::take(&mut self.unflushed) {
-            match self.durable.get(&name) {
-                Some(id) => self.names.insert(name, *id),
-                None => self.names.remove(&name),
-            };
-        }
+    /// The files in the order of their names. The order of a hash map must not decide anything.
+    fn sorted(&self) -> Vec<(&str, usize)> {
+        let mut files = Vec::from_iter(self.names.iter().map(|(name, id)| (name.as_str(), *id)));
+        files.sort_unstable();
+        files
     }
 }
 
@@ -82,6 +83,12 @@ struct Content {
 }
 
 impl Content {
+    fn read(&self) -> Vec<u8> {
+        let mut bytes = vec![0; self.reserved.max(self.bytes.len())];
+        bytes[..self.bytes.len()].copy_from_slice(&self.bytes);
+        bytes
+    }
+
     fn append(&mut self, bytes: &[u8]) {
         self.flushed_before.get_or_insert(self.flushed);
         self.bytes.extend_from_slice(bytes);
@@ -145,12 +152,16 @@ impl SimFiles {
 
     /// Returns another disk with the files of one directory.
     pub(super) fn copy_of(&self, dir: &Path) -> SimFiles {
-        let copy = SimFiles::default();
-        for path in self.list(dir).into_iter().flatten().map(|name| dir.join(name)) {
-            let copied = self.read(&path).and_then(|bytes| copy.create(&path)?.append(&bytes));
-            copied.expect("a listed file exists, and a new disk does not fail");
+        let (disk, mut copy) = (self.disk(), Disk::default());
+        if let Some((path, dir)) = dir.to_str().and_then(|path| disk.dirs.get_key_value(path)) {
+            let mut names = dir.names.clone();
+            for id in names.values_mut() {
+                copy.contents.push(Content { bytes: disk.contents[*id].read(), ..Content::default() });
+                *id = copy.contents.len() - 1;
+            }
+            copy.dirs.insert(path.clone(), Dir { names, unflushed: Vec::new() });
         }
-        copy
+        SimFiles(Arc::new(Mutex::new(copy)))
     }
 
     /// Makes every flush fail from now on.
@@ -231,8 +242,8 @@ impl SimFiles {
     ) -> bool {
         let mut disk = self.disk();
         let named = disk.dirs.iter().flat_map(|(path, dir)| {
-            let inside = dir.names.iter().filter(|(name, _)| part.has(path, name));
-            inside.map(|(_, id)| *id)
+            let inside = dir.sorted().into_iter().filter(|(name, _)| part.has(path, name));
+            inside.map(|(_, id)| id)
         });
         let files: Vec<usize> = named.filter(|id| part.reach(&disk.contents[*id]) >= least).collect();
         if files.is_empty() {
@@ -255,15 +266,19 @@ impl Disk {
         dir.and_then(|dir| dir.names.get(name)).copied().ok_or(io::ErrorKind::NotFound.into())
     }
 
-    /// Points a path to a file, or removes the path.
-    fn set(&mut self, path: &Path, id: Option<usize>) -> io::Result<()> {
+    fn link(&mut self, path: &Path, id: usize) -> io::Result<()> {
         let (dir, name) = split(path)?;
-        if !self.dirs.contains_key(dir) {
-            self.dirs.insert(dir.into(), Dir::default());
-        }
-        let dir = self.dirs.get_mut(dir).ok_or(io::ErrorKind::NotFound)?;
-        dir.set(name, id);
+        match self.dirs.get_mut(dir) {
+            Some(dir) => dir.set(name, Some(id)),
+            None => self.dirs.entry(dir.into()).or_default().set(name, Some(id)),
+        };
         Ok(())
+    }
+
+    /// Removes a path, and returns its file.
+    fn unlink(&mut self, path: &Path) -> io::Result<usize> {
+        let (dir, name) = split(path)?;
+        self.dirs.get_mut(dir).and_then(|dir| dir.set(name, None)).ok_or(io::ErrorKind::NotFound.into())
     }
 }
 
@@ -283,7 +298,7 @@ impl Files for SimFiles {
     fn create(&self, path: &Path) -> io::Result<SimFile> {
         let mut disk = self.disk();
         let id = disk.contents.len();
-        disk.set(path, Some(id))?;
+        disk.link(path, id)?;
         disk.contents.push(Content::default());
         Ok(SimFile(self.clone(), id))
     }
@@ -300,15 +315,13 @@ impl Files for SimFiles {
 
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
         let disk = self.disk();
-        let content = &disk.contents[disk.id(path)?];
-        let mut bytes = content.bytes.clone();
-        bytes.resize(content.reserved.max(bytes.len()), 0);
-        Ok(bytes)
+        Ok(disk.contents[disk.id(path)?].read())
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
         let disk = self.disk();
-        Ok(disk.dirs.get(text(dir)?).map(|dir| dir.names.keys().cloned().collect()).unwrap_or_default())
+        let files = disk.dirs.get(text(dir)?).map(Dir::sorted).unwrap_or_default();
+        Ok(files.into_iter().map(|(name, _)| name.into()).collect())
     }
 
     fn create_dir(&self, _: &Path) -> io::Result<()> {
@@ -317,15 +330,12 @@ impl Files for SimFiles {
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         let mut disk = self.disk();
-        let id = disk.id(from)?;
-        disk.set(from, None)?;
-        disk.set(to, Some(id))
+        let id = disk.unlink(from)?;
+        disk.link(to, id)
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        let mut disk = self.disk();
-        disk.id(path)?;
-        disk.set(path, None)
+        self.disk().unlink(path).map(drop)
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {

@@ -24,8 +24,12 @@ impl<T> Mailbox<T> {
         self.has_items.store(true, Relaxed);
     }
 
+    pub(super) fn has_items(&self) -> bool {
+        self.has_items.load(Relaxed)
+    }
+
     pub(super) fn take(&self) -> Vec<T> {
-        if !self.has_items.load(Relaxed) {
+        if !self.has_items() {
             return Vec::new();
         }
         self.has_items.store(false, Relaxed);

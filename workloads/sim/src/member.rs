@@ -112,6 +112,7 @@ struct Running {
     images: Images<SimFiles>,
     /// The turn that is being written to the disk.
     unsaved: Option<Unsaved>,
+    /// Inputs that arrived during that write.
     inbox: Vec<Input>,
     image_policy: ImagePolicy,
     image: Option<image::PendingImage>,
@@ -344,27 +345,6 @@ impl Member {
                 }
                 stored
             }
-        }
-    }
-
-    /// Processes an input, either now or when the disk is idle.
-    pub(super) fn input(&mut self, input: Input, effects: &mut Effects) {
-        let Some(running) = &mut self.running else { return };
-        if matches!(input, Input::Tick) && running.inbox.iter().any(|input| matches!(input, Input::Tick)) {
-            return; // Time that the member slept through does not count twice.
-        }
-        running.inbox.push(input);
-        if running.unsaved.is_none() {
-            self.process_inbox(effects);
-        }
-    }
-
-    /// Continues after the disk has finished a write.
-    pub(super) fn saved(&mut self, effects: &mut Effects) {
-        let Some(unsaved) = self.running.as_mut().and_then(|running| running.unsaved.take()) else { return };
-        self.finish(unsaved, effects);
-        if effects.stopped.is_none() {
-            self.process_inbox(effects);
         }
     }
 

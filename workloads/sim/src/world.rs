@@ -410,6 +410,9 @@ impl World {
 
     /// Processes the requests and the peer messages of a member's background tasks.
     fn process_background_output(&mut self, at: usize) {
+        if !self.members[at].backend.has_output() {
+            return;
+        }
         self.queue_requests(at);
         for Outgoing { to, message } in self.members[at].backend.take_outgoing() {
             self.send(at, (to.0 - 1) as usize, Packet::Peer(message));

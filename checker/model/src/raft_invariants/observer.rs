@@ -132,6 +132,9 @@ impl Observer {
         }
         let newest = self.committed();
         let judged = self.judged.insert(node.term, newest).unwrap_or(LogIndex::ZERO);
+        if judged == newest {
+            return Ok(());
+        }
         let base = node.log.base_index().max(judged);
         for (index, known) in self.committed.range(base.next()..) {
             if known.in_term < node.term && node.log.term_at(*index) != Some(known.term) {

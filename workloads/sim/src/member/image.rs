@@ -65,7 +65,7 @@ impl Member {
 
     /// Reads one more chunk of the snapshot. When its time is over, reads the rest and writes it.
     pub(super) fn continue_image(&mut self, effects: &mut Effects) {
-        let Some(running) = &mut self.running else { return };
+        let Some(running) = self.running.as_mut().filter(|running| running.image.is_some()) else { return };
         let state = self.backend.state();
         // A snapshot from a peer may have replaced the state.
         let Some(mut pending) = running.image.take().filter(|pending| state.owns(&pending.image)) else {

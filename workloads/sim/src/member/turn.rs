@@ -1,6 +1,6 @@
 //! A member's turns, in the order that the server's replica determines.
 
-use super::{Effects, Member, Packet, Task, image::chunks};
+use super::{Effects, Member, Packet, Running, Task, image::chunks};
 use crate::backend::Reply;
 use raft::{Body, Entry, Message, Ready, Saved, SnapshotMeta};
 use server::{
@@ -13,48 +13,73 @@ use server::{
 const SCAN_TICKS: u64 = 5;
 
 impl Member {
-    /// Processes turns until there is no more work, or the disk is busy.
-    pub(super) fn process_inbox(&mut self, effects: &mut Effects) {
-        let mut first = true;
-        loop {
-            let Some(running) = &mut self.running else { return };
-            if running.unsaved.is_some() || effects.stopped.is_some() {
-                return;
-            }
-            let mut inbox = std::mem::take(&mut running.inbox);
-            for input in inbox.drain(..) {
-                first = true;
-                if matches!(input, Input::Tick) {
-                    self.backend.state_mut().scrub(self.plan.scrub);
-                    running.ticks += 1;
-                    if running.ticks.is_multiple_of(SCAN_TICKS) && running.revocation.is_none() {
-                        let backend = self.backend.clone();
-                        running.revocation = office::expired(&backend)
-                            .map(|expired| Box::pin(async move { expired.end(&backend).await }) as Task);
-                    }
-                }
-                let ticks = matches!(input, Input::Tick);
-                step(&mut running.replica, input, effects);
-                let change = ticks.then(|| {
-                    cluster::change_to_propose(self.backend.state().roster(), running.replica.raft())
-                });
-                if let Some(change) = change.flatten() {
-                    step(&mut running.replica, Input::Change(change), effects);
-                }
-            }
-            // No input arrived in the meantime, so the buffer can be reused.
-            running.inbox = inbox;
-            if !first && !running.replica.has_turn() {
-                return;
-            }
-            first = false;
+    /// Processes an input, either now or when the disk is idle.
+    pub(crate) fn input(&mut self, input: Input, effects: &mut Effects) {
+        let Some(running) = self.running.as_mut().filter(|_| effects.stopped.is_none()) else { return };
+        let is_tick = |input: &Input| matches!(input, Input::Tick);
+        if running.unsaved.is_none() {
+            self.feed(input, effects);
+            self.take_turns(effects);
+        } else if !is_tick(&input) || !running.inbox.iter().any(is_tick) {
+            // Time that the member slept through does not count twice.
+            running.inbox.push(input);
+        }
+    }
+
+    /// Continues after the disk has finished a write.
+    pub(crate) fn saved(&mut self, effects: &mut Effects) {
+        let Some(running) = &mut self.running else { return };
+        let Some(unsaved) = running.unsaved.take() else { return };
+        let inbox = std::mem::take(&mut running.inbox);
+        self.finish(unsaved, effects);
+        if effects.stopped.is_none() {
+            inbox.into_iter().for_each(|input| self.feed(input, effects));
+            self.take_turns(effects);
+        }
+    }
+
+    fn feed(&mut self, input: Input, effects: &mut Effects) {
+        match (&mut self.running, input) {
+            (Some(_), Input::Tick) => self.tick(effects),
+            (Some(running), input) => step(&mut running.replica, input, effects),
+            (None, _) => {}
+        }
+    }
+
+    fn tick(&mut self, effects: &mut Effects) {
+        let Some(running) = &mut self.running else { return };
+        self.backend.state_mut().scrub(self.plan.scrub);
+        running.ticks += 1;
+        if running.ticks.is_multiple_of(SCAN_TICKS) && running.revocation.is_none() {
+            running.revocation = office::expired(&self.backend).map(|expired| {
+                let backend = self.backend.clone();
+                Box::pin(async move { expired.end(&backend).await }) as Task
+            });
+        }
+        step(&mut running.replica, Input::Tick, effects);
+        let change = cluster::change_to_propose(self.backend.state().roster(), running.replica.raft());
+        if let Some(change) = change {
+            step(&mut running.replica, Input::Change(change), effects);
+        }
+    }
+
+    /// Takes turns until there is no more work, or the disk is busy. At least one: reads may wait even if Raft has no
+    /// output.
+    fn take_turns(&mut self, effects: &mut Effects) {
+        let has_turn = |running: &Running| running.unsaved.is_none() && running.replica.has_turn();
+        self.turn(effects);
+        while effects.stopped.is_none() && self.running.as_ref().is_some_and(has_turn) {
             self.turn(effects);
         }
     }
 
     fn turn(&mut self, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
-        let unsaved = running.replica.turn().begin(&mut Acting { member: self, effects });
+        let turn = running.replica.turn();
+        if turn.is_empty() {
+            return self.end_turn(effects);
+        }
+        let unsaved = turn.begin(&mut Acting { member: self, effects });
         if !unsaved.writes() {
             self.finish(unsaved, effects);
         } else if let Some(running) = &mut self.running {
@@ -63,7 +88,7 @@ impl Member {
         }
     }
 
-    pub(super) fn finish(&mut self, unsaved: Unsaved, effects: &mut Effects) {
+    fn finish(&mut self, unsaved: Unsaved, effects: &mut Effects) {
         let mark = match unsaved.finish(&mut Acting { member: self, effects }) {
             Ok(mark) => mark,
             Err(why) => {
@@ -73,14 +98,21 @@ impl Member {
         };
         let Some(running) = &mut self.running else { return };
         step(&mut running.replica, Input::Persisted(mark), effects);
-        let applied = running.applier.applied();
-        running.reads.assert_served_up_to(applied);
-        step(&mut running.replica, Input::Applied(applied), effects);
+        step(&mut running.replica, Input::Applied(running.applier.applied()), effects);
+        self.end_turn(effects);
+    }
+
+    fn end_turn(&mut self, effects: &mut Effects) {
+        let Some(running) = &self.running else { return };
+        running.reads.assert_served_up_to(running.applier.applied());
         self.begin_image();
         self.continue_image(effects);
     }
 
     pub(super) fn answer_all(&mut self, answers: Answers) {
+        if answers.outcomes.is_empty() && answers.reads.is_empty() {
+            return;
+        }
         for (number, outcome) in answers.outcomes {
             self.answer(number, outcome.map(Reply::Applied));
         }
@@ -112,6 +144,9 @@ impl Host for Acting<'_> {
     type Error = String;
 
     fn send(&mut self, messages: Vec<Message>, outgoing: Vec<Outgoing>) {
+        if messages.is_empty() && outgoing.is_empty() {
+            return;
+        }
         let Some(running) = &mut self.member.running else { return };
         for mut message in messages {
             let to = message.to;
