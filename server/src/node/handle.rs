@@ -27,7 +27,7 @@ use std::{
     io,
     ops::Deref,
     sync::{Arc, atomic::Ordering::Relaxed},
-    time::Instant,
+    time::{Duration, Instant},
 };
 use tokio::sync::{oneshot, watch};
 
@@ -106,6 +106,35 @@ impl Node {
         self.0.next_number.fetch_add(1, Relaxed)
     }
 
+    /// Proposes a command of at most `bytes_max` bytes, and waits for its outcome.
+    pub(super) async fn propose_within(
+        &self,
+        request: Request,
+        principal: Principal,
+        bytes_max: usize,
+        timeout: Duration,
+    ) -> Result<Response, ApiError> {
+        let shared = &self.0;
+        let number = self.number();
+        let origin = shared.options.id.0;
+        let command = Command { origin, epoch: shared.epoch, number, ..replica::command(request, principal) };
+        let command = Bytes::from(command.encode_to_vec());
+        if command.len() > bytes_max {
+            return Err(ApiError::RequestTooLarge);
+        }
+        let status = shared.status.get(&shared.options);
+        if status.committed.0.saturating_sub(status.applied.0) > UNAPPLIED_MAX {
+            return Err(ApiError::TooManyRequests);
+        }
+        let pending = PendingCount::new(&shared.metrics);
+        let (sender, receiver) = oneshot::channel();
+        let weight = command.len();
+        let input = Input::Propose { number, command };
+        let result = self.wait(number, Waiter::Proposal(sender), receiver, input, weight, timeout).await;
+        pending.done(&result);
+        result
+    }
+
     /// Queues a request for the Raft thread and waits for its outcome.
     async fn wait<T>(
         &self,
@@ -114,6 +143,7 @@ impl Node {
         receiver: oneshot::Receiver<Result<T, ApiError>>,
         input: Input,
         weight: usize,
+        timeout: Duration,
     ) -> Result<T, ApiError> {
         let shared = &self.0;
         if shared.stopping.load(Relaxed) {
@@ -125,7 +155,7 @@ impl Node {
         if shared.offer(input, weight, QUEUED_BYTES_MAX).is_err() {
             return Err(ApiError::TooManyRequests);
         }
-        match tokio::time::timeout(shared.options.request_timeout, receiver).await {
+        match tokio::time::timeout(timeout, receiver).await {
             Ok(Ok(outcome)) => {
                 guard.answered = true;
                 outcome
@@ -138,25 +168,8 @@ impl Node {
 
 impl Backend for Node {
     async fn propose_as(&self, request: Request, principal: Principal) -> Result<Response, ApiError> {
-        let shared = &self.0;
-        let number = self.number();
-        let origin = shared.options.id.0;
-        let command = Command { origin, epoch: shared.epoch, number, ..replica::command(request, principal) };
-        let command = Bytes::from(command.encode_to_vec());
-        if command.len() > shared.options.max_request_bytes {
-            return Err(ApiError::RequestTooLarge);
-        }
-        let status = shared.status.get(&shared.options);
-        if status.committed.0.saturating_sub(status.applied.0) > UNAPPLIED_MAX {
-            return Err(ApiError::TooManyRequests);
-        }
-        let pending = PendingCount::new(&shared.metrics);
-        let (sender, receiver) = oneshot::channel();
-        let weight = command.len();
-        let input = Input::Propose { number, command };
-        let result = self.wait(number, Waiter::Proposal(sender), receiver, input, weight).await;
-        pending.done(&result);
-        result
+        let options = &self.0.options;
+        self.propose_within(request, principal, options.max_request_bytes, options.request_timeout).await
     }
 
     async fn read_index(&self) -> Result<(), ApiError> {
@@ -166,7 +179,8 @@ impl Backend for Node {
         }
         let number = self.number();
         let (sender, receiver) = oneshot::channel();
-        let result = self.wait(number, Waiter::Read(sender), receiver, Input::Read { number }, 0).await;
+        let (input, timeout) = (Input::Read { number }, self.0.options.request_timeout);
+        let result = self.wait(number, Waiter::Read(sender), receiver, input, 0, timeout).await;
         if result.is_err() {
             self.0.metrics.read_indexes_failed.inc();
         }

@@ -11,6 +11,7 @@ use super::{
     shared_leases::{LeaseQuestion, SharedLeases},
 };
 use crate::{
+    auth::Principal,
     backend::{Backend as _, LeaseTime},
     error::ApiError,
     lease::Lessor,
@@ -136,7 +137,7 @@ impl Office for Node {
 
     async fn replicate(&self, request: Request) -> Result<(), ApiError> {
         let expired = if let Request::LeaseExpire(expire) = &request { expire.ids.len() } else { 0 };
-        self.propose(request).await?;
+        self.propose_within(request, Principal::Server, usize::MAX, Duration::MAX).await?;
         self.0.metrics.leases_expired.add(expired as u64);
         Ok(())
     }

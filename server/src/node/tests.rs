@@ -39,6 +39,7 @@ struct Cluster {
     roster: Roster,
     members: Vec<Member>,
     snapshot_count: u64,
+    max_request_bytes: usize,
     #[cfg(feature = "plant")]
     plant: Option<crate::plant::Plant>,
 }
@@ -62,6 +63,7 @@ impl Cluster {
             roster,
             members,
             snapshot_count,
+            max_request_bytes: 1 << 20,
             #[cfg(feature = "plant")]
             plant: None,
         };
@@ -88,7 +90,7 @@ impl Cluster {
             election: Duration::from_millis(300),
             snapshot_count: self.snapshot_count,
             catch_up_entries: 10,
-            max_request_bytes: 1 << 20,
+            max_request_bytes: self.max_request_bytes,
             peer_tls: None,
             election_head_start: true,
             trace: None,

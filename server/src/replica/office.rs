@@ -6,9 +6,11 @@ use crate::{
     lease::{LeaseTime, Lessor, Renewal},
     proto::internal::{LeaseAnswer, LeaseExpire, LeaseQuery, LeaseTime as WireTime, command::Request},
 };
+use futures_util::future::{Either, select};
 use raft::types::{NodeId, Term};
 use std::{
     future::Future,
+    pin::pin,
     time::{Duration, Instant},
 };
 
@@ -35,7 +37,8 @@ pub trait Office: Sync {
     /// Returns once a majority has confirmed that this member still led after the call.
     fn confirm(&self) -> impl Future<Output = Result<(), ApiError>> + Send;
 
-    /// Replicates a command on behalf of the server.
+    /// Replicates a command on behalf of the server, without the timeout and the size limit of clients' requests. May never
+    /// return if this member loses its leadership.
     fn replicate(&self, request: Request) -> impl Future<Output = Result<(), ApiError>> + Send;
 
     /// Waits for a moment.
@@ -80,19 +83,19 @@ impl Expired {
         let Expired { term, mut ids } = self;
         while !ids.is_empty() {
             let expire = LeaseExpire { term: term.0, ids: ids.clone() };
-            match office.replicate(Request::LeaseExpire(expire)).await {
+            // No timeout: a leader either refuses the command or appends it. Until then the leases must neither be
+            // renewed nor be revoked by a second command, which could hit new leases with the same ids.
+            let revocation = office.replicate(Request::LeaseExpire(expire));
+            let outcome = match select(pin!(revocation), pin!(term_ends(office, term))).await {
+                Either::Left((outcome, _)) => outcome,
+                Either::Right(_) => Err(ApiError::LeaderChanged),
+            };
+            match outcome {
                 Ok(()) => tracing::debug!(leases = ids.len(), "leases ran out"),
-                // The command was certainly not proposed.
-                Err(ApiError::NoLeader | ApiError::TooManyRequests) => {
-                    office.lessor(|lessor| lessor.give_back(&ids));
-                    return;
-                }
-                // The outcome is unknown: as long as this member leads, the leases may still be revoked, so they must
-                // not be renewed.
-                Err(error) => {
-                    tracing::debug!(?error, leases = ids.len(), "cannot tell whether leases were ended");
-                    return;
-                }
+                // The outcome is unknown. The next leader restarts the leases that are left.
+                Err(ApiError::LeaderChanged | ApiError::Stopped | ApiError::Timeout) => return,
+                // The command was refused.
+                Err(_) => return office.lessor(|lessor| lessor.give_back(&ids)),
             }
             // There may be more expired leases than one command can revoke.
             let full = ids.len() == office.expire_max() && office.leading() == Some(term);
@@ -108,6 +111,11 @@ impl Expired {
             }
         }
     }
+}
+
+/// Returns once this member no longer leads `term`, or stops.
+async fn term_ends<O: Office>(office: &O, term: Term) {
+    while office.leading() == Some(term) && office.pause().await.is_ok() {}
 }
 
 /// Answers a peer's question about leases.

@@ -347,7 +347,7 @@ impl Office for SimBackend {
         if self.number().is_multiple_of(FULL_ONE_IN) {
             return Err(ApiError::TooManyRequests);
         }
-        self.with_timeout(self.propose(request)).await.map(drop)
+        self.propose(request).await.map(drop)
     }
 
     async fn pause(&self) -> Result<(), ApiError> {
@@ -371,8 +371,7 @@ impl Office for SimBackend {
 }
 
 impl SimBackend {
-    /// Applies the request timeout, as a real member does. A proposal that was lost in a change of leader would never
-    /// be answered.
+    /// Applies the request timeout, as a real member does.
     async fn with_timeout<T>(
         &self,
         request: impl Future<Output = Result<T, ApiError>>,

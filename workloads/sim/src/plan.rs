@@ -76,7 +76,7 @@ pub struct Plan {
     pub stall_us: Micros,
     /// Whether members often lose power between storing a peer's snapshot and installing it, and again soon after.
     pub interrupts_installs: bool,
-    /// Timeout of the requests that a member makes itself, to confirm a renewal or to revoke leases.
+    /// Timeout of the read with which a leader confirms a renewal.
     pub request_us: Micros,
     /// Limits of watches.
     pub watches: Limits,

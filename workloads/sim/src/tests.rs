@@ -117,6 +117,14 @@ fn silence_during_faults_is_no_anomaly() {
     assert_eq!(run(&plan, false).failure, None, "{plan}");
 }
 
+/// A regression: the revocation of an expired lease timed out and was refused afterwards, and the lease never ended.
+#[test]
+fn a_revocation_that_is_refused_late_is_repeated() {
+    let mut plan = Plan::of(2_614);
+    plan.set_workload(workload::WorkloadName::Lease);
+    assert_eq!(run(&plan, false).failure, None, "{plan}");
+}
+
 /// A regression: a paused member crashed with an unread image, and its leader waited for the outcome without end.
 #[test]
 fn an_image_for_a_member_that_crashes_is_sent_again() {

@@ -137,3 +137,21 @@ fn leases_neither_renew_nor_expire_without_a_majority() {
     cluster.start((leader + 1) % 3);
     eventually("the lease ends once there is a majority", || get(&node, "k").is_none().then_some(()));
 }
+
+#[test]
+fn leases_end_although_their_revocation_exceeds_the_request_limit() {
+    let mut cluster = Cluster::new(1, 1000);
+    let (runtime, node) = (runtime(), cluster.node(0));
+    put_surely(&runtime, &node, "k", "1");
+    for id in 0..100 {
+        runtime.block_on(grant(&node, i64::MAX - id)).unwrap();
+    }
+    drop(node);
+    // After a restart all leases expire at once.
+    cluster.kill(0);
+    cluster.max_request_bytes = 200;
+    cluster.start(0);
+    let node = cluster.node(0);
+    put_surely(&runtime, &node, "k", "2");
+    eventually("all leases end", || node.state().leases().iter().next().is_none().then_some(()));
+}

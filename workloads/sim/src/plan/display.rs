@@ -61,8 +61,8 @@ impl fmt::Display for Plan {
         writeln!(
             f,
             "  watchers stall for {} ms; an isolated leader appends {} entries; members probe reads: {}, read their \
-             images back: {}; faults interrupt membership changes: {}, and installations of images: {}; a member's own \
-             requests take at most {} ms",
+             images back: {}; faults interrupt membership changes: {}, and installations of images: {}; a renewal is \
+             confirmed within {} ms",
             self.stall_us / 1000,
             self.isolated_entries,
             self.probes_reads,
