@@ -11,10 +11,10 @@ use super::{
 };
 use crate::{
     cluster::System,
-    report::{Conclusion, Results, file_stamp},
+    report::{Anomaly, Conclusion, Results, file_stamp},
     scenario::WorkloadName,
 };
-use bugs::{BUGS, Bug};
+use bugs::{BUGS, Bug, RARE_CRASHES};
 use serde::Serialize;
 use std::{
     io::{self, Write},
@@ -219,7 +219,13 @@ fn control(args: &GalleryArgs, bug: &Bug, out: &Path) -> Row {
         let seed = args.seed + u64::from(row.tries);
         row.tries += 1;
         let (verdict, reason) = match one(args, bug, release, bug.control.args, seed, &folder) {
-            Ok(Trial { results, .. }) => (results.verdict, results.reasons.first().cloned()),
+            Ok(Trial { results, .. }) => match only_rare_crash(&results) {
+                Some(issue) => {
+                    let note = format!("run {} met issue {issue}, which {release} has too", row.tries);
+                    (Conclusion::Unknown, Some(note))
+                }
+                None => (results.verdict, results.reasons.first().cloned()),
+            },
             Err(error) => (Conclusion::Unknown, Some(error)),
         };
         match verdict {
@@ -227,8 +233,8 @@ fn control(args: &GalleryArgs, bug: &Bug, out: &Path) -> Row {
             Conclusion::Anomaly => (verdicts, row.found) = (verdicts + 1, row.found + 1),
             Conclusion::Unknown => unclear += 1,
         }
-        if verdict == Conclusion::Anomaly || row.found == 0 {
-            row.said = reason.unwrap_or_default();
+        if let Some(reason) = reason.filter(|_| verdict == Conclusion::Anomaly || row.found == 0) {
+            row.said = reason;
         }
     }
     row.pass = row.found == 0 && verdicts == args.controls;
@@ -253,12 +259,26 @@ fn one(
     trial::run(&words, folder, bug.time_limit() + trial::OVERHEAD)
 }
 
+fn anomalies(results: &Results) -> impl Iterator<Item = &Anomaly> {
+    let of_workloads = results.workloads.iter().flat_map(|workload| &workload.checks);
+    of_workloads.chain(&results.checks).flat_map(|check| &check.anomalies)
+}
+
+/// The issue of an anomaly that is one of the [`RARE_CRASHES`].
+fn rare_crash(anomaly: &Anomaly) -> Option<u32> {
+    let known = RARE_CRASHES.iter().find(|(_, message)| anomaly.sentence.contains(message));
+    known.filter(|_| anomaly.kind == "crash").map(|(issue, _)| *issue)
+}
+
+/// The issue of a rare crash, if the run found nothing else.
+fn only_rare_crash(results: &Results) -> Option<u32> {
+    anomalies(results).map(rare_crash).collect::<Option<Vec<_>>>()?.pop()
+}
+
 impl Bug {
     /// How the results show the bug, in one sentence; `None` if they do not.
     fn shown(&self, results: &Results) -> Option<String> {
-        let of_workloads = results.workloads.iter().flat_map(|workload| &workload.checks);
-        let mut anomalies = of_workloads.chain(&results.checks).flat_map(|check| &check.anomalies);
-        let anomaly = anomalies.find(|anomaly| {
+        let anomaly = anomalies(results).filter(|anomaly| rare_crash(anomaly).is_none()).find(|anomaly| {
             (self.shown_by.is_empty() || self.shown_by.contains(&anomaly.kind.as_str()))
                 && self.says.iter().all(|part| anomaly.sentence.contains(part))
         })?;
@@ -339,6 +359,7 @@ fn table(rows: &[Row]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::report::Check;
 
     #[test]
     fn bugs_have_valid_command_lines() {
@@ -357,7 +378,6 @@ mod tests {
 
     #[test]
     fn only_what_shows_a_bug_counts_as_its_find() {
-        use crate::report::{Anomaly, Check};
         let found = |kind: &str| {
             let anomaly = Anomaly { kind: kind.into(), sentence: "it is so".into(), ..Anomaly::default() };
             let check = Check { anomalies: vec![anomaly], ..Check::default() };
@@ -370,6 +390,26 @@ mod tests {
         assert_eq!(gap.shown(&found("watch-gap")), None, "the sentence is about something else");
         let any = BUGS.iter().find(|bug| bug.issue == 14685).unwrap();
         assert!(any.shown(&found("divergence")).is_some() && any.shown(&Results::default()).is_none());
+    }
+
+    #[test]
+    fn rare_crash_is_no_find_and_hides_no_other_anomaly() {
+        let results = |sentences: &[&str]| {
+            let crash = |text: &&str| Anomaly {
+                kind: "crash".into(),
+                sentence: (*text).into(),
+                ..Anomaly::default()
+            };
+            let check = Check { anomalies: sentences.iter().map(crash).collect(), ..Check::default() };
+            Results { checks: vec![check], ..Results::default() }
+        };
+        let rare =
+            "n3 ended by itself (exit status: 2): panic: failed to open snapshot backend: goroutine 212";
+        assert_eq!(only_rare_crash(&results(&[rare])), Some(18055));
+        assert_eq!(only_rare_crash(&results(&[rare, "n1 ended by itself"])), None);
+        assert_eq!(only_rare_crash(&results(&[])), None);
+        let any = BUGS.iter().find(|bug| bug.issue == 14685).unwrap();
+        assert_eq!(any.shown(&results(&[rare])), None);
     }
 
     #[test]

@@ -47,6 +47,9 @@ impl Bug {
     }
 }
 
+/// Bugs that the controls have too and that runs meet by chance, too rarely for a search: the issue, and the panic message.
+pub(super) const RARE_CRASHES: &[(u32, &str)] = &[(18055, "panic: failed to open snapshot backend")];
+
 /// The load of every run with watches: as many writes as three members on two CPU cores can handle.
 const WATCHES: &[&str] = &["--workload", "watch", "--rate", "2400", "--concurrency", "90"];
 
