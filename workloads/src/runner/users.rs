@@ -102,10 +102,14 @@ impl Users {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut changes = 0;
         let endless = async {
+            // The first change is valid and quick. Most random ones are refused at the start, and those that hash a
+            // password may time out on a busy machine, so a short run could end without any.
+            let mut next = toggle_role("others-0".into());
             loop {
                 ticks.tick().await;
                 let client = rng.random_range(0..clients.len());
-                changes += u64::from(change(draw(&mut rng), &mut clients[client]).await);
+                changes += u64::from(change(next, &mut clients[client]).await);
+                next = draw(&mut rng);
             }
         };
         tokio::select! {
@@ -176,7 +180,7 @@ fn draw(rng: &mut impl Rng) -> [AuthChange; 2] {
     let add_user = AuthChange::AddUser { user: user.clone(), password: password.clone() };
     let mut changes = match rng.random_range(0..8) {
         0 => [add_user, AuthChange::DeleteUser { user }],
-        1 => [AuthChange::AddRole { role: role.clone() }, AuthChange::DeleteRole { role }],
+        1 => toggle_role(role),
         2 | 3 => [
             AuthChange::GrantRole { user: user.clone(), role: role.clone() },
             AuthChange::RevokeRole { user, role },
@@ -191,6 +195,10 @@ fn draw(rng: &mut impl Rng) -> [AuthChange; 2] {
         changes.reverse();
     }
     changes
+}
+
+fn toggle_role(role: String) -> [AuthChange; 2] {
+    [AuthChange::AddRole { role: role.clone() }, AuthChange::DeleteRole { role }]
 }
 
 /// A user at one member.
