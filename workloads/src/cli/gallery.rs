@@ -377,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_shows_a_bug_counts_as_its_find() {
+    fn find_needs_a_matching_anomaly() {
         let found = |kind: &str| {
             let anomaly = Anomaly { kind: kind.into(), sentence: "it is so".into(), ..Anomaly::default() };
             let check = Check { anomalies: vec![anomaly], ..Check::default() };
