@@ -25,6 +25,14 @@ const FAR_ONE_IN: u32 = 8;
 /// because each watch may receive every event. At most half of them may be long, so that there are always some short
 /// ones.
 const WATCHES_MAX: usize = 20;
+/// Number of planned watches that may exceed that limit, which random watches reach most of the time. A planned watch is
+/// of no use later. They get at most half of the remaining processes.
+const PLANNED_MAX: usize = 3;
+/// A start revision that the store must refuse, without an effect on other watches.
+const INVALID: i64 = -1;
+/// Number of invalid watches at the start of a run that has any. etcd accepts them only until its first compaction
+/// (issue 20693), which may come after a second.
+const INVALID_FIRST: u32 = 3;
 /// Time between two compactions: this many seconds times a random power of two.
 const COMPACT_EVERY_S: u64 = 1;
 const COMPACT_DOUBLINGS: u32 = 5;
@@ -98,15 +106,18 @@ pub struct WatchGenerator {
     /// Whether some watches begin at an invalid revision. In stores that accept it, other watches then lose events, which
     /// hides rarer mistakes. So only half of all seeds have them.
     draws_invalid: bool,
+    /// Number of the next watches that are invalid.
+    invalid_due: u32,
     /// Number of operations until the next compaction.
     compact_in: u64,
     /// The next operations, chosen before.
     planned: VecDeque<Planned>,
 }
 
-/// An operation around a compaction at the latest revision, or at that of the latest deletion. Its revision is chosen when it is due.
+/// An operation that follows a deletion, a compaction or an invalid watch at once. Its revision is chosen when it is due.
 #[derive(Clone, Copy, Debug)]
 enum Planned {
+    /// Compacts at the latest revision, or at that of the latest deletion.
     Compact,
     /// Watches from this distance above the compacted revision.
     Watch(i64),
@@ -122,8 +133,8 @@ impl Generator for WatchGenerator {
                 let at_deletion = self.rng.random_ratio(3, 4) && known.deleted > known.compacted;
                 return WatchOp::Compact(if at_deletion { known.deleted } else { known.newest.max(1) });
             }
-            Some(Planned::Watch(above)) if self.has_room() => {
-                let from = lock(&self.known).compacted + above;
+            Some(Planned::Watch(above)) if self.has_room_for_planned() => {
+                let from = (lock(&self.known).compacted + above).max(0);
                 return self.watch_from(Some(from));
             }
             Some(Planned::Watch(_)) | None => {}
@@ -142,10 +153,12 @@ impl Generator for WatchGenerator {
         }
         match self.rng.random_range(0..1000) {
             0..60 if self.has_room() => {
-                let op = self.watch_from(None);
-                if matches!(&op, WatchOp::Watch { asked, .. } if asked.from < 0) {
-                    // Valid watches on all members at the same time, which must get all their events.
-                    self.planned = [1; 3].map(Planned::Watch).into();
+                let op = self.watch_from((self.invalid_due > 0).then_some(INVALID));
+                if matches!(&op, WatchOp::Watch { asked, .. } if asked.from == INVALID) {
+                    self.invalid_due = self.invalid_due.saturating_sub(1);
+                    // Valid watches at the same time, which must get all their events. One of them is likely to reach
+                    // the same member.
+                    self.planned = [1; PLANNED_MAX].map(Planned::Watch).into();
                 }
                 op
             }
@@ -173,9 +186,17 @@ impl WatchGenerator {
     pub(super) fn new(rng: ChaCha8Rng, known: Arc<Mutex<Known>>, pace: WatchPace) -> WatchGenerator {
         let base = lock(&known).newest;
         let draws_invalid = rng.clone().random();
-        let planned = VecDeque::new();
-        let mut generator =
-            WatchGenerator { rng, known, value: 0, base, pace, draws_invalid, compact_in: 0, planned };
+        let mut generator = WatchGenerator {
+            rng,
+            known,
+            value: 0,
+            base,
+            pace,
+            draws_invalid,
+            invalid_due: if draws_invalid { INVALID_FIRST } else { 0 },
+            compact_in: 0,
+            planned: VecDeque::new(),
+        };
         // Short runs have compactions too.
         generator.compact_in = generator.until_compaction().min(FIRST_COMPACTION_S * pace.per_s).max(1);
         generator
@@ -189,9 +210,14 @@ impl WatchGenerator {
         (self.pace.processes * 2 / 3).clamp(1, WATCHES_MAX)
     }
 
-    /// Whether another watch may start.
+    /// Whether another random watch may start.
     fn has_room(&self) -> bool {
         lock(&self.known).under_way < self.watches_max()
+    }
+
+    fn has_room_for_planned(&self) -> bool {
+        let spare = self.pace.processes.saturating_sub(self.watches_max()) / 2;
+        lock(&self.known).under_way < self.watches_max() + spare.min(PLANNED_MAX)
     }
 
     /// Number of operations until the next compaction.
@@ -247,8 +273,7 @@ impl WatchGenerator {
             25..55 => (known.newest - rng.random_range(0..60)).max(self.base),
             // The oldest available revision.
             55..63 => known.compacted.max(self.base),
-            // Invalid: the store must refuse it, and other watches must not notice.
-            63..70 if self.draws_invalid => -1,
+            63..70 if self.draws_invalid => INVALID,
             63..70 => 0,
             70..80 => rng.random_range(self.base..=known.newest.max(self.base)),
             _ => known.newest + rng.random_range(1..40),
@@ -264,7 +289,7 @@ impl WatchGenerator {
         let asked = WatchRequest {
             key,
             end,
-            from: from.map_or(random, |from| from.max(0)),
+            from: from.unwrap_or(random),
             no_put: rng.random_ratio(1, 12),
             no_delete: rng.random_ratio(1, 12),
             prev_kv: rng.random_ratio(3, 5),
@@ -304,7 +329,7 @@ mod tests {
                     }
                 }
                 WatchOp::Watch { asked, .. } => match asked.from {
-                    -1 => invalid += 1,
+                    INVALID => invalid += 1,
                     0 => now += 1,
                     1..=500 => old += 1,
                     _ => future += 1,
@@ -322,6 +347,40 @@ mod tests {
     }
 
     #[test]
+    fn a_compaction_is_followed_by_its_watches_although_random_watches_took_all_their_room() {
+        let workload = Watch::new(Space::new("", "watch"), 1, WatchPace { per_s: 300, processes: 30 });
+        *lock(&workload.known) = Known { under_way: WATCHES_MAX, ..Known::at(500) };
+        let mut generator = workload.generator(7);
+        let ops: Vec<WatchOp> = (0..100_000).map(|_| generator.next()).collect();
+        let first = ops.iter().position(|op| matches!(op, WatchOp::Watch { .. })).expect("a watch, seed 7");
+        let [compaction, WatchOp::Watch { asked, .. }, WatchOp::Watch { .. }] = &ops[first - 1..first + 2]
+        else {
+            panic!("seed 7: {:?}", &ops[first - 1..first + 2]);
+        };
+        assert_eq!((compaction, asked.from), (&WatchOp::Compact(500), 500), "seed 7");
+    }
+
+    #[test]
+    fn a_run_has_no_invalid_watches_or_begins_with_them_beside_valid_ones() {
+        let mut with_invalid = 0;
+        for seed in 1..=20 {
+            let workload = Watch::new(Space::new("", "watch"), 1, WatchPace { per_s: 300, processes: 30 });
+            let mut generator = workload.generator(seed).without_compaction();
+            let starts: Vec<i64> = (0..2_000)
+                .filter_map(|_| match generator.next() {
+                    WatchOp::Watch { asked, .. } => Some(asked.from),
+                    _ => None,
+                })
+                .collect();
+            if starts.contains(&INVALID) {
+                with_invalid += 1;
+                assert_eq!(starts[..12], [INVALID, 2, 2, 2].repeat(3), "seed {seed}");
+            }
+        }
+        assert!((5..=15).contains(&with_invalid), "{with_invalid} of the seeds 1 to 20");
+    }
+
+    #[test]
     fn without_compaction_the_store_keeps_its_history() {
         let pace = WatchPace { per_s: 100, processes: 10 };
         let workload = Watch::new(Space::new("", "watch"), 1, pace).without_compaction();
@@ -336,7 +395,7 @@ mod tests {
             let mut generator = workload.generator(7);
             let ops: Vec<WatchOp> = (0..per_s * 600).map(|_| generator.next()).collect();
             let watches: Vec<_> = ops.iter().filter(|op| matches!(op, WatchOp::Watch { .. })).collect();
-            assert_eq!(watches.len(), 6, "none of them ended, at {per_s} per s");
+            assert_eq!(watches.len(), 8, "six random and two planned ones never ended, at {per_s} per s");
             assert!(lock(&workload.known).long <= 3, "{watches:?}");
             let compactions = ops.iter().filter(|op| matches!(op, WatchOp::Compact(_))).count();
             // Expected for 600 s with 1 to 32 s between compactions.
