@@ -193,7 +193,8 @@ pub(super) const BUGS: &[Bug] = &[
         shown_by: &["lease-outlived"],
         says: &[],
         load: &["--workload", "lease", "--rate", "30", "--concurrency", "60"],
-        args: &["--faults", "stop-one", "--fault-time", "1s", "--time-limit", "15s"],
+        // No `stop-one`: the control takes 5 s for each stop, and then serves too little of the load for a verdict.
+        args: &["--faults", "kill-one", "--fault-time", "1s", "--time-limit", "15s"],
     },
     Bug {
         issue: 19179,
@@ -211,7 +212,7 @@ pub(super) const BUGS: &[Bug] = &[
             "--settings",
             "compaction-batch=1,batch-interval=10s",
             "--time-limit",
-            "30s",
+            "60s",
         ],
     },
     Bug {
