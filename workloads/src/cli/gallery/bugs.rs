@@ -203,7 +203,8 @@ pub(super) const BUGS: &[Bug] = &[
         control: mended_in("3.5.30"),
         shown_by: &["watch-gap", "watch-missed"],
         says: &["but Delete of"],
-        load: &["--workload", "watch", "--rate", "60"],
+        // With few revisions, the slowed compaction reaches the deletion before the member is killed.
+        load: &["--workload", "watch", "--rate", "20"],
         args: &[
             "--faults",
             "kill-one",
@@ -212,7 +213,7 @@ pub(super) const BUGS: &[Bug] = &[
             "--settings",
             "compaction-batch=1,batch-interval=10s",
             "--time-limit",
-            "60s",
+            "20s",
         ],
     },
     Bug {
