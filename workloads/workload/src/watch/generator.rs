@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn a_compaction_is_followed_by_its_watches_although_random_watches_took_all_their_room() {
+    fn planned_watches_may_exceed_the_watch_limit() {
         let workload = Watch::new(Space::new("", "watch"), 1, WatchPace { per_s: 300, processes: 30 });
         *lock(&workload.known) = Known { under_way: WATCHES_MAX, ..Known::at(500) };
         let mut generator = workload.generator(7);
@@ -361,7 +361,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_has_no_invalid_watches_or_begins_with_them_beside_valid_ones() {
+    fn runs_with_invalid_watches_begin_with_them() {
         let mut with_invalid = 0;
         for seed in 1..=20 {
             let workload = Watch::new(Space::new("", "watch"), 1, WatchPace { per_s: 300, processes: 30 });
