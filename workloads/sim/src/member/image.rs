@@ -10,6 +10,9 @@ use server::{
 };
 use std::path::Path;
 
+/// Maximum size of a snapshot in bytes, far above any simulated state. A snapshot without an end would use all memory.
+const IMAGE_BYTES_MAX: usize = 128 << 20;
+
 /// A snapshot that is read from the state while further entries are applied.
 pub(super) struct PendingImage {
     meta: SnapshotMeta,
@@ -71,13 +74,12 @@ impl Member {
         let Some(mut pending) = running.image.take().filter(|pending| state.owns(&pending.image)) else {
             return;
         };
-        let mut rest = std::iter::from_fn(|| state.image_chunk(&mut pending.image, self.plan.chunk_bytes));
         if running.ticks < pending.ends_at_tick {
-            pending.chunks.extend(rest.next());
+            pending.chunks.extend(state.image_chunk(&mut pending.image, self.plan.chunk_bytes));
             running.image = Some(pending);
             return;
         }
-        pending.chunks.extend(rest);
+        pending.chunks.extend(remaining_chunks(&state, &mut pending.image, self.plan.chunk_bytes));
         let index = pending.meta.index;
         let written = running.images.write(pending.meta, "own").and_then(|mut writer| {
             pending.chunks.iter().try_for_each(|chunk| writer.chunk(chunk))?;
@@ -112,8 +114,16 @@ impl Member {
     }
 }
 
-/// Returns a snapshot of the current state.
-pub(super) fn chunks(state: &StateMachine, chunk_bytes: usize) -> impl Iterator<Item = Vec<u8>> {
-    let mut image = state.begin_image();
-    std::iter::from_fn(move || state.image_chunk(&mut image, chunk_bytes))
+/// Reads a snapshot to its end.
+///
+/// # Panics
+/// If it exceeds [`IMAGE_BYTES_MAX`]. The world reports that as a broken invariant.
+pub(super) fn remaining_chunks(state: &StateMachine, image: &mut Image, chunk_bytes: usize) -> Vec<Vec<u8>> {
+    let (mut chunks, mut bytes) = (Vec::new(), 0);
+    while let Some(chunk) = state.image_chunk(image, chunk_bytes) {
+        bytes += chunk.len();
+        assert!(bytes <= IMAGE_BYTES_MAX, "an image has no end after {} MiB", IMAGE_BYTES_MAX >> 20);
+        chunks.push(chunk);
+    }
+    chunks
 }

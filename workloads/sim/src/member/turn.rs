@@ -1,6 +1,6 @@
 //! A member's turns, in the order that the server's replica determines.
 
-use super::{Effects, Member, Packet, Running, Task, image::chunks};
+use super::{Effects, Member, Packet, Running, Task, image::remaining_chunks};
 use crate::backend::Reply;
 use raft::{Body, Entry, Message, Ready, Saved, SnapshotMeta};
 use server::{
@@ -159,7 +159,8 @@ impl Host for Acting<'_> {
                 continue;
             };
             meta.clone_from(running.applier.meta());
-            let chunks = chunks(&self.member.backend.state(), self.member.plan.chunk_bytes).collect();
+            let state = self.member.backend.state();
+            let chunks = remaining_chunks(&state, &mut state.begin_image(), self.member.plan.chunk_bytes);
             self.effects.packets.push((to, Packet::Image { message, chunks }));
         }
         for outgoing in outgoing {
