@@ -24,7 +24,7 @@ pub(super) struct MutantsArgs {
     /// Number of seeds per random search. The median and the worst time are reported.
     #[arg(long, default_value_t = 10)]
     repeat: u64,
-    /// CPU time limit per search.
+    /// CPU time limit per random search. It is checked between rounds of walks, so those can take longer.
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = duration::parse)]
     cpu_limit: Duration,
     /// Maximum number of distinct states in a breadth-first search.
