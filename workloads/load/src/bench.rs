@@ -1,12 +1,12 @@
 //! A complete benchmark run: writes the initial keys, drives the store, and records the results.
 
 use super::{
+    adapter::{ADAPTER_SUFFIX, Adapters},
     compactor::{Compactions, Compactor},
     drive::{Load, Plan, drive},
     files::{Journal, write_results},
     interval::{Interval, Tally},
-    keys::Distribution,
-    mix::{Action, Kind, Mix, Workload},
+    mix::{Action, Kind, Workload},
     resources::{MachineUse, MonitoredServer, Sampler, Usage},
     store_drive,
     summary::{BenchResults, Collected, Row},
@@ -96,8 +96,8 @@ impl From<io::Error> for BenchError {
 
 impl Bench {
     /// Names of the measured operations.
-    fn names(&self) -> Vec<&'static str> {
-        let mut names = self.plan.workload.names();
+    fn names(&self, adapters: Option<&Adapters>) -> Vec<&'static str> {
+        let mut names = adapters.map_or_else(|| self.plan.workload.names(), |all| all.names(&self.plan));
         names.extend(self.plan.workload.watching.map(|_| EVENT));
         names
     }
@@ -114,9 +114,24 @@ impl Bench {
         stop: &AtomicBool,
         each: impl FnMut(&Row),
     ) -> Result<(BenchResults, Interval), BenchError> {
+        self.run_through(None, dir, results, stop, each)
+    }
+
+    /// Like [`Bench::run`], but through `adapters` instead of the plan's endpoints, if they are given.
+    ///
+    /// # Errors
+    /// See [`BenchError`].
+    pub fn run_through(
+        &self,
+        adapters: Option<&Adapters>,
+        dir: Option<&Path>,
+        results: BenchResults,
+        stop: &AtomicBool,
+        each: impl FnMut(&Row),
+    ) -> Result<(BenchResults, Interval), BenchError> {
         let mut prepared = self.clone();
-        prepared.prepare(stop)?;
-        prepared.measure(dir, results, stop, each)
+        prepared.prepare_through(adapters, stop)?;
+        prepared.measure(adapters, dir, results, stop, each)
     }
 
     /// Writes the initial keys. A later [`Bench::run`] does not write them again.
@@ -124,8 +139,20 @@ impl Bench {
     /// # Errors
     /// See [`BenchError`].
     pub fn prepare(&mut self, stop: &AtomicBool) -> Result<(), BenchError> {
+        self.prepare_through(None, stop)
+    }
+
+    /// Like [`Bench::prepare`], but through `adapters` if they are given. Then the plan's trace records the writes.
+    ///
+    /// # Errors
+    /// See [`BenchError`].
+    pub fn prepare_through(
+        &mut self,
+        adapters: Option<&Adapters>,
+        stop: &AtomicBool,
+    ) -> Result<(), BenchError> {
         if self.plan.workload.preload {
-            self.preload(stop)?;
+            self.preload(adapters, stop)?;
             let workload = Workload { preload: false, ..(*self.plan.workload).clone() };
             self.plan.workload = Arc::new(workload);
         }
@@ -134,12 +161,13 @@ impl Bench {
 
     fn measure(
         &self,
+        adapters: Option<&Adapters>,
         dir: Option<&Path>,
         results: BenchResults,
         stop: &AtomicBool,
         mut each: impl FnMut(&Row),
     ) -> Result<(BenchResults, Interval), BenchError> {
-        let names = self.names();
+        let names = self.names(adapters);
         let length_s = self.plan.interval.as_secs_f64();
         let first = (self.warmup.as_secs_f64() / length_s).ceil() as u64;
         let end = (self.plan.duration.as_secs_f64() / length_s) as u64;
@@ -151,7 +179,7 @@ impl Bench {
         let mut written = Ok(());
         let mut stamped = 0;
         let background = BackgroundTasks::start(&self.plan)?;
-        let sampler = Sampler::start(self.watched.clone());
+        let sampler = Sampler::follow(self.watched.clone(), adapters.map(Adapters::find_process));
         let machine = MachineUse::now();
         let take = |mut interval: Interval| {
             if let Some(watchers) = &background.watchers {
@@ -166,13 +194,17 @@ impl Bench {
                 written = journal.add(&interval, row);
             }
         };
-        self.drive(stop, take);
+        match adapters {
+            Some(adapters) => adapters.drive(&self.plan, stop, take),
+            None => self.drive(stop, take),
+        }
         let machine = machine.since();
         let servers = sampler.stop();
         let (late_events, compactions, error) = background.stop(stamped);
         collected.add_late(late_events);
         let sum = collected.sum.clone();
-        let mut results = collected.finish(results, &self.client.to_string());
+        let client = adapters.map_or_else(|| self.client.to_string(), |_| "JSON".to_owned());
+        let mut results = collected.finish(results, &client);
         results.compactions = compactions.done;
         results.invalid.extend(error);
         if let Some(error) = compactions.error {
@@ -209,31 +241,14 @@ impl Bench {
     }
 
     /// Writes every initial key once.
-    fn preload(&self, stop: &AtomicBool) -> Result<(), BenchError> {
-        let workload = Workload {
-            kind: Kind::Calls,
-            watching: None,
-            compact_every: None,
-            mix: Mix::only(Action::Put),
-            keys: Distribution::Sequential,
-            ..(*self.plan.workload).clone()
-        };
-        let plan = Plan {
-            load: Load::Closed {
-                clients: PRELOAD_CLIENTS,
-                operations_max: Some(self.plan.workload.key_count),
-            },
-            // No real limit: the load ends because every key is written, or fails after its deadline.
-            duration: Duration::from_secs(24 * 3600),
-            workload: Arc::new(workload),
-            trace: None,
-            began: Arc::default(),
-            ..self.plan.clone()
-        };
+    fn preload(&self, adapters: Option<&Adapters>, stop: &AtomicBool) -> Result<(), BenchError> {
+        let clients = adapters.map_or(PRELOAD_CLIENTS, Adapters::sweep_clients);
+        let mut plan = self.plan.sweep(Action::Put, self.plan.workload.key_count, clients);
+        plan.trace = adapters.and(plan.trace);
         let (mut ok, mut failed, mut error) = (0, 0, None);
         let mut idle = 0;
         let failing = AtomicBool::new(false);
-        drive(&plan, &failing, |interval| {
+        let take = |interval: Interval| {
             ok += interval.ok();
             failed += interval.failed();
             idle = if interval.ok() > 0 { 0 } else { idle + 1 };
@@ -241,7 +256,11 @@ impl Bench {
             // A store that accepts no writes for this long cannot be benchmarked.
             let hopeless = idle >= PRELOAD_IDLE_MAX;
             failing.store(hopeless || stop.load(Ordering::Relaxed), Ordering::Relaxed);
-        });
+        };
+        match adapters {
+            Some(adapters) => adapters.drive(&plan, &failing, take),
+            None => drive(&plan, &failing, take),
+        }
         if ok == 0 || failed * 100 > ok || idle >= PRELOAD_IDLE_MAX {
             let text = error.unwrap_or_else(|| "no answers".to_owned());
             return Err(BenchError::Preload(format!("{failed} of {} failed: {text}", ok + failed)));
@@ -288,8 +307,9 @@ impl BackgroundTasks {
     }
 }
 
-/// CPU time of all servers per operation, in µs; `None` if it is unknown.
+/// CPU time of all servers, without adapters, per operation, in µs; `None` if it is unknown.
 fn cpu_us_per_op(servers: &BTreeMap<String, Vec<Usage>>, done: u64) -> Option<f64> {
-    let used_s: f64 = servers.values().map(|seen| Usage::grown(seen, |usage| usage.cpu_s)).sum();
+    let servers = servers.iter().filter(|(name, _)| !name.ends_with(ADAPTER_SUFFIX));
+    let used_s: f64 = servers.map(|(_, seen)| Usage::grown(seen, |usage| usage.cpu_s)).sum();
     (used_s > 0.0 && done > 0).then(|| used_s * 1e6 / done as f64)
 }

@@ -3,12 +3,15 @@
 use super::{
     endpoint::Endpoint,
     gauge::WorkerGauge,
+    grpc::Grpc,
     interval::Interval,
-    mix::Workload,
+    keys::Distribution,
+    mix::{Action, Kind, Mix, Workload},
     schedule::{Arrivals, Schedule, Shape},
     source::{KeySpace, Source},
     trace::Trace,
-    worker::{Pace, Settings, Worker},
+    transport::{Pace, Transport},
+    worker::{Settings, Worker},
 };
 use std::{
     collections::BTreeMap,
@@ -87,6 +90,26 @@ impl Plan {
             began: Arc::default(),
         }
     }
+
+    /// A closed loop that does `action` once on each of the first `keys` keys.
+    pub(super) fn sweep(&self, action: Action, keys: u64, clients: usize) -> Plan {
+        let workload = Workload {
+            kind: Kind::Calls,
+            watching: None,
+            compact_every: None,
+            mix: Mix::only(action),
+            keys: Distribution::Sequential,
+            ..(*self.workload).clone()
+        };
+        Plan {
+            load: Load::Closed { clients, operations_max: Some(keys) },
+            // No real limit: the load ends after the last key, or its caller stops it.
+            duration: Duration::from_secs(24 * 3600),
+            workload: Arc::new(workload),
+            began: Arc::default(),
+            ..self.clone()
+        }
+    }
 }
 
 /// Drives a store according to `plan`, and passes on each interval after all workers have completed it.
@@ -95,14 +118,33 @@ impl Plan {
 ///
 /// # Panics
 /// If there is no endpoint.
-pub fn drive(plan: &Plan, stop: &AtomicBool, mut each: impl FnMut(Interval)) {
+pub fn drive(plan: &Plan, stop: &AtomicBool, each: impl FnMut(Interval)) {
     assert!(!plan.endpoints.is_empty(), "a load needs an endpoint");
     let space = Arc::new(KeySpace::new(plan.workload.key_count));
+    let workers = plan.workers.max(1);
+    let transport = |number| {
+        let own = (0..plan.connections.max(workers)).filter(|at| at % workers == number);
+        let endpoints = own.map(|at| plan.endpoints[at % plan.endpoints.len()].clone()).collect();
+        let source = Source::new(Arc::clone(&plan.workload), Arc::clone(&space), plan.seed, number, workers);
+        Grpc::new(endpoints, source, plan.trace.clone())
+    };
+    run_workers(plan, (0..workers).map(transport).collect(), plan.workload.names().len(), stop, each);
+}
+
+/// Runs a worker for each transport. `ops` is the number of kinds of operations.
+pub(super) fn run_workers<T: Transport + Send>(
+    plan: &Plan,
+    transports: Vec<T>,
+    ops: usize,
+    stop: &AtomicBool,
+    mut each: impl FnMut(Interval),
+) {
     let (mut workers, mut inboxes) = (Vec::new(), Vec::new());
-    let totals = Totals::default();
-    for number in 0..plan.workers.max(1) {
+    let (totals, count) = (Totals::default(), transports.len());
+    for (number, transport) in transports.into_iter().enumerate() {
         let (sender, inbox) = mpsc::channel();
-        workers.push(plan.worker(number, Arc::clone(&space), &totals, sender, stop));
+        let (settings, pace) = plan.share(number, count, &totals);
+        workers.push(Worker::new(settings, transport, pace, ops, sender, stop));
         inboxes.push(inbox);
     }
     // Taken after all preparation. Generating the values takes time, in which no operation may be due.
@@ -149,33 +191,18 @@ fn merge(inboxes: &[Receiver<Interval>], each: &mut impl FnMut(Interval)) {
 }
 
 impl Plan {
-    fn worker<'a>(
-        &self,
-        number: usize,
-        space: Arc<KeySpace>,
-        totals: &Totals,
-        intervals: mpsc::Sender<Interval>,
-        stop: &'a AtomicBool,
-    ) -> Worker<'a> {
-        let workers = self.workers.max(1);
+    /// The part of the load for one of `workers` workers.
+    fn share(&self, number: usize, workers: usize, totals: &Totals) -> (Settings, Pace) {
         let share = |whole: usize| whole / workers + usize::from(number < whole % workers);
-        let connections = (0..self.connections.max(workers))
-            .filter(|at| at % workers == number)
-            .map(|at| &self.endpoints[at % self.endpoints.len()])
-            .cloned()
-            .collect();
         let ns = |duration: Duration| u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX / 4);
         let settings = Settings {
-            connections,
             interval_ns: ns(self.interval).max(1),
             end_ns: ns(self.duration),
             deadline_ns: ns(self.deadline),
             in_flight_max: share(self.in_flight_max).max(1),
             backlog: WorkerGauge::new(&totals.backlog),
             in_flight: WorkerGauge::new(&totals.in_flight),
-            trace: self.trace.clone(),
         };
-        let source = Source::new(Arc::clone(&self.workload), space, self.seed, number, workers);
         let pace = match &self.load {
             Load::Open { shape, arrivals } => {
                 let mut schedule =
@@ -190,6 +217,6 @@ impl Plan {
                 }),
             },
         };
-        Worker::new(settings, source, pace, self.workload.names().len(), intervals, stop)
+        (settings, pace)
     }
 }

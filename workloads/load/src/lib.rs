@@ -3,7 +3,10 @@
 //! [`drive`] sends the operations of a [`Workload`] at the times given by a [`Shape`], through the raw client in
 //! [`http2`], and returns the measurements interval by interval. Response time starts when an operation is due, service
 //! time when it is sent. If they differ, the operation waited for a free slot.
+//!
+//! [`Adapters`] carry the same loads to stores without etcd's API.
 
+mod adapter;
 mod bench;
 mod clock;
 mod compactor;
@@ -11,6 +14,7 @@ mod drive;
 mod endpoint;
 mod files;
 mod gauge;
+mod grpc;
 pub mod http2;
 mod interval;
 mod keys;
@@ -33,10 +37,12 @@ mod tasks;
 mod tests;
 mod trace;
 mod trace_phases;
+mod transport;
 mod values;
 mod watchers;
 mod worker;
 
+pub use adapter::{ADAPTER_SUFFIX, Adapters, Nodes, Pipes, Requests};
 pub use bench::{Bench, BenchError, Client, files_not_written};
 pub use drive::{Load, Plan, drive};
 pub use endpoint::{Endpoint, Security, Unreachable, check_reachable};

@@ -112,6 +112,9 @@ pub struct MonitoredServer {
     pub data: Option<PathBuf>,
 }
 
+/// Returns the process id of the server with this name, if it runs.
+pub(super) type FindProcess = Box<dyn Fn(&str) -> Option<u32> + Send>;
+
 /// Records the usage of servers once per second until it is stopped.
 #[derive(Debug)]
 pub struct Sampler {
@@ -123,6 +126,11 @@ pub struct Sampler {
 impl Sampler {
     /// Starts recording. Times count from here.
     pub fn start(servers: Vec<MonitoredServer>) -> Sampler {
+        Sampler::follow(servers, None)
+    }
+
+    /// The same, but `find` names the current process of each server, if it is given.
+    pub(super) fn follow(servers: Vec<MonitoredServer>, find: Option<FindProcess>) -> Sampler {
         let stop = Arc::new(AtomicBool::new(false));
         let seen: Arc<Mutex<BTreeMap<String, Vec<Usage>>>> = Arc::default();
         let (ends, notes) = (Arc::clone(&stop), Arc::clone(&seen));
@@ -134,9 +142,12 @@ impl Sampler {
             loop {
                 let last = ends.load(Ordering::Relaxed);
                 for (server, series) in &mut servers {
-                    find_restarted(server);
+                    match &find {
+                        Some(find) => server.pid = find(&server.name),
+                        None => find_restarted(server),
+                    }
                     let reading = read_usage(server, if last { LAST_TRIES } else { 1 });
-                    series.add(start.elapsed().as_secs_f64(), reading);
+                    series.add(start.elapsed().as_secs_f64(), server.pid, reading);
                     let mut notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
                     notes.insert(server.name.clone(), series.usages.clone());
                 }
@@ -197,10 +208,18 @@ struct Series {
     usages: Vec<Usage>,
     /// The last known value of each field.
     known: Reading,
+    /// The process of the last reading.
+    pid: Option<u32>,
 }
 
 impl Series {
-    fn add(&mut self, t_s: f64, reading: Reading) {
+    fn add(&mut self, t_s: f64, pid: Option<u32>, mut reading: Reading) {
+        if pid.is_some() && std::mem::replace(&mut self.pid, pid) == pid {
+            // The sums drop if a descendant leaves the tree. That must not look like a restart.
+            let keep = |value: Option<f64>, known: Option<f64>| Some(value?.max(known.unwrap_or(0.0)));
+            reading.cpu_s = keep(reading.cpu_s, self.known.cpu_s);
+            reading.written_mib = keep(reading.written_mib, self.known.written_mib);
+        }
         self.usages.push(Usage { t_s, ..Usage::default() });
         let mut fill = |known: &mut Option<f64>, value: Option<f64>, field: fn(&mut Usage) -> &mut f64| {
             if known.is_none()
@@ -226,7 +245,7 @@ impl Series {
 
 /// Reads a server's usage, with at most `tries` attempts to get its metrics.
 fn read_usage(server: &MonitoredServer, tries: u32) -> Reading {
-    let mut reading = server.pid.map(read_proc).unwrap_or_default();
+    let mut reading = server.pid.map(read_tree).unwrap_or_default();
     let page = server.address.and_then(|address| (0..tries).find_map(|_| metrics(address).ok()));
     if let Some(page) = page {
         read_metrics(&page, server.pid.is_none(), &mut reading);
@@ -239,7 +258,22 @@ fn read_usage(server: &MonitoredServer, tries: u32) -> Reading {
 
 const MIB: f64 = 1024.0 * 1024.0;
 
-/// Reads the usage of a process from /proc. Source: proc(5).
+/// Reads the usage of a process and all its descendants. Shared memory counts once for each of them.
+fn read_tree(pid: u32) -> Reading {
+    let mut reading = read_proc(pid);
+    for thread in fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten() {
+        let children = fs::read_to_string(thread.path().join("children")).unwrap_or_default();
+        for child in children.split_whitespace().filter_map(|child| child.parse().ok()).map(read_tree) {
+            let add = |own: Option<f64>, more: Option<f64>| Some(own? + more.unwrap_or(0.0));
+            reading.cpu_s = add(reading.cpu_s, child.cpu_s);
+            reading.memory_mib = add(reading.memory_mib, child.memory_mib);
+            reading.written_mib = add(reading.written_mib, child.written_mib);
+        }
+    }
+    reading
+}
+
+/// Reads the usage of a process from /proc, with the CPU time of its ended children. Source: proc(5).
 fn read_proc(pid: u32) -> Reading {
     let read = |name: &str| fs::read_to_string(format!("/proc/{pid}/{name}")).unwrap_or_default();
     let stat = read("stat");
@@ -252,7 +286,7 @@ fn read_proc(pid: u32) -> Reading {
     };
     Reading {
         // On Linux, these times are in hundredths of a second on all platforms of Rust's std.
-        cpu_s: ticks(11).zip(ticks(12)).map(|(user, system)| (user + system) / 100.0),
+        cpu_s: (11..=14).map(ticks).sum::<Option<f64>>().map(|ticks| ticks / 100.0),
         memory_mib: number(&read("status"), "VmRSS:").map(|kib| kib / 1024.0),
         written_mib: number(&read("io"), "write_bytes:").map(|bytes| bytes / MIB),
         ..Reading::default()
@@ -317,7 +351,7 @@ mod tests {
     fn missing_readings_keep_the_last_value() {
         let mut series = Series::default();
         for (t_s, cpu_s) in [(0.0, None), (1.0, Some(500.0)), (2.0, None), (3.0, Some(503.0)), (4.0, None)] {
-            series.add(t_s, Reading { cpu_s, ..Reading::default() });
+            series.add(t_s, None, Reading { cpu_s, ..Reading::default() });
         }
         assert_eq!(Usage::grown(&series.usages, |usage| usage.cpu_s), 3.0, "{series:?}");
     }

@@ -21,7 +21,7 @@ use std::{
 };
 
 /// Maximum number of calls per operation. An operation that conflicts with another write is retried up to this limit.
-const CALLS_MAX: u8 = 200;
+pub(super) const CALLS_MAX: u8 = 200;
 
 /// TTL of the leases for events, in s, and maximum number of keys per lease, as in the Kubernetes API server.
 const EVENT_TTL_S: i64 = 3600;
@@ -44,6 +44,13 @@ pub(super) struct Token {
     pub calls: u8,
     /// Index of the call in the recorded history; 0 if it is not recorded.
     pub trace: u32,
+}
+
+impl Token {
+    /// The token of an operation's first call.
+    pub(super) fn first(op: u8, key: u64, due_ns: u64, now_ns: u64) -> Token {
+        Token { due_ns, sent_ns: now_ns, call_ns: now_ns, key, op, calls: 0, trace: 0 }
+    }
 }
 
 /// The number of keys. It is shared by all workers, and grows with inserts.
@@ -118,6 +125,12 @@ impl Source {
     /// Generates an operation. Returns its index in the mix, its key, and the method of its first call, whose request
     /// is in `message`.
     pub(super) fn draw(&mut self) -> (u8, u64, Method) {
+        let (op, key) = self.choose();
+        (op, key, self.write(self.action(op), key))
+    }
+
+    /// Chooses an operation without encoding it. Returns its index in the mix, and its key.
+    pub(super) fn choose(&mut self) -> (u8, u64) {
         let sum = self.cumulative_weights.last().copied().unwrap_or(1);
         let at = self.rng.random_range(0..sum);
         let op = self.cumulative_weights.partition_point(|&upto| upto <= at);
@@ -126,8 +139,25 @@ impl Source {
             Action::Insert | Action::Event => self.space.next.fetch_add(1, Ordering::Relaxed),
             _ => self.keys.draw(self.space.count.load(Ordering::Relaxed), &mut self.rng),
         };
-        let method = self.write(action, key);
-        (u8::try_from(op).unwrap_or(u8::MAX), key, method)
+        (u8::try_from(op).unwrap_or(u8::MAX), key)
+    }
+
+    pub(super) fn action(&self, op: u8) -> Action {
+        self.workload.mix.0[usize::from(op)].0
+    }
+
+    /// Restricts all values to characters that JSON strings hold without escapes.
+    pub(super) fn into_text(self) -> Source {
+        Source { values: self.values.into_text(), ..self }
+    }
+
+    pub(super) fn draw_value(&mut self) -> &[u8] {
+        self.values.draw(&mut self.rng)
+    }
+
+    /// From now on, operations may choose one more key.
+    pub(super) fn on_inserted(&self) {
+        self.space.count.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Encodes the first call of an operation.
@@ -217,7 +247,7 @@ impl Source {
 
     /// Describes the last generated call for a history. `value` returns a number for the written value.
     pub(super) fn act(&self, op: u8, method: Method, value: impl FnOnce() -> u64) -> Act {
-        let serializable = self.workload.mix.0[usize::from(op)].0 == Action::GetSerializable;
+        let serializable = self.action(op) == Action::GetSerializable;
         match method {
             Method::Put => Act::Write(value()),
             Method::Range | Method::Txn | Method::DeleteRange | Method::LeaseGrant => {
@@ -238,7 +268,7 @@ impl Source {
 
     /// Whether the operation may need another call after the response, so that [`Source::follow`] must be called.
     pub(super) fn may_follow_up(&self, token: &Token) -> bool {
-        match self.workload.mix.0[usize::from(token.op)].0 {
+        match self.action(token.op) {
             Action::Insert | Action::Update | Action::Delete | Action::Stm => true,
             Action::ReadModifyWrite | Action::Event => token.calls == 0,
             Action::Put
@@ -254,9 +284,9 @@ impl Source {
     /// Generates the next call of an operation after a response. The request is in `message`. `None` if the operation
     /// is complete.
     pub(super) fn follow_up(&mut self, token: &Token, answer: &Answer) -> Option<Method> {
-        match self.workload.mix.0[usize::from(token.op)].0 {
+        match self.action(token.op) {
             Action::Insert => {
-                self.space.count.fetch_add(1, Ordering::Relaxed);
+                self.on_inserted();
                 None
             }
             // Only the response to a lease grant has a number here, which is the lease's id. The response to a put has

@@ -3,7 +3,10 @@
 //! Every write to such a key has a unique number in its value, so every read shows which write it found. The history
 //! has the format of the workload `register`. Only puts and reads of single keys are recorded.
 
-use super::http2::{Answer, Failure};
+use super::{
+    http2::{Answer, Failure},
+    source::Token,
+};
 use checker::history::event::{OpError, ProcessId, What};
 use checker::history::recorder::Recorder;
 use serde_json::{Value, json};
@@ -20,6 +23,8 @@ pub struct Trace {
     recorder: Arc<Recorder>,
     /// Keys with lower numbers than this are recorded.
     keys: u64,
+    /// Whether the store has revisions, as etcd does.
+    has_revisions: bool,
     process: AtomicU64,
     value: AtomicU64,
     /// The error that made the history incomplete.
@@ -64,7 +69,12 @@ impl Trace {
     /// Records the keys with numbers below `keys`.
     pub fn new(recorder: Arc<Recorder>, keys: u64) -> Trace {
         let (process, value) = (AtomicU64::new(0), AtomicU64::new(1));
-        Trace { recorder, keys, process, value, failed: Mutex::new(None) }
+        Trace { recorder, keys, has_revisions: true, process, value, failed: Mutex::new(None) }
+    }
+
+    /// The same for a store behind adapters, whose answers have no revisions.
+    pub fn without_revisions(recorder: Arc<Recorder>, keys: u64) -> Trace {
+        Trace { has_revisions: false, ..Trace::new(recorder, keys) }
     }
 
     /// Number of recorded keys.
@@ -106,9 +116,16 @@ impl Trace {
                 let value = match act {
                     Act::Write(_) => Value::Null,
                     Act::Read { .. } if answer.mod_revision == 0 => Value::Null,
+                    Act::Read { .. } if !self.has_revisions => json!(answer.tag),
                     Act::Read { .. } => json!({ "value": answer.tag, "mod_revision": answer.mod_revision }),
                 };
-                What::Ok { p, f, key, value: value.into(), rev: Some(answer.revision) }
+                What::Ok {
+                    p,
+                    f,
+                    key,
+                    value: value.into(),
+                    rev: self.has_revisions.then_some(answer.revision),
+                }
             }
             Err(failure) => {
                 let error = OpError { kind: failure.kind(), text: String::new() };
@@ -192,6 +209,13 @@ impl Tracer {
         if self.trace.complete(process, &key, act, outcome) {
             self.free_processes[line].push(process);
         }
+    }
+}
+
+/// Records the end of a call, if it is recorded.
+pub(super) fn complete(tracer: &mut Option<Tracer>, token: &Token, outcome: &Result<Answer, Failure>) {
+    if let Some(tracer) = tracer {
+        tracer.complete(token.trace, outcome);
     }
 }
 

@@ -145,6 +145,15 @@ impl Values {
         Values { size, zipfian, pool: Arc::new(pool), at }
     }
 
+    /// Replaces each byte by one of 64 characters, none of which needs an escape in JSON.
+    pub(super) fn into_text(mut self) -> Values {
+        const CHARACTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+_";
+        for byte in Arc::make_mut(&mut self.pool) {
+            *byte = CHARACTERS[usize::from(*byte % 64)];
+        }
+        self
+    }
+
     /// Returns the next value. Values rarely repeat.
     pub(super) fn draw(&mut self, rng: &mut impl Rng) -> &[u8] {
         let length = match &self.size {

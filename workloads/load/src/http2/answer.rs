@@ -20,7 +20,7 @@ pub struct Answer {
 /// Why a call did not succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Failure {
-    /// The server returned a gRPC status other than 0.
+    /// The server returned a gRPC status other than 0, or an adapter returned an error.
     Status(u32),
     /// The server returned an HTTP status other than 200, and no gRPC status.
     Http(u16),
@@ -60,9 +60,38 @@ impl Failure {
         "unauthenticated",
     ];
 
+    /// The error codes of adapters are statuses from here on, far above gRPC's.
+    const ADAPTER_BASE: u32 = 1 << 31;
+
+    /// Those codes with their names, and whether they prove that the call had no effect. Source: Maelstrom's
+    /// doc/protocol.md.
+    const ADAPTER_CODES: [(u32, &'static str, bool); 11] = [
+        (0, "server-timeout", false),
+        (1, "node-not-found", true),
+        (10, "not-supported", true),
+        (11, "unavailable", true),
+        (12, "malformed-request", true),
+        (13, "crash", false),
+        (14, "abort", true),
+        (20, "key-does-not-exist", true),
+        (21, "key-already-exists", true),
+        (22, "precondition-failed", true),
+        (30, "txn-conflict", true),
+    ];
+
+    /// An adapter's error response.
+    pub(crate) fn of_adapter(code: u32) -> Failure {
+        Failure::Status(Failure::ADAPTER_BASE.saturating_add(code))
+    }
+
     /// Name of the error kind in results.
     pub fn kind(self) -> String {
         match self {
+            Failure::Status(status) if status >= Failure::ADAPTER_BASE => {
+                let code = status - Failure::ADAPTER_BASE;
+                let known = Failure::ADAPTER_CODES.iter().find(|(known, ..)| *known == code);
+                known.map_or_else(|| format!("code-{code}"), |(_, name, _)| (*name).to_owned())
+            }
             Failure::Status(code) => match Failure::CODES.get(code as usize) {
                 Some(name) => (*name).to_owned(),
                 None => format!("grpc-{code}"),
@@ -83,7 +112,11 @@ impl Failure {
     pub fn is_without_effect(self) -> bool {
         match self {
             Failure::Unprocessed | Failure::NotSent => true,
-            // A status does not tell reliably. For example, the server's deadline may have passed after the commit.
+            Failure::Status(status) if status >= Failure::ADAPTER_BASE => {
+                let code = status - Failure::ADAPTER_BASE;
+                Failure::ADAPTER_CODES.iter().any(|(known, _, is_definite)| *known == code && *is_definite)
+            }
+            // A gRPC status does not tell reliably. For example, the server's deadline may have passed after the commit.
             Failure::Status(_)
             | Failure::Http(_)
             | Failure::Reset(_)

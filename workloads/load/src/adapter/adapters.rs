@@ -1,0 +1,140 @@
+//! The adapters of a running store, as the target of one load after the other.
+
+use super::{
+    limit::{self, Waits},
+    lin_kv::{self, LinKv},
+    lines::{Generator, Lines, Ongoing},
+    nodes::{ADAPTER_SUFFIX, Nodes, Requests},
+};
+use crate::{
+    drive::{Plan, run_workers},
+    interval::Interval,
+    mix::{Action, Workload},
+    resources::FindProcess,
+    source::{KeySpace, Source},
+    summary::BenchResults,
+    trace::Tracer,
+};
+use std::{
+    fmt,
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
+    thread,
+    time::{Duration, Instant},
+};
+
+/// Clients for each node that write the initial keys and read the final values. A simple adapter serves few at a time.
+const SWEEP_CLIENTS: usize = 8;
+/// Time after which failed final reads are not repeated.
+const FINAL_LIMIT: Duration = Duration::from_secs(30);
+/// Delay before they are repeated.
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+
+/// Carries loads to a store through its adapters, or to nodes that speak the protocol themselves. It uses one worker.
+pub struct Adapters {
+    nodes: Arc<dyn Nodes>,
+    state: Mutex<(Ongoing, Option<Box<dyn Requests>>)>,
+}
+
+impl fmt::Debug for Adapters {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Adapters").field("nodes", &self.nodes.names()).finish_non_exhaustive()
+    }
+}
+
+impl Adapters {
+    /// Values up to this size in bytes are sent as integers, which every adapter takes. Larger ones are strings.
+    pub const INTEGER_BYTES: usize = lin_kv::INTEGER_BYTES;
+
+    /// Without `requests`, the operations of a plan become the requests of `lin-kv`.
+    pub fn new(nodes: Arc<dyn Nodes>, requests: Option<Box<dyn Requests>>) -> Adapters {
+        Adapters { nodes, state: Mutex::new((Ongoing::default(), requests)) }
+    }
+
+    /// Checks that `lin-kv` can express a workload.
+    ///
+    /// # Errors
+    /// A text for the user that names the part that needs etcd's API.
+    pub fn check(workload: &Workload) -> Result<(), String> {
+        lin_kv::check(workload)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, (Ongoing, Option<Box<dyn Requests>>)> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn names(&self, plan: &Plan) -> Vec<&'static str> {
+        self.lock().1.as_ref().map_or_else(|| plan.workload.names(), |requests| requests.names())
+    }
+
+    pub(crate) fn sweep_clients(&self) -> usize {
+        SWEEP_CLIENTS * self.nodes.names().len()
+    }
+
+    pub(crate) fn find_process(&self) -> FindProcess {
+        let nodes = Arc::clone(&self.nodes);
+        Box::new(move |name| nodes.pid(name))
+    }
+
+    /// Like [`crate::drive`].
+    pub(crate) fn drive(&self, plan: &Plan, stop: &AtomicBool, each: impl FnMut(Interval)) {
+        let (ops, nodes) = (self.names(plan).len(), self.nodes.names().len());
+        let (ongoing, requests) = &mut *self.lock();
+        ongoing.waits = Waits::new(nodes);
+        let generator = match requests {
+            Some(requests) => Generator::Own(&mut **requests),
+            None => {
+                let space = Arc::new(KeySpace::new(plan.workload.key_count));
+                let source = Source::new(Arc::clone(&plan.workload), space, plan.seed, 0, 1);
+                Generator::LinKv(Box::new(LinKv::new(source)))
+            }
+        };
+        let tracer = plan.trace.clone().map(|trace| Tracer::new(trace, nodes));
+        run_workers(plan, vec![Lines::new(&*self.nodes, generator, ongoing, tracer)], ops, stop, each);
+    }
+
+    /// Reads every key of the plan's trace, again and again until all reads succeed.
+    ///
+    /// # Errors
+    /// A text for the user.
+    pub fn read_final_values(&self, plan: &Plan, stop: &AtomicBool) -> Result<(), String> {
+        let keys = plan.trace.as_ref().map_or(0, |trace| trace.keys());
+        let (plan, until) =
+            (plan.sweep(Action::Get, keys, self.sweep_clients()), Instant::now() + FINAL_LIMIT);
+        loop {
+            let (mut sum, give_up) = (Interval::new(0, 1), AtomicBool::new(false));
+            self.drive(&plan, &give_up, |interval| {
+                sum.add_serial(&interval);
+                let is_stuck = interval.ok() == 0 && Instant::now() >= until;
+                give_up.store(is_stuck || stop.load(Ordering::Relaxed), Ordering::Relaxed);
+            });
+            if sum.ok() == keys {
+                return Ok(());
+            }
+            if Instant::now() >= until || stop.load(Ordering::Relaxed) {
+                let why = sum.error.as_deref().unwrap_or("no answer in time");
+                return Err(format!("{} of {keys} final reads failed: {why}", keys - sum.ok()));
+            }
+            thread::sleep(RETRY_PAUSE);
+        }
+    }
+
+    /// The reasons why the results of the last load are not those of the store; empty if there are none. Faults must be in
+    /// the results, and each adapter among their servers.
+    pub fn doubts(&self, results: &BenchResults) -> Vec<String> {
+        let ongoing = &mut self.lock().0;
+        let mut doubts = Vec::new();
+        if let Some((count, first)) = ongoing.strays.take() {
+            doubts.push(format!(
+                "{count} answers had the `in_reply_to` or `dest` of no request; the first is of {first}"
+            ));
+        }
+        // Otherwise the nodes themselves are the store.
+        if results.servers.keys().any(|name| name.ends_with(ADAPTER_SUFFIX)) {
+            doubts.extend(limit::reasons(&self.nodes.names(), &ongoing.waits, results));
+        }
+        doubts
+    }
+}
