@@ -9,6 +9,7 @@ use crate::history::kinds;
 use crate::history::lint::{self, Problem, ProblemKind};
 use crate::history::origin::Condition;
 use crate::history::{History, Json};
+use crate::isolation::levels;
 use crate::options::Options;
 use crate::readings;
 use crate::verdict::{Anomaly, AnomalyKind, CheckReport, CheckResult, Verdict, Why};
@@ -24,7 +25,11 @@ const PROBLEMS_TOLD: usize = 5;
 /// violates an assumption of the checks, or in which too few operations succeeded, is never reported as valid.
 pub fn check(history: &History, options: &Options) -> CheckReport {
     let started = Instant::now();
-    let options = &Options { shared_store: options.shared_store || history.is_shared(), ..options.clone() };
+    let options = &Options {
+        shared_store: options.shared_store || history.is_shared(),
+        model: options.model.or_else(|| history.level().and_then(levels::named)),
+        ..options.clone()
+    };
     let budget = Budget::new(options);
     let mut problems = history.problems().to_vec();
     let mut results = Vec::new();

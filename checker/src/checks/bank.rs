@@ -69,8 +69,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
             report(AnomalyKind::NegativeBalance, sentence, &[*id]);
         }
     }
-    anomalies.extend(super::balances::unexplained(context, &reads));
-    Ok(builder.end("totals", Verdict::of(anomalies)))
+    Ok(builder.end("totals", Verdict::of(anomalies).merge(super::balances::check(context, &reads))))
 }
 
 /// Decodes the answer of a read. An account without a balance is missing.

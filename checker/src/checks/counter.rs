@@ -8,6 +8,7 @@ use std::sync::Arc;
 use rustc_hash::FxHashSet;
 
 use super::context::{Context, ResultBuilder, conclude, not_observed};
+use super::losses::{Losses, doubt};
 use crate::budget::Stop;
 use crate::decode::Decoded;
 use crate::history::codes::whole;
@@ -94,7 +95,28 @@ pub(super) fn check(context: Context<'_>, decoded: &Decoded<Addition>) -> Result
         let witness = witness(context.history, &[read.call.id], &[read.call.id], Vec::new());
         Anomaly { kind: AnomalyKind::WrongTotal, sentence, witness }
     });
-    Ok(builder.end("sums", verdict))
+    let mut last: BTreeMap<&str, &Read<'_>> = BTreeMap::new();
+    reads.iter().for_each(|read| _ = last.insert(&read.call.op.key, read));
+    let is_empty = !last.is_empty() && last.values().all(|read| read.found == first && read.done != 0);
+    let what = "whether additions were kept: the counter ends at its initial value, and only unanswered additions explain that";
+    let verdict = if is_empty { doubt(context, verdict, what.to_owned()) } else { verdict };
+    Ok(losses(&decoded.calls, last.into_values(), first).add_to(context, builder.end("sums", verdict)))
+}
+
+/// Compares the last read of each counter with its possible range. The width of that range is excused.
+fn losses<'a>(calls: &[Call<Addition>], last: impl Iterator<Item = &'a Read<'a>>, first: i128) -> Losses {
+    let sum = |sum: u64, amount: i128| sum.saturating_add(u64::try_from(amount.max(0)).unwrap_or(u64::MAX));
+    let acknowledged =
+        calls.iter().filter(|call| call.returned.is_some()).map(|call| i128::from(call.op.amount));
+    let decreases = calls.iter().any(|call| call.op.amount < 0);
+    let mut losses = Losses { acknowledged: acknowledged.map(i128::abs).fold(0, sum), ..Losses::default() };
+    for read in last {
+        let (least, most) = read.bounds(first);
+        let above = if decreases { read.found - most } else { 0 };
+        losses.lost = sum(losses.lost, (least - read.found).max(above));
+        losses.excused = sum(losses.excused, most - least);
+    }
+    losses
 }
 
 /// The doubt if [`may_count_rows`].

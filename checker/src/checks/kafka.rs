@@ -153,7 +153,14 @@ impl Log {
             .filter_map(|poll| Some((poll.found.last()?.0, poll)))
             .max_by_key(|(last, _)| *last);
         let mut found = Vec::new();
-        for (id, offset, _) in self.acknowledged.iter().filter(|(_, _, message)| !polled.contains(message)) {
+        // A message that was polled once must still be there when the log is read to its end.
+        let end = self.polls.iter().find(|poll| poll.whole && poll.from == 0).map(|poll| poll.id);
+        let late = self.polled().filter(|(poll, _)| Some(poll.id) >= end);
+        let kept: BTreeSet<&Message> = late.map(|(_, message)| message).collect();
+        let kept = if matches!(self.consumers, Consumers::Independent) { &kept } else { &polled };
+        for (id, offset, message) in
+            self.acknowledged.iter().filter(|(_, _, message)| !kept.contains(message))
+        {
             let returned = context.operation(*id).returned();
             let read = match self.consumers {
                 Consumers::Group => furthest.filter(|(last, _)| last > offset).map(|(_, poll)| poll),
@@ -162,8 +169,9 @@ impl Log {
                 }),
             };
             let Some(read) = read else { continue };
+            let none = if polled.contains(message) { "no poll at the end" } else { "no poll ever" };
             let sentence = format!(
-                "an acknowledged message stays in its log, but no poll ever got that of {}, at offset {offset}, not even {}",
+                "an acknowledged message stays in its log, but {none} got that of {}, at offset {offset}, not even {}",
                 by(context, *id),
                 by(context, read.id)
             );

@@ -15,6 +15,7 @@ mod linearizable;
 mod liveness;
 mod lock;
 mod long_fork;
+mod losses;
 mod objects;
 mod order;
 mod provenance;
@@ -87,6 +88,7 @@ pub(crate) fn all(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>
             return Err(vec![Problem { line, kind }]);
         }
     };
+    losses::count(context, &mut results);
     // Imported histories have no observations of the members.
     if history.header().nodes > 0 {
         results.extend(convergence::check(context));
@@ -102,6 +104,11 @@ fn cannot(context: Context<'_>) -> Option<String> {
     if header.clock == CLOCK_SESSIONS && !matches!(scenario, "txn" | "rw-register") {
         return Some(format!(
             "the history knows no real time, only what each session did; that suits rw-register, not {scenario}"
+        ));
+    }
+    if let Some(level) = context.history.level().filter(|_| context.options.model.is_none()) {
+        return Some(format!(
+            "the header names the level {level}, which this build does not know; choose one with --model"
         ));
     }
     let starts = ["register", "rw-register", "txn", "multi-register", "counter", "linearizable-counter"];

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use super::context::{Context, ResultBuilder, conclude, not_observed_why, sound};
 use super::linearizable::{AnomalyNames, NamedAnomaly};
+use super::losses::Losses;
 use crate::decode::{self, Decoded};
 use crate::history::lint::Problem;
 use crate::history::{OpId, Outcome};
@@ -43,7 +44,9 @@ pub(super) fn check(context: Context<'_>, again: bool) -> Result<CheckResult, Ve
     let mut builder = ResultBuilder::new("queue");
     let decoded = sound(decode::queue(context.history))?;
     let elements = Elements::of(&decoded, None);
-    let lost = elements.lost(context, false);
+    let (lost, mut losses) = elements.missing(context, false);
+    let puts = elements.elements.values().flat_map(|element| &element.put);
+    losses.acknowledged = puts.filter(|put| put.returned.is_some()).count() as u64;
     builder.count("elements", elements.elements.len());
     builder.count("taken", elements.elements.values().map(|element| element.taken.len()).sum());
     let wrong =
@@ -55,7 +58,8 @@ pub(super) fn check(context: Context<'_>, again: bool) -> Result<CheckResult, Ve
         Anomaly { kind: *kind, sentence: sentence.clone(), witness }
     });
     let unexplained = elements.unexplained_failure(context, &decoded).filter(|_| verdict.is_valid());
-    Ok(builder.end("count of elements", unexplained.map_or(verdict, Verdict::unknown)))
+    Ok(losses
+        .add_to(context, builder.end("count of elements", unexplained.map_or(verdict, Verdict::unknown))))
 }
 
 impl Elements {
@@ -84,6 +88,11 @@ impl Elements {
     /// Returns acknowledged elements that were never taken although the queue was found empty later. Returns none if
     /// calls with unknown outcome may have taken them. `exact` queues are never found empty by mistake.
     pub(super) fn lost(&self, context: Context<'_>, exact: bool) -> Vec<NamedAnomaly> {
+        self.missing(context, exact).0
+    }
+
+    /// Like [`Elements::lost`], and counts the missing elements.
+    fn missing(&self, context: Context<'_>, exact: bool) -> (Vec<NamedAnomaly>, Losses) {
         let is_drain = |call: &&Call<QueueOp>| context.operation(call.id).f == "drain";
         // The last call that found a queue empty has the most elements before it.
         let mut emptied: BTreeMap<&str, &Call<QueueOp>> = BTreeMap::new();
@@ -109,11 +118,15 @@ impl Elements {
             *counts.entry(key).or_default() += 1;
             counts
         });
-        lost.retain(|(key, _)| {
+        let mut losses = Losses::default();
+        for (key, missing) in counts {
             let drained = self.unknown_of(key).any(|call| is_drain(&call));
-            !drained && counts[key] > self.unknown_of(key).count()
-        });
-        lost.into_iter().map(|(_, lost)| lost).collect()
+            let excused = if drained { missing } else { missing.min(self.unknown_of(key).count()) };
+            losses.lost += (missing - excused) as u64;
+            losses.excused += excused as u64;
+            lost.retain(|(of, _)| *of != key || excused < missing);
+        }
+        (lost.into_iter().map(|(_, lost)| lost).collect(), losses)
     }
 
     /// Returns the calls with unknown outcome that may have taken an element of a queue.

@@ -55,6 +55,7 @@ pub struct History {
     events: u64,
     origin: Origin,
     initial: Option<Value>,
+    level: Option<String>,
     codes: Codes,
 }
 
@@ -88,6 +89,7 @@ impl History {
         }
         let mut history = builder.finish();
         history.torn = reader.torn().cloned();
+        history.level = reader.level;
         history.origin.stored = true;
         Ok(history)
     }
@@ -120,6 +122,13 @@ impl History {
     /// Returns the initial value of every register or counter, as set by [`History::with_initial`].
     pub fn initial(&self) -> Option<&Value> {
         self.initial.as_ref()
+    }
+
+    /// Returns the consistency level that the header names for the history's transactions.
+    pub fn level(&self) -> Option<&str> {
+        let has_levels =
+            matches!(self.header.scenario.as_str(), "append" | "list-append" | "txn" | "rw-register");
+        self.level.as_deref().filter(|_| has_levels)
     }
 
     /// Returns where the history comes from and how its file was read.
@@ -262,6 +271,7 @@ impl Builder {
                 events: 0,
                 origin: Origin::default(),
                 initial: None,
+                level: None,
                 codes: Codes::default(),
             },
             open: FxHashMap::default(),

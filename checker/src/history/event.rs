@@ -41,6 +41,16 @@ pub struct Header {
     pub clock: String,
 }
 
+/// The first line of a file: the header, and fields that only some histories have.
+#[derive(Serialize, Deserialize)]
+pub(super) struct HeaderLine {
+    #[serde(flatten)]
+    pub(super) header: Header,
+    /// The consistency level that the store promises for its transactions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) level: Option<String>,
+}
+
 /// Number of a client that makes one call at a time. In this project's histories, a process whose operation ended in
 /// `info` is never used again; its successor has a new number. If a client of another tool continues under its old
 /// number, it counts as a new process from then on.

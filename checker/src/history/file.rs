@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
-use super::event::{Event, Header, VERSION};
+use super::event::{Event, Header, HeaderLine, VERSION};
 
 /// Some editors write this at the beginning of UTF-8 files.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
@@ -20,6 +20,7 @@ pub struct Reader<R> {
     input: R,
     path: PathBuf,
     header: Header,
+    pub(super) level: Option<String>,
     line: u64,
     buffer: Vec<u8>,
     accept_torn: bool,
@@ -67,6 +68,7 @@ impl<R: BufRead> Reader<R> {
             input,
             path: path.to_owned(),
             header: placeholder,
+            level: None,
             line: 0,
             buffer: Vec::new(),
             accept_torn: false,
@@ -76,12 +78,12 @@ impl<R: BufRead> Reader<R> {
             return Err(reader.error(ReadErrorKind::Empty));
         }
         let line = reader.buffer.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&reader.buffer);
-        let header: Header =
+        let HeaderLine { header, level } =
             serde_json::from_slice(line).map_err(|error| reader.error(ReadErrorKind::Header(error)))?;
         if header.v != VERSION {
             return Err(reader.error(ReadErrorKind::Version { found: header.v }));
         }
-        reader.header = header;
+        (reader.header, reader.level) = (header, level);
         Ok(reader)
     }
 

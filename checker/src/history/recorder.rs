@@ -6,7 +6,7 @@
 //! line may be incomplete. Only a crash of the machine can lose more, because the file is not synced to disk. The
 //! meaning of the events is defined in [`crate::history`].
 
-use super::event::{Event, Header, What};
+use super::event::{Event, Header, HeaderLine, What};
 use std::{
     fs::File,
     io::{self, BufWriter, Write},
@@ -67,8 +67,22 @@ impl Recorder {
     /// # Errors
     /// If the file exists or cannot be written.
     pub fn create_at(path: &Path, header: &Header, start: Instant) -> io::Result<Recorder> {
+        Recorder::create_with_level(path, header, start, None)
+    }
+
+    /// Like [`Recorder::create_at`], and notes the consistency level against which transactions are to be checked.
+    ///
+    /// # Errors
+    /// If the file exists or cannot be written.
+    pub fn create_with_level(
+        path: &Path,
+        header: &Header,
+        start: Instant,
+        level: Option<&str>,
+    ) -> io::Result<Recorder> {
+        let line = HeaderLine { header: header.clone(), level: level.map(str::to_owned) };
         let mut out = BufWriter::with_capacity(1 << 16, File::create_new(path)?);
-        serde_json::to_writer(&mut out, header)?;
+        serde_json::to_writer(&mut out, &line)?;
         out.write_all(b"\n")?;
         out.flush()?;
         let inner = Arc::new(Mutex::new(Inner { out, next: 0, tap: None, failed: None }));

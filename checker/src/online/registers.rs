@@ -21,6 +21,7 @@ const WINDOW_MAX: usize = 2_000;
 
 /// The spec of the `register` workload, whose responses tell versions.
 static SPEC: Register = Register { versions: true };
+static SPEC_WITHOUT_VERSIONS: Register = Register { versions: false };
 
 /// A check of registers that runs while the history is recorded.
 pub struct Registers {
@@ -34,8 +35,18 @@ pub struct Registers {
 impl Registers {
     /// Starts a check. `options` set the limits for each window.
     pub fn new(options: &Options) -> Registers {
+        Registers::of(&SPEC, options)
+    }
+
+    /// Starts a check of a store whose responses tell only values. Counting writes would multiply the states with each
+    /// write of unknown outcome.
+    pub fn without_versions(options: &Options) -> Registers {
+        Registers::of(&SPEC_WITHOUT_VERSIONS, options)
+    }
+
+    fn of(spec: &'static Register, options: &Options) -> Registers {
         Registers {
-            online: OnlineSearch::new(&SPEC, Budget::new(options), WINDOW_MAX),
+            online: OnlineSearch::new(spec, Budget::new(options), WINDOW_MAX),
             pairing: Pairing::default(),
             start: Start::absent(),
             given_up: BTreeSet::new(),

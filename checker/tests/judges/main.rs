@@ -21,6 +21,7 @@ mod imported_objects;
 mod imported_recorders;
 mod imported_words;
 mod isolation;
+mod losses;
 mod malformed;
 mod objects;
 mod online;

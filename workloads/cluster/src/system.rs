@@ -11,7 +11,10 @@ use std::{
 
 /// Time limit for a program to print its version.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
-const CATCH_UP_FLAG: &str = "experimental-snapshot-catchup-entries";
+const CATCH_UP_FLAG: &str = "snapshot-catchup-entries";
+/// The first version of etcd without flags that begin with `experimental-` (etcd's pull request 19959). Version 3.6 accepts
+/// the names with and without that prefix.
+const WITHOUT_EXPERIMENTAL: [u32; 2] = [3, 7];
 
 /// A system under test.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,7 +68,18 @@ impl System {
         match self {
             System::Assay { .. } => true,
             // etcd parses all flags before it prints its version.
-            System::Etcd { .. } => self.version_after(&[&format!("--{CATCH_UP_FLAG}=1")]).is_ok(),
+            System::Etcd { .. } => self.version().is_ok_and(|version| {
+                self.version_after(&[&format!("--{}{CATCH_UP_FLAG}=1", self.flag_prefix(&version))]).is_ok()
+            }),
+        }
+    }
+
+    /// The prefix that this version gives the flags that were experimental in etcd 3.5.
+    fn flag_prefix(&self, version: &str) -> &'static str {
+        let numbers = version.split('.').map_while(|number| number.parse::<u32>().ok());
+        match self {
+            System::Etcd { .. } if numbers.ge(WITHOUT_EXPERIMENTAL) => "",
+            System::Etcd { .. } | System::Assay { .. } => "experimental-",
         }
     }
 
@@ -135,6 +149,8 @@ impl System {
     /// directory takes precedence over these.
     ///
     /// If `joins` is set, the cluster already exists, and the node has been added to it.
+    ///
+    /// Blocks like [`version`](Self::version) if `tuning` needs a flag of etcd whose name depends on the version.
     pub fn node_command(
         &self,
         node: &Node,
@@ -143,6 +159,26 @@ impl System {
         tuning: &Tuning,
         joins: bool,
     ) -> Command {
+        let depends = matches!(self, System::Etcd { .. })
+            && (tuning.catch_up.is_some()
+                || tuning.progress_interval.is_some()
+                || tuning.compaction_batch.is_some());
+        // A program that cannot tell its version fails at its start, with a better message.
+        let version = if depends { self.version().unwrap_or_default() } else { String::new() };
+        self.node_command_for(&version, node, nodes, token, tuning, joins)
+    }
+
+    /// Like [`node_command`](Self::node_command), for a program whose version is known.
+    pub(crate) fn node_command_for(
+        &self,
+        version: &str,
+        node: &Node,
+        nodes: &[Node],
+        token: &str,
+        tuning: &Tuning,
+        joins: bool,
+    ) -> Command {
+        let renamed = |name: &str| format!("{}{name}", self.flag_prefix(version));
         let members: Vec<String> = nodes.iter().map(|n| format!("{}={}", n.name, n.peer_url)).collect();
         let mut command = self.command();
         let mut flag = |name: &str, value: &str| {
@@ -162,11 +198,11 @@ impl System {
             flag("snapshot-count", &count.to_string());
         }
         if let Some(entries) = tuning.catch_up {
-            flag(CATCH_UP_FLAG, &entries.to_string());
+            flag(&renamed(CATCH_UP_FLAG), &entries.to_string());
         }
         if let Some(interval) = tuning.progress_interval {
             let interval = format!("{}ms", interval.as_millis());
-            flag("experimental-watch-progress-notify-interval", &interval);
+            flag(&renamed("watch-progress-notify-interval"), &interval);
         }
         if let Some(cost) = tuning.bcrypt_cost {
             flag("bcrypt-cost", &cost.to_string());
@@ -189,7 +225,7 @@ impl System {
                     flag("backend-batch-limit", &limit.to_string());
                 }
                 if let Some(batch) = tuning.compaction_batch {
-                    flag("experimental-compaction-batch-limit", &batch.to_string());
+                    flag(&renamed("compaction-batch-limit"), &batch.to_string());
                 }
                 if let Some(pre_vote) = tuning.pre_vote {
                     flag("pre-vote", &pre_vote.to_string());
@@ -248,6 +284,21 @@ mod tests {
             log: PathBuf::from(format!("{name}.log")),
             data: PathBuf::from(format!("{name}.data")),
             name,
+        }
+    }
+
+    #[test]
+    fn etcd_has_no_experimental_flags_from_3_7_on() {
+        let (etcd, nodes) = (System::Etcd { dir: "bin".into() }, [node(1)]);
+        let progress_interval = Some(Duration::from_secs(1));
+        let tuning =
+            Tuning { catch_up: Some(7), compaction_batch: Some(9), progress_interval, ..Tuning::default() };
+        for (version, want) in
+            [("3.4.0", 3), ("3.6.11", 3), ("3.7.0-alpha.0", 0), ("3.10.1", 0), ("4.0.0", 0)]
+        {
+            let command = etcd.node_command_for(version, &nodes[0], &nodes, "token", &tuning, false);
+            let old = command.get_args().filter(|word| word.to_string_lossy().starts_with("--experimental-"));
+            assert_eq!(old.count(), want, "{version}");
         }
     }
 

@@ -2,6 +2,7 @@
 
 use crate::{
     clients::{Clients, Outcome},
+    error_code::{PRECONDITION_FAILED, name},
     final_reads::{READ_LIMIT, SETTLE_LIMIT},
 };
 use serde_json::Value;
@@ -30,6 +31,12 @@ pub(crate) async fn drain(clients: &Clients, nodes: &[String], sent: u64) -> io:
             loop {
                 match clients.issue(&mut process, &nodes[at], request, READ_LIMIT).await? {
                     Outcome::Ok(Value::Null) => break,
+                    // The check judges a refused release of a lock.
+                    Outcome::Fail(error)
+                        if request.f == "release" && error.kind == name(PRECONDITION_FAILED) =>
+                    {
+                        break;
+                    }
                     Outcome::Ok(element) => {
                         // A queue that repeats or invents elements makes no progress.
                         if taken.insert(element.to_string()) && taken.len() as u64 <= sent {

@@ -50,7 +50,7 @@ pub(super) struct CheckArgs {
     #[arg(long, value_name = "VALUE", value_parser = initial, allow_hyphen_values = true)]
     initial: Option<serde_json::Value>,
     /// Consistency level to check transactions against, such as serializable or causal; --explain describes the levels
-    /// [default: strict-serializable].
+    /// [default: the level of the run that recorded the history, or else strict-serializable].
     #[arg(long, value_name = "LEVEL", value_parser = level)]
     model: Option<&'static str>,
     /// Time limit for all checks of a history; undecided checks are then unknown.
@@ -310,6 +310,10 @@ fn judge(args: &CheckArgs, path: &Path, form: Form, mut history: History) -> (Wo
     runner::conclude(&checker::check(&history, &options), &mut result, None);
     drop(alive);
     result.checks.insert(0, judged_as(path, form, &history));
+    let level = history.level().filter(|_| args.model.is_none());
+    result.checks[0]
+        .reasons
+        .extend(level.map(|level| format!("checked against {level}, the level of its run")));
     (result, history)
 }
 

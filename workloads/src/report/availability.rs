@@ -14,7 +14,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Error kinds that do not count as service. Every other kind, also those of workloads, is a response of the store.
-const NO_SERVICE: [&str; 15] = [
+const NO_SERVICE: [&str; 20] = [
     "refused",
     "connect_timeout",
     "not_sent",
@@ -30,7 +30,14 @@ const NO_SERVICE: [&str; 15] = [
     "stopped",
     "status",
     "malformed",
+    "crash",
+    "abort",
+    "node_not_found",
+    "not_supported",
+    "malformed_request",
 ];
+/// Prefix of the kinds of errors whose code Maelstrom's protocol does not define. They say nothing about the data.
+const UNDEFINED_CODE: &str = "code_";
 /// Service has recovered when at least this share of operations is served...
 const NORMAL: f64 = 0.9;
 /// ...over a window of this length, in ns.
@@ -197,8 +204,11 @@ impl Service {
     }
 }
 
+fn is_answer(error_kind: &str) -> bool {
+    !NO_SERVICE.contains(&error_kind) && !error_kind.starts_with(UNDEFINED_CODE)
+}
+
 fn served_at(operation: &Operation) -> Option<u64> {
-    let is_answer = |kind: &str| !NO_SERVICE.contains(&kind);
     match &operation.outcome {
         Outcome::Ok { at, .. } => Some(at.t),
         Outcome::Fail { at, error } => is_answer(&error.kind).then_some(at.t),
@@ -243,6 +253,16 @@ mod tests {
     fn fault(start_s: f64, end_s: f64) -> FaultResult {
         let proof = serde_json::json!("seen");
         FaultResult { start_s, end_s: Some(end_s), proof, ..FaultResult::default() }
+    }
+
+    #[test]
+    fn only_refusals_about_the_data_are_answers() {
+        for kind in ["key_does_not_exist", "key_already_exists", "precondition_failed", "txn_conflict"] {
+            assert!(is_answer(kind), "{kind}");
+        }
+        for kind in ["crash", "abort", "node_not_found", "not_supported", "malformed_request", "code_1000"] {
+            assert!(!is_answer(kind), "{kind}");
+        }
     }
 
     #[test]

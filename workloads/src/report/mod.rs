@@ -17,6 +17,7 @@ mod folder;
 mod html;
 mod junit;
 mod latency;
+mod losses;
 mod page;
 mod progress;
 mod proof;

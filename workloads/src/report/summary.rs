@@ -1,6 +1,7 @@
 //! The results of a run as Markdown, for the page of a CI job.
 
 use super::{
+    losses,
     progress::describe,
     proof::proof_text,
     results::{Check, Conclusion, FaultResult, Results, WorkloadResult},
@@ -53,6 +54,7 @@ fn write(out: &mut String, results: &Results) -> fmt::Result {
         results.faults.len(),
         percent(results.availability.share()),
     )?;
+    losses::all(results).try_for_each(|losses| writeln!(out, "{}\n", escape(&losses)))?;
     for (name, check, anomaly) in results.anomalies().take(ANOMALIES_MAX) {
         writeln!(out, "### {} in {}\n", escape(&anomaly.kind), escape(name))?;
         writeln!(out, "{} (found by {})\n", escape(&anomaly.sentence), escape(&check.name))?;

@@ -3,6 +3,7 @@
 use super::{
     availability::Availability,
     latency::Percentiles,
+    losses,
     progress::describe,
     proof::proof_text,
     results::{Anomaly, Check, Conclusion, FaultResult, Results, WorkloadResult},
@@ -82,7 +83,7 @@ fn write(out: &mut String, results: &Results, dir: &Path, colour: bool) -> fmt::
         Conclusion::Unknown => doubts().chain(others()).collect(),
         Conclusion::Valid | Conclusion::Anomaly => others().chain(doubts()).collect(),
     };
-    for reason in reasons {
+    for reason in reasons.into_iter().chain(losses::all(results)) {
         writeln!(out, "  {reason}")?;
     }
     for what in &results.left_out {
@@ -134,7 +135,7 @@ fn write_workload(out: &mut String, workload: &WorkloadResult, colour: bool) -> 
 
 fn write_check(out: &mut String, check: &Check, colour: bool) -> fmt::Result {
     writeln!(out, "  {} {} ({} ms)", paint(check.verdict, colour), check.name, check.elapsed_ms)?;
-    check.reasons.iter().try_for_each(|reason| writeln!(out, "    {reason}"))
+    check.reasons.iter().chain(&losses::describe(check)).try_for_each(|reason| writeln!(out, "    {reason}"))
 }
 
 fn write_percentiles(out: &mut String, p: Percentiles) -> fmt::Result {

@@ -47,6 +47,11 @@ impl Bank {
         }
     }
 
+    fn transfer(&self, from: usize, to: usize, amount: i64) -> Request {
+        let message = json!({ "type": "transfer", "from": from, "to": to, "amount": amount, "initial": self.initial() });
+        Request::new("transfer", None, json!({ "from": from, "to": to, "amount": amount }), message)
+    }
+
     fn read(&self) -> Request {
         let accounts: Vec<usize> = (0..self.changes.len()).collect();
         let message = json!({ "type": "balances", "accounts": accounts, "initial": self.initial() });
@@ -61,10 +66,14 @@ impl Workload for Bank {
         }
         let from = rng.random_range(0..self.changes.len());
         let to = (from + rng.random_range(1..self.changes.len())) % self.changes.len();
-        let (amount, initial) = (rng.random_range(1..=self.amount_max), self.initial());
-        let message =
-            json!({ "type": "transfer", "from": from, "to": to, "amount": amount, "initial": initial });
-        Request::new("transfer", None, json!({ "from": from, "to": to, "amount": amount }), message)
+        self.transfer(from, to, rng.random_range(1..=self.amount_max))
+    }
+
+    fn last_write(&mut self) -> Request {
+        // The accounts of the load may be empty.
+        let from = self.changes.len();
+        self.changes.extend([(0, 0); 2]);
+        self.transfer(from, from + 1, 1)
     }
 
     fn on_ok(&mut self, request: &Request, _result: &Value) {

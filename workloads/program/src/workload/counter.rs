@@ -32,8 +32,11 @@ struct Counter {
 
 impl Workload for Counter {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
-        let delta = rng.random_range(self.deltas.clone());
-        Request::new("add", None, delta.into(), json!({ "type": "add", "delta": delta }))
+        add(rng.random_range(self.deltas.clone()))
+    }
+
+    fn last_write(&mut self) -> Request {
+        add(1)
     }
 
     fn on_ok(&mut self, request: &Request, _result: &Value) {
@@ -52,4 +55,8 @@ impl Workload for Counter {
     fn has_converged(&self, answers: &[Vec<Value>]) -> Option<bool> {
         Some(answers.iter().flatten().all(|answer| answer.as_i64() == Some(self.sum)))
     }
+}
+
+fn add(delta: i64) -> Request {
+    Request::new("add", None, delta.into(), json!({ "type": "add", "delta": delta }))
 }

@@ -67,6 +67,9 @@ pub(crate) trait Workload: Send {
     /// Returns the next request of the load.
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request;
 
+    /// Returns a new write that a healthy store accepts, whatever the load left behind. It follows the final reads.
+    fn last_write(&mut self) -> Request;
+
     /// Called for each request of the load that succeeded.
     fn on_ok(&mut self, _request: &Request, _result: &Value) {}
 
@@ -76,12 +79,12 @@ pub(crate) trait Workload: Send {
     /// Called for each request of the load whose outcome is unknown.
     fn on_info(&mut self, _request: &Request) {}
 
-    /// Requests before the load whose results show values of an earlier run.
+    /// Requests before the load whose results show values of an earlier run. No key has been replaced yet, so they are few.
     fn first_reads(&self) -> Vec<Request> {
         self.final_reads()
     }
 
-    /// The reads that every node gets after the faults are healed.
+    /// The reads that every node gets after the faults are healed. They cover everything that was written.
     fn final_reads(&self) -> Vec<Request> {
         Vec::new()
     }
@@ -92,7 +95,8 @@ pub(crate) trait Workload: Send {
         None
     }
 
-    /// For queues: a request for each queue that still lacks acknowledged elements. It takes one, or returns null.
+    /// For objects that cannot be read: requests that take out what must still be there. A request for a queue takes one
+    /// element, or returns null; a request for a lock releases it.
     fn drains(&self) -> Vec<Request> {
         Vec::new()
     }

@@ -20,6 +20,10 @@ struct Echo(u64);
 
 impl Workload for Echo {
     fn next(&mut self, _rng: &mut ChaCha8Rng) -> Request {
+        self.last_write()
+    }
+
+    fn last_write(&mut self) -> Request {
         self.0 += 1;
         let text = format!("Please echo {}", self.0);
         let key = format!("echo-{}", self.0);

@@ -70,6 +70,10 @@ impl Workload for GrowOnlySet {
     }
 
     fn next(&mut self, _rng: &mut ChaCha8Rng) -> Request {
+        self.last_write()
+    }
+
+    fn last_write(&mut self) -> Request {
         let element = self.next;
         self.next += 1;
         let (kind, field) = self.add;

@@ -46,18 +46,21 @@ fn name(log: usize) -> String {
     format!("log-{log}")
 }
 
+impl Kafka {
+    fn send(&mut self, key: String) -> Request {
+        self.next += 1;
+        let request = json!({ "type": "send", "key": key, "msg": self.next });
+        let result = |_: &Request, answer: &Body| answer.get("offset").filter(|at| at.is_u64()).cloned();
+        Request { result, ..Request::new("send", Some(key), self.next.into(), request) }
+    }
+}
+
 impl Workload for Kafka {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
         let at = rng.random_range(0..self.logs.len());
         let (key, position) = (name(at), self.logs[at].position);
         match self.weights.draw(rng) {
-            "send" => {
-                self.next += 1;
-                let request = json!({ "type": "send", "key": key, "msg": self.next });
-                let result =
-                    |_: &Request, answer: &Body| answer.get("offset").filter(|at| at.is_u64()).cloned();
-                Request { result, ..Request::new("send", Some(key), self.next.into(), request) }
-            }
+            "send" => self.send(key),
             "commit_offsets" if position > 0 => {
                 let request = json!({ "type": "commit_offsets", "offsets": { &key: position - 1 } });
                 Request::new("commit_offsets", Some(key), (position - 1).into(), request)
@@ -77,6 +80,10 @@ impl Workload for Kafka {
             }
             _ => poll("poll", key, position),
         }
+    }
+
+    fn last_write(&mut self) -> Request {
+        self.send(name(0))
     }
 
     fn on_ok(&mut self, request: &Request, result: &Value) {

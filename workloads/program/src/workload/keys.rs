@@ -3,6 +3,7 @@
 use super::Mix;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
+use std::ops::Range;
 
 /// The keys in use.
 #[derive(Debug)]
@@ -22,15 +23,25 @@ impl Keys {
     pub(super) fn pick(&mut self, rng: &mut ChaCha8Rng) -> u64 {
         let at = rng.random_range(0..self.active.len());
         if self.active[at].1 >= self.uses_max {
-            self.active[at] = (self.next, 0);
-            self.next += 1;
+            self.active[at] = (self.fresh(), 0);
         }
         self.active[at].1 += 1;
         self.active[at].0
     }
 
-    /// The keys in use.
-    pub(super) fn active(&self) -> impl Iterator<Item = u64> {
-        self.active.iter().map(|(key, _)| *key)
+    /// The keys in use, and those that they replaced.
+    pub(super) fn all(&self) -> Range<u64> {
+        0..self.next
+    }
+
+    /// Returns a key that was never used.
+    pub(super) fn fresh(&mut self) -> u64 {
+        self.next += 1;
+        self.next - 1
+    }
+
+    /// Number of keys in use at a time.
+    pub(super) fn width(&self) -> usize {
+        self.active.len()
     }
 }

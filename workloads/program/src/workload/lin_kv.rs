@@ -39,14 +39,17 @@ impl Workload for LinKv {
         }
         let (value, name) = (self.values.next(), key.to_string());
         let Some(from) = self.last.get(&name).filter(|_| kind == "cas") else {
-            let message = json!({ "type": "write", "key": key, "value": value });
-            return Request::new("write", Some(name), value, message);
+            return write(key, value);
         };
         let message = json!({ "type": "cas", "key": key, "from": from, "to": value });
         Request {
             result: |_, _| Some(Value::Bool(true)),
             ..Request::new("cas", Some(name), json!([from, value]), message)
         }
+    }
+
+    fn last_write(&mut self) -> Request {
+        write(self.keys.fresh(), self.values.next())
     }
 
     fn on_ok(&mut self, request: &Request, _result: &Value) {
@@ -57,8 +60,13 @@ impl Workload for LinKv {
     }
 
     fn final_reads(&self) -> Vec<Request> {
-        self.keys.active().map(read).collect()
+        self.keys.all().map(read).collect()
     }
+}
+
+fn write(key: u64, value: Value) -> Request {
+    let message = json!({ "type": "write", "key": key, "value": value });
+    Request::new("write", Some(key.to_string()), value, message)
 }
 
 fn read(key: u64) -> Request {

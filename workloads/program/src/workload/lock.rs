@@ -5,7 +5,7 @@ use crate::error_code::{PRECONDITION_FAILED, name};
 use checker::history::event::OpError;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const LOCK: Definition = Definition {
     name: "lock",
@@ -16,7 +16,13 @@ pub(super) const LOCK: Definition = Definition {
     settings: &["keys", "uses-per-key"],
     create: |mix| {
         let weights = mix.weights(LOCK.weights);
-        Box::new(Locks { keys: Keys::new(mix), weights, last_holder: 0, holders: BTreeMap::new() })
+        Box::new(Locks {
+            keys: Keys::new(mix),
+            weights,
+            last_holder: 0,
+            holders: BTreeMap::new(),
+            held: BTreeSet::new(),
+        })
     },
 };
 
@@ -29,9 +35,16 @@ struct Locks {
     last_holder: u64,
     /// For each lock, the holders whose release is due.
     holders: BTreeMap<String, Vec<Value>>,
+    /// The locks that are certainly held, with their holders.
+    held: BTreeSet<(u64, u64)>,
 }
 
 impl Locks {
+    fn acquire(&mut self, key: u64) -> Request {
+        self.last_holder += 1;
+        request("acquire", key, self.last_holder.into())
+    }
+
     fn release_later(&mut self, request: &Request) {
         self.holders.entry(request.body["key"].to_string()).or_default().push(request.value.clone());
     }
@@ -41,20 +54,23 @@ impl Workload for Locks {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
         let (key, kind) = (self.keys.pick(rng), self.weights.draw(rng));
         let holders = self.holders.get_mut(&key.to_string()).filter(|_| kind == "release");
-        let (f, holder) = match holders.and_then(Vec::pop) {
-            Some(holder) => ("release", holder),
-            None => {
-                self.last_holder += 1;
-                ("acquire", self.last_holder.into())
-            }
-        };
-        let message = json!({ "type": f, "key": key, "holder": holder });
-        Request::new(f, Some(key.to_string()), holder, message)
+        match holders.and_then(Vec::pop) {
+            Some(holder) => request("release", key, holder),
+            None => self.acquire(key),
+        }
+    }
+
+    fn last_write(&mut self) -> Request {
+        let key = self.keys.fresh();
+        self.acquire(key)
     }
 
     fn on_ok(&mut self, request: &Request, _result: &Value) {
         if request.f == "acquire" {
+            self.held.insert(holding(request));
             self.release_later(request);
+        } else {
+            self.held.remove(&holding(request));
         }
     }
 
@@ -65,10 +81,29 @@ impl Workload for Locks {
         };
         if is_due {
             self.release_later(request);
+        } else {
+            self.held.remove(&holding(request));
         }
     }
 
     fn on_info(&mut self, request: &Request) {
+        self.held.remove(&holding(request));
         self.release_later(request);
     }
+
+    /// A store that forgot a lock refuses its release.
+    fn drains(&self) -> Vec<Request> {
+        self.held.iter().map(|&(key, holder)| request("release", key, holder.into())).collect()
+    }
+}
+
+fn request(f: &'static str, key: u64, holder: Value) -> Request {
+    let message = json!({ "type": f, "key": key, "holder": holder });
+    Request::new(f, Some(key.to_string()), holder, message)
+}
+
+/// The lock and the holder of a request.
+fn holding(request: &Request) -> (u64, u64) {
+    let number = |field: &str| request.body[field].as_u64().expect("keys and holders are numbers");
+    (number("key"), number("holder"))
 }

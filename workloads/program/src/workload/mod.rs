@@ -14,6 +14,8 @@ mod lock;
 mod mix;
 mod name;
 mod queue;
+#[cfg(test)]
+mod tests;
 mod txn;
 mod unique_ids;
 

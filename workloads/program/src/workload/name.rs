@@ -5,6 +5,11 @@ use super::{
     unique_ids,
 };
 use crate::toml_file::unknown;
+use checker::{
+    Options,
+    isolation::levels::STRONGEST,
+    online::{Check, Lists, Registers},
+};
 use serde::{Deserialize, Deserializer, de::Error as _};
 use std::{fmt, str::FromStr};
 
@@ -64,6 +69,19 @@ impl WorkloadName {
     /// The workload as which the checker judges the history.
     pub fn judged_as(self) -> &'static str {
         self.definition().judged_as
+    }
+
+    /// Starts the check during the load, if the workload has one at the level of `options`. The text names its method.
+    #[cfg_attr(not(test), expect(dead_code))]
+    pub(crate) fn online(self, options: &Options) -> Option<(&'static str, Box<dyn Check>)> {
+        let is_strict = options.model.is_none_or(|level| level == STRONGEST);
+        match self.judged_as() {
+            "register" => {
+                Some(("windows between moments of rest", Box::new(Registers::without_versions(options))))
+            }
+            "append" if is_strict => Some(("longest reads", Box::new(Lists::new()))),
+            _ => None,
+        }
     }
 
     pub(crate) fn create(self, mix: &Mix) -> Box<dyn Workload> {

@@ -48,9 +48,11 @@ impl Workload for Queues {
         if self.weights.draw(rng) == "dequeue" {
             return dequeue(key);
         }
-        let element = self.values.next();
-        let message = json!({ "type": "enqueue", "key": key, "element": element });
-        Request::new("enqueue", Some(key.to_string()), element, message)
+        enqueue(key, self.values.next())
+    }
+
+    fn last_write(&mut self) -> Request {
+        enqueue(0, self.values.next())
     }
 
     fn on_ok(&mut self, request: &Request, result: &Value) {
@@ -66,6 +68,11 @@ impl Workload for Queues {
             self.all.iter().enumerate().filter(|(_, queue)| !queue.enqueued.is_subset(&queue.dequeued));
         incomplete.map(|(key, _)| dequeue(key)).collect()
     }
+}
+
+fn enqueue(key: usize, element: Value) -> Request {
+    let message = json!({ "type": "enqueue", "key": key, "element": element });
+    Request::new("enqueue", Some(key.to_string()), element, message)
 }
 
 fn dequeue(key: usize) -> Request {

@@ -34,12 +34,14 @@ struct Txn {
     values: Values,
     /// Weights of the kinds of steps.
     weights: Weights,
+    /// The kind of step that writes.
+    write: &'static str,
     steps_max: usize,
 }
 
 fn create(mix: &Mix, definition: &Definition) -> Box<dyn Workload> {
-    let weights = mix.weights(definition.weights);
-    Box::new(Txn { keys: Keys::new(mix), values: mix.values(), weights, steps_max: mix.steps() })
+    let (weights, write) = (mix.weights(definition.weights), definition.weights[0].0);
+    Box::new(Txn { keys: Keys::new(mix), values: mix.values(), weights, write, steps_max: mix.steps() })
 }
 
 impl Workload for Txn {
@@ -54,8 +56,14 @@ impl Workload for Txn {
         request(steps.collect())
     }
 
+    fn last_write(&mut self) -> Request {
+        request(vec![json!([self.write, self.keys.fresh(), self.values.next()])])
+    }
+
     fn final_reads(&self) -> Vec<Request> {
-        vec![request(self.keys.active().map(|key| json!(["r", key, null])).collect())]
+        // Stores limit the size of a transaction.
+        let steps: Vec<Value> = self.keys.all().map(|key| json!(["r", key, null])).collect();
+        steps.chunks(self.keys.width()).map(|steps| request(steps.to_vec())).collect()
     }
 }
 

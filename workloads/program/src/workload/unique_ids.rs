@@ -18,6 +18,10 @@ struct UniqueIds;
 
 impl Workload for UniqueIds {
     fn next(&mut self, _rng: &mut ChaCha8Rng) -> Request {
+        self.last_write()
+    }
+
+    fn last_write(&mut self) -> Request {
         Request {
             result: |_, answer| answer.get("id").cloned(),
             ..Request::new("generate", None, Value::Null, json!({ "type": "generate" }))

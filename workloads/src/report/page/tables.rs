@@ -64,6 +64,7 @@ fn checks(checks: &[Check]) -> Markup {
                     td { (check.name) }
                     td { (badge(check.verdict))
                         @for reason in &check.reasons { p { (reason) } }
+                        @if let Some(losses) = crate::report::losses::describe(check) { p { (losses) } }
                         @if check.anomalies.len() > 1 { p { (check.anomalies.len()) " anomalies" } }
                     }
                     td { (check.decided_by) }

@@ -1,0 +1,177 @@
+//! How much a store lost, and how much of a loss unanswered requests would hide.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::context::{Context, not_observed};
+use crate::history::Operation;
+use crate::isolation::levels::STRONGEST;
+use crate::verdict::{CheckResult, Verdict};
+
+/// Share of the acknowledged writes, in percent, from which excuses leave too little for a verdict.
+const EXCUSED_PERCENT_MAX: u128 = 90;
+
+/// Numbers of writes. For counters they are amounts.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Losses {
+    pub(super) acknowledged: u64,
+    pub(super) lost: u64,
+    /// Writes that may be lost too, but for which a request without an answer is another explanation.
+    pub(super) excused: u64,
+}
+
+impl Losses {
+    /// Adds the numbers to a result. It is not valid if nearly everything is excused.
+    pub(super) fn add_to(self, context: Context<'_>, mut result: CheckResult) -> CheckResult {
+        let Losses { acknowledged, lost, excused } = self;
+        result.counts.extend([("acknowledged", acknowledged), ("lost", lost), ("excused", excused)]);
+        let is_excused =
+            excused > 0 && u128::from(excused) * 100 >= u128::from(acknowledged) * EXCUSED_PERCENT_MAX;
+        if is_excused {
+            let what =
+                "whether writes were kept: unanswered requests would excuse the loss of nearly all of them";
+            result.verdict = doubt(context, result.verdict, what.to_owned());
+        }
+        result
+    }
+}
+
+/// Adds a doubt to the verdict on a run. Other tools decide themselves what they read at the end.
+pub(super) fn doubt(context: Context<'_>, verdict: Verdict, what: String) -> Verdict {
+    if context.history.origin().is_foreign() { verdict } else { verdict.merge(not_observed(what)) }
+}
+
+/// One register, list, set or log.
+#[derive(Default)]
+struct Object<'a> {
+    /// The writes that did not fail, with their values.
+    writes: Vec<(i64, &'a Operation)>,
+    /// The values in its final reads, sorted; `None` if it has no such read.
+    found: Option<Vec<i64>>,
+}
+
+/// Counts the acknowledged writes that no final read shows, for the result that found an anomaly. Levels without real
+/// time allow a read of the empty store, so their final reads are compared in any case.
+pub(super) fn count(context: Context<'_>, results: &mut [CheckResult]) {
+    let overwrites = match context.history.header().scenario.as_str() {
+        "register" | "txn" | "rw-register" => true,
+        "append" | "list-append" | "set" | "kafka" => false,
+        _ => return,
+    };
+    let is_weak =
+        final_phase(context).is_some() && context.options.model.is_some_and(|level| level != STRONGEST);
+    let broken = results.iter().position(|result| !result.verdict.anomalies().is_empty());
+    let Some(result) = broken.or(is_weak.then_some(0)).and_then(|at| results.get_mut(at)) else { return };
+    let (mut losses, mut vanished, mut latest_shown) = (Losses::default(), Vec::new(), None);
+    let null = context.history.codes().number(&Value::Null);
+    for (key, Object { writes, found }) in objects(context) {
+        let Some(found) = found else { continue };
+        // An absent register shows a deletion, which is a write of null.
+        let is_found =
+            |value: &i64| found.binary_search(value).is_ok() || (found.is_empty() && *value == null);
+        // A value that was read may have replaced every write that began before its own write ended.
+        let ends = writes.iter().filter(|(value, _)| overwrites && is_found(value));
+        let replaced_until = ends.map(|(_, write)| write.returned().map_or(u64::MAX, |at| at.i)).max();
+        let acknowledged = || writes.iter().filter(|(_, write)| write.is_ok());
+        let lost = acknowledged()
+            .filter(|(value, write)| !is_found(value) && Some(write.invoked.i) > replaced_until);
+        let lost = lost.count() as u64;
+        losses.acknowledged += acknowledged().count() as u64;
+        losses.lost += lost;
+        let shown = writes.iter().filter(|(value, _)| is_found(value));
+        latest_shown = latest_shown.max(shown.map(|(_, write)| write.invoked.i).max());
+        let since = acknowledged().filter_map(|(_, write)| write.returned()).map(|at| at.i).min();
+        vanished.extend(since.filter(|_| lost > 0 && found.is_empty()).map(|since| (key, since)));
+    }
+    // A state that is merely old lacks only the newest keys.
+    vanished.retain(|(_, since)| latest_shown.is_none_or(|shown| *since < shown));
+    if losses.acknowledged > 0 && (broken.is_some() || !vanished.is_empty()) {
+        *result = losses.add_to(context, result.clone());
+    }
+    if let Some((first, _)) = vanished.first() {
+        let what = format!(
+            "whether writes were kept: the final reads found nothing in {} of the keys that were written, such as \
+             {first}, which this level allows",
+            vanished.len()
+        );
+        result.verdict = doubt(context, result.verdict.clone(), what);
+    }
+}
+
+/// Returns the position at which the final reads begin.
+fn final_phase(context: Context<'_>) -> Option<u64> {
+    context.history.phases().iter().find(|phase| phase.f == "final").map(|phase| phase.at.i)
+}
+
+/// Returns the objects by key. The final reads are those of the phase `final`; without one, the last read of each object,
+/// and writes that ended after it began are left out.
+fn objects(context: Context<'_>) -> BTreeMap<String, Object<'_>> {
+    let history = context.history;
+    let last_phase = final_phase(context);
+    let number = |value: &Value| history.codes().number(value);
+    let mut objects: BTreeMap<String, Object<'_>> = BTreeMap::new();
+    let mut read_at: BTreeMap<String, u64> = BTreeMap::new();
+    for operation in history.operations().iter().rev().filter(|operation| !operation.is_fail()) {
+        for (key, step) in steps(operation) {
+            let object = objects.entry(key.clone()).or_default();
+            match step {
+                Step::Write(value) => object.writes.push((number(&value), operation)),
+                Step::Read(found) => {
+                    if last_phase.map_or(object.found.is_none(), |from| operation.invoked.i > from) {
+                        object.found.get_or_insert_default().extend(found.iter().map(number));
+                        read_at.entry(key).or_insert(operation.invoked.i);
+                    }
+                }
+            }
+        }
+    }
+    for (key, object) in &mut objects {
+        object.found.iter_mut().for_each(|found| found.sort_unstable());
+        let Some(found) = &object.found else { continue };
+        let is_earlier = |write: &Operation| write.returned().is_none_or(|at| at.i < read_at[key]);
+        object.writes.retain(|(value, write)| is_earlier(write) || found.binary_search(value).is_ok());
+    }
+    objects
+}
+
+enum Step {
+    Write(Value),
+    /// The values in the answer to a read of a whole object.
+    Read(Vec<Value>),
+}
+
+/// Returns the writes and the answered reads of an operation, with their keys.
+fn steps(operation: &Operation) -> Vec<(String, Step)> {
+    let (asked, answer) = (operation.value.read(), operation.answer().map(|answer| answer.read()));
+    let answer = answer.as_deref();
+    let read = |found: &Value| match found.get("value").unwrap_or(found) {
+        Value::Null => Step::Read(Vec::new()),
+        Value::Array(all) => Step::Read(all.clone()),
+        value => Step::Read(vec![value.clone()]),
+    };
+    let step = match (operation.f.as_str(), answer) {
+        ("txn", _) => {
+            let step = |step: &Value| {
+                let key = step[1].as_str().map_or_else(|| step[1].to_string(), str::to_owned);
+                match step[0].as_str()? {
+                    "w" | "append" => Some((key, Step::Write(step[2].clone()))),
+                    "r" => answer.map(|_| (key, read(&step[2]))),
+                    _ => None,
+                }
+            };
+            return answer.unwrap_or(&asked).as_array().into_iter().flatten().filter_map(step).collect();
+        }
+        ("write" | "put" | "add" | "send", _) => Step::Write(asked.clone().into_owned()),
+        ("delete", _) => Step::Write(Value::Null),
+        ("cas", _) if answer.is_none_or(|answer| *answer.get("swapped").unwrap_or(answer) == true) => {
+            Step::Write(asked[1].clone())
+        }
+        ("read" | "get", Some(found)) if asked["serializable"] != true => read(found),
+        ("poll_to_end", Some(Value::Array(all))) => {
+            Step::Read(all.iter().map(|pair| pair[1].clone()).collect())
+        }
+        _ => return Vec::new(),
+    };
+    vec![(operation.key.clone().unwrap_or_default(), step)]
+}

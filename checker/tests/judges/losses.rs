@@ -1,0 +1,134 @@
+//! How much was lost or excused, and stores that lost everything.
+
+use checker::history::recorder::Recorder;
+use checker::verdict::AnomalyKind;
+use checker::{CheckReport, History, Options, check};
+use serde_json::{Value, json};
+
+use crate::script::{Script, options};
+use crate::synthetic::header;
+
+/// Returns the numbers of acknowledged, lost and excused writes.
+fn counts(report: &CheckReport) -> [u64; 3] {
+    let result = report.results.iter().find(|result| result.counts.contains_key("lost")).expect("counts");
+    ["acknowledged", "lost", "excused"].map(|name| result.counts[name])
+}
+
+/// Ten acknowledged writes of the numbers from 1.
+fn ten(scenario: &str, f: &str) -> Script {
+    let mut script = Script::new(scenario);
+    for n in 1..=10 {
+        script.did(0, f, "k", json!(n), if f == "send" { json!(n) } else { Value::Null }, 0);
+    }
+    script
+}
+
+fn unanswered(script: &mut Script, times: u64, f: &str, value: &Value) {
+    (1..=times).for_each(|p| _ = script.invoke(p, f, "k", value.clone()).info(p));
+}
+
+#[test]
+fn writes_that_no_final_read_shows_are_lost() {
+    for (scenario, f, found, lost) in [
+        ("register", "write", json!(7), 3),
+        ("register", "write", Value::Null, 10),
+        ("set", "add", json!([1, 2, 3, 5]), 6),
+    ] {
+        let mut script = ten(scenario, f);
+        script.phase("final").did(0, "read", "k", Value::Null, found, 0);
+        assert_eq!(counts(&script.report()), [10, lost, 0], "{scenario}");
+    }
+}
+
+#[test]
+fn log_must_keep_messages_that_were_polled() {
+    let mut script = ten("kafka", "send");
+    script.did(0, "poll", "k", json!(0), (1..=10).map(|n| json!([n, n])).collect(), 0);
+    script.phase("final").did(0, "poll_to_end", "k", json!(0), json!([]), 0);
+    script.assert_finds(AnomalyKind::LostElement);
+    assert_eq!(counts(&script.report()), [10, 10, 0]);
+}
+
+#[test]
+fn unanswered_dequeues_excuse_elements_but_not_nearly_all() {
+    for (taken, open, verdict, want) in
+        [(6, 4, "valid", [10, 0, 4]), (6, 1, "anomaly", [10, 3, 1]), (1, 20, "unknown", [10, 0, 9])]
+    {
+        let mut script = ten("queue", "enqueue");
+        unanswered(&mut script, open, "dequeue", &Value::Null);
+        for found in (1..=taken).map(Value::from).chain([Value::Null]) {
+            script.did(0, "dequeue", "k", Value::Null, found, 0);
+        }
+        let report = script.report();
+        assert_eq!((report.results[0].verdict.name(), counts(&report)), (verdict, want));
+    }
+}
+
+#[test]
+fn unanswered_additions_widen_a_counter_but_not_without_bound() {
+    for (open, amount, found, verdict, want) in [
+        (2, 5, 60, "valid", [55, 0, 10]),
+        (2, 5, 40, "anomaly", [55, 15, 10]),
+        (10, 5, 55, "unknown", [55, 0, 50]),
+        (1, -55, 0, "unknown", [55, 0, 55]),
+    ] {
+        let mut script = ten("counter", "add");
+        unanswered(&mut script, open, "add", &json!(amount));
+        let report = script.did(0, "read", "k", Value::Null, json!(found), 0).report();
+        assert_eq!((report.results[0].verdict.name(), counts(&report)), (verdict, want));
+    }
+}
+
+#[test]
+fn bank_that_ends_as_it_began_is_not_valid() {
+    let mut script = Script::new("bank");
+    script.did(0, "transfer", "", json!({ "from": 0, "to": 1, "amount": 5 }), Value::Null, 0);
+    script.invoke(1, "transfer", "", json!({ "from": 1, "to": 0, "amount": 5 })).info(1);
+    script.did(0, "read", "", json!({ "initial": 20, "final": true }), json!({ "0": 20, "1": 20 }), 0);
+    script.assert_unknown("every account ends at its initial balance");
+}
+
+/// Appends to the lists `a` and `b` in turn; a later client finds them like this.
+fn two_lists(a: &Value, b: &Value) -> Script {
+    let mut script = Script::new("append");
+    for steps in [json!([["append", "a", 1]]), json!([["append", "b", 2]])] {
+        script.did(0, "txn", "", steps.clone(), steps, 0);
+    }
+    let asked = json!([["r", "a", null], ["r", "b", null]]);
+    script.phase("final").did(1, "txn", "", asked, json!([["r", "a", a], ["r", "b", b]]), 0);
+    script
+}
+
+#[test]
+fn weak_level_allows_old_final_reads_but_no_vanished_keys() {
+    for (a, b, verdict) in [
+        (json!([1]), json!([]), "valid"),
+        (json!([]), json!([2]), "unknown"),
+        (json!([]), json!([]), "unknown"),
+    ] {
+        let report =
+            check(&two_lists(&a, &b).history(), &Options { model: Some("serializable"), ..options() });
+        assert_eq!(report.results[0].verdict.name(), verdict, "{a} {b}");
+    }
+}
+
+#[test]
+fn level_of_the_header_applies_unless_another_is_asked_for() {
+    for (level, model, verdict) in [
+        (None, None, "anomaly"),
+        (Some("serializable"), None, "valid"),
+        (Some("serializable"), Some("strict-serializable"), "anomaly"),
+        (Some("of-a-later-version"), None, "unknown"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("history.jsonl");
+        let recorder =
+            Recorder::create_with_level(&path, &header("append"), std::time::Instant::now(), level).unwrap();
+        for event in two_lists(&json!([1]), &json!([])).events {
+            recorder.append(event.what).unwrap();
+        }
+        drop(recorder);
+        let report = check(&History::load(&path).unwrap(), &Options { model, ..options() });
+        assert_eq!(report.results[0].verdict.name(), verdict, "{level:?} {model:?}");
+    }
+}

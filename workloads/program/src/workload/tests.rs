@@ -1,0 +1,113 @@
+//! Properties that several workloads share.
+
+use super::{Mix, Request, Workload, WorkloadName};
+use checker::history::event::{Event, OpError, What};
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Draws requests and acknowledges them.
+fn load(name: WorkloadName) -> (Box<dyn Workload>, Vec<Request>) {
+    let (mut workload, mut rng) = (name.create(&Mix::default()), ChaCha8Rng::seed_from_u64(1));
+    let mut draw = |_| {
+        let request = workload.next(&mut rng);
+        workload.on_ok(&request, &Value::Null);
+        request
+    };
+    let requests = (0..2000).map(&mut draw).collect();
+    (workload, requests)
+}
+
+fn keys(requests: &[Request]) -> BTreeSet<String> {
+    let steps =
+        requests.iter().filter(|request| request.f == "txn").flat_map(|request| request.value.as_array());
+    let of_steps = steps.flatten().map(|step| step[1].as_str().unwrap().to_owned());
+    requests.iter().filter_map(|request| request.key.clone()).chain(of_steps).collect()
+}
+
+#[test]
+fn final_reads_cover_replaced_keys() {
+    for name in [WorkloadName::LinKv, WorkloadName::TxnListAppend, WorkloadName::TxnRwRegister] {
+        let (workload, requests) = load(name);
+        assert_eq!(keys(&name.create(&Mix::default()).first_reads()).len(), 5, "{name}");
+        assert!(keys(&requests).len() > 15, "{name}");
+        assert_eq!(keys(&workload.final_reads()), keys(&requests), "{name}");
+    }
+}
+
+#[test]
+fn last_writes_depend_on_nothing() {
+    for name in WorkloadName::ALL {
+        let (mut workload, requests) = load(name);
+        let last = [workload.last_write(), workload.last_write()];
+        assert!(last.iter().all(|write| !write.read_only && write.f != "cas"), "{name}");
+        if name == WorkloadName::Lock {
+            assert!(keys(&last).len() == 2 && keys(&last).is_disjoint(&keys(&requests)));
+        }
+        if name == WorkloadName::Bank {
+            assert_eq!(last.map(|write| write.value["from"].clone()), [5, 7]);
+        }
+    }
+}
+
+#[test]
+fn held_locks_are_released_at_the_end() {
+    let mut locks = WorkloadName::Lock.create(&Mix::default());
+    let [held, open] = [locks.last_write(), locks.last_write()];
+    locks.on_ok(&held, &Value::Null);
+    locks.on_info(&open);
+    let [release] = &locks.drains()[..] else { panic!("one lock is certainly held") };
+    assert_eq!((release.f, &release.key, &release.value), ("release", &held.key, &held.value));
+    locks.on_ok(release, &Value::Null);
+    assert!(locks.drains().is_empty());
+}
+
+/// Checks a store online that answers three requests at a time, loses some answers, and may forget its values.
+fn check_online(forgets_at: Option<u64>) -> Result<u64, String> {
+    let (_, mut check) = WorkloadName::LinKv.online(&checker::Options::default()).unwrap();
+    let (mut workload, mut rng) = (WorkloadName::LinKv.create(&Mix::default()), ChaCha8Rng::seed_from_u64(2));
+    let (mut values, mut whats) = (BTreeMap::new(), Vec::new());
+    let error = |kind: &str| OpError { kind: kind.to_owned(), text: String::new() };
+    for round in 0..500 {
+        if forgets_at == Some(round) {
+            values.clear();
+        }
+        let requests: Vec<_> = (3 * round..3 * round + 3).map(|p| (p, workload.next(&mut rng))).collect();
+        for (p, Request { f, key, value, .. }) in requests.clone() {
+            whats.push(What::Invoke { p, node: None, f: f.to_owned(), key, value: value.into() });
+        }
+        for (p, request) in requests.into_iter().rev() {
+            let (f, key) = (request.f.to_owned(), request.key.clone());
+            let value = values.entry(key.clone()).or_insert(Value::Null);
+            let result = match request.f {
+                "read" => Some(value.clone()),
+                "write" => Some(request.value.clone()).map(|new| *value = new).map(|()| Value::Null),
+                _ => (*value == request.value[0])
+                    .then(|| *value = request.value[1].clone())
+                    .map(|()| json!(true)),
+            };
+            whats.push(match result {
+                _ if !request.read_only && rng.random_ratio(1, 10) => {
+                    What::Info { p, f, key, error: error("deadline") }
+                }
+                None => What::Fail { p, f, key, error: error("precondition_failed") },
+                Some(result) => {
+                    workload.on_ok(&request, &result);
+                    What::Ok { p, f, key, value: result.into(), rev: None }
+                }
+            });
+        }
+    }
+    let anomaly = whats.into_iter().zip(0..).find_map(|(what, i)| check.event(&Event { i, t: i, what }));
+    assert_eq!(check.seen().given_up, BTreeSet::new());
+    anomaly.map_or(Ok(check.seen().decided), Err)
+}
+
+#[test]
+fn lin_kv_is_checked_during_the_load() {
+    assert!(check_online(None).unwrap() > 1200);
+    assert!(check_online(Some(250)).is_err());
+    let weak = checker::Options { model: Some("serializable"), ..Default::default() };
+    assert!(WorkloadName::TxnListAppend.online(&weak).is_none());
+}
