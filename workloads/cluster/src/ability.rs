@@ -1,6 +1,6 @@
 //! Abilities of clusters: faults that only some kinds of cluster support.
 
-use super::{Kind, System, clocks, netns};
+use super::{Kind, System, clocks, disk, netns};
 use std::{env, fs, path::Path};
 
 macro_rules! abilities {
@@ -46,11 +46,32 @@ pub struct Lack {
     pub of_machine: bool,
 }
 
+impl Lack {
+    /// A lack of the store, or of this kind of hosts on every machine.
+    pub fn always(text: impl Into<String>) -> Option<Lack> {
+        Some(Lack { text: text.into(), of_machine: false })
+    }
+}
+
 impl Ability {
     /// Why a cluster of this kind and system lacks the ability on this machine; `None` if it has the ability. For a
     /// `netns` cluster, the process must have entered its namespaces.
     pub fn lack(self, kind: Kind, system: &System) -> Option<Lack> {
-        let never = |text: &str| Some(Lack { text: text.to_owned(), of_machine: false });
+        match (self, system) {
+            (Ability::TimeOfDay, System::Etcd { .. }) if kind != Kind::Compose => {
+                Lack::always("libfaketime does not reach a program in Go, such as etcd; clock-monotonic does")
+            }
+            (Ability::TimeOfDay, System::Assay { .. }) => self.lack_of_hosts(kind).or_else(|| {
+                let text = "this program is linked statically, which libfaketime does not reach".to_owned();
+                (!clocks::is_dynamic()).then_some(Lack { text, of_machine: true })
+            }),
+            _ => self.lack_of_hosts(kind),
+        }
+    }
+
+    /// The same whatever the nodes run.
+    pub fn lack_of_hosts(self, kind: Kind) -> Option<Lack> {
+        let never = |text: &str| Lack::always(text);
         let not_here = |text: String| Some(Lack { text, of_machine: true });
         match (self, kind) {
             (Ability::ClientLinks, Kind::Netns | Kind::Compose) => None,
@@ -76,7 +97,7 @@ impl Ability {
             }
             (Ability::Disks, Kind::Netns) => no_loop_devices().and_then(not_here),
             (Ability::SlowDisks, Kind::Netns) => {
-                no_loop_devices().or_else(netns::no_throttle).and_then(not_here)
+                no_loop_devices().or_else(disk::Throttle::lack).and_then(not_here)
             }
             (Ability::Disks | Ability::SlowDisks, Kind::Local | Kind::Compose) => {
                 never("disks are mounted where only the run sees them; use --cluster netns, as root")
@@ -84,12 +105,7 @@ impl Ability {
             (Ability::TimeOfDay | Ability::Uptime, Kind::Compose) => {
                 never("clocks are set where the harness starts the processes; use --cluster netns or local")
             }
-            (Ability::TimeOfDay, Kind::Netns | Kind::Local) => match system {
-                System::Etcd { .. } => {
-                    never("libfaketime does not reach a program in Go, such as etcd; clock-monotonic does")
-                }
-                System::Assay { .. } => no_libfaketime().and_then(not_here),
-            },
+            (Ability::TimeOfDay, Kind::Netns | Kind::Local) => no_libfaketime().and_then(not_here),
             (Ability::Uptime, Kind::Netns | Kind::Local) => no_time_namespaces(kind).and_then(not_here),
         }
     }
@@ -115,13 +131,9 @@ fn no_strace() -> Option<String> {
     }
 }
 
-/// The missing requirement for changing our own server's time of day, if any.
+/// The missing requirement for changing a server's time of day, if any.
 fn no_libfaketime() -> Option<String> {
-    if clocks::library().is_none() {
-        return Some("there is no libfaketime; install it (Debian: libfaketime)".into());
-    }
-    (!clocks::is_dynamic())
-        .then(|| "this program is linked statically, which libfaketime does not reach".into())
+    clocks::library().is_none().then(|| "there is no libfaketime; install it (Debian: libfaketime)".into())
 }
 
 /// The missing requirement for processes with their own uptime, if any.

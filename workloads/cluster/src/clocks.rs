@@ -7,27 +7,16 @@
 //! A time namespace shifts the monotonic clock and the uptime for every process started in it. It works with any
 //! program, but cannot be changed later. Source: time_namespaces(7).
 
-use super::{Cluster, ClusterError, Node, NodeIndex};
+use super::{ClusterError, Node};
 use nix::libc;
 use std::{
     fs, io,
     os::unix::process::CommandExt,
     path::{Path, PathBuf},
     process::Command,
-    time::{Duration, SystemTime, UNIX_EPOCH},
-};
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
-    time::timeout,
+    time::Duration,
 };
 
-/// The metric with which our own server reports the time of day.
-const TIME_METRIC: &str = "assay_time_seconds";
-/// Timeout for reading it.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
-/// Maximum size of the metrics page in bytes.
-const ANSWER_MAX: u64 = 1 << 20;
 /// Missing in kernel headers from before 2020. Source: Linux, include/uapi/linux/sched.h.
 const CLONE_NEWTIME: libc::c_int = 0x80;
 
@@ -52,13 +41,18 @@ pub(super) fn follow_file(command: &mut Command, node: &Node) -> Result<(), Clus
     let Some(library) = library() else {
         return Err(ClusterError::Spec("libfaketime is gone since the run began".to_owned()));
     };
-    write_offset(&file(node), 0)?;
+    set_offset(node, 0)?;
     command
         .env("LD_PRELOAD", library)
         .env("FAKETIME_TIMESTAMP_FILE", file(node))
         .env("FAKETIME_NO_CACHE", "1")
         .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
     Ok(())
+}
+
+/// Changes the time of day of a process that follows the node's file.
+pub(super) fn set_offset(node: &Node, seconds: i64) -> Result<(), ClusterError> {
+    write_offset(&file(node), seconds)
 }
 
 fn file(node: &Node) -> PathBuf {
@@ -104,45 +98,6 @@ pub(super) fn uptime_offset(pid: u32) -> Option<u64> {
     let offsets = fs::read_to_string(format!("/proc/{pid}/timens_offsets")).ok()?;
     let monotonic = offsets.lines().find_map(|line| line.strip_prefix("monotonic"))?;
     monotonic.split_whitespace().next()?.parse().ok()
-}
-
-impl Cluster {
-    /// Changes the time of day that a node's process sees, by this many seconds. Requires a cluster that was started
-    /// with [`Spec::clocks`](super::Spec::clocks).
-    ///
-    /// # Errors
-    /// If the offset cannot be written to the node's file.
-    pub fn set_time_of_day(&self, index: NodeIndex, seconds: i64) -> Result<(), ClusterError> {
-        if !self.spec().clocks {
-            return Err(ClusterError::Spec("the clocks of this cluster cannot be set".to_owned()));
-        }
-        write_offset(&file(self.node(index)), seconds)
-    }
-
-    /// Difference between a member's time of day and ours, in seconds.
-    ///
-    /// # Errors
-    /// If the member does not answer, or does not report its time, like etcd.
-    pub async fn time_of_day_off(&self, index: NodeIndex) -> Result<f64, ClusterError> {
-        let asking = ClusterError::io(format!("asking {index} for the time"));
-        let address = self.node(index).client_url.trim_start_matches("http://").to_owned();
-        let asked = timeout(ANSWER_TIMEOUT, metrics(&address)).await;
-        let metrics = asked.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(asking)?;
-        let told =
-            metrics.lines().find_map(|line| line.strip_prefix(TIME_METRIC)?.trim().parse::<f64>().ok());
-        let told = told.ok_or_else(|| ClusterError::Spec(format!("{index} has no metric {TIME_METRIC}")))?;
-        let ours = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        Ok(told - ours.as_secs_f64())
-    }
-}
-
-async fn metrics(address: &str) -> io::Result<String> {
-    let mut stream = TcpStream::connect(address).await?;
-    let request = format!("GET /metrics HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).await?;
-    let mut answer = Vec::new();
-    stream.take(ANSWER_MAX).read_to_end(&mut answer).await?;
-    Ok(String::from_utf8_lossy(&answer).into_owned())
 }
 
 #[cfg(test)]

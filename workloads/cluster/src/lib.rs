@@ -1,47 +1,44 @@
-//! Starts, stops and connects the servers of a run, and cuts the links between them.
+//! Starts the servers of a run, and breaks and heals their processes, disks, clocks and links.
 //!
-//! A [`Cluster`] consists of processes of one [`System`] and a network of one [`Kind`]. [`netns`] gives every node its
-//! own network namespace behind iptables. [`local`] runs plain processes on the loopback address, with a proxy in front
-//! of every node. Both support partitions: `netns` uses the kernel's real TCP, while `local` needs no privileges.
-//! [`compose`] runs containers of either system on a docker network.
+//! A [`Testbed`](testbed::Testbed) is a store on hosts. [`netns`] gives every node its own network namespace behind
+//! iptables, with the kernel's real TCP. [`local`] runs plain processes on loopback addresses, and needs no privileges.
+//! [`compose`] runs containers on a docker network. [`faults`] is the nemesis, which knows neither the hosts nor the store.
 //!
-//! A cluster neither plans faults nor writes a history. The nemesis does that.
+//! A [`Cluster`] is a testbed whose store is a [`System`]: etcd or Assay's server. Only [`etcd`] knows their API.
+
 mod ability;
 mod address;
-mod admin;
 mod clocks;
+mod compat;
 pub mod compose;
-mod credentials;
+mod disk;
 mod error;
-mod failpoint;
-mod handle;
-mod hosts;
+pub mod etcd;
+pub mod faults;
+mod layout;
 mod links;
 pub mod local;
 mod memory;
-pub mod nemesis;
 pub mod netns;
 mod netns_error;
-mod network;
-mod node_process;
 mod place;
 mod probe;
 mod process;
-mod resources;
 mod shape;
 mod spec;
-mod status;
 mod system;
+pub mod testbed;
 mod tool;
 
 pub use ability::{Ability, Lack};
+#[expect(deprecated, reason = "released names")]
+pub use compat::{Hosts, nemesis};
 pub use error::{ClusterError, Tool};
-pub use failpoint::{Armed, Failpoint, Tampering};
-pub use handle::Cluster;
-pub use hosts::Hosts;
+pub use etcd::{Cluster, MemberStatus};
+pub use layout::lay_out;
 pub use links::{Block, Cuts, Disturbance, Disturbed, Hindrance, Link, Probe};
 pub use memory::MemoryLimit;
 pub use process::{Crash, Ended, ProcessState, is_panic};
 pub use spec::{Kind, Node, NodeIndex, Spec, Tuning};
-pub use status::MemberStatus;
 pub use system::{SERVER_ARGV0, System, etcd_dir};
+pub use testbed::{Armed, Failpoint, Tampering};

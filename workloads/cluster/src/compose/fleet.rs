@@ -8,19 +8,25 @@ use super::{
     remote_rules::{RemoteRules, ask_once},
     server::{self, Server},
 };
-use crate::{Block, ClusterError, Hindrance, Link, NodeIndex, Probe, System, address::Address};
+use crate::{
+    Block, ClusterError, Hindrance, Link, Node, NodeIndex, Probe, System,
+    address::Address,
+    testbed::{self, Hosts},
+};
+use async_trait::async_trait;
 use std::{
     collections::BTreeMap,
     fs, io,
-    net::Ipv4Addr,
+    net::{IpAddr, Ipv4Addr},
     path::PathBuf,
+    process::Command,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::{Duration, Instant},
 };
-use tokio::{task::JoinSet, time::sleep};
+use tokio::{process::Child, task::JoinSet, time::sleep};
 
 /// Maximum number of nodes: docker-compose.yml defines this many machines.
 pub const NODES_MAX: usize = 5;
@@ -104,10 +110,10 @@ impl Fleet {
     }
 
     /// Creates a server for each node, without starting it.
-    pub(crate) fn servers(&self, system: &System) -> Vec<Server> {
+    pub(crate) fn servers(&self, system: &System) -> Vec<Box<dyn testbed::Server>> {
         let server =
             |machine: &Machine| Server::new(self.engine.clone(), machine.clone(), self.labels(), system);
-        self.machines.iter().map(server).collect()
+        self.machines.iter().map(|machine| Box::new(server(machine)) as _).collect()
     }
 
     fn labels(&self) -> BTreeMap<String, String> {
@@ -116,9 +122,23 @@ impl Fleet {
             (labels::OWNER.to_owned(), self.owner.clone()),
         ])
     }
+}
+
+#[async_trait]
+impl Hosts for Fleet {
+    fn address(&self, node: NodeIndex) -> IpAddr {
+        self.machines[node.0].address.into()
+    }
+
+    async fn spawn(&self, _node: NodeIndex, _command: Command) -> io::Result<Child> {
+        Err(io::Error::other("a node of this cluster is a container"))
+    }
 
     /// Installs the given hindrances, atomically on each machine, and on all machines in parallel.
-    pub(crate) async fn apply(&self, all: &Hindrance) -> Result<(), ClusterError> {
+    async fn apply(&self, all: &Hindrance) -> Result<(), ClusterError> {
+        if !all.disturbed.is_empty() {
+            return Err(ClusterError::Spec("such a cluster cannot delay or lose packets".to_owned()));
+        }
         let mut changes = JoinSet::new();
         for (index, remote) in self.rules.iter().enumerate() {
             let into = all.links.iter().filter(|(link, _)| link.to.0 == index);
@@ -136,7 +156,7 @@ impl Fleet {
     }
 
     /// Number of dropped packets per link since the machines started.
-    pub(crate) async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {
+    async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {
         let mut dropped = BTreeMap::new();
         for (to, remote) in self.rules.iter().enumerate() {
             for (address, packets) in remote.dropped().await? {
@@ -148,12 +168,12 @@ impl Fleet {
     }
 
     /// Clears a machine's disk.
-    pub(crate) async fn wipe(&self, node: NodeIndex) -> Result<(), ClusterError> {
-        empty(&self.machines[node.0]).await
+    async fn wipe(&self, node: &Node) -> Result<(), ClusterError> {
+        empty(&self.machines[node.index.0]).await
     }
 
     /// Sends a few bytes from one machine to another.
-    pub(crate) async fn probe(&self, link: Link) -> Result<Probe, ClusterError> {
+    async fn probe(&self, link: Link) -> Result<Probe, ClusterError> {
         let number = self.probes.fetch_add(1, Ordering::Relaxed);
         let (from, to) = (self.machines[link.from.0].address, self.machines[link.to.0].address);
         let probe = async {

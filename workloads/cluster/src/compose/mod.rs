@@ -28,4 +28,3 @@ pub use fleet::NODES_MAX;
 pub use host::{Front, Services, WATCHDOG, free_subnet, watch};
 pub use inside::{PROGRAM, inside, leave};
 pub use machine::machine;
-pub(super) use server::Server;

@@ -9,8 +9,12 @@ use super::{
     labels::PROJECT,
 };
 use crate::{
-    ClusterError, Crash, Ended, MemoryLimit, Node, ProcessState, System, process::Process, system::version_in,
+    ClusterError, Crash, Ended, MemoryLimit, Node, ProcessState, System,
+    process::log_tail,
+    system::version_in,
+    testbed::{self, Hosts, Launcher, Server as _},
 };
+use async_trait::async_trait;
 use http_body_util::BodyExt;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, ffi::OsString, process::Command, time::Duration};
@@ -76,40 +80,6 @@ impl Server {
         }
     }
 
-    /// Starts the server, unless it already runs.
-    pub(crate) async fn start(&mut self, node: &Node, command: &Command) -> Result<u32, ClusterError> {
-        if let ProcessState::Running { pid } | ProcessState::Paused { pid } = self.state().await {
-            // The expected end did not happen, and is no longer expected.
-            self.killed = false;
-            return Ok(pid);
-        }
-        self.note_crash(node).await;
-        let doing = || format!("starting the server of {}", node.name);
-        let arguments: Vec<OsString> = command.get_args().map(OsString::from).collect();
-        if self.arguments != arguments {
-            // A container keeps the arguments with which it was created, but a member that joins again needs different
-            // ones.
-            self.remove().await?;
-            self.arguments = arguments;
-        }
-        let container = match &self.container {
-            Some(container) => container.clone(),
-            None => self.create(command).await?,
-        };
-        self.container = Some(container.clone());
-        self.starts += 1;
-        // Before the start, so that the first output is also copied.
-        let follower = Follower::begin(&self.engine, &container, node, self.starts, command)?;
-        if let Some(previous) = self.follower.replace(follower) {
-            previous.end().await;
-        }
-        self.engine.start(&container).await.map_err(|e| e.during(doing()))?;
-        self.follower.as_ref().expect("it was made above").started();
-        (self.killed, self.noted) = (false, false);
-        let state = self.engine.inspect(&container).await.map_err(|e| e.during(doing()))?.state;
-        Ok(state.pid)
-    }
-
     async fn create(&self, command: &Command) -> Result<String, ClusterError> {
         let arguments: Vec<_> = command.get_args().map(|argument| argument.to_string_lossy()).collect();
         let container = json!({
@@ -130,28 +100,12 @@ impl Server {
         self.image.create(&self.engine, &name, &container).await
     }
 
-    /// Until the next start, an end of the server is no crash.
-    pub(crate) fn expect_end(&mut self) {
-        self.killed = true;
-    }
-
-    /// How the server ended, if its end was expected.
-    pub(crate) async fn expected_end(&mut self) -> Option<Ended> {
-        let state = self.engine.inspect(self.container.as_deref()?).await.ok()?.state;
-        (self.killed && !state.running).then(|| ended(0, &state))
-    }
-
-    /// Ends the server with SIGKILL, and waits until it has ended. Returns `None` if it did not run.
-    pub(crate) async fn kill(&mut self, node: &Node) -> Result<Option<Ended>, ClusterError> {
-        self.end(node, "KILL").await
-    }
-
-    /// Ends the server with SIGTERM, and waits until it has ended. Returns `None` if it did not run.
-    pub(crate) async fn terminate(&mut self, node: &Node) -> Result<Option<Ended>, ClusterError> {
-        self.end(node, "TERM").await
-    }
-
-    async fn end(&mut self, node: &Node, signal: &str) -> Result<Option<Ended>, ClusterError> {
+    async fn signal(
+        &mut self,
+        node: &Node,
+        signal: &str,
+        limit: Duration,
+    ) -> Result<Option<Ended>, ClusterError> {
         let pid = match self.state().await {
             ProcessState::Running { pid } | ProcessState::Paused { pid } => pid,
             ProcessState::Killed => return Ok(None),
@@ -171,7 +125,7 @@ impl Server {
             outcome => outcome.map_err(|e| e.during(doing()))?,
         }
         // The result of the wait is ignored, as the container's state shows whether it has ended.
-        let _ = timeout(END_TIMEOUT, self.engine.wait(container)).await;
+        let _ = timeout(limit, self.engine.wait(container)).await;
         let state = self.engine.inspect(container).await.map_err(|e| e.during(doing()))?.state;
         if state.running {
             return Err(ClusterError::Docker {
@@ -182,20 +136,6 @@ impl Server {
         }
         self.killed = true;
         Ok(Some(ended(pid, &state)))
-    }
-
-    /// Freezes the server.
-    pub(crate) async fn pause(&mut self) -> Result<ProcessState, ClusterError> {
-        let doing = || format!("pausing the server of {}", self.machine.node);
-        match &self.container {
-            Some(container) => match self.freeze(container).await {
-                // The container is already paused, or does not run. Its state shows which.
-                Err(error) if !error.is_conflict() => return Err(error.during(doing())),
-                Ok(()) | Err(_) => {}
-            },
-            None => return Err(ClusterError::io(doing())(std::io::Error::other("it does not run"))),
-        }
-        Ok(self.state().await)
     }
 
     /// Freezes a container. A process that waits for its disk cannot be frozen, and docker gives up after a fraction of
@@ -212,8 +152,100 @@ impl Server {
         }
     }
 
-    /// Resumes a frozen server. Does nothing if it is not frozen.
-    pub(crate) async fn resume(&mut self) -> Result<ProcessState, ClusterError> {
+    async fn note_crash(&mut self, node: &Node) {
+        if self.noted {
+            return;
+        }
+        if let ProcessState::Exited { status } = self.state().await {
+            self.noted = true;
+            if let Some(follower) = self.follower.take() {
+                follower.end().await;
+            }
+            self.crashes.push(Crash { node: node.name.clone(), status, log_tail: log_tail(&node.log) });
+        }
+    }
+
+    /// Removes the container.
+    pub(crate) async fn remove(&mut self) -> Result<(), ClusterError> {
+        if let Some(container) = self.container.take() {
+            let doing = || format!("removing the server of {}", self.machine.node);
+            self.engine.remove(&container).await.map_err(|e| e.during(doing()))?;
+        }
+        if let Some(follower) = self.follower.take() {
+            follower.end().await;
+        }
+        self.killed = true;
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl testbed::Server for Server {
+    async fn start(&mut self, node: &Node, launch: Launcher<'_>, _: &dyn Hosts) -> Result<u32, ClusterError> {
+        if let ProcessState::Running { pid } | ProcessState::Paused { pid } = self.state().await {
+            // The expected end did not happen, and is no longer expected.
+            self.killed = false;
+            return Ok(pid);
+        }
+        self.note_crash(node).await;
+        let doing = || format!("starting the server of {}", node.name);
+        let command = launch()?.command;
+        let arguments: Vec<OsString> = command.get_args().map(OsString::from).collect();
+        if self.arguments != arguments {
+            // A container keeps the arguments with which it was created, but a member that joins again needs different
+            // ones.
+            self.remove().await?;
+            self.arguments = arguments;
+        }
+        let container = match &self.container {
+            Some(container) => container.clone(),
+            None => self.create(&command).await?,
+        };
+        self.container = Some(container.clone());
+        self.starts += 1;
+        // Before the start, so that the first output is also copied.
+        let follower = Follower::begin(&self.engine, &container, node, self.starts, &command)?;
+        if let Some(previous) = self.follower.replace(follower) {
+            previous.end().await;
+        }
+        self.engine.start(&container).await.map_err(|e| e.during(doing()))?;
+        self.follower.as_ref().expect("it was made above").started();
+        (self.killed, self.noted) = (false, false);
+        let state = self.engine.inspect(&container).await.map_err(|e| e.during(doing()))?.state;
+        Ok(state.pid)
+    }
+
+    fn expect_end(&mut self) {
+        self.killed = true;
+    }
+
+    async fn expected_end(&mut self) -> Option<Ended> {
+        let state = self.engine.inspect(self.container.as_deref()?).await.ok()?.state;
+        (self.killed && !state.running).then(|| ended(0, &state))
+    }
+
+    async fn kill(&mut self, node: &Node) -> Result<Option<Ended>, ClusterError> {
+        self.signal(node, "KILL", END_TIMEOUT).await
+    }
+
+    async fn terminate(&mut self, node: &Node, limit: Duration) -> Result<Option<Ended>, ClusterError> {
+        self.signal(node, "TERM", limit).await
+    }
+
+    async fn pause(&mut self) -> Result<ProcessState, ClusterError> {
+        let doing = || format!("pausing the server of {}", self.machine.node);
+        match &self.container {
+            Some(container) => match self.freeze(container).await {
+                // The container is already paused, or does not run. Its state shows which.
+                Err(error) if !error.is_conflict() => return Err(error.during(doing())),
+                Ok(()) | Err(_) => {}
+            },
+            None => return Err(ClusterError::io(doing())(std::io::Error::other("it does not run"))),
+        }
+        Ok(self.state().await)
+    }
+
+    async fn resume(&mut self) -> Result<ProcessState, ClusterError> {
         if let (ProcessState::Paused { .. }, Some(container)) = (self.state().await, &self.container) {
             let doing = || format!("resuming the server of {}", self.machine.node);
             self.engine.unpause(container).await.map_err(|e| e.during(doing()))?;
@@ -222,7 +254,7 @@ impl Server {
     }
 
     /// Sets the server's memory limit slightly above its current usage, or to docker's minimum if that is higher.
-    pub(crate) async fn limit_memory(&mut self) -> Result<MemoryLimit, ClusterError> {
+    async fn limit_memory(&mut self) -> Result<MemoryLimit, ClusterError> {
         let doing = || format!("limiting the memory of the server of {}", self.machine.node);
         let Some(container) = &self.container else {
             return Err(ClusterError::io(doing())(std::io::Error::other("it does not run")));
@@ -242,8 +274,7 @@ impl Server {
         Ok(MemoryLimit { limit, in_use })
     }
 
-    /// Removes the server's memory limit.
-    pub(crate) async fn unlimit_memory(&mut self) -> Result<(), ClusterError> {
+    async fn unlimit_memory(&mut self) -> Result<(), ClusterError> {
         let Some(container) = &self.container else { return Ok(()) };
         let doing = || format!("giving the server of {} its memory back", self.machine.node);
         if self.engine.inspect(container).await.map_err(|e| e.during(doing()))?.host_config.memory == 0 {
@@ -252,8 +283,7 @@ impl Server {
         self.engine.limit_memory(container, MEMORY_MAX).await.map_err(|e| e.during(doing()))
     }
 
-    /// The server's state according to docker.
-    pub(crate) async fn state(&self) -> ProcessState {
+    async fn state(&mut self) -> ProcessState {
         let Some(container) = &self.container else { return ProcessState::Killed };
         let state = match self.engine.inspect(container).await {
             Ok(inspection) => inspection.state,
@@ -274,46 +304,22 @@ impl Server {
         }
     }
 
-    /// Docker's data on the server, as evidence for a fault.
-    pub(crate) fn evidence(&self, pid: u32, state: &ProcessState) -> Value {
-        let says = match state {
-            ProcessState::Running { .. } => "running",
-            ProcessState::Paused { .. } => "paused",
-            ProcessState::Killed | ProcessState::Exited { .. } => "ended",
+    fn evidence(&self, state: &ProcessState) -> Value {
+        let (pid, says) = match state {
+            ProcessState::Running { pid } => (pid, "running"),
+            ProcessState::Paused { pid } => (pid, "paused"),
+            ProcessState::Killed | ProcessState::Exited { .. } => return json!({}),
         };
         json!({"container": format!("{}-server", self.machine.name), "pid": pid, "state": says})
     }
 
-    /// All unexpected ends of the server.
-    pub(crate) async fn crashes(&mut self, node: &Node) -> Vec<Crash> {
+    async fn crashes(&mut self, node: &Node) -> Vec<Crash> {
         self.note_crash(node).await;
         self.crashes.clone()
     }
 
-    async fn note_crash(&mut self, node: &Node) {
-        if self.noted {
-            return;
-        }
-        if let ProcessState::Exited { status } = self.state().await {
-            self.noted = true;
-            if let Some(follower) = self.follower.take() {
-                follower.end().await;
-            }
-            self.crashes.push(Crash { node: node.name.clone(), status, log_tail: Process::log_tail(node) });
-        }
-    }
-
-    /// Removes the container.
-    pub(crate) async fn remove(&mut self) -> Result<(), ClusterError> {
-        if let Some(container) = self.container.take() {
-            let doing = || format!("removing the server of {}", self.machine.node);
-            self.engine.remove(&container).await.map_err(|e| e.during(doing()))?;
-        }
-        if let Some(follower) = self.follower.take() {
-            follower.end().await;
-        }
-        self.killed = true;
-        Ok(())
+    async fn end(&mut self, _node: &Node) -> Result<(), ClusterError> {
+        self.remove().await
     }
 }
 

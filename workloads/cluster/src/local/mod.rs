@@ -6,6 +6,8 @@
 //! delivers the bytes when the link opens. No packet is lost for good, and there is no TCP back-off, so healing takes
 //! effect at once. `netns` is therefore the harder test.
 mod owner;
+mod plain;
 mod proxy;
 
+pub(super) use plain::Plain;
 pub(super) use proxy::Loopback;

@@ -2,11 +2,13 @@
 
 use super::owner::owner;
 use crate::{
-    Block, ClusterError, Link, NodeIndex, Probe,
+    Block, ClusterError, Hindrance, Link, NodeIndex, Probe,
     address::Address,
     place::Place,
     probe::{ACCEPT_RETRY, Responder},
+    testbed::Hosts,
 };
+use async_trait::async_trait;
 use held_port::HeldPort;
 use std::{
     collections::BTreeMap,
@@ -97,9 +99,16 @@ impl Loopback {
         let place = Place::here("nodes")?;
         Ok((Loopback { place, responder, proxies, shared, _tasks: tasks, _ports: ports }, addresses))
     }
+}
+
+#[async_trait]
+impl Hosts for Loopback {
+    fn address(&self, _node: NodeIndex) -> std::net::IpAddr {
+        Ipv4Addr::LOCALHOST.into()
+    }
 
     /// Starts a process, and registers it as that of `node`.
-    pub(crate) async fn spawn(&self, node: NodeIndex, command: Command) -> io::Result<Child> {
+    async fn spawn(&self, node: NodeIndex, command: Command) -> io::Result<Child> {
         let child = self.place.spawn(command).await?;
         if let Some(pid) = child.id() {
             lock(&self.shared.processes).insert(node, pid);
@@ -107,18 +116,23 @@ impl Loopback {
         Ok(child)
     }
 
-    /// Sets the blocked links.
-    pub(crate) fn apply(&self, blocked: &BTreeMap<Link, Block>) {
-        self.shared.blocked.send_replace(blocked.clone());
+    async fn apply(&self, all: &Hindrance) -> Result<(), ClusterError> {
+        if !all.unreachable.is_empty() || !all.disturbed.is_empty() {
+            return Err(ClusterError::Spec(
+                "such a cluster cannot block clients or disturb packets".to_owned(),
+            ));
+        }
+        self.shared.blocked.send_replace(all.links.clone());
+        Ok(())
     }
 
     /// Bytes held back on each link since the start. A connection that could not be established counts as one byte.
-    pub(crate) fn dropped(&self) -> BTreeMap<Link, u64> {
-        lock(&self.shared.held).clone()
+    async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {
+        Ok(lock(&self.shared.held).clone())
     }
 
     /// Sends a few bytes through the proxy of one node, on behalf of another.
-    pub(crate) async fn probe(&self, link: Link) -> Result<Probe, ClusterError> {
+    async fn probe(&self, link: Link) -> Result<Probe, ClusterError> {
         let probe = async {
             let socket = TcpSocket::new_v4()?;
             socket.bind(SocketAddr::V4(ANY_PORT))?;

@@ -37,7 +37,7 @@ const PART: &str = "ASSAY_NETNS";
 const TOOL_DIRS: [&str; 3] = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
 
 /// Whether this process runs in the namespaces created by [`enter`].
-pub(super) fn entered() -> bool {
+pub(crate) fn entered() -> bool {
     matches!(part(), Part::Inside)
 }
 

@@ -3,24 +3,24 @@
 use super::{
     Why,
     addresses::{HUB, address},
-    disk::Disk,
     enter::entered,
     rules::{self, Counters},
     shaper::Shaper,
 };
 use crate::{
-    ClusterError, Disturbed, Hindrance, Link, NodeIndex, Probe,
-    address::Address,
+    ClusterError, Disturbed, Hindrance, Link, Node, NodeIndex, Probe,
+    disk::Disk,
     place::Place,
     probe::Responder,
+    testbed::{Hosts, Port},
     tool::{run, run_in},
 };
+use async_trait::async_trait;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fmt::Write,
     fs, io,
     net::{IpAddr, Ipv4Addr, SocketAddr},
-    path::Path,
     process::Command,
 };
 use tokio::{
@@ -32,10 +32,31 @@ use tokio::{
 /// Port of the responder in every namespace: that of the echo service.
 const PROBE_PORT: u16 = 7;
 
+/// Where the clients of the nodes run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Clients {
+    InHub,
+    /// In the namespace of their node.
+    Beside,
+}
+
+/// Makes the loopback addresses work in the namespace that [`super::enter`] created. Does nothing outside of it.
+pub(crate) async fn raise_loopback() -> Result<(), ClusterError> {
+    if entered() {
+        run(Command::new("ip").args(["link", "set", "lo", "up"]), "").await?;
+    }
+    Ok(())
+}
+
 /// A hub, and a network namespace for every node.
 #[derive(Debug)]
 pub(crate) struct Lab {
     places: Vec<Place>,
+    /// The client port of each node.
+    ports: Vec<u16>,
+    clients: Clients,
+    /// The nodes with a rule against the clients beside them.
+    unreachable: Mutex<BTreeSet<NodeIndex>>,
     responder: Responder,
     counters: Mutex<Counters>,
     /// Created at the first use.
@@ -47,12 +68,12 @@ pub(crate) struct Lab {
 impl Lab {
     /// Sets up this process's network namespace as the hub, and creates a namespace for every node. The process must
     /// run in a namespace that [`super::enter`] created.
-    ///
-    /// If `disks_in` is given, every node has its data on its own disk in that folder.
     pub(crate) async fn build(
-        nodes: usize,
-        disks_in: Option<&Path>,
-    ) -> Result<(Lab, Vec<Address>), ClusterError> {
+        ports: Vec<u16>,
+        clients: Clients,
+        disks: Vec<Disk>,
+    ) -> Result<Lab, ClusterError> {
+        let nodes = ports.len();
         if !entered() {
             return Err(ClusterError::Namespaces(Why::NotEntered));
         }
@@ -94,45 +115,52 @@ impl Lab {
             };
             responder.listen(listen.await.map_err(listening)?);
         }
-        let mut disks = Vec::new();
-        if let Some(folder) = disks_in {
-            for node in (0..nodes).map(NodeIndex) {
-                disks.push(Disk::make(folder, node).await?);
-            }
-        }
-        let addresses = (0..nodes).map(NodeIndex).map(|index| {
-            let ip = address(index);
-            let peer_url = format!("http://{ip}:2380");
-            Address {
-                index,
-                client_url: format!("http://{ip}:2379"),
-                peer_listen_url: peer_url.clone(),
-                peer_url,
-                data: disks.get(index.0).map(Disk::data),
-            }
-        });
-        let addresses = addresses.collect();
-        let (counters, shaper) = (Mutex::default(), OnceCell::new());
-        Ok((Lab { places, responder, counters, shaper, disks }, addresses))
+        let (counters, shaper, unreachable) = (Mutex::default(), OnceCell::new(), Mutex::default());
+        Ok(Lab { places, ports, clients, unreachable, responder, counters, shaper, disks })
     }
 
-    /// Starts a process in a node's namespace.
-    pub(crate) async fn spawn(&self, node: NodeIndex, command: Command) -> io::Result<Child> {
+    /// Blocks the clients beside these nodes, and no others.
+    async fn block_inside(&self, nodes: &BTreeSet<NodeIndex>) -> Result<(), ClusterError> {
+        let mut blocked = self.unreachable.lock().await;
+        for node in blocked.symmetric_difference(nodes) {
+            let rules = rules::render_inside(nodes.contains(node).then(|| self.ports[node.0]));
+            run_in(&self.places[node.0], Command::new("iptables-restore").arg("-w"), &rules).await?;
+        }
+        blocked.clone_from(nodes);
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl Hosts for Lab {
+    fn address(&self, node: NodeIndex) -> IpAddr {
+        address(node).into()
+    }
+
+    async fn knock(&self, node: &Node) -> Port {
+        let connect = async {
+            let socket = match self.clients {
+                Clients::InHub => TcpSocket::new_v4()?,
+                Clients::Beside => self.places[node.index.0].run(TcpSocket::new_v4).await?,
+            };
+            socket.connect(SocketAddr::new(self.address(node.index), self.ports[node.index.0])).await
+        };
+        Port::of(connect).await
+    }
+
+    async fn spawn(&self, node: NodeIndex, command: Command) -> io::Result<Child> {
         self.places[node.0].spawn(command).await
     }
 
-    /// The disk of a node.
-    pub(crate) fn disk(&self, node: NodeIndex) -> Option<&Disk> {
+    fn disk(&self, node: NodeIndex) -> Option<&Disk> {
         self.disks.get(node.0)
     }
 
-    /// Counters of the packets on disturbed links.
-    pub(crate) fn disturbed(&self) -> BTreeMap<Link, Disturbed> {
+    fn disturbed(&self) -> BTreeMap<Link, Disturbed> {
         self.shaper.get().map(Shaper::counts).unwrap_or_default()
     }
 
-    /// Atomically replaces all effects on the traffic with `all`.
-    pub(crate) async fn apply(&self, all: &Hindrance) -> Result<(), ClusterError> {
+    async fn apply(&self, all: &Hindrance) -> Result<(), ClusterError> {
         if !all.disturbed.is_empty() {
             self.shaper.get_or_try_init(async || Shaper::start()).await?;
         }
@@ -142,19 +170,20 @@ impl Lab {
         let mut counters = self.counters.lock().await;
         // The counters of new rules start at zero.
         let seen = saved_rules().await?;
-        run(Command::new("iptables-restore").args(["-w", "-n"]), &rules::render(all)).await?;
+        run(Command::new("iptables-restore").args(["-w", "-n"]), &rules::render(all, &self.ports)).await?;
         counters.retire(&seen);
+        if self.clients == Clients::Beside {
+            self.block_inside(&all.unreachable).await?;
+        }
         Ok(())
     }
 
-    /// Number of packets dropped on each link since the start.
-    pub(crate) async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {
+    async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {
         let counters = self.counters.lock().await;
         Ok(counters.with_current(&saved_rules().await?))
     }
 
-    /// Sends a few bytes from one node's namespace to another's.
-    pub(crate) async fn probe(&self, link: Link) -> Result<Probe, ClusterError> {
+    async fn probe(&self, link: Link) -> Result<Probe, ClusterError> {
         let probe = async {
             let socket = self.places[link.from.0].run(TcpSocket::new_v4).await?;
             self.responder.probe(socket, SocketAddr::new(IpAddr::V4(address(link.to)), PROBE_PORT)).await

@@ -8,24 +8,17 @@
 //!
 //! Addresses: the hub is 10.99.0.1, node `nI` is 10.99.0.(10+I).
 mod addresses;
-mod disk;
 mod enter;
 mod lab;
 mod payload;
 mod rules;
 mod shaper;
-mod throttle;
 
 pub use crate::netns_error::Why;
 pub(super) use addresses::address;
-pub(super) use disk::Disk;
+pub(super) use enter::entered;
 pub use enter::{available, enter};
-pub(super) use lab::Lab;
+pub(super) use lab::{Clients, Lab, raise_loopback};
 pub(super) use payload::available as payload_available;
 pub(super) use rules::PAYLOAD;
 pub(super) use shaper::available as packets_available;
-
-/// Why the write rate of a process cannot be limited here; `None` if it can.
-pub(super) fn no_throttle() -> Option<String> {
-    throttle::Throttle::lack()
-}

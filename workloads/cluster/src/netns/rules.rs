@@ -16,18 +16,19 @@ pub(crate) const PAYLOAD: &str = "23,48 0 0 0,84 0 0 240,21 0 19 64,48 0 0 9,21 
 /// Number of the kernel queue for packets that the shaper handles.
 pub(super) const QUEUE: u16 = 7;
 
-/// Input for `iptables-restore -n` that replaces the chain's rules with `all`. Naming the chain clears it, and the
+/// Input for `iptables-restore -n` that replaces the chain's rules with `all`, for nodes with these client
+/// ports. Naming the chain clears it, and the
 /// commit replaces all rules atomically.
-pub(super) fn render(all: &Hindrance) -> String {
+pub(super) fn render(all: &Hindrance, ports: &[u16]) -> String {
     let mut text = String::from("*filter\n:ASSAY - [0:0]\n");
     for &node in &all.unreachable {
-        let to = address(node);
-        writeln!(text, "-A ASSAY -s {HUB} -d {to} -p tcp --dport 2379 -j DROP").expect("to a string");
+        let (to, port) = (address(node), ports[node.0]);
+        writeln!(text, "-A ASSAY -s {HUB} -d {to} -p tcp --dport {port} -j DROP").expect("to a string");
     }
     for (link, block) in &all.links {
         let (from, to) = (address(link.from), address(link.to));
         let what = match block {
-            Block::ClientPort => " -p tcp --dport 2379".to_owned(),
+            Block::ClientPort => format!(" -p tcp --dport {}", ports[link.to.0]),
             Block::Payload => format!(" -p tcp -m bpf --bytecode \"{PAYLOAD}\""),
             Block::Packets => String::new(),
         };
@@ -43,11 +44,17 @@ pub(super) fn render(all: &Hindrance) -> String {
     text
 }
 
+/// Input for `iptables-restore` in a node's own namespace. It blocks the clients there from a port, or none.
+pub(super) fn render_inside(blocked: Option<u16>) -> String {
+    let rule = blocked.map(|port| format!("-A INPUT -i lo -p tcp --dport {port} -j DROP\n"));
+    format!("*filter\n{}COMMIT\n", rule.unwrap_or_default())
+}
+
 /// One rule of each kind in a new chain, to test whether this machine supports them.
 pub(super) fn trial() -> String {
     let link = |from, to| Link::new(NodeIndex(from), NodeIndex(to));
     let links = BTreeMap::from([(link(0, 1), Block::Packets), (link(1, 0), Block::ClientPort)]);
-    let rules = render(&Hindrance { links, ..Hindrance::default() });
+    let rules = render(&Hindrance { links, ..Hindrance::default() }, &[1, 1]);
     format!("{INSTALL}{rules}")
 }
 
@@ -110,11 +117,14 @@ mod tests {
     #[test]
     fn rules_name_one_link_each_and_counters_are_read_back() {
         let link = |from, to| Link::new(NodeIndex(from), NodeIndex(to));
-        let text = render(&Hindrance {
-            links: BTreeMap::from([(link(0, 1), Block::Packets), (link(1, 2), Block::Payload)]),
-            unreachable: [NodeIndex(2)].into(),
-            disturbed: BTreeMap::from([(link(2, 0), Disturbance::default())]),
-        });
+        let text = render(
+            &Hindrance {
+                links: BTreeMap::from([(link(0, 1), Block::Packets), (link(1, 2), Block::Payload)]),
+                unreachable: [NodeIndex(2)].into(),
+                disturbed: BTreeMap::from([(link(2, 0), Disturbance::default())]),
+            },
+            &[2379; 3],
+        );
         let lines: Vec<&str> = text.lines().collect();
         assert_eq!(lines[..2], ["*filter", ":ASSAY - [0:0]"]);
         assert_eq!(lines[2], "-A ASSAY -s 10.99.0.1 -d 10.99.0.13 -p tcp --dport 2379 -j DROP");

@@ -1,0 +1,177 @@
+//! A running cluster of etcd or of our server.
+
+use super::{MemberStatus, database::Etcd, layout::lay_out};
+use crate::{ClusterError, Kind, NodeIndex, ProcessState, Spec, System, testbed::Testbed};
+use std::{
+    collections::BTreeMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+use tokio::time::sleep;
+use tonic::metadata::{Ascii, MetadataValue};
+
+/// Interval between polls while waiting for a condition.
+const POLL: Duration = Duration::from_millis(20);
+
+/// A running cluster. Its processes end when it is dropped, and when this process ends for any reason.
+///
+/// Calls on different nodes, and on nodes and links, may overlap.
+#[derive(Debug)]
+pub struct Cluster {
+    pub(super) testbed: Arc<Testbed>,
+    pub(super) etcd: Arc<Etcd>,
+    version: String,
+}
+
+impl Cluster {
+    /// Starts a cluster with clean data, and waits until every node answers a linearizable read.
+    ///
+    /// For a `netns` cluster the process must have called [`enter`](crate::netns::enter).
+    ///
+    /// # Errors
+    /// If a node does not start serving. All processes are stopped in that case.
+    pub async fn start(spec: Spec) -> Result<Cluster, ClusterError> {
+        let first = spec.system.clone();
+        Cluster::start_from(spec, first).await
+    }
+
+    /// The same, but the nodes run the program of `first` until a fault upgrades them.
+    ///
+    /// # Errors
+    /// As [`Cluster::start`].
+    pub async fn start_from(spec: Spec, first: System) -> Result<Cluster, ClusterError> {
+        if !(1..=Spec::NODES_MAX).contains(&spec.nodes) {
+            let text = format!("a cluster has 1 to {} nodes, not {}", Spec::NODES_MAX, spec.nodes);
+            return Err(ClusterError::Spec(text));
+        }
+        let (layout, version) = lay_out(&spec, &first).await?;
+        let etcd = Arc::new(Etcd::new(spec, first, layout.nodes.clone())?);
+        let cluster = Cluster { testbed: Arc::new(Testbed::new(layout, etcd.clone())), etcd, version };
+        match cluster.bring_up().await {
+            Ok(()) => Ok(cluster),
+            Err(error) => {
+                cluster.stop().await;
+                Err(error)
+            }
+        }
+    }
+
+    async fn bring_up(&self) -> Result<(), ClusterError> {
+        for index in self.testbed.indexes() {
+            // The disks of containers are cleared before.
+            if self.spec().kind != Kind::Compose {
+                self.testbed.wipe(index).await?;
+            }
+            self.testbed.start_node(index).await?;
+        }
+        self.wait_ready(self.spec().start_timeout).await?;
+        for index in self.testbed.indexes() {
+            let status = self.status(index).await.map_err(|e| self.not_ready(index, Duration::ZERO, &e))?;
+            self.know(status.member_id, index);
+        }
+        Ok(())
+    }
+
+    /// The cluster as faults and the run loop see it.
+    pub fn testbed(&self) -> &Arc<Testbed> {
+        &self.testbed
+    }
+
+    /// The specification from which the cluster was started.
+    pub fn spec(&self) -> &Spec {
+        &self.etcd.spec
+    }
+
+    /// The version that the system's program reported at the start.
+    pub fn version(&self) -> &str {
+        &self.version
+    }
+
+    /// The node whose current or former member id is `member_id`.
+    pub fn node_of(&self, member_id: u64) -> Option<NodeIndex> {
+        self.etcd.known().ids.get(&member_id).copied()
+    }
+
+    /// Records the member id of a node.
+    pub fn know(&self, member_id: u64, index: NodeIndex) {
+        self.etcd.known().ids.insert(member_id, index);
+    }
+
+    /// Sets the token of a user with the role `root`, for all later requests to a member.
+    ///
+    /// # Errors
+    /// If the text is no valid metadata value.
+    pub fn set_token(&self, index: NodeIndex, text: &str) -> Result<(), String> {
+        let mut token: MetadataValue<Ascii> =
+            text.parse().map_err(|error| format!("the token of {index} cannot be sent back: {error}"))?;
+        token.set_sensitive(true);
+        self.etcd.clients[index.0].credentials.set(token);
+        Ok(())
+    }
+
+    /// Asks a member for its status. Needs no quorum.
+    ///
+    /// # Errors
+    /// The member's error, or a timeout after one second.
+    pub async fn status(&self, index: NodeIndex) -> Result<MemberStatus, tonic::Status> {
+        self.etcd.clients[index.0].status().await
+    }
+
+    /// The status of each member that answers within half a second.
+    pub async fn statuses(&self) -> BTreeMap<NodeIndex, MemberStatus> {
+        self.etcd.statuses().await
+    }
+
+    /// The leader according to the member with the highest term; `None` if no member knows a leader. Takes up to half a
+    /// second if a member does not answer.
+    pub async fn leader(&self) -> Option<NodeIndex> {
+        self.leader_of(&self.statuses().await)
+    }
+
+    /// The leader according to the member with the highest term in `statuses`.
+    pub fn leader_of(&self, statuses: &BTreeMap<NodeIndex, MemberStatus>) -> Option<NodeIndex> {
+        self.etcd.leader_of(statuses)
+    }
+
+    /// Waits until every node answers a linearizable read.
+    ///
+    /// # Errors
+    /// [`ClusterError::Exited`] as soon as a process has ended by itself, [`ClusterError::NotReady`] after `limit`.
+    pub async fn wait_ready(&self, limit: Duration) -> Result<(), ClusterError> {
+        let start = Instant::now();
+        for index in self.testbed.indexes() {
+            loop {
+                self.all_run().await?;
+                match self.etcd.clients[index.0].linearizable_read().await {
+                    Ok(()) => break,
+                    Err(answer) if start.elapsed() >= limit => {
+                        return Err(self.not_ready(index, start.elapsed(), &answer));
+                    }
+                    Err(_) => sleep(POLL).await,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails if a process has ended by itself, because the other members may be waiting for it.
+    async fn all_run(&self) -> Result<(), ClusterError> {
+        for index in self.testbed.indexes() {
+            if let ProcessState::Exited { status } = self.testbed.state(index).await {
+                let log_tail = self.testbed.log_tail(index);
+                return Err(ClusterError::Exited { node: index.to_string(), status, log_tail });
+            }
+        }
+        Ok(())
+    }
+
+    fn not_ready(&self, index: NodeIndex, after: Duration, answer: &tonic::Status) -> ClusterError {
+        let (last_error, log_tail) = (answer.message().to_owned(), self.testbed.log_tail(index));
+        ClusterError::NotReady { node: index.to_string(), after, last_error, log_tail }
+    }
+
+    /// Ends every process and removes the network between them.
+    pub async fn stop(self) {
+        self.testbed.stop().await;
+    }
+}

@@ -1,0 +1,14 @@
+//! etcd and Assay's server as a [`Database`](crate::testbed::Database), and the cluster that runs them.
+
+mod admin;
+mod cluster;
+mod credentials;
+mod database;
+mod forward;
+mod layout;
+mod selection;
+mod status;
+
+pub use cluster::Cluster;
+pub use selection::{fault_names, lack, prepare};
+pub use status::MemberStatus;

@@ -1,0 +1,53 @@
+//! The faults that a cluster of etcd or of our server can have.
+
+use crate::{
+    Ability, Kind, Lack, Spec, System,
+    faults::{Call, Family, Fault},
+    testbed::Need,
+};
+
+/// Number of log entries between two images, whose files get their names by a rename.
+const SNAPSHOT_COUNT: u64 = 100;
+
+/// The names that select fewer faults than there are, so that their seeds keep their meaning. The others, such as damaged
+/// files, go beyond what etcd promises.
+pub fn fault_names(name: &str) -> Option<Vec<Fault>> {
+    let classic = Fault::all().filter(|fault| fault.is_classic());
+    match name {
+        "all" => Some(classic.collect()),
+        "disk" => Some(classic.filter(|fault| fault.family() == Family::Disk).collect()),
+        _ => None,
+    }
+}
+
+/// Why a cluster cannot meet a need on this machine. For a `netns` cluster, the process must have entered its namespaces.
+pub fn lack(need: Need, kind: Kind, system: &System, upgrades: bool) -> Option<Lack> {
+    match need {
+        Need::Hosts(ability) => ability.lack(kind, system),
+        Need::DataFiles if kind == Kind::Compose => {
+            Lack::always("the data of containers is out of reach; use --cluster netns or local")
+        }
+        Need::Upgrade if !upgrades => Lack::always("name the older version with --upgrade-from"),
+        Need::Custom(_) => Lack::always("faults of your own need a system file"),
+        Need::Links
+        | Need::DataFiles
+        | Need::Leader
+        | Need::LogFiles
+        | Need::Members
+        | Need::Admin
+        | Need::Upgrade => None,
+    }
+}
+
+/// Configures a cluster so that these faults are possible, with adjustable disks and clocks if needed.
+pub fn prepare(spec: &mut Spec, faults: impl IntoIterator<Item = Fault>) {
+    for fault in faults {
+        let renames = matches!(fault, Fault::Syscall(Call::FailedRename | Call::KillAtRename));
+        // etcd renames a file when it is told to defragment.
+        if renames && matches!(spec.system, System::Assay { .. }) {
+            spec.tuning.snapshot_count.get_or_insert(SNAPSHOT_COUNT);
+        }
+        spec.disks |= fault.needs_disks();
+        spec.clocks |= fault.needs().contains(&Need::Hosts(Ability::TimeOfDay));
+    }
+}

@@ -1,0 +1,192 @@
+//! All faults and their names.
+
+use super::{
+    Call, Change, ClockTrouble, CustomName, DiskTrouble, Effect, Family, Laggard, Moment, Shape, Target,
+    Task, admin, client, clock, cpu, custom, disk,
+    injection::{Definition, FaultError, Injection, Scene},
+    kill,
+    kinds::Word,
+    lag, member, memory, moment, packet, partition, pause, rolling, stop, syscall, vanish,
+};
+use crate::{Ability, testbed::Need};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
+use std::{fmt, str::FromStr};
+
+/// Stands for the detail of a fault, or for `()` if its kind has none.
+macro_rules! detail {
+    () => {
+        ()
+    };
+    ($detail:ident) => {
+        $detail
+    };
+}
+
+/// Declares the kinds of faults, each with its detail and its definition.
+macro_rules! faults {
+    ($($(#[$about:meta])* $kind:ident $(($detail:ident: $type:ty))? = $definition:ty,)*) => {
+        /// A fault, as named in a plan.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[non_exhaustive]
+        pub enum Fault {
+            $($(#[$about])* $kind $(($type))?,)*
+        }
+
+        impl Fault {
+            /// All faults but the user's own.
+            pub fn all() -> impl Iterator<Item = Fault> {
+                let mut all = Vec::new();
+                $(all.extend(<$definition>::DETAILS.iter().map(|&detail!($($detail)?)| Fault::$kind $(($detail))?));)*
+                all.into_iter()
+            }
+
+            /// The family of the fault.
+            pub fn family(self) -> Family {
+                match self {
+                    $(Fault::$kind { .. } => <$definition>::FAMILY,)*
+                }
+            }
+
+            /// Minimum number of nodes for which the fault has its intended effect.
+            pub fn nodes_min(self) -> usize {
+                match self {
+                    $(Fault::$kind $(($detail))? => <$definition>::nodes_min(detail!($($detail)?)),)*
+                }
+            }
+
+            /// What the fault needs of the hosts and the store.
+            pub fn needs(self) -> Vec<Need> {
+                match self {
+                    $(Fault::$kind $(($detail))? => <$definition>::needs(detail!($($detail)?)),)*
+                }
+            }
+
+            /// Whether the fault compacts the store's history. Workloads that account for every revision must know of that.
+            pub fn compacts(self) -> bool {
+                match self {
+                    $(Fault::$kind $(($detail))? => <$definition>::compacts(detail!($($detail)?)),)*
+                }
+            }
+
+            /// Starts the fault. Returns `None` if no node is available, or if there was no suitable moment.
+            pub(super) async fn inject(self, scene: &mut Scene) -> Result<Option<Injection>, FaultError> {
+                match self {
+                    $(Fault::$kind $(($detail))? => <$definition>::inject(scene, detail!($($detail)?)).await,)*
+                }
+            }
+        }
+
+        /// The name on the command line, made from the family and the detail: `kill-leader`, `partition-ring`.
+        impl fmt::Display for Fault {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                let detail = match *self {
+                    $(Fault::$kind $(($detail))? => detail!($($detail)?).word(),)*
+                };
+                write!(f, "{}-{detail}", self.family())
+            }
+        }
+    };
+}
+
+// The order is part of the meaning of seeds: new kinds go below `Admin`.
+faults! {
+    /// Kills processes.
+    Kill(target: Target) = kill::Kill,
+    /// Kills a process at a busy moment.
+    KillAt(moment: Moment) = moment::KillAt,
+    /// Stops processes with SIGTERM.
+    Stop(target: Target) = stop::Stop,
+    /// Restarts all processes, one after the other.
+    Rolling = rolling::Rolling<false>,
+    /// Pauses processes.
+    Pause(target: Target) = pause::Pause,
+    /// Disconnects a node, and then kills its process.
+    Vanish(target: Target) = vanish::Vanish,
+    /// Blocks links.
+    Partition(shape: Shape) = partition::Partition,
+    /// Blocks clients from nodes.
+    Client(target: Target) = client::Client,
+    /// Disturbs packets.
+    Packet(effect: Effect) = packet::Packet,
+    /// Delays the packets to a node by seconds, and then cuts it off.
+    Lag(laggard: Laggard) = lag::Lag,
+    /// Tampers with system calls.
+    Syscall(call: Call) = syscall::Syscall,
+    /// Breaks a disk.
+    Disk(trouble: DiskTrouble) = disk::Disk,
+    /// Limits the CPU time of processes.
+    Cpu(target: Target) = cpu::Cpu,
+    /// Limits a process to its current memory.
+    Memory(target: Target) = memory::Memory,
+    /// Changes a clock.
+    Clock(trouble: ClockTrouble) = clock::ClockChange,
+    /// Changes members.
+    Member(change: Change) = member::Member,
+    /// Does maintenance.
+    Admin(task: Task) = admin::Maintenance,
+    /// Restarts all servers with a new version.
+    Upgrade = rolling::Rolling<true>,
+    /// Runs scripts of the user.
+    Custom(name: CustomName) = custom::Scripted,
+}
+
+impl Fault {
+    /// Whether the fault needs a disk for each node.
+    pub fn needs_disks(self) -> bool {
+        self.needs().iter().any(|need| matches!(need, Need::Hosts(Ability::Disks | Ability::SlowDisks)))
+    }
+
+    /// Whether the fault is one of those that `all` selects for etcd. New kinds of faults are not.
+    pub(crate) fn is_classic(self) -> bool {
+        self <= Fault::Admin(Task::Compact)
+    }
+
+    /// Whether no store can serve during the fault.
+    pub(super) fn is_outage(self) -> bool {
+        self.to_string().ends_with("-all")
+    }
+}
+
+impl FromStr for Fault {
+    type Err = UnknownFault;
+
+    fn from_str(name: &str) -> std::result::Result<Fault, UnknownFault> {
+        let custom = || name.strip_prefix("custom-").and_then(CustomName::new).map(Fault::Custom);
+        Fault::all()
+            .find(|fault| fault.to_string() == name)
+            .or_else(custom)
+            .ok_or_else(|| UnknownFault(name.to_owned()))
+    }
+}
+
+impl Serialize for Fault {
+    fn serialize<S: Serializer>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl<'de> Deserialize<'de> for Fault {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> std::result::Result<Fault, D::Error> {
+        String::deserialize(deserializer)?.parse().map_err(D::Error::custom)
+    }
+}
+
+/// An unknown fault name. The error text lists the known ones.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnknownFault(pub String);
+
+impl fmt::Display for UnknownFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let families: Vec<&str> = Family::ALL.iter().map(|family| family.name()).collect();
+        let faults: Vec<String> = Fault::all().map(|fault| fault.to_string()).collect();
+        write!(
+            f,
+            "unknown fault {:?}; known are all, none, the families {}, and {}",
+            self.0,
+            families.join(", "),
+            faults.join(", ")
+        )
+    }
+}
+
+impl std::error::Error for UnknownFault {}

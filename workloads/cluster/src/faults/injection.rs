@@ -1,0 +1,302 @@
+//! Types shared by all kinds of faults: the selection of nodes, and the parts of a fault.
+
+use super::{
+    Family, Fault, Target, View,
+    kinds::{SINGLE, Word},
+    target,
+};
+use crate::{
+    ClusterError, NodeIndex,
+    testbed::{Admin, Members, Need, Testbed},
+};
+use rand::{RngExt, seq::SliceRandom};
+use rand_chacha::ChaCha8Rng;
+use serde_json::{Value, json};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    pin::Pin,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant},
+};
+
+/// Why a fault failed.
+#[derive(Debug)]
+pub(super) enum FaultError {
+    /// An operation on the cluster failed.
+    Cluster(ClusterError),
+    /// There is no proof that the fault took effect.
+    NotProved(String),
+    /// The fault could not be undone, or there is no proof that it was.
+    NotUndone(String),
+}
+
+impl From<ClusterError> for FaultError {
+    fn from(error: ClusterError) -> FaultError {
+        FaultError::Cluster(error)
+    }
+}
+
+impl fmt::Display for FaultError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            FaultError::Cluster(error) => error.fmt(f),
+            FaultError::NotProved(what) => write!(f, "no effect is proved: {what}"),
+            FaultError::NotUndone(what) => write!(f, "not undone: {what}"),
+        }
+    }
+}
+
+/// Nodes whose process a fault has stopped or affected. Other faults on processes must not use them at the same time.
+#[derive(Debug, Default)]
+pub(super) struct Held(Mutex<Reservations>);
+
+#[derive(Debug, Default)]
+struct Reservations {
+    nodes: BTreeSet<NodeIndex>,
+    /// How often each fault has hit each node in turn.
+    hits: BTreeMap<(Fault, NodeIndex), u64>,
+}
+
+impl Held {
+    fn lock(&self) -> MutexGuard<'_, Reservations> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The context of a fault.
+pub(super) struct Scene {
+    pub(super) testbed: Arc<Testbed>,
+    pub(super) fault: Fault,
+    /// The nodes that the plan names. If it names none, those that were taken in turn, for a repetition.
+    pub(super) named: Vec<NodeIndex>,
+    /// Whether the store tells its leader.
+    pub(super) has_roles: bool,
+    /// The fault's number in the plan.
+    pub(super) number: u64,
+    /// How long the fault lasts.
+    pub(super) lasts: Duration,
+    /// The leader and the most lagging node when the fault started.
+    pub(super) view: View,
+    /// Random generator, seeded with the number from the plan.
+    pub(super) rng: ChaCha8Rng,
+    /// Whether other faults are active.
+    pub(super) others_active: Arc<dyn Fn() -> bool + Send + Sync>,
+    pub(super) held: Arc<Held>,
+    /// The nodes that this fault has reserved.
+    pub(super) taken: Vec<NodeIndex>,
+}
+
+impl fmt::Debug for Scene {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Scene").field("number", &self.number).field("view", &self.view).finish()
+    }
+}
+
+impl Scene {
+    /// Selects the nodes for a target, and reserves their processes until this fault is undone. Returns no nodes if
+    /// other faults have reserved all candidates.
+    pub(super) fn take(&mut self, target: Target) -> Vec<NodeIndex> {
+        self.take_among(target, self.testbed.nodes().len())
+    }
+
+    /// The same among the nodes that hold data.
+    pub(super) fn take_members(&mut self, target: Target) -> Vec<NodeIndex> {
+        self.take_among(target, self.testbed.members())
+    }
+
+    fn take_among(&mut self, target: Target, nodes: usize) -> Vec<NodeIndex> {
+        if !self.named.is_empty() {
+            return self.named.clone().into_iter().filter(|node| self.take_node(*node)).collect();
+        }
+        // Otherwise an unknown leader might be spared.
+        if !self.has_roles && matches!(target, Target::One | Target::Leader) {
+            return self.take_in_turn_among(nodes).into_iter().collect();
+        }
+        let mut held = self.held.lock();
+        let sizes = (nodes, self.testbed.members());
+        let chosen = target::draw(target, sizes, self.view, &held.nodes, &mut self.rng);
+        held.nodes.extend(&chosen);
+        self.taken.extend(&chosen);
+        chosen
+    }
+
+    /// Takes one member: the leader in half of the cases.
+    pub(super) fn take_leader_or_one(&mut self) -> Option<NodeIndex> {
+        let target = if self.rng.random() { Target::Leader } else { Target::One };
+        self.take_members(target).first().copied()
+    }
+
+    /// Takes the member that this fault has hit least often, so that each has its turn.
+    #[expect(dead_code, reason = "for the family `file`")]
+    pub(super) fn take_in_turn(&mut self) -> Option<NodeIndex> {
+        match self.named.first().copied() {
+            Some(node) => self.take_node(node).then_some(node),
+            None => self.take_in_turn_among(self.testbed.members()),
+        }
+    }
+
+    fn take_in_turn_among(&mut self, nodes: usize) -> Option<NodeIndex> {
+        let mut held = self.held.lock();
+        let mut free: Vec<NodeIndex> =
+            (0..nodes).map(NodeIndex).filter(|node| !held.nodes.contains(node)).collect();
+        free.shuffle(&mut self.rng);
+        let node = free.into_iter().min_by_key(|node| held.hits.get(&(self.fault, *node)).copied())?;
+        *held.hits.entry((self.fault, node)).or_default() += 1;
+        held.nodes.insert(node);
+        self.taken.push(node);
+        self.named = vec![node];
+        Some(node)
+    }
+
+    /// Reserves one more node. Returns false if another fault has reserved it.
+    pub(super) fn take_node(&mut self, node: NodeIndex) -> bool {
+        let is_free = self.held.lock().nodes.insert(node);
+        self.taken.extend(is_free.then_some(node));
+        is_free
+    }
+
+    /// The node that leads now.
+    pub(super) async fn leader(&self) -> Option<NodeIndex> {
+        self.testbed.database().view().await?.leader
+    }
+
+    pub(super) fn admin(&self) -> Result<&dyn Admin, FaultError> {
+        let admin = self.testbed.database().admin();
+        admin.ok_or_else(|| FaultError::NotProved("the store has no API for operators".to_owned()))
+    }
+
+    pub(super) fn members(&self) -> Result<&dyn Members, FaultError> {
+        let members = self.testbed.database().members();
+        members.ok_or_else(|| FaultError::NotProved("the store cannot change its members".to_owned()))
+    }
+
+    /// A node that is not in `nodes`, preferably the leader, to which requests can be sent.
+    pub(super) fn other_than(&self, nodes: &[NodeIndex]) -> Option<NodeIndex> {
+        let leader = self.view.leader.into_iter();
+        leader.chain(self.testbed.indexes()).find(|node| !nodes.contains(node))
+    }
+
+    pub(super) fn release(&mut self) {
+        self.held.lock().nodes.retain(|node| !self.taken.contains(node));
+        self.taken.clear();
+    }
+}
+
+/// A kind of faults. The file of each kind contains its definition, and `catalog` lists them.
+pub(super) trait Definition {
+    /// Distinguishes the faults of this kind, for example by the nodes that they hit.
+    type Detail: Word;
+    /// The faults of this kind.
+    const DETAILS: &[Self::Detail];
+    const FAMILY: Family;
+
+    /// Minimum number of nodes for which the fault has its intended effect.
+    fn nodes_min(detail: Self::Detail) -> usize;
+
+    /// What the fault needs of the hosts and the store.
+    fn needs(_detail: Self::Detail) -> Vec<Need> {
+        Vec::new()
+    }
+
+    /// Whether the fault compacts the store's history.
+    fn compacts(_detail: Self::Detail) -> bool {
+        false
+    }
+
+    /// Starts the fault. Returns `None` if no node is available, or if there was no suitable moment.
+    fn inject(
+        scene: &mut Scene,
+        detail: Self::Detail,
+    ) -> impl Future<Output = Result<Option<Injection>, FaultError>> + Send;
+}
+
+/// A kind of faults that only differ in the nodes that they hit.
+pub(super) trait NodeFault {
+    const FAMILY: Family;
+    /// The possible choices of nodes.
+    const TARGETS: &[Target] = SINGLE;
+
+    /// What the fault needs of the hosts and the store.
+    fn needs() -> Vec<Need> {
+        Vec::new()
+    }
+
+    /// Starts the fault on these nodes. Returns how to undo it, and the proof that it took effect.
+    fn start(
+        scene: &Scene,
+        nodes: Vec<NodeIndex>,
+    ) -> impl Future<Output = Result<Started, FaultError>> + Send;
+}
+
+/// An active fault, and the proof that it took effect.
+pub(super) type Started = (Box<dyn Active>, Result<Value, FaultError>);
+
+impl<F: NodeFault> Definition for F {
+    type Detail = Target;
+    const DETAILS: &[Target] = F::TARGETS;
+    const FAMILY: Family = F::FAMILY;
+
+    fn nodes_min(target: Target) -> usize {
+        target.nodes_min()
+    }
+
+    fn needs(target: Target) -> Vec<Need> {
+        F::needs().into_iter().chain(target.needs()).collect()
+    }
+
+    async fn inject(scene: &mut Scene, target: Target) -> Result<Option<Injection>, FaultError> {
+        let nodes = scene.take(target);
+        if nodes.is_empty() {
+            return Ok(None);
+        }
+        let detail = json!({"nodes": names(&nodes)});
+        let act_at = Instant::now();
+        let (active, proof) = F::start(scene, nodes).await?;
+        Ok(Some(Injection { active, detail, act_at, proof }))
+    }
+}
+
+/// Future that undoes a fault, and returns the proof.
+pub(super) type Undoing<'a> = Pin<Box<dyn Future<Output = Result<Value, FaultError>> + Send + 'a>>;
+
+/// An active fault.
+pub(super) trait Active: Send + Sync + fmt::Debug {
+    /// Undoes the fault, and returns the proof.
+    fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a>;
+}
+
+/// A fault with nothing to undo.
+#[derive(Debug)]
+pub(super) struct Done;
+
+impl Active for Done {
+    fn undo<'a>(&'a mut self, _scene: &'a Scene) -> Undoing<'a> {
+        Box::pin(async { Ok(json!({})) })
+    }
+}
+
+/// The result of starting a fault.
+#[derive(Debug)]
+pub(super) struct Injection {
+    /// Data for undoing the fault. It is needed even without proof, because the fault may have taken effect partly.
+    pub(super) active: Box<dyn Active>,
+    /// Targets and parameters of the fault.
+    pub(super) detail: Value,
+    /// When the fault was caused. The proof took the time since then.
+    pub(super) act_at: Instant,
+    /// Evidence that the fault took effect.
+    pub(super) proof: Result<Value, FaultError>,
+}
+
+/// Merges two JSON objects.
+pub(super) fn merged(mut into: Value, from: Value) -> Value {
+    if let (Value::Object(all), Value::Object(more)) = (&mut into, from) {
+        all.extend(more);
+    }
+    into
+}
+
+pub(super) fn names(nodes: &[NodeIndex]) -> Vec<String> {
+    nodes.iter().map(NodeIndex::to_string).collect()
+}

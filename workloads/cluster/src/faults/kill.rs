@@ -1,0 +1,155 @@
+//! Processes are killed with SIGKILL, and restart with their existing data.
+//!
+//! Data that a process had not yet written to a file is lost. Data that was written but not synced survives, because
+//! the kernel keeps running. Peers see connection resets at once. This only requires that we own the processes.
+//!
+//! Proof: the kernel reports how each process ended, and its client port refuses connections. Undone when each node
+//! answers itself again.
+
+use super::{
+    Family, Target,
+    injection::{Active, FaultError, NodeFault, Scene, Started, Undoing},
+};
+use crate::{
+    Ended, NodeIndex, ProcessState,
+    testbed::{Port, Testbed, last_lines},
+};
+use serde_json::{Map, Value, json};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant as Clock},
+};
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep},
+};
+
+/// Time limit until the port of an ended process refuses connections. This takes one packet in each direction, on a
+/// busy machine.
+const REFUSE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Time limit for a server that survived a fault to answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Nodes whose processes were killed.
+#[derive(Debug)]
+pub(super) struct Killed(pub(super) Vec<NodeIndex>);
+
+impl Active for Killed {
+    fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
+        Box::pin(revive_all(scene, &self.0))
+    }
+}
+
+/// Kills the processes of the target nodes.
+pub(super) struct Kill;
+
+impl NodeFault for Kill {
+    const FAMILY: Family = Family::Kill;
+    const TARGETS: &[Target] = Target::ALL;
+
+    async fn start(scene: &Scene, nodes: Vec<NodeIndex>) -> Result<Started, FaultError> {
+        let proof = start(&scene.testbed, &nodes).await;
+        Ok((Box::new(Killed(nodes)), proof))
+    }
+}
+
+/// Kills the processes of `nodes`, and proves it.
+pub(super) async fn start(testbed: &Testbed, nodes: &[NodeIndex]) -> Result<Value, FaultError> {
+    let mut ended = Vec::new();
+    // All processes are killed in quick succession, so that the remaining ones have little time to react.
+    for &node in nodes {
+        let Some(end) = testbed.kill(node).await? else {
+            return Err(FaultError::NotProved(format!("{node} did not run when it was to be killed")));
+        };
+        ended.push((node, end));
+    }
+    let mut proof = Map::new();
+    for (node, end) in ended {
+        proof.insert(node.to_string(), prove_end(testbed, node, &end).await?);
+    }
+    Ok(Value::Object(proof))
+}
+
+/// Proves that a process that has ended serves no more requests.
+pub(super) async fn prove_end(testbed: &Testbed, node: NodeIndex, end: &Ended) -> Result<Value, FaultError> {
+    let (start, mut proof) = (Instant::now(), json!({"pid": end.pid, "ended": end.status}));
+    // If clients are blocked from a node, its refusals do not arrive either.
+    while !testbed.unreachable().await.contains(&node) {
+        match testbed.knock(node).await {
+            Port::Refuses => proof["port"] = "refuses".into(),
+            Port::Unknown => {}
+            Port::Accepts | Port::Silent if start.elapsed() <= REFUSE_TIMEOUT => continue,
+            Port::Accepts | Port::Silent => {
+                return Err(FaultError::NotProved(format!(
+                    "{node}'s port does not refuse, after {}",
+                    end.status
+                )));
+            }
+        }
+        break;
+    }
+    Ok(proof)
+}
+
+/// Restarts the processes, and waits until each node answers itself. While other faults are `active`, it is enough that
+/// a process runs, because etcd answers nothing before it finds a quorum.
+pub(super) async fn revive_all(scene: &Scene, nodes: &[NodeIndex]) -> Result<Value, FaultError> {
+    let mut starts = JoinSet::new();
+    for &node in nodes {
+        let (testbed, others_active) = (Arc::clone(&scene.testbed), Arc::clone(&scene.others_active));
+        starts.spawn(async move { (node, revive(&testbed, node, &*others_active).await) });
+    }
+    let mut proof = Map::new();
+    for (node, outcome) in starts.join_all().await {
+        proof.insert(node.to_string(), outcome?);
+    }
+    Ok(Value::Object(proof))
+}
+
+/// Waits until a node answers whose process may have ended or hung because of a fault. A process that neither ends nor
+/// answers is also restarted.
+pub(super) async fn revive_or_restart(scene: &Scene, node: NodeIndex) -> Result<Value, FaultError> {
+    let (testbed, start) = (&scene.testbed, Clock::now());
+    while matches!(testbed.state(node).await, ProcessState::Running { .. })
+        && testbed.answers(node).await.is_err()
+    {
+        if start.elapsed() > ANSWER_TIMEOUT {
+            testbed.kill(node).await?;
+        }
+        sleep(Duration::from_millis(50)).await;
+    }
+    revive(testbed, node, &*scene.others_active).await
+}
+
+/// Restarts one process, and waits until it answers.
+pub(super) async fn revive(
+    testbed: &Testbed,
+    node: NodeIndex,
+    others_active: &(dyn Fn() -> bool + Send + Sync),
+) -> Result<Value, FaultError> {
+    let start = Instant::now();
+    let pid = testbed.start_node(node).await?;
+    loop {
+        let answer = testbed.answers(node).await;
+        let after_ms = start.elapsed().as_millis() as u64;
+        match answer {
+            Ok(()) => return Ok(json!({"pid": pid, "serves_after_ms": after_ms})),
+            Err(_) if others_active() && start.elapsed() > Duration::from_secs(1) => {
+                return Ok(json!({"pid": pid, "serves": "not yet, beside another fault"}));
+            }
+            Err(said) if start.elapsed() > testbed.database().limits().start => {
+                return Err(FaultError::NotUndone(format!(
+                    "{node} does not answer {after_ms} ms after its start: {said}"
+                )));
+            }
+            Err(_) => sleep(Duration::from_millis(20)).await,
+        }
+        if let ProcessState::Exited { status } = testbed.state(node).await {
+            let log = last_lines(&testbed.log_tail(node));
+            return Err(FaultError::NotUndone(format!(
+                "{node} ended after its start ({status}); its log ends: {log}"
+            )));
+        }
+    }
+}

@@ -1,0 +1,210 @@
+//! Executes a plan.
+
+use super::{
+    Outcome, Plan, Planned, Result as FaultResult, Summary, begin,
+    injection::{FaultError, Held},
+    rename,
+};
+use crate::{
+    Link, Probe, ProcessState,
+    testbed::{Need, Testbed},
+};
+use checker::history::event::What;
+use std::{
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore, watch},
+    task::JoinSet,
+    time::{Instant, sleep, sleep_until},
+};
+
+/// Receives the nemesis's events in the order in which they happen, like the recorder's `append`.
+pub type Sink = Arc<dyn Fn(What) + Send + Sync>;
+
+/// State shared by the active faults.
+struct Shared {
+    testbed: Arc<Testbed>,
+    sink: Sink,
+    start: Instant,
+    held: Arc<Held>,
+    /// Number of active faults.
+    active: Arc<AtomicUsize>,
+    /// When the latest fault was undone.
+    last_end: Mutex<Option<Instant>>,
+}
+
+/// Executes a plan, and undoes everything at the end: after the last fault, when the time is over, or when `stop`
+/// completes. To end early, use `stop` and wait for the result. If the future is dropped, nothing is undone. The first fault
+/// also waits for `ready`.
+///
+/// Events are sent to `sink`: a start when a fault is proved, an end when its undoing is proved, and an error if either
+/// failed.
+pub async fn run(
+    plan: &Plan,
+    testbed: Arc<Testbed>,
+    sink: Sink,
+    ready: impl Future<Output = ()>,
+    stop: impl Future<Output = ()>,
+) -> Summary {
+    let shared = Arc::new(Shared {
+        testbed,
+        sink,
+        start: Instant::now(),
+        held: Arc::default(),
+        active: Arc::default(),
+        last_end: Mutex::default(),
+    });
+    let crashes_before = shared.testbed.crashes().await;
+    let lanes = Arc::new(Semaphore::new(plan.overlap));
+    let (stopping, _) = watch::channel(false);
+    let mut summary = Summary::default();
+    let mut under_way = JoinSet::new();
+    let mut stop = std::pin::pin!(stop);
+    let mut ready = Some(ready);
+    for planned in plan.faults.iter().cloned() {
+        let turn = tokio::select! {
+            biased;
+            () = &mut stop, if !summary.stopped => { summary.stopped = true; None }
+            turn = shared.turn(plan, &planned, &lanes, ready.take()), if !summary.stopped => turn,
+            else => None,
+        };
+        match turn {
+            Some(lane) => {
+                let (shared, stopped) = (Arc::clone(&shared), stopping.subscribe());
+                under_way.spawn(async move {
+                    let outcome = shared.carry_out(planned, stopped).await;
+                    drop(lane);
+                    outcome
+                });
+            }
+            None => summary.outcomes.push(Outcome { planned, result: FaultResult::NotReached }),
+        }
+    }
+    while !under_way.is_empty() {
+        if summary.stopped {
+            stopping.send_replace(true);
+        }
+        tokio::select! {
+            () = &mut stop, if !summary.stopped => summary.stopped = true,
+            Some(ended) = under_way.join_next() => match ended {
+                Ok(outcome) => summary.outcomes.push(outcome),
+                Err(error) => summary.heal_errors.push(format!("a fault ended the nemesis: {error}")),
+            },
+        }
+    }
+    summary.outcomes.sort_by_key(|outcome| outcome.planned.number);
+    let cuts = plan.faults.iter().any(|planned| planned.fault.needs().contains(&Need::Links));
+    let errors = heal(&shared.testbed, cuts).await;
+    summary.heal_errors.extend(errors.iter().map(|error| rename::text(shared.testbed.nodes(), error)));
+    summary.crashes = shared.testbed.crashes().await;
+    summary.crashes.retain(|crash| !crashes_before.contains(crash));
+    summary
+}
+
+/// Undoes all remaining faults, and checks the servers, and the links if faults have `cuts`. Returns the problems.
+async fn heal(testbed: &Arc<Testbed>, cuts: bool) -> Vec<String> {
+    let mut errors = Vec::new();
+    if let Err(error) = testbed.heal().await {
+        errors.push(format!("healing: {error}"));
+    }
+    for node in testbed.indexes() {
+        match testbed.state(node).await {
+            ProcessState::Running { .. } => {}
+            other => errors.push(format!("{node} does not run after healing: {other:?}")),
+        }
+    }
+    let mut probes = JoinSet::new();
+    for from in testbed.indexes().filter(|_| cuts) {
+        for to in testbed.indexes().filter(|&to| to != from) {
+            let (testbed, link) = (Arc::clone(testbed), Link::new(from, to));
+            probes.spawn(async move {
+                let mut outcome = testbed.probe(link).await;
+                // A probe may be late on a busy machine.
+                for _ in 0..10 {
+                    match outcome {
+                        Ok(Probe::Arrived) => return None,
+                        Ok(Probe::NotConnected | Probe::Lost) | Err(_) => outcome = testbed.probe(link).await,
+                    }
+                }
+                Some(format!("{link} is not open after healing: {outcome:?}"))
+            });
+        }
+    }
+    errors.extend(probes.join_all().await.into_iter().flatten());
+    errors
+}
+
+impl Shared {
+    /// Waits for a fault's start time and for a free lane; `None` if the time limit comes first.
+    async fn turn(
+        &self,
+        plan: &Plan,
+        planned: &Planned,
+        lanes: &Arc<Semaphore>,
+        ready: Option<impl Future<Output = ()>>,
+    ) -> Option<OwnedSemaphorePermit> {
+        sleep_until(self.start + Duration::from_millis(planned.start_ms)).await;
+        if let Some(ready) = ready {
+            ready.await;
+        }
+        let waited = lanes.available_permits() == 0;
+        let lane = Arc::clone(lanes).acquire_owned().await.expect("nobody closes the lanes");
+        let last_end = *self.last_end.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(last_end) = last_end.filter(|_| waited || self.active.load(Ordering::SeqCst) == 0) {
+            sleep_until(last_end + Duration::from_millis(plan.gap_min_ms)).await;
+        }
+        (self.now_ms().saturating_add(planned.duration_ms) <= plan.time_limit_ms).then_some(lane)
+    }
+
+    /// Executes one fault from start to end. The returned plan contains the actual start time and the basis for the
+    /// selection of nodes.
+    async fn carry_out(&self, mut planned: Planned, mut stopped: watch::Receiver<bool>) -> Outcome {
+        let (f, fault) = (planned.fault.family().to_string(), planned.number);
+        let (name, nodes) = (planned.fault, self.testbed.nodes());
+        let failed = |error: FaultError| {
+            let error = rename::text(nodes, &error.to_string());
+            tracing::warn!(fault, %name, error, "a fault failed");
+            (self.sink)(What::NemesisError { f: f.clone(), fault, error: error.clone() });
+            FaultResult::Failed { error }
+        };
+        self.active.fetch_add(1, Ordering::SeqCst);
+        let active = Arc::clone(&self.active);
+        let others_active = Arc::new(move || active.load(Ordering::SeqCst) > 1);
+        let began_ms = self.now_ms();
+        let result = match begin::begin(&self.testbed, &self.held, &planned, others_active).await {
+            Err(error) => failed(error),
+            Ok(None) => FaultResult::Skipped,
+            Ok(Some(mut injected)) => {
+                injected.note(&mut planned);
+                planned.start_ms = began_ms;
+                let start_ms = self.now_ms();
+                let [value, proof] =
+                    [&injected.value, &injected.proof].map(|found| rename::value(nodes, found.clone()));
+                (self.sink)(What::NemesisStart { f: f.clone(), fault, value, proof });
+                tokio::select! {
+                    () = sleep(Duration::from_millis(planned.duration_ms)) => {}
+                    _ = stopped.wait_for(|&stopped| stopped) => {}
+                }
+                match begin::undo(&mut injected).await {
+                    Ok(proof) => {
+                        (self.sink)(What::NemesisEnd { f, fault, proof: rename::value(nodes, proof) });
+                        FaultResult::Proved { start_ms, end_ms: self.now_ms() }
+                    }
+                    Err(error) => failed(error),
+                }
+            }
+        };
+        *self.last_end.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        self.active.fetch_sub(1, Ordering::SeqCst);
+        Outcome { planned, result }
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.start.elapsed().as_millis() as u64
+    }
+}

@@ -1,0 +1,220 @@
+//! System calls on a server's log files are slow or fail, or the process is killed at one of them. This works with any
+//! unmodified program.
+//!
+//! `slow-sync` and `slow-write-kill` extend the time between a write and its sync. A crash in that time loses entries
+//! that were acknowledged too early. `stuck-sync` blocks a leader in the middle of its work, while clocks and leases
+//! continue. `failed-sync` returns `EIO`, after which no later sync guarantees anything about earlier writes.
+//! `kill-at-write` and `kill-at-sync` end the process between two given steps. `failed-rename` and `kill-at-rename` do
+//! the same when a file gets its final name: the next segment of a log, one of our snapshots
+//! (`--settings snapshot-count=100` makes them frequent), or etcd's defragmented database. A defragmentation is
+//! requested for this purpose. If no file is renamed within ten seconds, these faults are skipped.
+//!
+//! Proof: strace's report of the affected calls, or, for the sync that does not return, the blocked thread. Undone when
+//! strace has detached, and the node answers itself. `netns` and `local` support it if strace is installed and may
+//! attach.
+
+use super::{
+    Family,
+    injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged},
+    kill::{self, prove_end},
+    kinds::words,
+};
+use crate::{Ability, Armed, Failpoint, NodeIndex, Tampering, testbed::Need};
+use rand::RngExt;
+use serde_json::{Value, json};
+use std::{
+    fs,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+use tokio::time::sleep;
+
+/// Time limit until the server executes such a call.
+const EFFECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+const SYNCS: &str = "fdatasync,fsync";
+const WRITES: &str = "write,pwrite64,writev,pwritev";
+/// Only calls that the architecture has, because strace rejects unknown ones.
+const RENAMES: &str = if cfg!(any(target_arch = "x86_64", target_arch = "x86", target_arch = "arm")) {
+    "rename,renameat,renameat2"
+} else if cfg!(target_arch = "aarch64") {
+    "renameat,renameat2"
+} else {
+    "renameat2"
+};
+
+#[derive(Debug)]
+struct Tampered {
+    node: NodeIndex,
+    call: Call,
+    armed: Option<Armed>,
+}
+
+impl Active for Tampered {
+    fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
+        Box::pin(async move {
+            let (testbed, node) = (&scene.testbed, self.node);
+            let mut proof = json!({});
+            let Some(armed) = self.armed.take() else {
+                return kill::revive(testbed, node, &*scene.others_active).await;
+            };
+            let calls = armed.effects().len();
+            if matches!(self.call, Call::SlowWriteKill | Call::FailedSync | Call::FailedRename) {
+                // For `SlowWriteKill`, the kill is the purpose. After the others, the process is no longer trustworthy.
+                let end = testbed.kill(node).await?;
+                proof = json!({"killed": end.map(|end| end.status)});
+            }
+            armed.disarm().await?;
+            let revived = kill::revive(testbed, node, &*scene.others_active).await?;
+            Ok(json!({ node.to_string(): merged(merged(proof, revived), json!({"calls": calls})) }))
+        })
+    }
+}
+
+words! {
+    /// The effect on system calls for the log files of a process.
+    Call {
+        /// Every sync takes longer.
+        SlowSync = "slow-sync",
+        /// The first sync of each thread takes until the fault ends.
+        StuckSync = "stuck-sync",
+        /// Every write takes longer, and then the process is killed.
+        SlowWriteKill = "slow-write-kill",
+        /// One sync fails.
+        FailedSync = "failed-sync",
+        /// The process is killed instead of a write.
+        KillAtWrite = "kill-at-write",
+        /// The process is killed instead of a sync.
+        KillAtSync = "kill-at-sync",
+        /// Renaming one file fails.
+        FailedRename = "failed-rename",
+        /// The process is killed instead of renaming a file.
+        KillAtRename = "kill-at-rename",
+    }
+}
+
+/// Affects the calls of one node: the leader's in half of the cases.
+pub(super) struct Syscall;
+
+impl Definition for Syscall {
+    type Detail = Call;
+    const DETAILS: &[Call] = Call::ALL;
+    const FAMILY: Family = Family::Syscall;
+
+    fn nodes_min(_: Call) -> usize {
+        1
+    }
+
+    fn needs(_: Call) -> Vec<Need> {
+        vec![Need::Hosts(Ability::Syscalls), Need::LogFiles]
+    }
+
+    async fn inject(scene: &mut Scene, call: Call) -> Result<Option<Injection>, FaultError> {
+        let Some(node) = scene.take_leader_or_one() else { return Ok(None) };
+        let failpoint = draw(scene, call);
+        // A server that cannot sync its log may end, so this is no crash.
+        scene.testbed.expect_end(node).await;
+        let act_at = Instant::now();
+        let armed = scene.testbed.arm(node, &failpoint).await?;
+        let files: Vec<String> = armed.files.iter().map(|file| file.display().to_string()).collect();
+        let detail = json!({
+            "nodes": [node.to_string()], "calls": failpoint.calls, "when": failpoint.when, "files": files,
+            "tampering": format!("{:?}", failpoint.tampering),
+        });
+        if !failpoint.on_log {
+            // At the end of a defragmentation, etcd renames the new database. Whether it succeeds does not matter.
+            let testbed = Arc::clone(&scene.testbed);
+            tokio::spawn(async move { Some(testbed.database().admin()?.defragment(node).await) });
+        }
+        let proof = prove(scene, node, call, &armed).await;
+        if proof.is_err() && !failpoint.on_log {
+            // Files are rarely renamed, so there was no suitable moment.
+            armed.disarm().await?;
+            scene.testbed.start_node(node).await?;
+            return Ok(None);
+        }
+        let active = Box::new(Tampered { node, call, armed: Some(armed) });
+        Ok(Some(Injection { active, detail, act_at, proof }))
+    }
+}
+
+fn draw(scene: &mut Scene, call: Call) -> Failpoint {
+    let lasts = scene.lasts;
+    let rng = &mut scene.rng;
+    let (calls, tampering, when) = match call {
+        Call::SlowSync => (SYNCS, Tampering::Delay(Duration::from_millis(rng.random_range(20..=400))), None),
+        Call::StuckSync => (SYNCS, Tampering::Delay(lasts), Some(1)),
+        Call::SlowWriteKill => (WRITES, Tampering::Delay(Duration::from_millis(100)), None),
+        Call::FailedSync => (SYNCS, Tampering::Error("EIO"), Some(1)),
+        Call::FailedRename => (RENAMES, Tampering::Error("EIO"), Some(1)),
+        Call::KillAtRename => (RENAMES, Tampering::Kill, Some(1)),
+        Call::KillAtWrite => (WRITES, Tampering::Kill, Some(rng.random_range(1..=8))),
+        Call::KillAtSync => (SYNCS, Tampering::Kill, Some(rng.random_range(1..=4))),
+    };
+    let on_log = !matches!(call, Call::FailedRename | Call::KillAtRename);
+    Failpoint { calls, tampering, when, on_log }
+}
+
+async fn prove(scene: &Scene, node: NodeIndex, call: Call, armed: &Armed) -> Result<Value, FaultError> {
+    let start = Instant::now();
+    loop {
+        let effects = armed.effects();
+        match call {
+            Call::KillAtWrite | Call::KillAtSync | Call::KillAtRename => {
+                let end = match scene.testbed.expected_end(node).await {
+                    // strace has killed one of several processes.
+                    None if !effects.is_empty() => scene.testbed.kill(node).await?,
+                    end => end,
+                };
+                if let Some(end) = end {
+                    let port = prove_end(&scene.testbed, node, &end).await?;
+                    return Ok(json!({node.to_string(): port, "strace": effects.last()}));
+                }
+            }
+            Call::StuckSync => {
+                if let Some(thread) = stuck_thread(&armed.pids).await {
+                    return Ok(json!({node.to_string(): {"pid": armed.pid, "thread_stands_still": thread}}));
+                }
+            }
+            Call::SlowSync | Call::SlowWriteKill | Call::FailedSync | Call::FailedRename => {
+                if let Some(told) = effects.last() {
+                    return Ok(json!({node.to_string(): {"pid": armed.pid, "strace": told}}));
+                }
+            }
+        }
+        if start.elapsed() > EFFECT_TIMEOUT {
+            let state = scene.testbed.state(node).await;
+            let files = armed.files.len();
+            return Err(FaultError::NotProved(format!(
+                "no such call on {files} files of {node} ({state:?})"
+            )));
+        }
+        sleep(Duration::from_millis(20)).await;
+    }
+}
+
+/// A thread of the processes that strace keeps stopped. Other threads are stopped only for microseconds at each call, so
+/// the thread must be stopped in several consecutive checks.
+async fn stuck_thread(pids: &[u32]) -> Option<u32> {
+    let held = || -> Vec<u32> {
+        let threads =
+            pids.iter().flat_map(|pid| fs::read_dir(format!("/proc/{pid}/task"))).flatten().flatten();
+        let ids = threads.filter_map(|entry| entry.file_name().to_string_lossy().parse::<u32>().ok());
+        ids.filter(|thread| {
+            let stat = fs::read_to_string(format!("/proc/{thread}/task/{thread}/stat")).unwrap_or_default();
+            // `t`: stopped by its tracer. Source: proc(5).
+            stat.rsplit_once(") ").is_some_and(|(_, rest)| rest.starts_with('t'))
+        })
+        .collect()
+    };
+    let mut candidates = held();
+    for _ in 0..8 {
+        if candidates.is_empty() {
+            return None;
+        }
+        sleep(Duration::from_millis(30)).await;
+        let now = held();
+        candidates.retain(|thread| now.contains(thread));
+    }
+    candidates.first().copied()
+}

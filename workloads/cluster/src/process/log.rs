@@ -1,0 +1,118 @@
+//! The output of processes: copied to a file of bounded size, and quoted in errors.
+
+use std::{
+    fs::File,
+    io::{self, PipeWriter, Read, Seek, SeekFrom, Write},
+    path::Path,
+    thread,
+    time::Duration,
+};
+use tokio::{sync::oneshot, time::timeout};
+
+/// Maximum size of a log in bytes. Beyond it, only the end of each process's output is kept.
+const LOG_BYTES_MAX: u64 = 64 << 20;
+/// Maximum size of a log excerpt in an error.
+const LOG_TAIL_LINES: usize = 20;
+const LOG_TAIL_BYTES: usize = 64 << 10;
+/// Time limit for the rest of an ended process's output. A process that escaped may still hold the pipe.
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// A thread that reads a pipe to its end. It does not depend on the runtime, so a busy harness never blocks a server.
+#[derive(Debug)]
+pub(crate) struct Output(oneshot::Receiver<String>);
+
+impl Output {
+    /// Returns the pipe for a process's output, which is appended to `log`.
+    pub(crate) fn begin(mut log: Option<File>) -> io::Result<(Output, PipeWriter)> {
+        let ((mut reader, writer), (sender, receiver)) = (io::pipe()?, oneshot::channel());
+        let mut size = log.as_ref().map_or(Ok(0), |log| log.metadata().map(|metadata| metadata.len()))?;
+        let copy = move || {
+            let (mut buffer, mut tail, mut dropped) = (vec![0; LOG_TAIL_BYTES], Vec::new(), 0);
+            while let Ok(read @ 1..) = reader.read(&mut buffer) {
+                tail.extend(&buffer[..read]);
+                if tail.len() > 2 * LOG_TAIL_BYTES {
+                    tail.drain(..tail.len() - LOG_TAIL_BYTES);
+                }
+                size += read as u64;
+                match &mut log {
+                    // On a full disk the pipe must still be read, or the process would hang.
+                    Some(log) if size <= LOG_BYTES_MAX => drop(log.write_all(&buffer[..read])),
+                    Some(_) | None => dropped += read,
+                }
+            }
+            if let Some(log) = log.as_mut().filter(|_| dropped > 0) {
+                let kept = &tail[tail.len().saturating_sub(dropped)..];
+                let note = format!("\n--- the log is full; {} bytes were dropped\n", dropped - kept.len());
+                drop(log.write_all(&[note.as_bytes(), kept].concat()));
+            }
+            drop(sender.send(String::from_utf8_lossy(&tail).into_owned()));
+        };
+        thread::Builder::new().name("output".to_owned()).spawn(copy)?;
+        Ok((Output(receiver), writer))
+    }
+
+    /// Waits until the output of an ended process is read, and returns its end.
+    pub(crate) async fn drain(self) -> String {
+        timeout(DRAIN_TIMEOUT, self.0).await.ok().and_then(Result::ok).unwrap_or_default()
+    }
+}
+
+/// The last lines of a log.
+pub(crate) fn log_tail(log: &Path) -> String {
+    let read = || -> io::Result<String> {
+        let mut file = File::open(log)?;
+        let length = file.metadata()?.len();
+        file.seek(SeekFrom::Start(length.saturating_sub(LOG_TAIL_BYTES as u64)))?;
+        let mut bytes = Vec::new();
+        file.take(LOG_TAIL_BYTES as u64).read_to_end(&mut bytes)?;
+        Ok(String::from_utf8_lossy(&bytes).into_owned())
+    };
+    match read() {
+        Ok(text) => last_words(&text),
+        Err(error) => format!("({}: {error})", log.display()),
+    }
+}
+
+/// The last lines of some output in one line, without the harness's own. The last one alone often names only a file with
+/// details.
+pub fn last_lines(output: &str) -> String {
+    const LINES: usize = 4;
+    let of_last_start = output.lines().rev().take_while(|line| !line.starts_with("--- start "));
+    let mut lines: Vec<&str> =
+        of_last_start.map(str::trim).filter(|line| !line.is_empty()).take(LINES).collect();
+    lines.reverse();
+    lines.join(" / ").replace(char::is_control, " ")
+}
+
+/// The last lines of a log. If there was an earlier panic, its message and the next line are put before them, because a
+/// long stack trace may separate them.
+fn last_words(log: &str) -> String {
+    let lines: Vec<&str> = log.lines().collect();
+    let (before, last) = lines.split_at(lines.len().saturating_sub(LOG_TAIL_LINES));
+    let panic = before.iter().rposition(|line| is_panic(line));
+    let told = panic.map_or(&[][..], |at| &before[at..before.len().min(at + 2)]);
+    [told, last].concat().join("\n")
+}
+
+/// Whether this line reports a panic of a Rust or Go program.
+pub fn is_panic(line: &str) -> bool {
+    line.contains("panicked at") || line.starts_with("panic:")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_words_of_a_process_hold_its_panic() {
+        let trace: String = (0..100).map(|n| format!("{n}: at main.rs\n")).collect();
+        let words =
+            last_words(&format!("started\nthread 'main' panicked at main.rs:1:\nout of luck\n{trace}"));
+        let lines: Vec<&str> = words.lines().collect();
+        assert_eq!(lines[..2], ["thread 'main' panicked at main.rs:1:", "out of luck"]);
+        assert_eq!(lines.len(), 2 + LOG_TAIL_LINES);
+        assert_eq!(lines.last(), Some(&"99: at main.rs"));
+        assert_eq!(last_words("one\ntwo"), "one\ntwo");
+        assert_eq!(last_words(""), "");
+    }
+}

@@ -1,0 +1,45 @@
+//! The states of a server, and how it ended.
+
+use serde::Serialize;
+
+/// State of a node's process.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ProcessState {
+    /// The process runs.
+    Running {
+        /// Process id.
+        pid: u32,
+    },
+    /// The process is stopped by [`Cluster::pause`](crate::Cluster::pause).
+    Paused {
+        /// Process id.
+        pid: u32,
+    },
+    /// The process was ended by [`Cluster::kill`](crate::Cluster::kill).
+    Killed,
+    /// The process ended by itself, without a request of the harness.
+    Exited {
+        /// Exit status or signal.
+        status: String,
+    },
+}
+
+/// A process that the harness ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Ended {
+    /// Process id.
+    pub pid: u32,
+    /// Exit status or signal, as the kernel reports it to the parent process.
+    pub status: String,
+}
+
+/// A process that ended by itself.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Crash {
+    /// Name of the node.
+    pub node: String,
+    /// Exit status or signal.
+    pub status: String,
+    /// Last lines of the process's log when the crash was noticed.
+    pub log_tail: String,
+}

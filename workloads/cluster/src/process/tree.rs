@@ -1,0 +1,241 @@
+//! A process with everything that it started. Signals reach its process group and all its descendants, because servers
+//! such as PostgreSQL give each connection a process with a group of its own.
+
+use super::watchdog;
+use nix::{
+    errno::Errno,
+    sys::{
+        signal::{Signal, kill, killpg},
+        wait::{Id, WaitPidFlag, WaitStatus, waitid},
+    },
+    unistd::Pid,
+};
+use std::{
+    collections::BTreeSet,
+    fs, io,
+    process::{Command, ExitStatus},
+    sync::atomic::{AtomicU64, Ordering::Relaxed},
+    time::{Duration, Instant},
+};
+use tokio::{process::Child, time::sleep};
+
+/// Time limit for a signal to take effect.
+pub(crate) const SIGNAL_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time between two looks at a process.
+const POLL: Duration = Duration::from_millis(2);
+
+/// A running process with its descendants. All are killed when it is dropped.
+#[derive(Debug)]
+pub(crate) struct Tree {
+    pub(crate) child: Child,
+    /// Its id, which is also that of its process group.
+    pid: Pid,
+    /// An entry of its environment. It identifies descendants that have left the group and lost their parent.
+    mark: String,
+    /// Start time in clock ticks. No descendant is older.
+    started: u64,
+    /// How the process ended. Its id may belong to another process then.
+    status: Option<ExitStatus>,
+}
+
+impl Tree {
+    /// Starts a command. `spawn` must make it the leader of a new process group.
+    pub(crate) async fn spawn<F: Future<Output = io::Result<Child>>>(
+        mut command: Command,
+        spawn: impl FnOnce(Command) -> F,
+    ) -> io::Result<Tree> {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        let value = format!("{}{}", watchdog::mark_prefix(), NEXT.fetch_add(1, Relaxed));
+        command.env(watchdog::MARK, &value);
+        let child = spawn(command).await?;
+        let id = child.id().and_then(|pid| i32::try_from(pid).ok()).expect("a new child has a process id");
+        let pid = Pid::from_raw(id);
+        watchdog::watch(pid);
+        let started = stat(pid).map_or(0, |stat| stat.started);
+        Ok(Tree { child, pid, mark: format!("{}={value}", watchdog::MARK), started, status: None })
+    }
+
+    pub(crate) fn id(&self) -> u32 {
+        self.pid.as_raw().cast_unsigned()
+    }
+
+    /// Returns how the process ended, if it did. Its descendants are killed then.
+    pub(crate) fn ended(&mut self) -> Option<ExitStatus> {
+        if self.status.is_none() && self.is_zombie() {
+            self.kill_all();
+            self.status = self.child.try_wait().ok().flatten();
+        }
+        self.status
+    }
+
+    /// Whether the process has ended. It is not reaped, so its id stays reserved.
+    fn is_zombie(&self) -> bool {
+        let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+        !matches!(waitid(Id::Pid(self.pid), flags), Ok(WaitStatus::StillAlive) | Err(Errno::EINTR))
+    }
+
+    /// Sends SIGKILL or SIGTERM to all processes, and waits until all have ended.
+    pub(crate) async fn end(&mut self, signal: Signal, limit: Duration) -> io::Result<ExitStatus> {
+        let all = if signal == Signal::SIGKILL { self.kill_all() } else { self.signal_all(signal) };
+        let begun = Instant::now();
+        loop {
+            // A shell ends at once on SIGTERM, while the server below it still shuts down.
+            let is_gone = |pid: &Pid| state(*pid).is_none_or(|state| state == 'Z');
+            if all.iter().all(is_gone)
+                && let Some(status) = self.ended()
+            {
+                return Ok(status);
+            }
+            if begun.elapsed() > limit {
+                let text = format!("it still runs {:.0} s after {signal}", limit.as_secs_f64());
+                return Err(io::Error::new(io::ErrorKind::TimedOut, text));
+            }
+            sleep(POLL).await;
+        }
+    }
+
+    /// Stops or continues all processes, and waits for the effect.
+    pub(crate) async fn pause(&self, pause: bool) -> io::Result<()> {
+        let all = if pause { self.stop_all() } else { self.signal_all(Signal::SIGCONT) };
+        let begun = Instant::now();
+        // A parent of `vfork` waits in the state `D` for its child, which is stopped too.
+        let fits = |pid: Pid| match state(pid) {
+            None | Some('Z') => true,
+            Some('D') if pause => all.iter().any(|child| stat(*child).is_some_and(|stat| stat.parent == pid)),
+            Some(state) => (state == 'T') == pause,
+        };
+        while let Some(other) = all.iter().find(|pid| !fits(**pid)) {
+            if begun.elapsed() > SIGNAL_TIMEOUT {
+                let text = format!("process {other} stays in the state {}", state(*other).unwrap_or('?'));
+                return Err(io::Error::new(io::ErrorKind::TimedOut, text));
+            }
+            sleep(POLL).await;
+        }
+        Ok(())
+    }
+
+    /// The ids of all living processes, the first one first.
+    pub(crate) fn pids(&self) -> Vec<u32> {
+        let others = self.members().into_iter().filter(|pid| *pid != self.pid && state(*pid) != Some('Z'));
+        std::iter::once(self.id()).chain(others.map(|pid| pid.as_raw().cast_unsigned())).collect()
+    }
+
+    /// The process, its descendants, all others of its group, and all with its mark.
+    fn members(&self) -> BTreeSet<Pid> {
+        if self.status.is_some() {
+            return BTreeSet::new();
+        }
+        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+        let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok().map(Pid::from_raw));
+        let all = pids.filter_map(|pid| Some((pid, stat(pid)?)));
+        let all: Vec<(Pid, Stat)> = all.filter(|(_, stat)| stat.started >= self.started).collect();
+        let own =
+            all.iter().filter(|(pid, stat)| *pid == self.pid || stat.group == self.pid || self.marks(*pid));
+        let mut found: BTreeSet<Pid> = own.map(|(pid, _)| *pid).collect();
+        while let Some((child, _)) =
+            all.iter().find(|(pid, stat)| found.contains(&stat.parent) && !found.contains(pid))
+        {
+            found.insert(*child);
+        }
+        found
+    }
+
+    fn marks(&self, pid: Pid) -> bool {
+        let environment = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
+        environment.split(|byte| *byte == 0).any(|entry| entry == self.mark.as_bytes())
+    }
+
+    fn signal_all(&self, signal: Signal) -> BTreeSet<Pid> {
+        let all = self.members();
+        all.iter().for_each(|pid| send(*pid, signal));
+        all
+    }
+
+    /// Stops all processes. A process with a pending signal cannot start others, so the last look finds no new one.
+    fn stop_all(&self) -> BTreeSet<Pid> {
+        if self.status.is_none() {
+            // At once, since looking for the others takes a millisecond. It fails only if no process is left.
+            let _ = killpg(self.pid, Signal::SIGSTOP);
+        }
+        let mut stopped = BTreeSet::new();
+        loop {
+            let new: Vec<Pid> = self.members().difference(&stopped).copied().collect();
+            if new.is_empty() {
+                return stopped;
+            }
+            new.iter().for_each(|pid| send(*pid, Signal::SIGSTOP));
+            stopped.extend(new);
+        }
+    }
+
+    /// Kills all processes. They are stopped first, so that none sees the end of another.
+    fn kill_all(&self) -> BTreeSet<Pid> {
+        let all = self.stop_all();
+        all.iter().for_each(|pid| send(*pid, Signal::SIGKILL));
+        watchdog::forget(self.pid);
+        all
+    }
+}
+
+impl Drop for Tree {
+    fn drop(&mut self) {
+        if self.status.is_none() {
+            self.kill_all();
+        }
+    }
+}
+
+/// Sends a signal. It fails only if the process has ended.
+fn send(pid: Pid, signal: Signal) {
+    let _ = kill(pid, signal);
+}
+
+/// The state of a process: `T` if it is stopped, `Z` if it has ended; `None` if it does not exist.
+pub(crate) fn state(pid: Pid) -> Option<char> {
+    stat(pid).map(|stat| stat.state)
+}
+
+struct Stat {
+    state: char,
+    parent: Pid,
+    group: Pid,
+    started: u64,
+}
+
+/// Reads the fields 3, 4, 5 and 22 of `/proc/PID/stat`. Source: proc(5).
+fn stat(pid: Pid) -> Option<Stat> {
+    let text = fs::read(format!("/proc/{pid}/stat")).ok()?;
+    let text = String::from_utf8_lossy(&text);
+    // The name of the program comes before, in parentheses, and may contain any character.
+    let mut fields = text.rsplit_once(") ")?.1.split(' ');
+    let state = fields.next()?.chars().next()?;
+    let mut pid = || fields.next()?.parse().ok().map(Pid::from_raw);
+    let (parent, group) = (pid()?, pid()?);
+    Some(Stat { state, parent, group, started: fields.nth(16)?.parse().ok()? })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    async fn shell(script: &str) -> Tree {
+        let mut command = Command::new("sh");
+        command.args(["-c", script]);
+        let spawn = async |command| tokio::process::Command::from(command).process_group(0).spawn();
+        Tree::spawn(command, spawn).await.unwrap()
+    }
+
+    #[tokio::test]
+    async fn signals_reach_descendants_in_other_sessions() {
+        let mut tree = shell("setsid sleep 600 & sleep 600; true").await;
+        while tree.pids().len() < 3 {
+            sleep(POLL).await;
+        }
+        let all: Vec<Pid> = tree.members().into_iter().collect();
+        tree.pause(true).await.unwrap();
+        assert!(all.iter().all(|pid| matches!(state(*pid), Some('T' | 'D'))));
+        tree.pause(false).await.unwrap();
+        tree.end(Signal::SIGKILL, SIGNAL_TIMEOUT).await.unwrap();
+        assert!(all.iter().all(|pid| matches!(state(*pid), None | Some('Z'))));
+    }
+}

@@ -1,0 +1,172 @@
+//! What the nemesis needs to know of a store.
+
+use super::Launch;
+use crate::{ClusterError, Node, NodeIndex};
+use async_trait::async_trait;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::{fmt::Debug, path::Path, pin::Pin, time::Duration};
+use tokio_stream::Stream;
+
+/// A store: how its servers start, and what they say about themselves. Only the first two methods are required; each of the
+/// others makes further faults possible. Errors that are texts are meant for the user.
+#[async_trait]
+pub trait Database: Send + Sync + Debug {
+    /// The command of a node's server.
+    fn launch(&self, node: &Node) -> Result<Launch, ClusterError>;
+
+    /// Succeeds if the node's server answers.
+    async fn answers(&self, node: &Node) -> Result<(), String>;
+
+    fn limits(&self) -> Limits {
+        Limits::default()
+    }
+
+    /// Makes the empty data folder of a node ready for a start.
+    async fn prepare(&self, _node: &Node) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Asks the nodes for their roles; `None` if the store cannot tell.
+    async fn view(&self) -> Option<View> {
+        None
+    }
+
+    /// Whether a path in a data folder is a log: a file that the server appends to and syncs.
+    fn is_log(&self, _file: &Path) -> bool {
+        false
+    }
+
+    /// Whether a path in a data folder holds data, and not settings.
+    fn is_data(&self, _file: &Path) -> bool {
+        true
+    }
+
+    /// Repairs the damaged files of a server that does not run, and returns the output; `None` if the store has no way.
+    async fn repair(&self, _node: &Node) -> Option<Result<String, String>> {
+        None
+    }
+
+    /// The time of day that a server reports, in seconds since 1970.
+    async fn time_of_day(&self, node: &Node) -> Result<f64, String> {
+        Err(format!("{} cannot be asked for the time", node.name))
+    }
+
+    fn members(&self) -> Option<&dyn Members> {
+        None
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
+        None
+    }
+
+    /// Makes a node run the new version from its next start on.
+    async fn upgrade(&self, node: &Node) -> Result<(), String> {
+        Err(format!("{} has no other version", node.name))
+    }
+
+    /// What a running server with these processes shows of its version.
+    async fn version(&self, _node: &Node, _pids: &[u32]) -> Value {
+        Value::Null
+    }
+
+    /// The user's own fault of this name.
+    fn custom(&self, _name: &str) -> Option<&dyn Custom> {
+        None
+    }
+}
+
+/// How long a store's servers may take.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Limits {
+    /// From a restart until the server answers. After the kill of a majority, this includes an election.
+    pub start: Duration,
+    /// From SIGTERM until the server has ended. A leader may transfer its leadership first.
+    pub stop: Duration,
+    /// Whether a server is killed after `stop`, as an init system does. Otherwise the fault fails.
+    pub kills_after_stop: bool,
+}
+
+impl Default for Limits {
+    fn default() -> Limits {
+        Limits { start: Duration::from_secs(15), stop: Duration::from_secs(10), kills_after_stop: false }
+    }
+}
+
+/// The basis for the selection of nodes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct View {
+    /// The leader, if known.
+    pub leader: Option<NodeIndex>,
+    /// The node with the lowest applied index, among those that answer.
+    pub lagging: Option<NodeIndex>,
+}
+
+/// Changes of the members. Each is a request to the member `by`, which is repeated after an error.
+#[async_trait]
+pub trait Members: Send + Sync {
+    async fn is_member(&self, by: NodeIndex, node: NodeIndex) -> Result<bool, String>;
+
+    /// Removes a member. Returns what the store said about it.
+    async fn remove(&self, by: NodeIndex, node: NodeIndex) -> Result<Value, String>;
+
+    /// The part of adding a node without data that comes before its start.
+    async fn announce(&self, _by: NodeIndex, _node: NodeIndex, _learner: bool) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// The part that comes after its start.
+    async fn admit(&self, _by: NodeIndex, _node: NodeIndex) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Makes a learner a voter.
+    async fn promote(&self, _by: NodeIndex, node: NodeIndex) -> Result<(), String> {
+        Err(format!("{node} cannot be a learner"))
+    }
+
+    /// The number of voters, if the store tells it.
+    async fn voters(&self, _by: NodeIndex) -> Result<Option<usize>, String> {
+        Ok(None)
+    }
+}
+
+/// The sizes of the parts of a snapshot, in bytes.
+pub type SnapshotParts = Pin<Box<dyn Stream<Item = Result<usize, String>> + Send>>;
+
+/// Requests of an operator to a store with a replicated log and revisions.
+#[async_trait]
+pub trait Admin: Send + Sync {
+    async fn defragment(&self, node: NodeIndex) -> Result<(), String>;
+
+    async fn snapshot(&self, node: NodeIndex) -> Result<SnapshotParts, String>;
+
+    async fn revision(&self, node: NodeIndex) -> Result<i64, String>;
+
+    async fn compact(&self, node: NodeIndex, revision: i64) -> Result<(), String>;
+
+    /// Reads at a revision. Returns the store's refusal if the revision is compacted.
+    async fn compacted(&self, node: NodeIndex, revision: i64) -> Option<String>;
+
+    /// The highest committed index of all members that answer.
+    async fn committed(&self) -> u64;
+
+    async fn knows_leader(&self, node: NodeIndex) -> bool;
+
+    async fn move_leader(&self, from: NodeIndex, to: NodeIndex) -> Result<(), String>;
+}
+
+/// A fault of the user's own. Each method runs a script on a node, and returns its output.
+#[async_trait]
+pub trait Custom: Send + Sync {
+    /// The name of the nodes that it hits, such as `leader`.
+    fn target(&self) -> &str;
+
+    async fn start(&self, node: &Node) -> Result<String, String>;
+
+    /// Succeeds while the fault is in effect.
+    async fn prove(&self, node: &Node) -> Result<String, String>;
+
+    async fn end(&self, node: &Node) -> Result<String, String>;
+}

@@ -1,0 +1,208 @@
+//! Failpoints for unmodified programs: strace delays system calls, makes them fail, or kills the process at one of
+//! them.
+//!
+//! strace attaches to the process and stops it at every system call, so the program is slower while a failpoint is
+//! armed. Only calls on the selected files are affected. Source: strace(1), "Tampering".
+
+use super::Testbed;
+use crate::{ClusterError, NodeIndex, ProcessState};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Stdio,
+    time::Duration,
+};
+use tokio::{
+    io::{AsyncBufReadExt, BufReader},
+    process::{Child, Command},
+    time::timeout,
+};
+
+/// Time limit for strace to attach or detach on a busy machine.
+const STRACE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The effect on a system call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Tampering {
+    /// The call is delayed.
+    Delay(Duration),
+    /// The call is not executed, and returns this error, such as `EIO`.
+    Error(&'static str),
+    /// The process is killed before the call is executed.
+    Kill,
+}
+
+/// The affected system calls, and the effect on them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Failpoint {
+    /// Names of the calls, separated by commas.
+    pub calls: &'static str,
+    /// The effect on them.
+    pub tampering: Tampering,
+    /// Number of the affected call in each thread, from 1; `None` for every call.
+    pub when: Option<u32>,
+    /// Whether only calls on the process's log files are affected.
+    pub on_log: bool,
+}
+
+impl Failpoint {
+    /// The arguments for strace.
+    fn expressions(&self) -> [String; 2] {
+        let tampering = match self.tampering {
+            Tampering::Delay(delay) => format!("delay_enter={}", delay.as_micros()),
+            Tampering::Error(error) => format!("error={error}"),
+            // The signal is delivered on entry, so the call is not executed.
+            Tampering::Kill => "error=EINTR:signal=KILL".to_owned(),
+        };
+        let when = self.when.map(|number| format!(":when={number}")).unwrap_or_default();
+        [format!("trace={}", self.calls), format!("inject={}:{tampering}{when}", self.calls)]
+    }
+}
+
+/// An active failpoint. It detaches from the process when dropped.
+#[derive(Debug)]
+pub struct Armed {
+    strace: Child,
+    trace: PathBuf,
+    /// The files on which calls are affected; empty for all files.
+    pub files: Vec<PathBuf>,
+    /// The process to which strace is attached.
+    pub pid: u32,
+    /// The same with its descendants.
+    pub(crate) pids: Vec<u32>,
+}
+
+impl Testbed {
+    /// Activates a failpoint in a node's process.
+    ///
+    /// # Errors
+    /// If the process does not run, has no matching file open, or strace cannot attach to it.
+    pub(crate) async fn arm(&self, index: NodeIndex, failpoint: &Failpoint) -> Result<Armed, ClusterError> {
+        let node = self.node(index);
+        let doing = || ClusterError::io(format!("attaching strace to {}", node.name));
+        let ProcessState::Running { pid } = self.state(index).await else {
+            return Err(doing()(std::io::Error::other("it does not run")));
+        };
+        let pids = self.pids(index).await;
+        let mut files: Vec<PathBuf> = pids.iter().flat_map(|pid| open_for_writing(*pid)).collect();
+        let is_log =
+            |file: &Path| file.strip_prefix(&node.data).is_ok_and(|file| self.database().is_log(file));
+        files.retain(|file| failpoint.on_log && is_log(file));
+        files.sort();
+        files.dedup();
+        if failpoint.on_log && files.is_empty() {
+            return Err(doing()(std::io::Error::other("it has no log open for writing")));
+        }
+        let trace = node.log.with_extension(format!("strace-{pid}"));
+        // Removes the trace of an earlier failpoint in this process, which has already been evaluated.
+        let _ = fs::remove_file(&trace);
+        let mut command = Command::new("strace");
+        command.args(["-f", "-o"]).arg(&trace);
+        for pid in &pids {
+            command.args(["-p", &pid.to_string()]);
+        }
+        for expression in failpoint.expressions() {
+            command.args(["-e", &expression]);
+        }
+        for file in &files {
+            command.arg("-P").arg(file);
+        }
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
+        // A new process group, so that Ctrl-C reaches only the harness.
+        command.process_group(0).kill_on_drop(true);
+        tracing::debug!(?command, "running");
+        let mut strace = command.spawn().map_err(doing())?;
+        let mut said = BufReader::new(strace.stderr.take().expect("it is piped")).lines();
+        let attached = timeout(STRACE_TIMEOUT, async {
+            let (mut attached, mut ended, mut last) = (0, 0, String::new());
+            while let Ok(Some(line)) = said.next_line().await {
+                // For a link, strace first prints a line with the file's path.
+                attached += usize::from(line.contains("attached"));
+                ended += usize::from(line.contains("No such process"));
+                if attached > 0 && attached + ended >= pids.len() {
+                    return Ok(());
+                }
+                last = line;
+            }
+            Err(std::io::Error::other(last))
+        });
+        match attached.await {
+            Ok(attached) => attached.map_err(doing())?,
+            Err(_) => return Err(doing()(std::io::ErrorKind::TimedOut.into())),
+        }
+        // strace also reports new threads, so its output must be read continuously.
+        tokio::spawn(async move { while let Ok(Some(_)) = said.next_line().await {} });
+        Ok(Armed { strace, trace, files, pid, pids })
+    }
+}
+
+impl Armed {
+    /// Lines of the trace about calls that were affected, or are currently delayed.
+    pub fn effects(&self) -> Vec<String> {
+        let text = fs::read_to_string(&self.trace).unwrap_or_default();
+        let told = |line: &&str| {
+            ["(DELAYED)", "(INJECTED)", "killed by SIGKILL"].iter().any(|mark| line.contains(mark))
+        };
+        text.lines().filter(told).map(str::to_owned).collect()
+    }
+
+    /// Detaches from the process.
+    ///
+    /// # Errors
+    /// If strace does not end.
+    pub async fn disarm(mut self) -> Result<(), ClusterError> {
+        let doing = || ClusterError::io("ending strace");
+        if let Some(pid) = self.strace.id() {
+            let pid = nix::unistd::Pid::from_raw(i32::try_from(pid).expect("the kernel's process ids fit"));
+            // An error means that strace has already ended with the process.
+            let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGTERM);
+        }
+        match timeout(STRACE_TIMEOUT, self.strace.wait()).await {
+            Ok(ended) => ended.map(drop).map_err(doing()),
+            Err(_) => Err(doing()(std::io::ErrorKind::TimedOut.into())),
+        }
+    }
+}
+
+/// The files that a process has open for writing.
+fn open_for_writing(pid: u32) -> Vec<PathBuf> {
+    let Ok(open) = fs::read_dir(format!("/proc/{pid}/fd")) else { return Vec::new() };
+    open.flatten()
+        .filter(|entry| {
+            let number = entry.file_name();
+            let info = fs::read_to_string(format!("/proc/{pid}/fdinfo/{}", number.to_string_lossy()));
+            info.is_ok_and(|info| writable(&info))
+        })
+        .filter_map(|entry| fs::read_link(entry.path()).ok())
+        .collect()
+}
+
+/// Whether a file is open for writing, according to /proc: the last octal digit of its flags is the access mode.
+fn writable(info: &str) -> bool {
+    let flags = info.lines().find_map(|line| line.strip_prefix("flags:"));
+    flags.is_some_and(|flags| flags.trim_end().ends_with(['1', '2', '5', '6']))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failpoint_gives_strace_arguments() {
+        let failpoint = |tampering, when| {
+            Failpoint { calls: "fdatasync,fsync", tampering, when, on_log: true }.expressions()[1].clone()
+        };
+        assert_eq!(
+            failpoint(Tampering::Delay(Duration::from_millis(80)), None),
+            "inject=fdatasync,fsync:delay_enter=80000"
+        );
+        assert_eq!(failpoint(Tampering::Error("EIO"), Some(3)), "inject=fdatasync,fsync:error=EIO:when=3");
+        assert!(failpoint(Tampering::Kill, Some(1)).ends_with("signal=KILL:when=1"));
+    }
+
+    #[test]
+    fn files_open_for_writing_are_recognized() {
+        assert!(writable("pos:\t0\nflags:\t0100002\nmnt_id:\t30\n"));
+        assert!(!writable("pos:\t0\nflags:\t0100000\n") && !writable(""));
+    }
+}

@@ -1,0 +1,271 @@
+//! The nodes of a run: their servers and links.
+
+use super::{Database, Hosts, Launch, Port, Process, Server};
+use crate::{
+    Block, ClusterError, Crash, Cuts, Disturbed, Ended, Hindrance, Link, Node, NodeIndex, Probe,
+    ProcessState, clocks, process::log_tail,
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Mutex as StdMutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+use tokio::sync::Mutex;
+
+pub(super) fn lock<T>(mutex: &StdMutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Hosts with their nodes, before any server has started.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Layout {
+    pub hosts: Arc<dyn Hosts>,
+    pub nodes: Vec<Node>,
+    /// One for each node.
+    pub servers: Vec<Box<dyn Server>>,
+    /// Number of nodes that hold the store's data. They come first; the others are routers, monitors or applications.
+    pub members: usize,
+    /// Whether each server reads its time of day from a file, so that a fault can change it.
+    pub clocks: bool,
+}
+
+impl Layout {
+    pub fn new(hosts: Arc<dyn Hosts>, nodes: Vec<Node>, servers: Vec<Box<dyn Server>>) -> Layout {
+        Layout { hosts, members: nodes.len(), nodes, servers, clocks: false }
+    }
+
+    /// Nodes whose servers are children of the harness.
+    pub fn of_processes(hosts: Arc<dyn Hosts>, nodes: Vec<Node>) -> Layout {
+        let servers = nodes.iter().map(|_| Box::new(Process::default()) as Box<dyn Server>).collect();
+        Layout::new(hosts, nodes, servers)
+    }
+}
+
+/// A store on hosts. Its processes end when it is dropped, and when this process ends for any reason.
+///
+/// Calls on different nodes, and on nodes and links, may overlap.
+#[derive(Debug)]
+pub struct Testbed {
+    nodes: Vec<Node>,
+    members: usize,
+    /// Before `hosts`, so that the servers end before their disks are removed.
+    pub(super) servers: Vec<Mutex<Box<dyn Server>>>,
+    database: Arc<dyn Database>,
+    hosts: Arc<dyn Hosts>,
+    pub(super) has_clocks: bool,
+    /// Additional machine uptime that the node's next process sees.
+    pub(super) uptimes: StdMutex<BTreeMap<NodeIndex, Duration>>,
+    cuts: Mutex<Cuts>,
+}
+
+impl Testbed {
+    /// Starts nothing yet.
+    pub fn new(layout: Layout, database: Arc<dyn Database>) -> Testbed {
+        let Layout { hosts, nodes, servers, members, clocks } = layout;
+        let servers = servers.into_iter().map(Mutex::new).collect();
+        let (uptimes, cuts) = (StdMutex::default(), Mutex::default());
+        Testbed { nodes, members, servers, database, hosts, has_clocks: clocks, uptimes, cuts }
+    }
+
+    pub fn nodes(&self) -> &[Node] {
+        &self.nodes
+    }
+
+    /// See [`Layout::members`].
+    pub fn members(&self) -> usize {
+        self.members
+    }
+
+    pub fn indexes(&self) -> impl Iterator<Item = NodeIndex> + use<> {
+        (0..self.nodes.len()).map(NodeIndex)
+    }
+
+    pub fn node(&self, index: NodeIndex) -> &Node {
+        &self.nodes[index.0]
+    }
+
+    pub fn database(&self) -> &dyn Database {
+        &*self.database
+    }
+
+    pub fn hosts(&self) -> &dyn Hosts {
+        &*self.hosts
+    }
+}
+
+/// Servers. See [`Server`] for the details of each call.
+impl Testbed {
+    /// Starts a node's server on its data, unless it runs.
+    ///
+    /// # Errors
+    /// If the program cannot be run. If it starts and then ends, [`Testbed::state`] shows it.
+    pub async fn start_node(&self, index: NodeIndex) -> Result<u32, ClusterError> {
+        let node = self.node(index);
+        self.servers[index.0].lock().await.start(node, &|| self.launch(node), self.hosts()).await
+    }
+
+    fn launch(&self, node: &Node) -> Result<Launch, ClusterError> {
+        let mut launch = self.database.launch(node)?;
+        if self.has_clocks {
+            clocks::follow_file(&mut launch.command, node)?;
+        }
+        if let Some(&by) = lock(&self.uptimes).get(&node.index) {
+            clocks::begin_later(&mut launch.command, by);
+        }
+        Ok(launch)
+    }
+
+    pub async fn state(&self, index: NodeIndex) -> ProcessState {
+        self.servers[index.0].lock().await.state().await
+    }
+
+    pub async fn pids(&self, index: NodeIndex) -> Vec<u32> {
+        self.servers[index.0].lock().await.pids()
+    }
+
+    /// The last lines of a node's log.
+    pub fn log_tail(&self, index: NodeIndex) -> String {
+        log_tail(&self.node(index).log)
+    }
+
+    /// Every server that has ended by itself since the start, even if it was started again.
+    pub async fn crashes(&self) -> Vec<Crash> {
+        let mut all = Vec::new();
+        for (node, server) in self.nodes.iter().zip(&self.servers) {
+            all.extend(server.lock().await.crashes(node).await);
+        }
+        all
+    }
+
+    /// Undoes every fault: opens all links, resumes paused servers, and starts stopped ones. It may be called at any time,
+    /// and repeatedly.
+    ///
+    /// # Errors
+    /// The first error. The remaining steps are still attempted.
+    pub async fn heal(&self) -> Result<(), ClusterError> {
+        let mut outcome = self.mend_all().await;
+        lock(&self.uptimes).clear();
+        for index in self.indexes() {
+            if self.has_clocks {
+                outcome = outcome.and(self.set_time_of_day(index, 0));
+            }
+            outcome = outcome.and(self.unlimit_memory(index).await);
+            outcome = outcome.and(self.resume(index).await.map(drop));
+            outcome = outcome.and(self.start_node(index).await.map(drop));
+        }
+        outcome
+    }
+
+    /// Ends every server, and removes the hosts. Returns their remarks for the user.
+    pub async fn stop(&self) -> Vec<String> {
+        for (node, server) in self.nodes.iter().zip(&self.servers) {
+            if let Err(error) = server.lock().await.end(node).await {
+                tracing::warn!(node = node.name, %error, "a node did not end");
+            }
+        }
+        self.hosts.remove().await
+    }
+
+    pub(crate) async fn answers(&self, index: NodeIndex) -> Result<(), String> {
+        self.database.answers(self.node(index)).await
+    }
+
+    pub(crate) async fn kill(&self, index: NodeIndex) -> Result<Option<Ended>, ClusterError> {
+        self.servers[index.0].lock().await.kill(self.node(index)).await
+    }
+
+    pub(crate) async fn terminate(&self, index: NodeIndex) -> Result<Option<Ended>, ClusterError> {
+        let (node, limits) = (self.node(index), self.database.limits());
+        let mut server = self.servers[index.0].lock().await;
+        match server.terminate(node, limits.stop).await {
+            Err(_) if limits.kills_after_stop => server.kill(node).await,
+            ended => ended,
+        }
+    }
+
+    pub(crate) async fn expect_end(&self, index: NodeIndex) {
+        self.servers[index.0].lock().await.expect_end();
+    }
+
+    pub(crate) async fn expected_end(&self, index: NodeIndex) -> Option<Ended> {
+        self.servers[index.0].lock().await.expected_end().await
+    }
+
+    pub(crate) async fn pause(&self, index: NodeIndex) -> Result<ProcessState, ClusterError> {
+        self.servers[index.0].lock().await.pause().await
+    }
+
+    pub(crate) async fn resume(&self, index: NodeIndex) -> Result<ProcessState, ClusterError> {
+        self.servers[index.0].lock().await.resume().await
+    }
+
+    pub(crate) async fn evidence(&self, index: NodeIndex, state: &ProcessState) -> serde_json::Value {
+        self.servers[index.0].lock().await.evidence(state)
+    }
+
+    /// Removes the data of a node whose server does not run, and prepares it as for its first start.
+    pub(crate) async fn wipe(&self, index: NodeIndex) -> Result<(), ClusterError> {
+        self.hosts.wipe(self.node(index)).await?;
+        self.database.prepare(self.node(index)).await.map_err(ClusterError::Spec)
+    }
+
+    pub(crate) async fn knock(&self, index: NodeIndex) -> Port {
+        self.hosts.knock(self.node(index)).await
+    }
+}
+
+/// Links. New rules take effect atomically; after an error the old ones stay in force.
+impl Testbed {
+    /// Blocks links on behalf of a fault.
+    pub(crate) async fn cut(&self, fault: u64, links: BTreeMap<Link, Block>) -> Result<(), ClusterError> {
+        self.hinder(fault, Hindrance { links, ..Hindrance::default() }).await
+    }
+
+    /// Replaces the hindrance of one fault. Those of other faults stay.
+    pub(crate) async fn hinder(&self, fault: u64, hindrance: Hindrance) -> Result<(), ClusterError> {
+        self.change_cuts(|cuts| cuts.insert(fault, hindrance)).await
+    }
+
+    /// Removes the hindrance of one fault. A link that another fault also blocks stays blocked.
+    pub(crate) async fn mend(&self, fault: u64) -> Result<(), ClusterError> {
+        self.change_cuts(|cuts| cuts.remove(fault)).await
+    }
+
+    pub(crate) async fn mend_all(&self) -> Result<(), ClusterError> {
+        self.change_cuts(Cuts::clear).await
+    }
+
+    async fn change_cuts(&self, change: impl FnOnce(&mut Cuts)) -> Result<(), ClusterError> {
+        let mut cuts = self.cuts.lock().await;
+        let mut changed = cuts.clone();
+        change(&mut changed);
+        if changed != *cuts {
+            self.hosts.apply(&changed.total()).await?;
+            *cuts = changed;
+        }
+        Ok(())
+    }
+
+    /// The links that are blocked, by all faults together.
+    pub(crate) async fn blocked(&self) -> BTreeMap<Link, Block> {
+        self.cuts.lock().await.total().links
+    }
+
+    /// The nodes that clients cannot reach.
+    pub(crate) async fn unreachable(&self) -> BTreeSet<NodeIndex> {
+        self.cuts.lock().await.total().unreachable
+    }
+
+    pub(crate) fn disturbed(&self) -> BTreeMap<Link, Disturbed> {
+        self.hosts.disturbed()
+    }
+
+    pub(crate) async fn probe(&self, link: Link) -> Result<Probe, ClusterError> {
+        self.hosts.probe(link).await
+    }
+
+    pub(crate) async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {
+        self.hosts.dropped().await
+    }
+}

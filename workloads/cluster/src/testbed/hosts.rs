@@ -1,0 +1,151 @@
+//! Where the nodes run: their processes, disks and links.
+
+use super::{Launch, Script};
+use crate::{
+    ClusterError, Crash, Disturbed, Ended, Hindrance, Link, MemoryLimit, Node, NodeIndex, Probe,
+    ProcessState, disk::Disk,
+};
+use async_trait::async_trait;
+use serde_json::Value;
+use std::{collections::BTreeMap, fmt::Debug, fs, io, net::IpAddr, process::Command, time::Duration};
+use tokio::{net::TcpStream, process::Child, time::timeout};
+
+/// Time after which a port that neither accepts nor refuses a connection counts as silent.
+const KNOCK_TIMEOUT: Duration = Duration::from_millis(400);
+
+/// The hosts of all nodes, and the network between them. Nothing here knows which store runs on them.
+#[async_trait]
+pub trait Hosts: Send + Sync + Debug {
+    /// The current address of a node.
+    fn address(&self, node: NodeIndex) -> IpAddr;
+
+    /// Starts a process that reaches the node as its clients do, as the leader of a new process group.
+    async fn spawn(&self, node: NodeIndex, command: Command) -> io::Result<Child>;
+
+    /// Runs a script on the node's host, and returns its output. The error says how it ended, with its output.
+    async fn run(&self, node: NodeIndex, script: &Script) -> Result<String, String> {
+        script.run(|command| self.spawn(node, command)).await
+    }
+
+    /// Replaces all effects on the traffic with `all`.
+    async fn apply(&self, all: &Hindrance) -> Result<(), ClusterError>;
+
+    /// Sends a few bytes over a link, without help from the store. They must take every way that the store can take.
+    async fn probe(&self, link: Link) -> Result<Probe, ClusterError>;
+
+    /// Traffic that was dropped or held back on each link since the start.
+    async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError>;
+
+    /// Counters of the packets on disturbed links since the start.
+    fn disturbed(&self) -> BTreeMap<Link, Disturbed> {
+        BTreeMap::new()
+    }
+
+    /// Connects to the node's client port, as a client does.
+    async fn knock(&self, node: &Node) -> Port {
+        match node.client_url.split_once("://") {
+            Some((_, address)) => Port::of(TcpStream::connect(address)).await,
+            None => Port::Unknown,
+        }
+    }
+
+    /// The disk of a node, if it has one of its own.
+    fn disk(&self, _node: NodeIndex) -> Option<&Disk> {
+        None
+    }
+
+    /// Removes a node's data. Its server does not run.
+    async fn wipe(&self, node: &Node) -> Result<(), ClusterError> {
+        match fs::remove_dir_all(&node.data) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                Err(ClusterError::io(format!("clearing {}", node.data.display()))(error))
+            }
+            Ok(()) | Err(_) => Ok(()),
+        }
+    }
+
+    /// Removes whatever would outlive this value, after all servers have ended. Returns remarks for the user.
+    async fn remove(&self) -> Vec<String> {
+        Vec::new()
+    }
+}
+
+/// The reaction of a client port to a new connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Port {
+    Accepts,
+    /// No process listens.
+    Refuses,
+    /// Packets are lost, or the host is gone.
+    Silent,
+    /// The node has no known port.
+    Unknown,
+}
+
+impl Port {
+    pub(crate) async fn of(connecting: impl Future<Output = io::Result<TcpStream>>) -> Port {
+        match timeout(KNOCK_TIMEOUT, connecting).await {
+            Ok(Ok(_)) => Port::Accepts,
+            Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => Port::Refuses,
+            Ok(Err(_)) | Err(_) => Port::Silent,
+        }
+    }
+}
+
+/// Creates the launch of a server. It is called only if the server really starts.
+pub type Launcher<'a> = &'a (dyn Fn() -> Result<Launch, ClusterError> + Sync);
+
+/// The server of one node, with all that it starts: a tree of processes, or a container.
+#[async_trait]
+pub trait Server: Send + Debug {
+    /// Starts the server on its data, unless it runs. Returns its process id. An end is no longer expected then.
+    async fn start(
+        &mut self,
+        node: &Node,
+        launch: Launcher<'_>,
+        hosts: &dyn Hosts,
+    ) -> Result<u32, ClusterError>;
+
+    async fn state(&mut self) -> ProcessState;
+
+    /// What the kernel or docker says about a server in this state.
+    fn evidence(&self, state: &ProcessState) -> Value;
+
+    /// The ids of all its processes on this machine, the first one first; empty if they are out of reach.
+    fn pids(&self) -> Vec<u32> {
+        Vec::new()
+    }
+
+    /// Sends SIGKILL, and waits for the end. Returns `None` if the server did not run.
+    async fn kill(&mut self, node: &Node) -> Result<Option<Ended>, ClusterError>;
+
+    /// The same with SIGTERM. It is an error if the server still runs after `limit`.
+    async fn terminate(&mut self, node: &Node, limit: Duration) -> Result<Option<Ended>, ClusterError>;
+
+    /// Freezes the server, and waits for the effect.
+    async fn pause(&mut self) -> Result<ProcessState, ClusterError>;
+
+    /// Lets a paused server continue. Does nothing otherwise.
+    async fn resume(&mut self) -> Result<ProcessState, ClusterError>;
+
+    /// Until the next start, an end of the server is no crash, and shows as [`ProcessState::Killed`].
+    fn expect_end(&mut self);
+
+    /// How the server ended after [`Server::expect_end`]; `None` while it runs.
+    async fn expected_end(&mut self) -> Option<Ended>;
+
+    /// Every end of the server that nothing asked for, also if it runs again.
+    async fn crashes(&mut self, node: &Node) -> Vec<Crash>;
+
+    /// Limits the server to the memory that it has.
+    async fn limit_memory(&mut self) -> Result<MemoryLimit, ClusterError>;
+
+    /// Removes that limit. Does nothing if there is none.
+    async fn unlimit_memory(&mut self) -> Result<(), ClusterError>;
+
+    /// Ends the server for good.
+    async fn end(&mut self, node: &Node) -> Result<(), ClusterError> {
+        self.kill(node).await.map(drop)
+    }
+}

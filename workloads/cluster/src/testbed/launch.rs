@@ -1,0 +1,27 @@
+//! How a server starts.
+
+use std::{fmt, pin::Pin, process::Command};
+use tokio::process::{ChildStdin, ChildStdout};
+
+/// Exchanges messages with a process. The future is dropped after the process has ended.
+pub type Talk = Box<dyn FnOnce(ChildStdin, ChildStdout) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send>;
+
+/// The command of a server.
+#[non_exhaustive]
+pub struct Launch {
+    pub command: Command,
+    /// Takes standard input and output. Without it there is no input, and all output goes to the log.
+    pub talk: Option<Talk>,
+}
+
+impl From<Command> for Launch {
+    fn from(command: Command) -> Launch {
+        Launch { command, talk: None }
+    }
+}
+
+impl fmt::Debug for Launch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.command.fmt(f)
+    }
+}

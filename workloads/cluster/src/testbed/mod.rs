@@ -1,0 +1,25 @@
+//! A store on hosts, and everything that faults can do to it.
+//!
+//! [`Hosts`] and [`Server`] know where nodes run, and a [`Database`] knows the store. A [`Testbed`] joins them, so that the
+//! nemesis and the run loop need to know neither.
+
+mod child;
+mod clocks;
+mod database;
+mod failpoint;
+mod handle;
+mod hosts;
+mod launch;
+mod need;
+mod resources;
+mod script;
+
+pub use crate::{disk::Disk, process::last_lines};
+pub use child::Process;
+pub use database::{Admin, Custom, Database, Limits, Members, SnapshotParts, View};
+pub use failpoint::{Armed, Failpoint, Tampering};
+pub use handle::{Layout, Testbed};
+pub use hosts::{Hosts, Launcher, Port, Server};
+pub use launch::{Launch, Talk};
+pub use need::Need;
+pub use script::{RunAs, Script};

@@ -1,0 +1,27 @@
+//! What a fault needs of the hosts and the store.
+
+use crate::Ability;
+
+/// A requirement of a fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Need {
+    /// An ability of the hosts.
+    Hosts(Ability),
+    /// Links between nodes can be cut and probed.
+    Links,
+    /// The data folders can be read and written from this machine.
+    DataFiles,
+    /// The store tells which node leads.
+    Leader,
+    /// The store tells which files are logs.
+    LogFiles,
+    /// Nodes can leave and join.
+    Members,
+    /// The store has an operator's API like etcd's.
+    Admin,
+    /// There is a second version of the store.
+    Upgrade,
+    /// The store defines the user's own fault of this name.
+    Custom(&'static str),
+}

@@ -1,0 +1,115 @@
+//! Scripts of a store's description.
+
+use crate::process::{Output, SIGNAL_TIMEOUT, Tree, last_lines};
+use nix::{sys::signal::Signal, unistd::User};
+use std::{
+    collections::BTreeMap,
+    fs::File,
+    io,
+    os::unix::process::CommandExt,
+    path::PathBuf,
+    process::{Command, Stdio},
+    time::{Duration, Instant},
+};
+use tokio::{process::Child, time::sleep};
+
+/// Time between two looks whether a script has ended.
+const POLL: Duration = Duration::from_millis(3);
+
+/// A script for `sh`, with its surroundings.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Script {
+    pub text: String,
+    pub variables: BTreeMap<String, String>,
+    /// Its working directory.
+    pub folder: PathBuf,
+    /// `None` for the user of the harness.
+    pub user: Option<RunAs>,
+    /// Time after which it is killed.
+    pub limit: Duration,
+    /// File to which its output is appended.
+    pub log: Option<PathBuf>,
+}
+
+/// How root runs a script as another user.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum RunAs {
+    User(User),
+    /// In a user namespace. Its files belong to root, so the user needs no access to the folders of the run.
+    Mapped(User),
+}
+
+impl Script {
+    /// The command that runs the script on this machine.
+    pub fn command(&self) -> Command {
+        let mut command = Command::new("sh");
+        match &self.user {
+            None => {}
+            Some(RunAs::User(user)) => drop(command.gid(user.gid.as_raw()).uid(user.uid.as_raw())),
+            Some(RunAs::Mapped(User { uid, gid, .. })) => {
+                command = Command::new("unshare");
+                command.args([
+                    "--user",
+                    &format!("--map-user={uid}"),
+                    &format!("--map-group={gid}"),
+                    "--",
+                    "sh",
+                ]);
+            }
+        }
+        // A variable that does not exist is a typo.
+        command.args(["-euc", &self.text]).current_dir(&self.folder).envs(&self.variables);
+        command
+    }
+
+    /// Runs the script, and returns the end of its output. Whatever it leaves running is killed.
+    pub(crate) async fn run<F: Future<Output = io::Result<Child>>>(
+        &self,
+        spawn: impl FnOnce(Command) -> F,
+    ) -> Result<String, String> {
+        self.run_as(self.command(), spawn).await
+    }
+
+    /// The same with another command, such as one that runs the script in a container.
+    pub(crate) async fn run_as<F: Future<Output = io::Result<Child>>>(
+        &self,
+        mut command: Command,
+        spawn: impl FnOnce(Command) -> F,
+    ) -> Result<String, String> {
+        let start = async {
+            let log = self.log.as_ref().map(|log| File::options().create(true).append(true).open(log));
+            let (output, pipe) = Output::begin(log.transpose()?)?;
+            command.stdin(Stdio::null()).stdout(pipe.try_clone()?).stderr(pipe);
+            io::Result::Ok((Tree::spawn(command, spawn).await?, output))
+        };
+        let (mut tree, output) = start.await.map_err(|error| match &self.user {
+            Some(RunAs::User(user)) => {
+                format!(
+                    "it cannot be run: {error}; can the user {} enter {}?",
+                    user.name,
+                    self.folder.display()
+                )
+            }
+            Some(RunAs::Mapped(_)) | None => format!("it cannot be run: {error}"),
+        })?;
+        let begun = Instant::now();
+        let failure = loop {
+            match tree.ended() {
+                Some(status) if status.success() => return Ok(output.drain().await),
+                Some(status) => break status.to_string(),
+                None if begun.elapsed() > self.limit => {
+                    // It has got its signal, and ends as soon as the kernel can do it.
+                    let _ = tree.end(Signal::SIGKILL, SIGNAL_TIMEOUT).await;
+                    break format!("it did not end in {} s", self.limit.as_secs_f64());
+                }
+                None => sleep(POLL).await,
+            }
+        };
+        match last_lines(&output.drain().await) {
+            lines if lines.is_empty() => Err(failure),
+            lines => Err(format!("{failure}; its log ends: {lines}")),
+        }
+    }
+}
