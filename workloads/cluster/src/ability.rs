@@ -147,7 +147,7 @@ fn no_time_namespaces(kind: Kind) -> Option<String> {
 }
 
 /// The missing requirement for nodes with their own disks, if any.
-fn no_loop_devices() -> Option<String> {
+pub(crate) fn no_loop_devices() -> Option<String> {
     for (program, package) in [("mkfs.ext4", "e2fsprogs"), ("mount", "mount"), ("umount", "mount")] {
         if !on_path(program) {
             return Some(format!("there is no program `{program}`; install {package}"));
@@ -165,7 +165,7 @@ fn no_loop_devices() -> Option<String> {
     None
 }
 
-fn on_path(program: &str) -> bool {
+pub(crate) fn on_path(program: &str) -> bool {
     let path = env::var_os("PATH").unwrap_or_default();
     let usual = ["/usr/sbin", "/sbin"].map(std::path::PathBuf::from);
     env::split_paths(&path).chain(usual).any(|folder| folder.join(program).is_file())

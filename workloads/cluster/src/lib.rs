@@ -15,6 +15,7 @@ mod disk;
 mod error;
 pub mod etcd;
 pub mod faults;
+mod iptables;
 mod layout;
 mod links;
 pub mod local;

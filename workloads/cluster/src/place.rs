@@ -1,7 +1,7 @@
 //! The execution context of a node: a thread, optionally with its own network namespace.
 
 use nix::{
-    sched::{CloneFlags, unshare},
+    sched::{CloneFlags, setns, unshare},
     sys::{prctl::set_pdeathsig, signal::Signal},
     unistd::{Pid, getpid, getppid},
 };
@@ -36,6 +36,12 @@ impl Place {
     /// place and all its processes have ended. Requires root in the user namespace.
     pub(super) fn apart(name: &str) -> io::Result<Place> {
         Place::new(name, || unshare(CloneFlags::CLONE_NEWNET).map_err(io::Error::from))
+    }
+
+    /// Creates a place in the network namespace of a process. Requires root.
+    pub(super) fn beside(name: &str, pid: u32) -> io::Result<Place> {
+        let namespace = std::fs::File::open(format!("/proc/{pid}/ns/net"))?;
+        Place::new(name, move || setns(namespace, CloneFlags::CLONE_NEWNET).map_err(io::Error::from))
     }
 
     fn new(name: &str, settle: impl FnOnce() -> io::Result<()> + Send + 'static) -> io::Result<Place> {

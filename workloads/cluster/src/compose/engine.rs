@@ -9,7 +9,13 @@ use hyper::{Method, Request, Response, StatusCode, body::Bytes, body::Incoming, 
 use hyper_util::rt::TokioIo;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
-use std::{collections::BTreeMap, fmt::Write, net::Ipv4Addr, path::PathBuf, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fmt::Write,
+    net::{IpAddr, Ipv4Addr},
+    path::PathBuf,
+    time::Duration,
+};
 use tokio::{net::UnixStream, time::timeout};
 
 /// Path of the engine's socket in the harness's container.
@@ -44,6 +50,11 @@ impl EngineError {
     /// Whether the container's state made the request pointless, such as killing a container that has ended.
     pub(super) fn is_conflict(&self) -> bool {
         matches!(self, EngineError::Refused { status: StatusCode::CONFLICT, .. })
+    }
+
+    /// Whether a subnet belongs to another network.
+    pub(super) fn is_overlap(&self) -> bool {
+        matches!(self, EngineError::Refused { message, .. } if message.contains("overlap"))
     }
 
     /// Whether the container could temporarily not be frozen. The text is runc's.
@@ -100,6 +111,9 @@ pub(super) struct State {
 #[serde(rename_all = "PascalCase")]
 pub(super) struct Config {
     pub(super) labels: Option<BTreeMap<String, String>>,
+    #[serde(default)]
+    pub(super) tty: bool,
+    pub(super) stop_signal: Option<String>,
 }
 
 /// The relevant resource settings of a container.
@@ -109,6 +123,9 @@ pub(super) struct HostConfig {
     /// Memory limit in bytes; 0 for none.
     #[serde(default)]
     pub(super) memory: u64,
+    /// Limit for memory and swap together in bytes; -1 for none.
+    #[serde(default)]
+    pub(super) memory_swap: i64,
 }
 
 /// The relevant resource usage of a container.
@@ -135,6 +152,11 @@ pub(super) struct NetworkSettings {
 struct Endpoint {
     #[serde(rename = "IPAddress", default)]
     address: String,
+    #[serde(rename = "GlobalIPv6Address", default)]
+    address_v6: String,
+    /// The fixed addresses, which are also known while the container does not run.
+    #[serde(rename = "IPAMConfig", default)]
+    fixed: Value,
 }
 
 impl Inspection {
@@ -147,6 +169,17 @@ impl Inspection {
             .flatten()
             .filter_map(|(_, endpoint)| endpoint.address.parse().ok());
         addresses.next().filter(|_| addresses.next().is_none())
+    }
+
+    /// All addresses of the container, with their networks.
+    pub(super) fn addresses(&self) -> impl Iterator<Item = (IpAddr, String)> {
+        self.network_settings.networks.iter().flatten().flat_map(|(network, endpoint)| {
+            let families = [(&endpoint.address, "IPv4Address"), (&endpoint.address_v6, "IPv6Address")];
+            families.into_iter().filter_map(|(present, key)| {
+                let address = present.parse().ok().or_else(|| endpoint.fixed[key].as_str()?.parse().ok())?;
+                Some((address, network.clone()))
+            })
+        })
     }
 
     /// Value of a label.
@@ -176,6 +209,52 @@ impl Engine {
     /// The engine whose socket is mounted into this container.
     pub(super) fn mounted() -> Engine {
         Engine { socket: PathBuf::from(SOCKET) }
+    }
+
+    pub(super) fn at(socket: PathBuf) -> Engine {
+        Engine { socket }
+    }
+
+    /// Everything that the engine knows of a container.
+    pub(super) async fn describe(&self, container: &str) -> Result<Value, EngineError> {
+        self.get(&format!("/containers/{container}/json")).await
+    }
+
+    /// Describes an image by its id or name.
+    pub(super) async fn image(&self, image: &str) -> Result<Value, EngineError> {
+        self.get(&format!("/images/{image}/json")).await
+    }
+
+    pub(super) async fn network(&self, network: &str) -> Result<Value, EngineError> {
+        self.get(&format!("/networks/{}", escaped(network))).await
+    }
+
+    /// Creates a network. The description of one serves as settings.
+    pub(super) async fn create_network(&self, settings: &Value) -> Result<(), EngineError> {
+        self.exchange(Method::POST, "/networks/create", Some(settings)).await.map(drop)
+    }
+
+    pub(super) async fn remove_network(&self, network: &str) -> Result<(), EngineError> {
+        self.exchange(Method::DELETE, &format!("/networks/{}", escaped(network)), None).await.map(drop)
+    }
+
+    /// Puts a container on a network.
+    pub(super) async fn connect(
+        &self,
+        network: &str,
+        container: &str,
+        endpoint: &Value,
+    ) -> Result<(), EngineError> {
+        let request = json!({ "Container": container, "EndpointConfig": endpoint });
+        self.exchange(Method::POST, &format!("/networks/{}/connect", escaped(network)), Some(&request))
+            .await
+            .map(drop)
+    }
+
+    pub(super) async fn disconnect(&self, network: &str, container: &str) -> Result<(), EngineError> {
+        let (path, request) =
+            (format!("/networks/{}/disconnect", escaped(network)), json!({ "Container": container }));
+        self.exchange(Method::POST, &path, Some(&request)).await.map(drop)
     }
 
     /// Describes a container by its id or name.
@@ -228,10 +307,15 @@ impl Engine {
         Ok(own.copied().unwrap_or_default())
     }
 
-    /// Sets the memory limit of a container in bytes, whether or not it runs.
-    pub(super) async fn limit_memory(&self, container: &str, bytes: u64) -> Result<(), EngineError> {
+    /// Sets the memory limit of a container in bytes, without and with swap, whether or not it runs.
+    pub(super) async fn limit_memory(
+        &self,
+        container: &str,
+        bytes: u64,
+        with_swap: i64,
+    ) -> Result<(), EngineError> {
         let path = format!("/containers/{container}/update");
-        let limit = json!({"Memory": bytes, "MemorySwap": bytes});
+        let limit = json!({"Memory": bytes, "MemorySwap": with_swap});
         self.exchange(Method::POST, &path, Some(&limit)).await.map(drop)
     }
 
@@ -242,7 +326,16 @@ impl Engine {
 
     /// Removes a container, even if it runs. Its volumes stay.
     pub(super) async fn remove(&self, container: &str) -> Result<(), EngineError> {
-        match self.exchange(Method::DELETE, &format!("/containers/{container}?force=1"), None).await {
+        self.delete(&format!("/containers/{container}?force=1")).await
+    }
+
+    /// The same, with its volumes that have no name.
+    pub(super) async fn remove_with_volumes(&self, container: &str) -> Result<(), EngineError> {
+        self.delete(&format!("/containers/{container}?force=1&v=1")).await
+    }
+
+    async fn delete(&self, path: &str) -> Result<(), EngineError> {
+        match self.exchange(Method::DELETE, path, None).await {
             Err(error) if !error.is_missing() => Err(error),
             Ok(_) | Err(_) => Ok(()),
         }

@@ -6,7 +6,7 @@ use super::{
     labels,
     protocol::{Answer, Ask},
     remote_rules::{RemoteRules, ask_once},
-    server::{self, Server},
+    server,
 };
 use crate::{
     Block, ClusterError, Hindrance, Link, Node, NodeIndex, Probe, System,
@@ -111,8 +111,7 @@ impl Fleet {
 
     /// Creates a server for each node, without starting it.
     pub(crate) fn servers(&self, system: &System) -> Vec<Box<dyn testbed::Server>> {
-        let server =
-            |machine: &Machine| Server::new(self.engine.clone(), machine.clone(), self.labels(), system);
+        let server = |machine: &Machine| server::on_machine(&self.engine, machine, self.labels(), system);
         self.machines.iter().map(|machine| Box::new(server(machine)) as _).collect()
     }
 

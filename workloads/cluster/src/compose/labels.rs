@@ -7,6 +7,7 @@ pub(super) const OWNER: &str = "assay.owner";
 /// The compose project of a container that the harness creates.
 pub(super) const PROJECT: &str = "assay.project";
 
-/// Compose's own labels, in all its versions: the project and the service of a container.
+/// Compose's own labels, in all its versions: the project, the service and the replica of a container.
 pub(super) const COMPOSE_PROJECT: &str = "com.docker.compose.project";
 pub(super) const COMPOSE_SERVICE: &str = "com.docker.compose.service";
+pub(super) const COMPOSE_NUMBER: &str = "com.docker.compose.container-number";

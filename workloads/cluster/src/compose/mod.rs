@@ -9,6 +9,11 @@
 //!
 //! Every firewall rule is in a machine's own network namespace. It disappears with the machine, or as soon as the
 //! harness is silent. The host is not changed, except by docker itself.
+//!
+//! [`Containers`] are those of a user's compose file, with any store. There the harness runs on the host.
+mod compat;
+mod container;
+mod containers;
 mod engine;
 mod fleet;
 mod follower;
@@ -23,8 +28,11 @@ mod remote_rules;
 mod rules;
 mod server;
 
+#[expect(deprecated, reason = "a released name")]
+pub use compat::Services;
+pub use containers::{Containers, Replica, Setup};
 pub(super) use fleet::Fleet;
 pub use fleet::NODES_MAX;
-pub use host::{Front, Services, WATCHDOG, free_subnet, watch};
+pub use host::{Front, WATCHDOG, free_subnet, watch};
 pub use inside::{PROGRAM, inside, leave};
 pub use machine::machine;

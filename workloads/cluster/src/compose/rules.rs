@@ -5,11 +5,18 @@
 //! would depend on whether the host's iptables see bridged packets at all, and would have to be found and removed after
 //! a crash. The rules here disappear with the machine.
 
-use crate::{Block, ClusterError, netns::PAYLOAD, tool::run};
-use std::{collections::BTreeMap, fmt::Write, net::Ipv4Addr, process::Command};
+use crate::{Block, ClusterError, iptables, tool::run};
+use std::{
+    collections::BTreeMap,
+    net::{IpAddr, Ipv4Addr},
+    process::Command,
+};
 
 /// Creates the chain, and sends all incoming packets through it.
 const INSTALL: &str = "*filter\n:ASSAY - [0:0]\n-A INPUT -j ASSAY\nCOMMIT\n";
+
+/// The port on which the servers listen for clients.
+const CLIENT_PORT: u16 = 2379;
 
 /// The two variants of iptables. A kernel may support only one of them.
 const FLAVOURS: [&str; 2] = ["iptables-nft", "iptables-legacy"];
@@ -74,7 +81,10 @@ impl Iptables {
     async fn counted(&self) -> Result<BTreeMap<Ipv4Addr, u64>, ClusterError> {
         let saved =
             run(Command::new(format!("{}-save", self.flavour)).args(["-c", "-t", "filter"]), "").await?;
-        Ok(counters(&saved))
+        Ok(iptables::counters(&saved, |from, _| match from {
+            IpAddr::V4(from) => Some(from),
+            IpAddr::V6(_) => None,
+        }))
     }
 }
 
@@ -83,53 +93,23 @@ impl Firewall for Iptables {
         // The counters of new rules start at zero.
         let seen = self.counted().await?;
         self.restore(&render(blocked, self.matches_payload)).await?;
-        add(&mut self.retired, &seen);
+        iptables::add(&mut self.retired, seen);
         Ok(())
     }
 
     async fn dropped(&self) -> Result<BTreeMap<Ipv4Addr, u64>, ClusterError> {
         let mut all = self.retired.clone();
-        add(&mut all, &self.counted().await?);
+        iptables::add(&mut all, self.counted().await?);
         Ok(all)
     }
 }
 
-fn add(total: &mut BTreeMap<Ipv4Addr, u64>, more: &BTreeMap<Ipv4Addr, u64>) {
-    for (&from, packets) in more {
-        *total.entry(from).or_insert(0) += packets;
-    }
-}
-
-/// Input for `iptables-restore -n` that makes `blocked` the only rules of the chain. Naming the chain clears it, and
-/// the commit replaces all rules atomically.
+/// Input for `iptables-restore -n` that makes `blocked` the only rules of the chain.
 fn render(blocked: &BTreeMap<Ipv4Addr, Block>, matches_payload: bool) -> String {
-    let mut text = String::from("*filter\n:ASSAY - [0:0]\n");
-    for (from, block) in blocked {
-        let what = match block {
-            Block::ClientPort => " -p tcp --dport 2379".to_owned(),
-            Block::Payload if matches_payload => format!(" -p tcp -m bpf --bytecode \"{PAYLOAD}\""),
-            Block::Payload | Block::Packets => String::new(),
-        };
-        writeln!(text, "-A ASSAY -s {from}{what} -j DROP").expect("to a string");
-    }
-    text.push_str("COMMIT\n");
-    text
-}
-
-/// Parses the number of packets that each rule of the chain has dropped, from the output of `iptables-save -c`:
-/// `[41:2460] -A ASSAY -s 10.213.0.11/32 -j DROP`.
-fn counters(saved: &str) -> BTreeMap<Ipv4Addr, u64> {
-    let counter = |line: &str| {
-        let (count, rule) = line.strip_prefix('[')?.split_once("] -A ASSAY -s ")?;
-        let packets: u64 = count.split(':').next()?.parse().ok()?;
-        let from: Ipv4Addr = rule.split(['/', ' ']).next()?.parse().ok()?;
-        Some((from, packets))
-    };
-    let mut all = BTreeMap::new();
-    for (from, packets) in saved.lines().filter_map(counter) {
-        *all.entry(from).or_insert(0) += packets;
-    }
-    all
+    iptables::chain(blocked.iter().flat_map(|(&from, &block)| {
+        let block = if block == Block::Payload && !matches_payload { Block::Packets } else { block };
+        iptables::drops(from.into(), None, block, CLIENT_PORT)
+    }))
 }
 
 #[cfg(test)]
@@ -137,24 +117,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rule_names_a_sender_and_counters_are_read_back() {
-        let sender = |last| Ipv4Addr::new(10, 213, 0, last);
-        let blocked = BTreeMap::from([(sender(11), Block::Packets), (sender(12), Block::Payload)]);
-        let text = render(&blocked, true);
-        let lines: Vec<&str> = text.lines().collect();
-        assert_eq!(lines[..3], ["*filter", ":ASSAY - [0:0]", "-A ASSAY -s 10.213.0.11 -j DROP"]);
-        assert!(lines[3].starts_with("-A ASSAY -s 10.213.0.12 -p tcp -m bpf --bytecode"), "{}", lines[3]);
-        assert_eq!(lines[4..], ["COMMIT"]);
-        let without_module = render(&blocked, false);
-        assert!(without_module.contains("-A ASSAY -s 10.213.0.12 -j DROP\n"), "{without_module}");
-
-        let saved = "*filter\n:INPUT ACCEPT [9:9]\n:ASSAY - [0:0]\n[7:70] -A INPUT -j ASSAY\n\
-            [41:2460] -A ASSAY -s 10.213.0.11/32 -j DROP\n\
-            [3:9] -A ASSAY -s 10.213.0.12/32 -p tcp -m bpf --bytecode \"1,6 0 0 0\" -j DROP\nCOMMIT\n";
-        let counted = counters(saved);
-        assert_eq!(counted, BTreeMap::from([(sender(11), 41), (sender(12), 3)]));
-        let mut total = counted.clone();
-        add(&mut total, &counted);
-        assert_eq!(total[&sender(11)], 82);
+    fn all_packets_are_dropped_if_payload_cannot_be_matched() {
+        let blocked = BTreeMap::from([(Ipv4Addr::new(10, 213, 0, 12), Block::Payload)]);
+        assert!(render(&blocked, true).contains("-A ASSAY -s 10.213.0.12 -p tcp -m bpf"));
+        assert!(render(&blocked, false).contains("-A ASSAY -s 10.213.0.12 -j DROP\n"));
     }
 }

@@ -38,6 +38,7 @@ impl Active for Unreachable {
                     match scene.testbed.knock(node).await {
                         Port::Accepts => break "accepts",
                         Port::Refuses => break "refuses",
+                        Port::Gone => break "gone with its container",
                         // The connection queue of a paused process may be full.
                         Port::Silent | Port::Unknown if (scene.others_active)() => {
                             break "not known, beside another fault";
@@ -78,7 +79,7 @@ impl NodeFault for Client {
 async fn prove(scene: &Scene, nodes: &[NodeIndex]) -> Result<Value, FaultError> {
     let mut proof = Map::new();
     for &node in nodes {
-        if scene.testbed.knock(node).await != Port::Silent {
+        if !matches!(scene.testbed.knock(node).await, Port::Silent | Port::Gone) {
             return Err(FaultError::NotProved(format!("{node}'s port for clients still answers")));
         }
         proof.insert(node.to_string(), json!({"port": "silent"}));

@@ -78,6 +78,7 @@ pub(super) async fn prove_end(testbed: &Testbed, node: NodeIndex, end: &Ended) -
     while !testbed.unreachable().await.contains(&node) {
         match testbed.knock(node).await {
             Port::Refuses => proof["port"] = "refuses".into(),
+            Port::Gone => proof["port"] = "gone with its container".into(),
             Port::Unknown => {}
             Port::Accepts | Port::Silent if start.elapsed() <= REFUSE_TIMEOUT => continue,
             Port::Accepts | Port::Silent => {

@@ -203,6 +203,9 @@ pub(super) async fn await_open(
                     waiting.remove(&link);
                     arrived.insert(link.to_string(), json!(probe));
                 }
+                Probe::NotConnected | Probe::Lost if !testbed.hosts().has_link(link).await? => {
+                    waiting.remove(&link);
+                }
                 Probe::NotConnected | Probe::Lost => last = Some((link, probe)),
             }
         }

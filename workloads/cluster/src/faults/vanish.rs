@@ -26,8 +26,9 @@ impl Active for Vanished {
     fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
         Box::pin(async move {
             scene.testbed.mend(scene.number).await?;
-            let opened = partition::await_open(&scene.testbed, self.links.clone()).await?;
+            // A container has links only while it runs.
             let revived = kill::revive_all(scene, &self.nodes).await?;
+            let opened = partition::await_open(&scene.testbed, self.links.clone()).await?;
             let probes = opened.map_err(FaultError::NotUndone)?;
             Ok(merged(revived, json!({"probes": probes})))
         })

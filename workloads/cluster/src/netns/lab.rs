@@ -4,12 +4,13 @@ use super::{
     Why,
     addresses::{HUB, address},
     enter::entered,
-    rules::{self, Counters},
+    rules,
     shaper::Shaper,
 };
 use crate::{
     ClusterError, Disturbed, Hindrance, Link, Node, NodeIndex, Probe,
     disk::Disk,
+    iptables,
     place::Place,
     probe::Responder,
     testbed::{Hosts, Port},
@@ -58,7 +59,8 @@ pub(crate) struct Lab {
     /// The nodes with a rule against the clients beside them.
     unreachable: Mutex<BTreeSet<NodeIndex>>,
     responder: Responder,
-    counters: Mutex<Counters>,
+    /// The counters of rules that have been replaced.
+    counters: Mutex<BTreeMap<Link, u64>>,
     /// Created at the first use.
     shaper: OnceCell<Shaper>,
     /// One per node, or empty.
@@ -171,7 +173,7 @@ impl Hosts for Lab {
         // The counters of new rules start at zero.
         let seen = saved_rules().await?;
         run(Command::new("iptables-restore").args(["-w", "-n"]), &rules::render(all, &self.ports)).await?;
-        counters.retire(&seen);
+        iptables::add(&mut counters, seen);
         if self.clients == Clients::Beside {
             self.block_inside(&all.unreachable).await?;
         }
@@ -180,7 +182,9 @@ impl Hosts for Lab {
 
     async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {
         let counters = self.counters.lock().await;
-        Ok(counters.with_current(&saved_rules().await?))
+        let mut all = saved_rules().await?;
+        iptables::add(&mut all, counters.clone());
+        Ok(all)
     }
 
     async fn probe(&self, link: Link) -> Result<Probe, ClusterError> {

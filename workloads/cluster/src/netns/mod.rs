@@ -20,5 +20,4 @@ pub(super) use enter::entered;
 pub use enter::{available, enter};
 pub(super) use lab::{Clients, Lab, raise_loopback};
 pub(super) use payload::available as payload_available;
-pub(super) use rules::PAYLOAD;
 pub(super) use shaper::available as packets_available;

@@ -1,7 +1,7 @@
 //! Checks whether iptables can match packets with payload. This needs the kernel module `xt_bpf`, which WSL2 and some
 //! containers lack.
 
-use super::rules::PAYLOAD;
+use crate::iptables::PAYLOAD;
 use std::{
     io::{self, Write},
     process::{Command, Stdio},

@@ -33,6 +33,11 @@ pub trait Hosts: Send + Sync + Debug {
     /// Sends a few bytes over a link, without help from the store. They must take every way that the store can take.
     async fn probe(&self, link: Link) -> Result<Probe, ClusterError>;
 
+    /// Whether a link can deliver if no fault blocks it. A container that does not run has no links.
+    async fn has_link(&self, _link: Link) -> Result<bool, ClusterError> {
+        Ok(true)
+    }
+
     /// Traffic that was dropped or held back on each link since the start.
     async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError>;
 
@@ -77,8 +82,10 @@ pub enum Port {
     Accepts,
     /// No process listens.
     Refuses,
-    /// Packets are lost, or the host is gone.
+    /// Packets are lost.
     Silent,
+    /// The host has ended with its server, as a container does.
+    Gone,
     /// The node has no known port.
     Unknown,
 }

@@ -1,7 +1,7 @@
 //! Runs the docker and compose programs of the host.
 
 use crate::{ClusterError, Tool};
-use std::{ffi::OsStr, path::Path, process::Stdio};
+use std::{ffi::OsStr, path::PathBuf, process::Stdio};
 use tokio::{
     io::AsyncWriteExt,
     process::{Child, Command},
@@ -18,7 +18,7 @@ const STRAY: [&str; 4] = ["COMPOSE_FILE", "COMPOSE_PROFILES", "COMPOSE_ENV_FILES
 ///
 /// # Errors
 /// If docker cannot be run, or fails.
-pub(super) async fn docker<S: AsRef<OsStr>>(
+pub(in super::super) async fn docker<S: AsRef<OsStr>>(
     arguments: impl IntoIterator<Item = S>,
 ) -> Result<String, ClusterError> {
     let mut command = Command::new("docker");
@@ -72,7 +72,7 @@ fn missing(program: &str, error: &std::io::Error) -> ClusterError {
 
 /// The installed variant of compose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Compose {
+pub(in super::super) enum Compose {
     /// `docker compose`.
     Plugin,
     /// `docker-compose`.
@@ -84,7 +84,7 @@ impl Compose {
     ///
     /// # Errors
     /// The missing part, and how to install or start it.
-    pub(super) async fn find() -> Result<Compose, ClusterError> {
+    pub(in super::super) async fn find() -> Result<Compose, ClusterError> {
         if let Err(error) = docker(["version", "--format", "{{.Server.Version}}"]).await {
             return Err(match error {
                 ClusterError::Tool(Tool { message, .. }) => ClusterError::Docker {
@@ -120,24 +120,24 @@ impl Compose {
             Compose::Program => Command::new("docker-compose"),
         };
         command.args(arguments);
-        for name in STRAY {
-            command.env_remove(name);
-        }
         command
     }
 
-    /// Runs compose on another file, with the project's name.
+    /// Runs compose on files of the user, with the project's name.
     ///
     /// # Errors
     /// Compose's error message.
-    pub(super) async fn run_file(
+    pub(super) async fn run_files(
         self,
-        file: &Path,
+        files: &[PathBuf],
         project: &str,
         arguments: &[&str],
     ) -> Result<String, ClusterError> {
-        let mut command = self.command(["--project-name", project, "--file"]);
-        command.arg(file).args(arguments);
+        let mut command = self.command(["--project-name", project]);
+        for file in files {
+            command.arg("--file").arg(file);
+        }
+        command.args(arguments);
         converse(command, "").await
     }
 
@@ -151,6 +151,9 @@ impl Compose {
         arguments: &[&str],
     ) -> Result<String, ClusterError> {
         let mut command = self.command(["-f", "-"]);
+        for name in STRAY {
+            command.env_remove(name);
+        }
         command.args(arguments).envs(variables.iter().map(|(name, value)| (name, value)));
         converse(command, FILE).await
     }

@@ -11,7 +11,7 @@ use super::{
     project::Project,
     shared,
     subnet::{self, Subnet},
-    watchdog,
+    watchdog::Watchdog,
 };
 use crate::{ClusterError, System};
 use nix::sys::statvfs::statvfs;
@@ -79,7 +79,7 @@ impl Front {
         shared::visible(&store)?;
 
         let project = Project::new(compose);
-        let watchdog = watchdog::post(&project)?;
+        let watchdog = Watchdog::post(&project)?;
         // Signals are handled after the start. If compose were interrupted, it would leave unknown containers behind.
         let outcome = match self.start(&project, &owner, &socket).await {
             Ok(()) => follow(&project, &mut interrupt, &mut terminate).await,
@@ -205,7 +205,7 @@ async fn shown(log: &mut Child) {
 }
 
 /// Path of the docker daemon's socket on this machine.
-async fn socket() -> Result<String, ClusterError> {
+pub(in super::super) async fn socket() -> Result<String, ClusterError> {
     if let Ok(socket) = env::var("DOCKER_SOCKET") {
         return Ok(socket);
     }

@@ -3,12 +3,14 @@ mod docker;
 mod front;
 mod owner;
 mod project;
-mod services;
 mod shared;
 mod subnet;
 mod watchdog;
 
+pub(super) use docker::{Compose, docker};
 pub use front::Front;
-pub use services::Services;
+pub(super) use front::socket;
+pub(super) use project::Project;
 pub use subnet::free_subnet;
+pub(super) use watchdog::Watchdog;
 pub use watchdog::{SUBCOMMAND as WATCHDOG, watch};

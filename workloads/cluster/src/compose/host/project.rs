@@ -5,28 +5,35 @@ use super::{
     docker::{Compose, docker},
 };
 use crate::ClusterError;
+use nix::{
+    mount::{MntFlags, umount2},
+    sys::signal::{Signal, kill},
+    unistd::{Pid, geteuid},
+};
 use std::{
     ffi::OsString,
-    path::Path,
+    fs::{self, DirBuilder},
+    os::unix::fs::{DirBuilderExt, MetadataExt},
+    path::{Path, PathBuf},
     time::{SystemTime, UNIX_EPOCH},
 };
 
 /// A compose project.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Project {
+pub(in super::super) struct Project {
     compose: Compose,
     name: String,
 }
 
 impl Project {
     /// Creates a project with a unique name, made from the process id and the time.
-    pub(super) fn new(compose: Compose) -> Project {
+    pub(in super::super) fn new(compose: Compose) -> Project {
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let name = format!("assay-{}-{:05x}", std::process::id(), since.subsec_micros());
         Project { compose, name }
     }
 
-    pub(super) fn name(&self) -> &str {
+    pub(in super::super) fn name(&self) -> &str {
         &self.name
     }
 
@@ -46,9 +53,56 @@ impl Project {
         self.compose.run(&all, arguments).await
     }
 
-    /// Runs compose in this project on another compose file.
-    pub(super) async fn compose_file(&self, file: &Path, arguments: &[&str]) -> Result<String, ClusterError> {
-        self.compose.run_file(file, &self.name, arguments).await
+    /// Runs compose in this project on files of the user.
+    pub(in super::super) async fn compose_files(
+        &self,
+        files: &[PathBuf],
+        arguments: &[&str],
+    ) -> Result<String, ClusterError> {
+        self.compose.run_files(files, &self.name, arguments).await
+    }
+
+    /// The folder for files that end with the project, such as disks. It is not below the run's folder: containers often mount a folder
+    /// above that one, and would keep each other's disks in use.
+    fn folder(&self) -> PathBuf {
+        Path::new("/var/tmp").join(&self.name)
+    }
+
+    /// Creates that folder, unless this user has done so.
+    pub(in super::super) fn make_folder(&self) -> Result<PathBuf, ClusterError> {
+        let folder = self.folder();
+        if !is_own(&folder) {
+            let making = ClusterError::io(format!("making {}", folder.display()));
+            DirBuilder::new().mode(0o700).create(&folder).map_err(making)?;
+        }
+        Ok(folder)
+    }
+
+    /// Unmounts and removes the disks. The kernel frees a loop device with its last mount.
+    fn remove_disks(&self) -> Result<(), ClusterError> {
+        let folder = self.folder();
+        if !is_own(&folder) {
+            return Ok(());
+        }
+        for entry in fs::read_dir(&folder).into_iter().flatten().flatten() {
+            // An error means that it is no mount point.
+            let _ = umount2(&entry.path(), MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW);
+        }
+        fs::remove_dir_all(&folder).map_err(ClusterError::io(format!("removing {}", folder.display())))
+    }
+
+    /// Kills the compose programs that still work on this project, because they would create more of it.
+    pub(super) fn stop_compose(&self) {
+        let words = format!("\0--project-name\0{}\0", self.name);
+        for process in fs::read_dir("/proc").into_iter().flatten().flatten() {
+            let line = fs::read(process.path().join("cmdline")).unwrap_or_default();
+            if String::from_utf8_lossy(&line).contains(&words)
+                && let Ok(pid) = process.file_name().to_string_lossy().parse()
+            {
+                // An error means that it has just ended.
+                let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
+            }
+        }
     }
 
     /// Removes the images that compose built for the services of a file. They have the project's name.
@@ -66,12 +120,11 @@ impl Project {
     ///
     /// # Errors
     /// The first error. The remaining steps are still attempted.
-    pub(super) async fn remove(&self) -> Result<(), ClusterError> {
+    pub(in super::super) async fn remove(&self) -> Result<(), ClusterError> {
         let servers = self.remove_servers().await;
-        let rest = self.compose(&[], &["down", "--volumes", "--timeout", "1"]).await;
         let labelled = self.remove_labelled().await;
         let images = self.remove_images().await;
-        servers.and(rest.map(drop)).and(labelled).and(images)
+        servers.and(labelled).and(images).and(self.remove_disks())
     }
 
     /// Removes what has compose's label of this project. Volumes and networks that existed before have another one.
@@ -96,7 +149,7 @@ impl Project {
         if servers.is_empty() {
             return Ok(());
         }
-        docker(["rm", "--force"].into_iter().chain(servers.split_whitespace())).await.map(drop)
+        docker(["rm", "--force", "--volumes"].into_iter().chain(servers.split_whitespace())).await.map(drop)
     }
 
     /// The project as command-line arguments, for [`Project::from_words`].
@@ -115,8 +168,16 @@ impl Project {
             "program" => Compose::Program,
             _ => return None,
         };
-        Some(Project { compose, name: name.to_owned() })
+        // The name is also that of a folder, and the start of the names of images.
+        let (pid, time) = name.strip_prefix("assay-")?.split_once('-')?;
+        (pid.parse::<u32>().is_ok() && u32::from_str_radix(time, 16).is_ok())
+            .then(|| Project { compose, name: name.to_owned() })
     }
+}
+
+/// Whether this is a folder of this user, and no link.
+fn is_own(folder: &Path) -> bool {
+    fs::symlink_metadata(folder).is_ok_and(|found| found.is_dir() && found.uid() == geteuid().as_raw())
 }
 
 #[cfg(test)]
@@ -130,6 +191,7 @@ mod tests {
             let words = project.words().map(|word| word.into_string().unwrap());
             assert_eq!(Project::from_words(&words[0], &words[1]), Some(project));
         }
-        assert_eq!(Project::from_words("podman", "x"), None);
+        assert_eq!(Project::from_words("podman", "assay-1-2"), None);
+        assert_eq!(Project::from_words("plugin", "assay-1-2/.."), None);
     }
 }

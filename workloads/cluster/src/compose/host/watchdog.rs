@@ -11,7 +11,7 @@ use std::{
     process::{Child, Command, Stdio},
     time::Duration,
 };
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 /// Name of the hidden subcommand.
 pub const SUBCOMMAND: &str = "compose-watchdog";
@@ -22,32 +22,39 @@ const DISMISSED: u8 = b'.';
 /// Time limit for a stopped harness to write its results.
 const HARNESS_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// The front's handle for its watchdog.
-#[derive(Debug)]
-pub(super) struct Watchdog(Child);
+/// Time in which the daemon completes the requests of a killed compose.
+const IN_FLIGHT: Duration = Duration::from_secs(2);
 
-/// Starts a watchdog for a project.
-pub(super) fn post(project: &Project) -> Result<Watchdog, ClusterError> {
-    let mut command = Command::new("/proc/self/exe");
-    command
-        .arg0(env::args_os().next().unwrap_or_else(|| "assay".into()))
-        .arg(SUBCOMMAND)
-        .args(project.words());
-    // The process group protects it from the terminal's signals. It does not inherit the front's output, because a
-    // caller may wait until that is closed.
-    command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
-    let child = command.spawn().map_err(ClusterError::io("starting the watchdog"))?;
-    Ok(Watchdog(child))
-}
+/// The front's handle for its watchdog. Dropping it removes the project.
+#[derive(Debug)]
+pub(in super::super) struct Watchdog(Child);
 
 impl Watchdog {
+    /// Starts a watchdog for a project.
+    pub(in super::super) fn post(project: &Project) -> Result<Watchdog, ClusterError> {
+        let mut command = Command::new("/proc/self/exe");
+        command
+            .arg0(env::args_os().next().unwrap_or_else(|| "assay".into()))
+            .arg(SUBCOMMAND)
+            .args(project.words());
+        // The process group protects it from the terminal's signals. It does not inherit the front's output, because a
+        // caller may wait until that is closed.
+        command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+        command.spawn().map(Watchdog).map_err(ClusterError::io("starting the watchdog"))
+    }
+
     /// Stops the watchdog.
-    pub(super) fn dismiss(mut self) {
+    pub(in super::super) fn dismiss(mut self) {
         if let Some(stdin) = &mut self.0.stdin {
             // An error means that the watchdog has already ended.
             let _ = stdin.write_all(&[DISMISSED]);
         }
-        drop(self.0.stdin.take());
+    }
+}
+
+impl Drop for Watchdog {
+    fn drop(&mut self) {
+        // This closes its input first. After an error there is no process to wait for.
         let _ = self.0.wait();
     }
 }
@@ -67,11 +74,15 @@ pub async fn watch(compose: &str, project: &str) -> Result<(), ClusterError> {
     if said == [DISMISSED] {
         return Ok(());
     }
+    project.stop_compose();
     let harness = project.harness();
     // The harness then heals the cluster, stops its servers, and writes its results. An error means that it does not
     // run.
     if docker(["kill", "--signal", "INT", &harness]).await.is_ok() {
         let _ = timeout(HARNESS_TIMEOUT, docker(["wait", &harness])).await;
     }
+    // The second removal gets what was still being created during the first, and reports the errors.
+    let _ = project.remove().await;
+    sleep(IN_FLIGHT).await;
     project.remove().await
 }

@@ -1,0 +1,356 @@
+//! A compose project from its creation to its removal.
+
+use super::{
+    super::{
+        container::{Container, Origin},
+        engine::Engine,
+        host::{Compose, Project, Watchdog, socket},
+    },
+    blueprint::Blueprint,
+    config::{Config, Replica},
+    firewall::Firewall,
+    lack,
+    links::Links,
+    namespace::DISCARD_PORT,
+    others, scripts,
+    setup::{Builder, Setup},
+    volume::{self, Volume},
+};
+use crate::{
+    ClusterError, Hindrance, Lack, Link, Node, NodeIndex, Probe,
+    disk::Disk,
+    place::Place,
+    testbed::{Hosts, Launcher, Need, Port, Script, Server},
+};
+use async_trait::async_trait;
+use std::{
+    collections::BTreeMap,
+    fs, io,
+    net::{IpAddr, Ipv4Addr, SocketAddr},
+    path::{Path, PathBuf},
+    process::Command,
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
+use tokio::{net::TcpStream, process::Child};
+
+/// Time limit of a health check that names none. Source: Dockerfile reference, `HEALTHCHECK`.
+const HEALTH_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The containers of a compose project. [`Hosts::remove`] removes them. The watchdog does so if this value is dropped, or
+/// this process is killed.
+#[derive(Debug)]
+pub struct Containers {
+    setup: Setup,
+    project: Project,
+    engine: Engine,
+    replicas: Vec<Replica>,
+    blueprints: Vec<Mutex<Blueprint>>,
+    volumes: Vec<Option<Volume>>,
+    links: Arc<Links>,
+    /// Starts the clients' processes.
+    place: Place,
+    watchdog: Mutex<Option<Watchdog>>,
+}
+
+impl Containers {
+    /// The nodes that these services have. Nothing is created.
+    ///
+    /// # Errors
+    /// If docker or compose is missing, a file has a mistake, or a service cannot be a node.
+    pub async fn survey(files: &[PathBuf], services: &[String]) -> Result<Vec<Replica>, ClusterError> {
+        Config::read(&Project::new(Compose::find().await?), files).await?.replicas(services)
+    }
+
+    /// Why containers on this machine cannot meet a need; `None` if they can, or if it is up to the store. Disks and data
+    /// files must also be asked for in [`Setup::disks`].
+    pub fn lack(need: Need) -> Option<Lack> {
+        lack::lack(need)
+    }
+
+    /// Creates all containers. The nodes are those of [`Containers::survey`], with their names.
+    ///
+    /// # Errors
+    /// Those of the survey, or why a container cannot be created or started. Nothing is left behind, also if the future is
+    /// dropped.
+    pub async fn create(
+        mut setup: Setup,
+    ) -> Result<(Containers, Vec<Node>, Vec<Box<dyn Server>>), ClusterError> {
+        let project = Project::new(Compose::find().await?);
+        let engine = Engine::at(socket().await?.into());
+        let config = Config::read(&project, &setup.files).await?;
+        let replicas = config.replicas(&setup.services)?;
+        let watchdog = Mutex::new(Some(Watchdog::post(&project)?));
+        if setup.folder.as_os_str().is_empty() {
+            setup.folder = project.make_folder()?;
+        }
+        let making = || ClusterError::io(format!("preparing {}", setup.folder.display()));
+        fs::create_dir_all(&setup.folder).map_err(making())?;
+        let place = Place::here("clients").map_err(making())?;
+        let mut builder = Builder { setup: &setup, project: &project, engine: &engine, config };
+        builder.build_images().await?;
+        builder.up(&["--no-start"]).await?;
+        let (blueprints, volumes): (Vec<_>, Vec<_>) = builder.adapt(&replicas).await?.into_iter().unzip();
+        if setup.starts
+            && let Err(error) = builder.up(&["--detach"]).await
+        {
+            let all = others::describe_all(&engine, project.name()).await.unwrap_or_default();
+            let lines = [vec![error.to_string()], others::troubles(&all).await].concat();
+            return Err(ClusterError::Spec(lines.join("\n")));
+        }
+        let firewall = |blueprint: &Blueprint| Firewall::new(engine.clone(), project.name(), &blueprint.name);
+        let links = Arc::new(Links::new(blueprints.iter().map(firewall)));
+        let blueprints = blueprints.into_iter().map(Mutex::new).collect();
+        let containers =
+            Containers { setup, project, engine, replicas, blueprints, volumes, links, place, watchdog };
+        let (mut nodes, mut servers) = (Vec::new(), Vec::new());
+        for index in (0..containers.replicas.len()).map(NodeIndex) {
+            let (node, server) = containers.node(index).await?;
+            nodes.push(node);
+            servers.push(Box::new(server) as Box<dyn Server>);
+        }
+        Ok((containers, nodes, servers))
+    }
+
+    async fn node(&self, index: NodeIndex) -> Result<(Node, Container), ClusterError> {
+        self.links.notice(index).await?;
+        let (name, folder) = (self.replicas[index.0].name.clone(), &self.setup.folder);
+        let url = self.setup.port.map(|port| format!("tcp://{}", SocketAddr::new(self.address(index), port)));
+        let node = Node {
+            index,
+            client_url: url.unwrap_or_default(),
+            peer_url: String::new(),
+            peer_listen_url: String::new(),
+            log: folder.join(format!("{name}.log")),
+            data: self.disk(index).map_or_else(|| folder.join(format!("{name}.data")), Disk::data),
+            name,
+        };
+        let container = self.container(index);
+        let what = format!("container {container}");
+        let origin = Composed { links: Arc::clone(&self.links), node: index, what: what.clone() };
+        let mut server = Container::new(self.engine.clone(), container, origin);
+        if self.setup.starts {
+            server.adopt(&node, &what).await?;
+        }
+        Ok((node, server))
+    }
+
+    /// The service and the name of each node.
+    pub fn replicas(&self) -> &[Replica] {
+        &self.replicas
+    }
+
+    fn blueprint(&self, node: NodeIndex) -> Blueprint {
+        self.blueprints[node.0].lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Runs the health check of a node's container now. Succeeds if it passes, or if there is none.
+    ///
+    /// # Errors
+    /// How the check ended, with its output.
+    pub async fn check_health(&self, node: NodeIndex) -> Result<(), String> {
+        let Some(command) = scripts::health_check(&self.blueprint(node)) else { return Ok(()) };
+        let script = Script { limit: HEALTH_TIMEOUT, ..Script::default() };
+        let output = script.run_as(command, |command| self.place.spawn(command)).await;
+        output.map(drop).map_err(|error| format!("its health check fails: {error}"))
+    }
+
+    /// The id of the image that a node's container has, according to docker.
+    ///
+    /// # Errors
+    /// Docker's error.
+    pub async fn image(&self, node: NodeIndex) -> Result<String, ClusterError> {
+        Ok(self.describe(node).await?["Image"].as_str().unwrap_or_default().to_owned())
+    }
+
+    async fn describe(&self, node: NodeIndex) -> Result<serde_json::Value, ClusterError> {
+        let name = self.container(node);
+        self.engine.describe(&name).await.map_err(|error| error.during(format!("looking at {name}")))
+    }
+
+    /// Gives a node that does not run another image, or other values of variables. It keeps its addresses, its disk, and
+    /// its volumes that have a name.
+    ///
+    /// # Errors
+    /// If the image is missing, or docker fails.
+    pub async fn switch(
+        &self,
+        node: NodeIndex,
+        image: Option<&str>,
+        variables: &BTreeMap<String, String>,
+    ) -> Result<(), ClusterError> {
+        let mut blueprint = self.blueprint(node);
+        if let Some(new) = image {
+            if self.engine.image(new).await.is_err() {
+                self.engine.pull(new).await.map_err(|error| error.during(format!("fetching image {new}")))?;
+            }
+            let old = self.engine.image(&self.image(node).await?).await;
+            blueprint.set_image(&old.map_err(|error| error.during("looking at the old image"))?, new);
+        }
+        for (name, value) in variables {
+            blueprint.set_variable(name, value);
+        }
+        self.recreate(node, blueprint, async { Ok(()) }).await
+    }
+
+    /// Removes a node's container, and creates it from `blueprint` after `between`.
+    async fn recreate(
+        &self,
+        node: NodeIndex,
+        blueprint: Blueprint,
+        between: impl Future<Output = Result<(), ClusterError>>,
+    ) -> Result<(), ClusterError> {
+        let doing = || format!("creating {} again", blueprint.name);
+        self.engine.remove_with_volumes(&blueprint.name).await.map_err(|error| error.during(doing()))?;
+        let outcome = between.await;
+        blueprint.create(&self.engine).await.map_err(|error| error.during(doing()))?;
+        *self.blueprints[node.0].lock().unwrap_or_else(PoisonError::into_inner) = blueprint;
+        outcome
+    }
+
+    /// The name of a node's container.
+    pub(crate) fn container(&self, node: NodeIndex) -> String {
+        self.blueprint(node).name
+    }
+
+    pub(crate) async fn log_end(&self, node: NodeIndex) -> String {
+        others::log_end(&self.container(node)).await
+    }
+
+    /// Describes the services that failed, were restarted or are unhealthy, with the end of their logs.
+    pub(crate) async fn troubles(&self, except: &[String]) -> Result<Vec<String>, ClusterError> {
+        let mut all = others::describe_all(&self.engine, self.project.name()).await?;
+        all.retain(|container| !except.iter().any(|service| service == Blueprint::of(container).service()));
+        Ok(others::troubles(&all).await)
+    }
+
+    /// Appends the output of each container to the file of its service, if that has one.
+    pub(crate) async fn save_logs(&self, file: impl Fn(&str) -> Option<PathBuf>) -> Result<(), ClusterError> {
+        for container in others::describe_all(&self.engine, self.project.name()).await? {
+            let container = Blueprint::of(&container);
+            if let Some(path) = file(container.service()) {
+                others::save_log(&container.name, &path).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes everything, without saving logs.
+    pub(crate) async fn discard(&self) -> Result<(), ClusterError> {
+        let removed = self.project.remove().await;
+        if let Some(watchdog) = self.watchdog.lock().unwrap_or_else(PoisonError::into_inner).take() {
+            watchdog.dismiss();
+        }
+        removed
+    }
+}
+
+#[async_trait]
+impl Hosts for Containers {
+    /// An address that is not fixed is unspecified until the first start.
+    fn address(&self, node: NodeIndex) -> IpAddr {
+        self.links.address(node).unwrap_or(Ipv4Addr::UNSPECIFIED.into())
+    }
+
+    async fn spawn(&self, _node: NodeIndex, command: Command) -> io::Result<Child> {
+        self.place.spawn(command).await
+    }
+
+    async fn run(&self, node: NodeIndex, script: &Script) -> Result<String, String> {
+        let container = self.blueprint(node);
+        let command = match self.links.is_up(node).await.map_err(|error| error.to_string())? {
+            true => scripts::inside(&container, script),
+            false => scripts::beside(self.project.name(), &container, script),
+        };
+        script.run_as(command, |command| self.place.spawn(command)).await
+    }
+
+    async fn apply(&self, all: &Hindrance) -> Result<(), ClusterError> {
+        if !all.disturbed.is_empty() {
+            return Err(ClusterError::Spec(
+                "packets between containers cannot be delayed or lost".to_owned(),
+            ));
+        }
+        self.links.apply(all).await
+    }
+
+    async fn probe(&self, link: Link) -> Result<Probe, ClusterError> {
+        self.links.probe(link).await
+    }
+
+    async fn has_link(&self, link: Link) -> Result<bool, ClusterError> {
+        self.links.exists(link).await
+    }
+
+    async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {
+        self.links.dropped().await
+    }
+
+    /// Without a known port, this only shows whether the container's kernel answers.
+    async fn knock(&self, node: &Node) -> Port {
+        // The address of a container that has ended may belong to another one.
+        if let Ok(false) = self.links.is_up(node.index).await {
+            return Port::Gone;
+        }
+        Port::of(TcpStream::connect((self.address(node.index), self.setup.port.unwrap_or(DISCARD_PORT))))
+            .await
+    }
+
+    fn disk(&self, node: NodeIndex) -> Option<&Disk> {
+        self.volumes[node.0].as_ref().map(|volume| &volume.disk)
+    }
+
+    /// The container is as it was before its first start.
+    async fn wipe(&self, node: &Node) -> Result<(), ClusterError> {
+        let description = self.describe(node.index).await?;
+        let empty = async {
+            match &self.volumes[node.index.0] {
+                Some(volume) => volume.reset().await,
+                None => volume::renew(self.project.name(), &description).await,
+            }
+        };
+        self.recreate(node.index, self.blueprint(node.index), empty).await
+    }
+
+    async fn remove(&self) -> Vec<String> {
+        let (nodes, folder): (_, &Path) = (&self.setup.services, &self.setup.folder);
+        let mut remarks = self.troubles(nodes).await.unwrap_or_else(|error| vec![error.to_string()]);
+        let log = |service: &str| {
+            nodes.iter().all(|node| node != service).then(|| folder.join(format!("{service}.log")))
+        };
+        if let Err(error) = self.save_logs(log).await {
+            remarks.push(format!("a container's log is missing: {error}"));
+        }
+        if let Err(error) = self.discard().await {
+            remarks.push(format!(
+                "something of the compose project {} may be left: {error}",
+                self.project.name()
+            ));
+        }
+        remarks
+    }
+}
+
+/// The origin of a container that exists from the creation of its project on.
+#[derive(Debug)]
+struct Composed {
+    links: Arc<Links>,
+    node: NodeIndex,
+    what: String,
+}
+
+#[async_trait]
+impl Origin for Composed {
+    async fn provide(&mut self, _launch: Launcher<'_>) -> Result<String, ClusterError> {
+        Ok(self.what.clone())
+    }
+
+    async fn started(&self) -> Result<(), ClusterError> {
+        self.links.notice(self.node).await
+    }
+
+    /// Other services might fail without the node, and would then be reported.
+    async fn remove(&mut self) -> Result<bool, ClusterError> {
+        Ok(false)
+    }
+}
