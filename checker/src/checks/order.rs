@@ -1,7 +1,7 @@
 //! Checks that revisions never go back: within a process, and from a response to any operation that begins later.
 
 use super::context::{Context, ResultBuilder, conclude};
-use crate::history::{Operation, Outcome};
+use crate::history::{Fault, Operation, Outcome};
 use crate::render::{answer, invocation, who};
 use crate::revision::{self, DuplicateRevision, OrderViolation, Stamp};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult};
@@ -52,7 +52,11 @@ fn restarted_between(context: Context<'_>, backwards: &OrderViolation) -> bool {
 
 /// Returns whether a fault between these times may have ended the process of `node`, or of any member if it is unknown.
 pub(super) fn may_have_ended(context: Context<'_>, node: Option<&str>, from_t: u64, until_t: u64) -> bool {
-    context.history.faults_between(from_t, until_t).any(|fault| {
+    // A fault is recorded when its proof is complete, and a restart may be part of that proof.
+    let proving_ns =
+        |fault: &Fault| fault.proof["proved_after_ms"].as_u64().unwrap_or(0).saturating_mul(1_000_000);
+    let overlaps = |fault: &&Fault| fault.overlaps(from_t, until_t.saturating_add(proving_ns(fault)));
+    context.history.faults().iter().filter(overlaps).any(|fault| {
         let names_node =
             |node: &str| fault.value.is_null() || fault.value.to_string().contains(&format!("\"{node}\""));
         let may_end = !ENDS_NO_PROCESS.iter().any(|kind| fault.f.starts_with(kind));

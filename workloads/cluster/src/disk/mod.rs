@@ -1,13 +1,17 @@
-//! A disk for every node: a file system in a file, with a mount that is visible only to this run.
+//! A disk for every node: a file system in a file.
 //!
-//! This needs root on the whole machine, for loop devices. The mounts belong to the run's own mount namespace and
-//! disappear with it. The kernel frees a loop device with its last mount.
+//! This needs root on the whole machine, for loop devices. A mount disappears with the run's mount namespace, or
+//! is removed by a [`Cleanup`] if the run has none. The kernel frees a loop device with its last mount.
 
+pub(crate) mod damage;
+pub(crate) mod files;
 mod throttle;
+mod torn;
 
 pub(crate) use throttle::Throttle;
+pub(crate) use torn::Cached;
 
-use crate::{ClusterError, NodeIndex, tool::run};
+use crate::{ClusterError, NodeIndex, process::Cleanup, tool::run};
 use nix::{
     errno::Errno,
     mount::{MntFlags, umount2},
@@ -16,7 +20,7 @@ use nix::{
 use std::{
     fs::{self, File},
     os::{fd::AsRawFd, unix::fs::MetadataExt},
-    path::{Path, PathBuf},
+    path::{self, Path, PathBuf},
     process::Command,
     sync::{Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
@@ -24,7 +28,7 @@ use std::{
 use tokio::time::sleep;
 
 /// Size of a disk in bytes. The file is sparse, so only written data takes space.
-const SIZE_BYTES: u64 = 768 << 20;
+const SIZE_BYTES: u64 = 4 << 30;
 
 /// Time limit for a file system to become unused after its last process has ended.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -40,21 +44,30 @@ pub struct Disk {
     mount: PathBuf,
     /// Limits the write rate of the node's process, if active.
     throttle: Mutex<Option<Throttle>>,
+    _cleanup: Cleanup,
 }
 
 impl Disk {
     /// Creates a disk with an empty file system in `nI.disk.img`, and mounts it at `nI.disk`.
     pub(crate) async fn make(folder: &Path, node: NodeIndex) -> Result<Disk, ClusterError> {
+        let mount = folder.join(format!("{node}.disk"));
         let disk = Disk {
             node,
             image: folder.join(format!("{node}.disk.img")),
-            mount: folder.join(format!("{node}.disk")),
+            // A `mount` that has outlived the harness may finish later than the first attempt.
+            _cleanup: Cleanup::new(
+                "umount -l \"$0\" || { sleep 1; umount -l \"$0\"; }",
+                path::absolute(&mount).unwrap_or_else(|_| mount.clone()),
+            ),
+            mount,
             throttle: Mutex::default(),
         };
         let making = || ClusterError::io(format!("making {}", disk.image.display()));
         fs::create_dir_all(&disk.mount).map_err(making())?;
         File::create(&disk.image).and_then(|image| image.set_len(SIZE_BYTES)).map_err(making())?;
-        run(Command::new("mkfs.ext4").args(["-q", "-F", "-m", "0"]).arg(&disk.image), "").await?;
+        // A new sparse file holds only zeros, so tables and journal need no writing.
+        let options = ["-q", "-F", "-m", "0", "-E", "lazy_itable_init=1,lazy_journal_init=1"];
+        run(Command::new("mkfs.ext4").args(options).arg(&disk.image), "").await?;
         disk.mount().await?;
         Ok(disk)
     }
@@ -65,7 +78,13 @@ impl Disk {
     }
 
     async fn mount(&self) -> Result<(), ClusterError> {
-        run(Command::new("mount").args(["-o", "loop"]).arg(&self.image).arg(&self.mount), "").await.map(drop)
+        run(Command::new("mount").args(["-o", "loop,noinit_itable"]).arg(&self.image).arg(&self.mount), "")
+            .await
+            .map(drop)
+    }
+
+    pub(crate) async fn sync(&self) -> Result<(), ClusterError> {
+        run(Command::new("sync").arg("-f").arg(&self.mount), "").await.map(drop)
     }
 
     /// Simulates a power loss: unsynced data is lost, and all further operations fail.
@@ -139,13 +158,10 @@ impl Disk {
 
     /// Duration of this many synced writes.
     pub(crate) async fn time(&self, writes: u32) -> Result<Duration, ClusterError> {
-        let file = self.mount.join("timed");
-        let timing = ClusterError::io(format!("timing writes to {}", file.display()));
-        let Some(throttle) = self.throttle().clone() else {
-            return Err(timing(std::io::Error::other("it is not slow")));
-        };
-        let timed = tokio::task::spawn_blocking(move || throttle.time(&file, writes)).await;
-        timed.unwrap_or_else(|error| Err(std::io::Error::other(error))).map_err(timing)
+        let (file, throttle) = (self.mount.join("timed"), self.throttle().clone());
+        let time =
+            move || throttle.ok_or_else(|| std::io::Error::other("it is not slow"))?.time(&file, writes);
+        blocking("timing writes to the disk of", self.node, time).await
     }
 
     /// Removes the limit set by [`Disk::slow`].
@@ -170,6 +186,17 @@ impl Disk {
         let _ = fs::remove_file(path);
         tried
     }
+}
+
+/// Works on the files of a node without holding up the load. `doing` and the node's name describe an error.
+pub(crate) async fn blocking<T: Send + 'static>(
+    doing: &str,
+    node: NodeIndex,
+    work: impl FnOnce() -> std::io::Result<T> + Send + 'static,
+) -> Result<T, ClusterError> {
+    let done =
+        tokio::task::spawn_blocking(work).await.unwrap_or_else(|error| Err(std::io::Error::other(error)));
+    done.map_err(ClusterError::io(format!("{doing} {node}")))
 }
 
 /// `EXT4_IOC_SHUTDOWN`, which is XFS's `FS_IOC_GOINGDOWN` too. Source: Linux, fs/ext4/ext4.h.

@@ -1,13 +1,15 @@
 //! Limits the write rate of a process to a device, with a control group.
 //!
 //! Both version 1 (`blkio`) and version 2 (`io`) of control groups count direct writes, and writes caused by a sync,
-//! for the process that syncs. The groups are the only part of a run outside its namespaces. The next run removes the
-//! groups of runs that have crashed. Source: Linux, Documentation/admin-guide/cgroup-v{1/blkio-controller,2}.rst.
+//! for the process that syncs. The groups are outside the run's namespaces, so a [`Cleanup`] removes those of a
+//! harness that was killed. Source: Linux, Documentation/admin-guide/cgroup-v{1/blkio-controller,2}.rst.
 
+use crate::process::{Cleanup, mark_prefix};
 use std::{
-    fs, io,
+    env, fs, io,
     path::{Path, PathBuf},
     process::{Command, Stdio},
+    sync::OnceLock,
     time::{Duration, Instant},
 };
 
@@ -15,6 +17,13 @@ const BLKIO: &str = "/sys/fs/cgroup/blkio";
 const UNIFIED: &str = "/sys/fs/cgroup";
 /// Prefix of our groups' names.
 const PREFIX: &str = "assay-";
+
+/// Removes the groups whose paths begin with `$0`. A group is busy until the kernel has removed its last process.
+const REMOVE: &str = r#"
+for group in "$0"*; do
+  tries=300
+  while [ -d "$group" ] && ! rmdir "$group" && [ $((tries -= 1)) -gt 0 ]; do sleep 0.1; done
+done"#;
 
 /// A control group that limits the write rate of its processes.
 #[derive(Clone, Debug)]
@@ -25,6 +34,21 @@ pub(crate) struct Throttle {
 }
 
 impl Throttle {
+    /// Variable that passes [`Throttle::prefix`] into the run's namespaces.
+    pub(crate) const VARIABLE: &str = "ASSAY_GROUPS";
+
+    /// The start of the names of this run's groups. The first call must come from outside the run's pid namespace.
+    pub(crate) fn prefix() -> &'static str {
+        static OWNER: OnceLock<(String, Option<Cleanup>)> = OnceLock::new();
+        let own = || {
+            let prefix = format!("{PREFIX}{}", mark_prefix());
+            let root = root().filter(|_| nix::unistd::geteuid().is_root());
+            let cleanup = root.map(|root| Cleanup::new(REMOVE, root.join(&prefix)));
+            (prefix, cleanup)
+        };
+        &OWNER.get_or_init(|| env::var(Throttle::VARIABLE).map_or_else(|_| own(), |prefix| (prefix, None))).0
+    }
+
     /// Why control groups cannot be used here; `None` if they can.
     pub(crate) fn lack() -> Option<String> {
         match root() {
@@ -32,7 +56,7 @@ impl Throttle {
                 Some("the kernel throttles no disks here (neither blkio of cgroup v1 nor io of v2)".into())
             }
             Some(root) => {
-                let probe = root.join(format!("{PREFIX}probe-{}", std::process::id()));
+                let probe = root.join(format!("{}probe", Throttle::prefix()));
                 let made = fs::create_dir(&probe).and_then(|()| fs::remove_dir(&probe));
                 made.err()
                     .map(|error| format!("no control groups can be made in {}: {error}", root.display()))
@@ -48,8 +72,7 @@ impl Throttle {
         per_s: u32,
     ) -> io::Result<Throttle> {
         let root = root().ok_or_else(|| io::Error::other("the kernel throttles no disks here"))?;
-        remove_leftovers(&root);
-        let group = root.join(format!("{PREFIX}{}-{name}", harness()?));
+        let group = root.join(format!("{}{name}", Throttle::prefix()));
         match fs::create_dir(&group) {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
             Ok(()) | Err(_) => {}
@@ -145,25 +168,4 @@ fn home(root: &Path) -> io::Result<PathBuf> {
         .lines()
         .find_map(of)
         .ok_or_else(|| io::Error::other("/proc/self/cgroup does not tell this process's group"))
-}
-
-/// Identifies this harness among all running ones: its pid namespace, and its process id in it.
-fn harness() -> io::Result<String> {
-    let namespace = fs::read_link("/proc/self/ns/pid")?;
-    let digits: String = namespace.to_string_lossy().chars().filter(char::is_ascii_digit).collect();
-    Ok(format!("{digits}-{}", std::process::id()))
-}
-
-/// Removes the groups of runs that crashed: groups without processes that are older than any fault's duration.
-fn remove_leftovers(root: &Path) {
-    for entry in fs::read_dir(root).into_iter().flatten().flatten() {
-        let old = entry
-            .metadata()
-            .and_then(|metadata| metadata.modified())
-            .is_ok_and(|made| made.elapsed().is_ok_and(|age| age > Duration::from_secs(600)));
-        if old && entry.file_name().to_string_lossy().starts_with(PREFIX) {
-            // The kernel refuses to remove a group that still has processes.
-            let _ = fs::remove_dir(entry.path());
-        }
-    }
 }

@@ -1,6 +1,10 @@
 //! A running cluster of etcd or of our server.
 
-use super::{MemberStatus, database::Etcd, layout::lay_out};
+use super::{
+    MemberStatus,
+    database::Etcd,
+    layout::{lay_out, version_of},
+};
 use crate::{ClusterError, Kind, NodeIndex, ProcessState, Spec, System, testbed::Testbed};
 use std::{
     collections::BTreeMap,
@@ -45,7 +49,8 @@ impl Cluster {
             return Err(ClusterError::Spec(text));
         }
         let (layout, version) = lay_out(&spec, &first).await?;
-        let etcd = Arc::new(Etcd::new(spec, first, layout.nodes.clone())?);
+        let upgraded = if first == spec.system { version.clone() } else { version_of(&spec.system).await? };
+        let etcd = Arc::new(Etcd::new(spec, first, [version.clone(), upgraded], layout.nodes.clone())?);
         let cluster = Cluster { testbed: Arc::new(Testbed::new(layout, etcd.clone())), etcd, version };
         match cluster.bring_up().await {
             Ok(()) => Ok(cluster),

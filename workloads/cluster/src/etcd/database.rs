@@ -36,6 +36,8 @@ pub(super) struct Etcd {
     pub(super) spec: Spec,
     /// The program that nodes run until they are upgraded to that of `spec`.
     first: System,
+    /// The versions of `first` and of the program of `spec`.
+    versions: [String; 2],
     nodes: Vec<Node>,
     pub(super) clients: Vec<MemberClient>,
     known: Mutex<Known>,
@@ -51,10 +53,22 @@ pub(super) struct Known {
 }
 
 impl Etcd {
-    pub(super) fn new(spec: Spec, first: System, nodes: Vec<Node>) -> Result<Etcd, ClusterError> {
+    pub(super) fn new(
+        spec: Spec,
+        first: System,
+        versions: [String; 2],
+        nodes: Vec<Node>,
+    ) -> Result<Etcd, ClusterError> {
         let clients =
             nodes.iter().map(|node| MemberClient::new(&node.client_url).map_err(ClusterError::Spec));
-        Ok(Etcd { spec, first, clients: clients.collect::<Result<_, _>>()?, nodes, known: Mutex::default() })
+        Ok(Etcd {
+            spec,
+            first,
+            versions,
+            clients: clients.collect::<Result<_, _>>()?,
+            nodes,
+            known: Mutex::default(),
+        })
     }
 
     pub(super) fn known(&self) -> MutexGuard<'_, Known> {
@@ -93,8 +107,13 @@ fn text(status: Status) -> String {
 impl Database for Etcd {
     fn launch(&self, node: &Node) -> Result<Launch, ClusterError> {
         let (Spec { token, tuning, .. }, known) = (&self.spec, self.known());
-        let system = if known.upgraded.contains(&node.index) { &self.spec.system } else { &self.first };
-        Ok(system.node_command(node, &self.nodes, token, tuning, known.joined.contains(&node.index)).into())
+        let (system, version) = match known.upgraded.contains(&node.index) {
+            true => (&self.spec.system, &self.versions[1]),
+            false => (&self.first, &self.versions[0]),
+        };
+        Ok(system
+            .node_command_for(version, node, &self.nodes, token, tuning, known.joined.contains(&node.index))
+            .into())
     }
 
     async fn answers(&self, node: &Node) -> Result<(), String> {
@@ -109,6 +128,11 @@ impl Database for Etcd {
 
     fn is_log(&self, file: &Path) -> bool {
         is_log(file)
+    }
+
+    /// Temporary files and images that were set aside are never read.
+    fn is_data(&self, file: &Path) -> bool {
+        file.extension().is_none_or(|extension| extension != "tmp" && extension != "damaged")
     }
 
     async fn time_of_day(&self, node: &Node) -> Result<f64, String> {

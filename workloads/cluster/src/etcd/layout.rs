@@ -42,7 +42,11 @@ pub(super) async fn lay_out(spec: &Spec, first: &System) -> Result<(Layout, Stri
         }
     };
     layout.clocks = spec.clocks;
-    let system = first.clone();
+    Ok((layout, version_of(first).await?))
+}
+
+pub(super) async fn version_of(system: &System) -> Result<String, ClusterError> {
+    let system = system.clone();
     let asked = tokio::task::spawn_blocking(move || system.version()).await;
-    Ok((layout, asked.map_err(io::Error::other).map_err(ClusterError::io("asking for the version"))??))
+    asked.map_err(io::Error::other).map_err(ClusterError::io("asking for the version"))?
 }

@@ -38,6 +38,7 @@ pub(super) async fn begin(
     testbed: &Arc<Testbed>,
     held: &Arc<Held>,
     planned: &Planned,
+    is_last: bool,
     others_active: Arc<dyn Fn() -> bool + Send + Sync>,
 ) -> Result<Option<InjectedFault>, FaultError> {
     let view = match planned.view {
@@ -48,6 +49,7 @@ pub(super) async fn begin(
         testbed: Arc::clone(testbed),
         number: planned.number,
         lasts: Duration::from_millis(planned.duration_ms),
+        is_last,
         fault: planned.fault,
         named: planned.nodes.clone(),
         has_roles: view.is_some(),

@@ -1,12 +1,12 @@
 //! All faults and their names.
 
 use super::{
-    Call, Change, ClockTrouble, CustomName, DiskTrouble, Effect, Family, Laggard, Moment, Shape, Target,
-    Task, admin, client, clock, cpu, custom, disk,
+    Call, Change, ClockTrouble, CustomName, Damage, DiskTrouble, Effect, Family, Laggard, Moment, PowerLoss,
+    Shape, Target, Task, admin, client, clock, cpu, custom, disk, file,
     injection::{Definition, FaultError, Injection, Scene},
     kill,
     kinds::Word,
-    lag, member, memory, moment, packet, partition, pause, rolling, stop, syscall, vanish,
+    lag, member, memory, moment, packet, partition, pause, power, rolling, stop, syscall, vanish,
 };
 use crate::{Ability, testbed::Need};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
@@ -126,6 +126,10 @@ faults! {
     Admin(task: Task) = admin::Maintenance,
     /// Restarts all servers with a new version.
     Upgrade = rolling::Rolling<true>,
+    /// Cuts the power of all nodes, or in the middle of a write.
+    Power(loss: PowerLoss) = power::Power,
+    /// Damages the files of a node.
+    File(damage: Damage) = file::File,
     /// Runs scripts of the user.
     Custom(name: CustomName) = custom::Scripted,
 }
@@ -139,6 +143,11 @@ impl Fault {
     /// Whether the fault is one of those that `all` selects for etcd. New kinds of faults are not.
     pub(crate) fn is_classic(self) -> bool {
         self <= Fault::Admin(Task::Compact)
+    }
+
+    /// Whether no other fault may be active at the same time.
+    pub(super) fn runs_alone(self) -> bool {
+        self.family() == Family::File
     }
 
     /// Whether no store can serve during the fault.

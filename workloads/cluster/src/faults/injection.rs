@@ -76,6 +76,8 @@ pub(super) struct Scene {
     pub(super) number: u64,
     /// How long the fault lasts.
     pub(super) lasts: Duration,
+    /// Whether the plan has no later fault.
+    pub(super) is_last: bool,
     /// The leader and the most lagging node when the fault started.
     pub(super) view: View,
     /// Random generator, seeded with the number from the plan.
@@ -128,7 +130,6 @@ impl Scene {
     }
 
     /// Takes the member that this fault has hit least often, so that each has its turn.
-    #[expect(dead_code, reason = "for the family `file`")]
     pub(super) fn take_in_turn(&mut self) -> Option<NodeIndex> {
         match self.named.first().copied() {
             Some(node) => self.take_node(node).then_some(node),
@@ -141,7 +142,19 @@ impl Scene {
         let mut free: Vec<NodeIndex> =
             (0..nodes).map(NodeIndex).filter(|node| !held.nodes.contains(node)).collect();
         free.shuffle(&mut self.rng);
-        let node = free.into_iter().min_by_key(|node| held.hits.get(&(self.fault, *node)).copied())?;
+        // A short run has too few file faults to give each node each kind.
+        let of_files = |node: NodeIndex| {
+            let is_file =
+                |fault: Fault| fault.family() == Family::File && self.fault.family() == Family::File;
+            held.hits
+                .iter()
+                .filter(|((fault, hit), _)| *hit == node && is_file(*fault))
+                .map(|(_, hits)| hits)
+                .sum::<u64>()
+        };
+        let node = free
+            .into_iter()
+            .min_by_key(|&node| (of_files(node), held.hits.get(&(self.fault, node)).copied()))?;
         *held.hits.entry((self.fault, node)).or_default() += 1;
         held.nodes.insert(node);
         self.taken.push(node);

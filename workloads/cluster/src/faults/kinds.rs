@@ -71,6 +71,8 @@ words! {
         Admin = "admin",
         /// Servers restart with another version.
         Upgrade = "upgrade",
+        /// A server restarts on damaged files.
+        File = "file",
         /// Faults that a system file defines.
         Custom = "custom",
     }
@@ -89,7 +91,7 @@ impl Family {
             Family::Packet => "packets between nodes are late, lost, out of order, doubled or few (NFQUEUE)",
             Family::Syscall => "system calls on the log are slow, fail or are the last (strace, any program)",
             Family::Disk => {
-                "unsynced data is lost, the disk is full, read-only or slow (loop mounts, as root); lost: a start with an \
+                "unsynced data is lost or torn, the disk is full, read-only or slow (loop mounts, as root); lost: a start with an \
                  empty disk, which must stay out until it is replaced"
             }
             Family::Cpu => "a process runs a tenth of the time",
@@ -100,6 +102,9 @@ impl Family {
             Family::Member => "members are removed, replaced, added as learners; the leader hands over",
             Family::Admin => "defragmentation, snapshots, compaction beside the load",
             Family::Upgrade => "all nodes restart with a new version, one after the other",
+            Family::File => {
+                "a start on a file that has flipped bits, is truncated, removed or stale; a refusal is right"
+            }
             Family::Custom => "faults of your own, as scripts in a system file",
         }
     }

@@ -9,8 +9,7 @@
 
 use super::{
     injection::{Active, FaultError, Injection, Scene, Undoing, merged},
-    kill,
-    member::{Outsider, remove},
+    kill, member,
 };
 use crate::{NodeIndex, ProcessState};
 use serde_json::{Value, json};
@@ -25,23 +24,11 @@ struct Lost {
     node: NodeIndex,
     /// The member that receives the requests for membership changes.
     by: NodeIndex,
-    removed: bool,
 }
 
 impl Active for Lost {
     fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
-        Box::pin(async move {
-            let mut proof = json!({});
-            if !self.removed {
-                scene.testbed.kill(self.node).await?;
-                proof = remove(scene, self.by, self.node)
-                    .await
-                    .map_err(|error| FaultError::NotUndone(format!("replacing {}: {error}", self.node)))?;
-                self.removed = true;
-            }
-            let back = Outsider::removed(self.node, self.by).undo(scene).await?;
-            Ok(json!({"replaced": proof, "back": back}))
-        })
+        Box::pin(member::replace(scene, self.by, self.node))
     }
 }
 
@@ -52,15 +39,14 @@ pub(super) async fn inject(scene: &mut Scene) -> Result<Option<Injection>, Fault
     let act_at = Instant::now();
     let proof = lose(scene, node).await;
     let detail = json!({"nodes": [node.to_string()]});
-    Ok(Some(Injection { active: Box::new(Lost { node, by, removed: false }), detail, act_at, proof }))
+    Ok(Some(Injection { active: Box::new(Lost { node, by }), detail, act_at, proof }))
 }
 
 async fn lose(scene: &Scene, node: NodeIndex) -> Result<Value, FaultError> {
     let testbed = &scene.testbed;
     let killed = kill::start(testbed, &[node]).await?;
     testbed.wipe(node).await?;
-    testbed.start_node(node).await?;
-    testbed.expect_end(node).await;
+    testbed.start_doubtful(node).await?;
     let start = Instant::now();
     while matches!(testbed.state(node).await, ProcessState::Running { .. }) {
         if scene.admin()?.knows_leader(node).await {

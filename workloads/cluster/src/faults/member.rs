@@ -24,7 +24,7 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A node that is not a member, or is about to return.
 #[derive(Debug)]
-pub(super) struct Outsider {
+struct Outsider {
     node: NodeIndex,
     /// The member that receives the requests.
     by: NodeIndex,
@@ -58,11 +58,6 @@ impl Active for Outsider {
 }
 
 impl Outsider {
-    /// A removed node that is to return as a voter. `by` receives the requests.
-    pub(super) fn removed(node: NodeIndex, by: NodeIndex) -> Outsider {
-        Outsider { node, by, learner: false, is_added: false }
-    }
-
     /// Adds the node again as a new member without data.
     async fn come_back(&mut self, scene: &Scene) -> Result<(), FaultError> {
         let (testbed, members, Outsider { node, by, learner, .. }) =
@@ -156,8 +151,17 @@ impl Definition for Member {
     }
 }
 
+/// Replaces a node by a new member without data, with requests to node `by`.
+pub(super) async fn replace(scene: &Scene, by: NodeIndex, node: NodeIndex) -> Result<Value, FaultError> {
+    scene.testbed.kill(node).await?;
+    let removed =
+        remove(scene, by, node).await.map_err(|error| not_undone("replacing", node)(error.to_string()))?;
+    let back = Outsider { node, by, learner: false, is_added: false }.undo(scene).await?;
+    Ok(json!({"replaced": removed, "back": back}))
+}
+
 /// Removes a node from the cluster, with a request to node `by`.
-pub(super) async fn remove(scene: &Scene, by: NodeIndex, node: NodeIndex) -> Result<Value, FaultError> {
+async fn remove(scene: &Scene, by: NodeIndex, node: NodeIndex) -> Result<Value, FaultError> {
     let (testbed, members) = (&scene.testbed, scene.members()?);
     let failed =
         |doing: &'static str| move |error: String| FaultError::NotProved(format!("{doing} {node}: {error}"));

@@ -32,6 +32,8 @@ struct Shared {
     sink: Sink,
     start: Instant,
     held: Arc<Held>,
+    /// Number of the plan's last fault.
+    last: Option<u64>,
     /// Number of active faults.
     active: Arc<AtomicUsize>,
     /// When the latest fault was undone.
@@ -56,6 +58,7 @@ pub async fn run(
         sink,
         start: Instant::now(),
         held: Arc::default(),
+        last: plan.faults.last().map(|planned| planned.number),
         active: Arc::default(),
         last_end: Mutex::default(),
     });
@@ -152,8 +155,10 @@ impl Shared {
         if let Some(ready) = ready {
             ready.await;
         }
-        let waited = lanes.available_permits() == 0;
-        let lane = Arc::clone(lanes).acquire_owned().await.expect("nobody closes the lanes");
+        let wanted = if planned.fault.runs_alone() { plan.overlap } else { 1 };
+        let waited = lanes.available_permits() < wanted;
+        let lane =
+            Arc::clone(lanes).acquire_many_owned(wanted as u32).await.expect("nobody closes the lanes");
         let last_end = *self.last_end.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(last_end) = last_end.filter(|_| waited || self.active.load(Ordering::SeqCst) == 0) {
             sleep_until(last_end + Duration::from_millis(plan.gap_min_ms)).await;
@@ -175,8 +180,8 @@ impl Shared {
         self.active.fetch_add(1, Ordering::SeqCst);
         let active = Arc::clone(&self.active);
         let others_active = Arc::new(move || active.load(Ordering::SeqCst) > 1);
-        let began_ms = self.now_ms();
-        let result = match begin::begin(&self.testbed, &self.held, &planned, others_active).await {
+        let (began_ms, is_last) = (self.now_ms(), self.last == Some(planned.number));
+        let result = match begin::begin(&self.testbed, &self.held, &planned, is_last, others_active).await {
             Err(error) => failed(error),
             Ok(None) => FaultResult::Skipped,
             Ok(Some(mut injected)) => {

@@ -7,6 +7,7 @@
 //! its pid namespace.
 
 use super::Why;
+use crate::disk::Throttle;
 use nix::{
     errno::Errno,
     mount::{MsFlags, mount},
@@ -157,6 +158,7 @@ pub fn enter() -> Result<(), Why> {
         }
         Part::Outside => {
             visible()?;
+            Throttle::prefix();
             separate()?;
             let signals = hold_signals().map_err(refused("signals"))?;
             let child = again(&format!("init:{}", std::process::id())).map_err(refused("starting over"))?;
@@ -222,7 +224,12 @@ fn again(part: &str) -> io::Result<Child> {
     if let Some(name) = arguments.next() {
         command.arg0(name);
     }
-    command.args(arguments).env(PART, part).env("PATH", tool_path()).spawn()
+    command
+        .args(arguments)
+        .env(PART, part)
+        .env(Throttle::VARIABLE, Throttle::prefix())
+        .env("PATH", tool_path())
+        .spawn()
 }
 
 /// The signals that [`supervise`] handles.

@@ -1,11 +1,14 @@
 //! Processes on this machine: trees of them, their output, and their states.
 
+mod cleanup;
 mod log;
 mod state;
 mod tree;
 mod watchdog;
 
+pub(crate) use cleanup::Cleanup;
 pub(crate) use log::{Output, log_tail};
 pub use log::{is_panic, last_lines};
 pub use state::{Crash, Ended, ProcessState};
 pub(crate) use tree::{SIGNAL_TIMEOUT, Tree, state};
+pub(crate) use watchdog::mark_prefix;

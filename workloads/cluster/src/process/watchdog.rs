@@ -40,7 +40,7 @@ static WATCHDOG: LazyLock<Mutex<Watchdog>> = LazyLock::new(|| {
 });
 
 /// The start of all marks of this harness. The process id alone is the same in every pid namespace.
-pub(super) fn mark_prefix() -> &'static str {
+pub(crate) fn mark_prefix() -> &'static str {
     static PREFIX: LazyLock<String> = LazyLock::new(|| {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         format!("{}-{:x}-", std::process::id(), now.as_nanos())

@@ -105,6 +105,14 @@ impl Testbed {
         self.servers[index.0].lock().await.start(node, &|| self.launch(node), self.hosts()).await
     }
 
+    /// The same for a server that may refuse to run: its end is no crash, however early it comes.
+    pub(crate) async fn start_doubtful(&self, index: NodeIndex) -> Result<(), ClusterError> {
+        let (node, mut server) = (self.node(index), self.servers[index.0].lock().await);
+        server.start(node, &|| self.launch(node), self.hosts()).await?;
+        server.expect_end();
+        Ok(())
+    }
+
     fn launch(&self, node: &Node) -> Result<Launch, ClusterError> {
         let mut launch = self.database.launch(node)?;
         if self.has_clocks {
@@ -207,7 +215,8 @@ impl Testbed {
     /// Removes the data of a node whose server does not run, and prepares it as for its first start.
     pub(crate) async fn wipe(&self, index: NodeIndex) -> Result<(), ClusterError> {
         self.hosts.wipe(self.node(index)).await?;
-        self.database.prepare(self.node(index)).await.map_err(ClusterError::Spec)
+        self.database.prepare(self.node(index)).await.map_err(ClusterError::Spec)?;
+        self.sync_disk(index).await
     }
 
     pub(crate) async fn knock(&self, index: NodeIndex) -> Port {

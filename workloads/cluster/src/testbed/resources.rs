@@ -16,6 +16,14 @@ impl Testbed {
         self.disk(index)?.replug().await
     }
 
+    /// Flushes a node's disk if it has one, so that a power loss does not take what the harness or a script has written.
+    pub(crate) async fn sync_disk(&self, index: NodeIndex) -> Result<(), ClusterError> {
+        match self.hosts().disk(index) {
+            Some(disk) => disk.sync().await,
+            None => Ok(()),
+        }
+    }
+
     /// Fills a node's disk, and returns the number of bytes written.
     pub(crate) fn fill_disk(&self, index: NodeIndex) -> Result<u64, ClusterError> {
         self.disk(index)?.fill()

@@ -1,0 +1,140 @@
+//! Lets a part of the unsynced data survive a power loss.
+//!
+//! The page cache is read before the power fails. Sectors that differ from it afterwards were written and not synced, so the
+//! disk might have stored any of them. Synced sectors do not differ, and are never written.
+
+use super::files::{self, SECTOR};
+use rand::{Rng, RngExt};
+use std::{
+    fs::{File, Metadata},
+    io,
+    os::unix::fs::{FileExt, MetadataExt},
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+/// The kernel writes data back after 30 s (`vm.dirty_expire_centisecs`), so older files have none that is unsynced.
+const AGE_MAX: Duration = Duration::from_secs(120);
+/// Maximum size of the data in memory, in bytes. Unsynced data of further files is lost as a whole.
+const BYTES_MAX: usize = 256 << 20;
+
+/// The content of recently changed files, as their server saw it.
+#[derive(Debug, Default)]
+pub(crate) struct Cached(Vec<CachedFile>);
+
+#[derive(Debug)]
+struct CachedFile {
+    path: PathBuf,
+    metadata: Metadata,
+    /// By offset.
+    sectors: Vec<(u64, Vec<u8>)>,
+}
+
+/// Numbers of sectors.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Torn {
+    pub(crate) unsynced: usize,
+    /// Those of them that are on the disk now, wholly or in part.
+    pub(crate) kept: usize,
+}
+
+impl Cached {
+    /// Reads the files below a folder. No process may write to them any more.
+    pub(crate) fn read(folder: &Path) -> io::Result<Cached> {
+        let (mut cached, mut bytes) = (Cached::default(), 0);
+        for (path, metadata) in files::list(folder) {
+            if metadata.modified()?.elapsed().is_ok_and(|age| age > AGE_MAX) || bytes >= BYTES_MAX {
+                break;
+            }
+            let (path, mut sectors) = (folder.join(path), Vec::new());
+            files::scan(&path, |offset, sector| {
+                bytes += sector.len();
+                sectors.extend((bytes <= BYTES_MAX).then(|| (offset, sector.to_vec())));
+            })?;
+            cached.0.push(CachedFile { path, metadata, sectors });
+        }
+        Ok(cached)
+    }
+
+    /// Writes some of the lost sectors of each file, after the disk was mounted again: the first ones, or a random choice.
+    pub(crate) fn tear(&self, rng: &mut impl Rng) -> io::Result<Torn> {
+        let mut torn = Torn::default();
+        for cached in self.0.iter().filter(|cached| cached.has_survived()) {
+            let file = File::options().read(true).write(true).open(&cached.path)?;
+            let mut lost = cached.lost(&file);
+            torn.unsynced += lost.len();
+            if lost.len() > 1 {
+                let end = rng.random_range(1..lost.len());
+                if rng.random() {
+                    lost.truncate(end);
+                } else {
+                    lost.remove(end - 1);
+                    let last = lost.pop();
+                    lost.retain(|_| rng.random());
+                    lost.extend(last);
+                }
+            }
+            let synced_bytes = file.metadata()?.len();
+            lost.iter().try_for_each(|(offset, sector)| file.write_all_at(sector, *offset))?;
+            torn.kept += lost.len() - lost.iter().filter(|sector| differs(&file, sector)).count();
+            // A file that grows may end at any byte.
+            let (last, bytes) = (lost.last().map_or(0, |(offset, _)| *offset), file.metadata()?.len());
+            if bytes > synced_bytes.max(last) + 1 {
+                file.set_len(rng.random_range(synced_bytes.max(last) + 1..bytes))?;
+            }
+            file.sync_all()?;
+        }
+        Ok(torn)
+    }
+}
+
+impl CachedFile {
+    /// Whether the path still names this file. After a lost rename or truncation it has older content, which was synced.
+    fn has_survived(&self) -> bool {
+        let identity = |metadata: &Metadata| (metadata.ino(), metadata.created().ok());
+        let now = self.path.symlink_metadata();
+        now.is_ok_and(|now| identity(&now) == identity(&self.metadata) && now.len() <= self.metadata.len())
+    }
+
+    fn lost(&self, file: &File) -> Vec<&(u64, Vec<u8>)> {
+        self.sectors.iter().filter(|sector| differs(file, sector)).collect()
+    }
+}
+
+fn differs(file: &File, (offset, sector): &(u64, Vec<u8>)) -> bool {
+    let found = &mut [0; SECTOR][..sector.len()];
+    file.read_exact_at(found, *offset).is_err() || found != sector.as_slice()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rand::SeedableRng;
+    use rand_chacha::ChaCha8Rng;
+    use std::fs;
+
+    #[test]
+    fn only_a_part_of_the_unsynced_sectors_comes_back() {
+        const SYNCED: usize = 2 * SECTOR + 100;
+        let written: Vec<u8> = (1..=255).cycle().take(10 * SECTOR).collect();
+        let mut holes = 0;
+        for seed in 0..20 {
+            let folder = tempfile::tempdir().unwrap();
+            let [log, renamed, older] = ["log", "renamed", "older"].map(|name| folder.path().join(name));
+            fs::write(&older, "synced").unwrap();
+            [&log, &renamed].iter().for_each(|path| fs::write(path, &written).unwrap());
+            let cached = Cached::read(folder.path()).unwrap();
+            File::options().write(true).open(&log).unwrap().set_len(SYNCED as u64).unwrap();
+            fs::rename(&older, &renamed).unwrap();
+
+            let torn = cached.tear(&mut ChaCha8Rng::seed_from_u64(seed)).unwrap();
+            assert!(torn.unsynced == 8 && (1..8).contains(&torn.kept), "{torn:?}");
+            let found = fs::read(&log).unwrap();
+            assert_eq!(found[..SYNCED], written[..SYNCED]);
+            assert!(found.iter().zip(&written).all(|(found, written)| found == written || *found == 0));
+            assert_eq!(fs::read_to_string(&renamed).unwrap(), "synced");
+            holes += usize::from(found.contains(&0));
+        }
+        assert!((1..20).contains(&holes), "{holes} of 20 files have holes");
+    }
+}

@@ -1,0 +1,164 @@
+//! Power losses that are worse than that of one node: of all nodes at once, or in the middle of a write.
+//!
+//! `power-loss-all`: all disks stop before the first process is killed, so no node can flush what another has lost.
+//! `torn-write`: some unsynced sectors reach the disk. A store that syncs at once has hardly any, so its server is killed
+//! right before a sync if strace can do that.
+//!
+//! Proof: each disk refuses a test write, and each process has ended; for a torn write also the numbers of unsynced and of
+//! kept sectors, as read from the disk. Undone when the disks work and the nodes answer.
+
+use super::{
+    Family, Target,
+    injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged, names},
+    kill,
+    kinds::words,
+};
+use crate::{
+    Ability, Failpoint, NodeIndex, Tampering,
+    disk::{Cached, blocking},
+    testbed::{Need, Testbed},
+};
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use serde_json::{Map, Value, json};
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
+
+/// Time that a server has to reach a sync.
+const SYNC_TIMEOUT: Duration = Duration::from_millis(500);
+
+words! {
+    /// The extent of a power loss.
+    #[non_exhaustive]
+    PowerLoss {
+        /// All nodes lose power at once.
+        All = "power-loss-all",
+        /// One node loses power, and its disk has a part of the unsynced data.
+        TornWrite = "torn-write",
+    }
+}
+
+/// Nodes whose processes were killed.
+#[derive(Debug)]
+struct Off {
+    nodes: Vec<NodeIndex>,
+    /// Those whose disks have no power.
+    unplugged: Vec<NodeIndex>,
+}
+
+impl Active for Off {
+    fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
+        Box::pin(async move {
+            self.replug(&scene.testbed).await?;
+            kill::revive_all(scene, &self.nodes).await
+        })
+    }
+}
+
+impl Off {
+    /// Stops all disks, and then all processes.
+    async fn cut(&mut self, testbed: &Testbed) -> Result<Map<String, Value>, FaultError> {
+        for &node in &self.nodes {
+            testbed.expect_end(node).await;
+        }
+        // Routers and monitors may have no disk.
+        for &node in self.nodes.iter().filter(|node| testbed.disk(**node).is_ok()) {
+            testbed.cut_disk_power(node)?;
+            self.unplugged.push(node);
+        }
+        let mut proof = Map::new();
+        for &node in &self.nodes {
+            proof.insert(node.to_string(), json!({"ended": end(testbed, node).await?}));
+        }
+        for node in &self.unplugged {
+            let complaint = testbed.disk_complaint(*node)?;
+            let complaint =
+                complaint.ok_or_else(|| FaultError::NotProved(format!("{node}'s disk still takes writes")));
+            proof[&node.to_string()]["disk"] = complaint?.into();
+        }
+        Ok(proof)
+    }
+
+    async fn replug(&mut self, testbed: &Testbed) -> Result<(), FaultError> {
+        for node in std::mem::take(&mut self.unplugged) {
+            testbed.kill(node).await?;
+            testbed.replug_disk(node).await?;
+            if let Some(complaint) = testbed.disk_complaint(node)? {
+                return Err(FaultError::NotUndone(format!("{node}'s disk still says: {complaint}")));
+            }
+        }
+        Ok(())
+    }
+
+    async fn tear(&mut self, scene: &mut Scene, node: NodeIndex) -> Result<Value, FaultError> {
+        let testbed = &scene.testbed;
+        let (before_sync, ended) = kill_before_sync(testbed, node).await?;
+        // The page cache outlives the process.
+        let data = testbed.node(node).data.clone();
+        let cached = blocking("reading the files of", node, move || Cached::read(&data)).await?;
+        let cut = self.cut(testbed).await?.remove(&node.to_string()).unwrap_or_default();
+        self.replug(testbed).await?;
+        let mut rng = ChaCha8Rng::seed_from_u64(scene.rng.random());
+        let torn = blocking("tearing the files of", node, move || cached.tear(&mut rng)).await?;
+        let proof = json!({
+            "ended": ended, "before_a_sync": before_sync, "sectors_unsynced": torn.unsynced, "sectors_kept": torn.kept,
+        });
+        Ok(json!({node.to_string(): merged(cut, proof)}))
+    }
+}
+
+/// Kills a server unless it has ended by itself, and returns how it ended.
+async fn end(testbed: &Testbed, node: NodeIndex) -> Result<Option<String>, FaultError> {
+    let earlier = testbed.expected_end(node).await;
+    Ok(testbed.kill(node).await?.or(earlier).map(|end| end.status))
+}
+
+/// Kills a server, if possible between a write and its sync. Returns whether that succeeded, and how the server ended.
+async fn kill_before_sync(testbed: &Testbed, node: NodeIndex) -> Result<(bool, Option<String>), FaultError> {
+    testbed.expect_end(node).await;
+    let failpoint =
+        Failpoint { calls: "fdatasync,fsync", tampering: Tampering::Kill, when: Some(1), on_log: false };
+    let armed = match testbed.pids(node).await.is_empty() {
+        true => None,
+        false => testbed.arm(node, &failpoint).await.ok(),
+    };
+    let Some(armed) = armed else { return Ok((false, end(testbed, node).await?)) };
+    let start = Instant::now();
+    while armed.effects().is_empty() && start.elapsed() < SYNC_TIMEOUT {
+        sleep(Duration::from_millis(10)).await;
+    }
+    let outcome = (!armed.effects().is_empty(), end(testbed, node).await?);
+    armed.disarm().await?;
+    Ok(outcome)
+}
+
+pub(super) struct Power;
+
+impl Definition for Power {
+    type Detail = PowerLoss;
+    const DETAILS: &[PowerLoss] = PowerLoss::ALL;
+    const FAMILY: Family = Family::Disk;
+
+    fn nodes_min(_: PowerLoss) -> usize {
+        1
+    }
+
+    fn needs(_: PowerLoss) -> Vec<Need> {
+        vec![Need::Hosts(Ability::Disks)]
+    }
+
+    async fn inject(scene: &mut Scene, loss: PowerLoss) -> Result<Option<Injection>, FaultError> {
+        let nodes = match loss {
+            PowerLoss::All => scene.take(Target::All),
+            PowerLoss::TornWrite => scene.take_leader_or_one().into_iter().collect(),
+        };
+        let Some(&first) = nodes.first() else { return Ok(None) };
+        let (detail, act_at) = (json!({"nodes": names(&nodes)}), Instant::now());
+        let mut off = Off { nodes, unplugged: Vec::new() };
+        let proof = match loss {
+            PowerLoss::All => off.cut(&scene.testbed).await.map(Value::Object),
+            PowerLoss::TornWrite => off.tear(scene, first).await,
+        };
+        Ok(Some(Injection { active: Box::new(off), detail, act_at, proof }))
+    }
+}

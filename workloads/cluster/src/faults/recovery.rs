@@ -1,0 +1,156 @@
+//! Observes a node with damaged files, and makes it whole again, as an operator would.
+//!
+//! A node that does not serve gets the store's repair, or else is replaced as a member, or else starts with an empty folder.
+//! A node that serves may still hold damage, which would add up to a majority over time. It is replaced if the store can do
+//! that, and otherwise gets its flipped bits back; an empty folder could destroy a primary. After the last fault it stays as
+//! it is, so that the final reads examine it.
+
+use super::{
+    injection::{Active, FaultError, Scene, Undoing, merged},
+    kill, member,
+};
+use crate::{
+    NodeIndex, ProcessState,
+    disk::{blocking, damage::Flips},
+    testbed::last_lines,
+};
+use serde_json::{Value, json};
+use std::{
+    fmt,
+    time::{Duration, Instant},
+};
+use tokio::time::sleep;
+
+/// Time for which a server must keep serving. It may learn of missing entries only from its leader.
+const STEADY: Duration = Duration::from_millis(300);
+/// Time after which a server that has stopped serving counts as out, unless it serves again.
+const PATIENCE: Duration = Duration::from_secs(3);
+
+/// What a server does on damaged files.
+pub(super) enum Reaction {
+    Serves,
+    Ends {
+        status: String,
+        log: String,
+    },
+    /// It runs, and does not become ready.
+    StaysOut {
+        log: String,
+    },
+}
+
+impl Reaction {
+    /// Starts a server, whose end is then no crash.
+    pub(super) async fn to_start(scene: &Scene, node: NodeIndex) -> Result<Reaction, FaultError> {
+        scene.testbed.start_doubtful(node).await?;
+        Ok(Reaction::within(scene, node, scene.testbed.database().limits().start).await)
+    }
+
+    async fn within(scene: &Scene, node: NodeIndex, limit: Duration) -> Reaction {
+        let (testbed, start, mut serves_since) = (&scene.testbed, Instant::now(), None);
+        let log = || last_lines(&testbed.log_tail(node));
+        loop {
+            if !matches!(testbed.state(node).await, ProcessState::Running { .. }) {
+                let status =
+                    testbed.expected_end(node).await.map_or("no status".to_owned(), |end| end.status);
+                return Reaction::Ends { status, log: log() };
+            }
+            let mut serves = testbed.answers(node).await.is_ok();
+            if let Some(admin) = testbed.database().admin() {
+                serves = serves && admin.knows_leader(node).await;
+            }
+            serves_since = serves.then(|| serves_since.unwrap_or_else(Instant::now));
+            match serves_since {
+                Some(since) if since.elapsed() >= STEADY => return Reaction::Serves,
+                None if start.elapsed() > limit => return Reaction::StaysOut { log: log() },
+                Some(_) | None => sleep(Duration::from_millis(50)).await,
+            }
+        }
+    }
+
+    /// The last lines of a server that does not serve.
+    pub(super) fn log(&self) -> Option<&str> {
+        match self {
+            Reaction::Serves => None,
+            Reaction::Ends { log, .. } | Reaction::StaysOut { log } => Some(log),
+        }
+    }
+}
+
+impl fmt::Display for Reaction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Reaction::Serves => f.write_str("serves"),
+            Reaction::Ends { status, .. } => write!(f, "refuses to run ({status}), which is right"),
+            Reaction::StaysOut { .. } => f.write_str("does not become ready, which is right"),
+        }
+    }
+}
+
+/// A node that was started on damaged files.
+#[derive(Debug)]
+pub(super) struct Damaged {
+    pub(super) node: NodeIndex,
+    pub(super) flips: Option<Flips>,
+}
+
+impl Active for Damaged {
+    fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
+        Box::pin(async move {
+            let (testbed, node) = (&scene.testbed, self.node);
+            // The fault failed between the kill and the start.
+            if testbed.state(node).await == ProcessState::Killed && testbed.expected_end(node).await.is_none()
+            {
+                Reaction::to_start(scene, node).await?;
+            }
+            let reaction = Reaction::within(scene, node, PATIENCE).await;
+            let mut proof = json!({"at_the_end": reaction.to_string()});
+            if let Some(log) = reaction.log() {
+                proof["log"] = log.into();
+            }
+            let means = self.make_whole(scene, matches!(reaction, Reaction::Serves)).await?;
+            let revived = kill::revive(testbed, node, &*scene.others_active).await?;
+            Ok(json!({node.to_string(): merged(merged(proof, means), revived)}))
+        })
+    }
+}
+
+impl Damaged {
+    async fn make_whole(&mut self, scene: &Scene, serves: bool) -> Result<Value, FaultError> {
+        let (testbed, node) = (&scene.testbed, self.node);
+        let has_members = testbed.database().members().is_some();
+        if serves && (scene.is_last || !has_members && self.flips.is_none()) {
+            return Ok(json!({}));
+        }
+        testbed.kill(node).await?;
+        let mut proof = json!({});
+        if let Some(flips) = self.flips.take().filter(|_| serves && !has_members) {
+            let restored = blocking("restoring the files of", node, move || flips.take_back()).await?;
+            proof["sectors_restored"] = restored.into();
+            if let Reaction::Serves = Reaction::to_start(scene, node).await? {
+                return Ok(proof);
+            }
+            testbed.kill(node).await?;
+        }
+        let repaired =
+            if serves && has_members { None } else { testbed.database().repair(testbed.node(node)).await };
+        if let Some(repaired) = repaired {
+            let output =
+                repaired.map_err(|error| FaultError::NotUndone(format!("repairing {node}: {error}")))?;
+            testbed.sync_disk(node).await?;
+            proof["repaired"] = last_lines(&output).into();
+            if let Reaction::Serves = Reaction::to_start(scene, node).await? {
+                return Ok(proof);
+            }
+            testbed.kill(node).await?;
+        }
+        match scene.other_than(&[node]).filter(|_| has_members) {
+            Some(by) => proof["member"] = member::replace(scene, by, node).await?,
+            None => {
+                testbed.wipe(node).await?;
+                proof["folder"] = "emptied".into();
+            }
+        }
+        Ok(proof)
+    }
+}
