@@ -17,11 +17,17 @@ use crate::{
 };
 use parking_lot::Mutex;
 use raft::{
+    input::StepError,
     message::{Body, Message},
     ready::{Ready, Saved},
     types::{Entry, LogIndex, NodeId, Role, SnapshotMeta},
 };
-use std::{collections::BTreeSet, sync::Arc, thread, time::Instant};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, atomic::Ordering::Relaxed},
+    thread,
+    time::Instant,
+};
 
 pub(super) struct RaftLoop<F: Files> {
     pub(super) shared: Arc<Shared>,
@@ -148,7 +154,15 @@ impl<F: Files> RaftLoop<F> {
     fn step(&mut self, input: Input) {
         let Err(error) = self.replica.step(input) else { return };
         let (node, term) = (self.shared.options.id, self.replica.raft().term().0);
-        if error.is_violation() {
+        if matches!(error, StepError::LogLost { .. }) {
+            // The leader never sends acknowledged entries again, so every request to this member would hang.
+            if !self.shared.stopping.load(Relaxed) {
+                self.shared.fail(format!(
+                    "the log has lost acknowledged entries: {error}. It was cut off or replaced by an older copy. Remove the \
+                     member from the cluster, and add it again with an empty directory"
+                ));
+            }
+        } else if error.is_violation() {
             tracing::error!(%node, term, %error, "raft refused an input");
         } else {
             tracing::debug!(%node, term, %error, "raft refused an input");

@@ -80,6 +80,29 @@ async fn acknowledged_write_survives_a_lost_disk() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn follower_with_an_older_log_stops() {
+    let mut fleet = Fleet::of(3);
+    ALL.iter().for_each(|at| fleet.spawn(*at, &ALL, &[]));
+    for at in ALL {
+        serves(fleet.channel(at)).await;
+    }
+    let leader = fleet.leader(&ALL).await;
+    let follower = (leader + 1) % 3;
+    let log = fleet.data_dir(follower).join("log/0000000000000001.log");
+    let older = std::fs::read(&log).expect("the first segment");
+    // The first read shows that the follower has the write; the second, that the leader knows that.
+    for key in ["money", "more"] {
+        put(&fleet, leader, key).await;
+        assert!(has(&fleet, follower, key).await);
+    }
+    fleet.kill(follower);
+    std::fs::write(&log, older).expect("it is writable");
+    fleet.spawn(follower, &ALL, &[]);
+    assert_eq!(fleet.ends(follower).await.code(), Some(1));
+    assert!(fleet.log(follower).contains("the log has lost acknowledged entries"), "{}", fleet.log(follower));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn new_member_refuses_clients_without_a_cluster() {
     let mut fleet = Fleet::of(3);
     fleet.spawn(0, &ALL, FLAGS);
