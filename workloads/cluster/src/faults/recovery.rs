@@ -12,7 +12,7 @@ use super::{
 use crate::{
     NodeIndex, ProcessState,
     disk::{blocking, damage::Flips},
-    testbed::last_lines,
+    process::{is_panic, last_lines},
 };
 use serde_json::{Value, json};
 use std::{
@@ -25,6 +25,7 @@ use tokio::time::sleep;
 const STEADY: Duration = Duration::from_millis(300);
 /// Time after which a server that has stopped serving counts as out, unless it serves again.
 const PATIENCE: Duration = Duration::from_secs(3);
+const REASON_CHARS_MAX: usize = 600;
 
 /// What a server does on damaged files.
 pub(super) enum Reaction {
@@ -48,7 +49,7 @@ impl Reaction {
 
     async fn within(scene: &Scene, node: NodeIndex, limit: Duration) -> Reaction {
         let (testbed, start, mut serves_since) = (&scene.testbed, Instant::now(), None);
-        let log = || last_lines(&testbed.log_tail(node));
+        let log = || reason(&testbed.log_tail(node));
         loop {
             if !matches!(testbed.state(node).await, ProcessState::Running { .. }) {
                 let status =
@@ -85,6 +86,13 @@ impl fmt::Display for Reaction {
             Reaction::StaysOut { .. } => f.write_str("does not become ready, which is right"),
         }
     }
+}
+
+/// The part of a log that tells why its server does not serve. A stack trace hides the message of a panic.
+fn reason(log: &str) -> String {
+    let of_last_start = log.lines().rev().take_while(|line| !line.starts_with("--- start "));
+    let text = last_lines(of_last_start.filter(|line| is_panic(line)).last().unwrap_or(log));
+    text.chars().skip(text.chars().count().saturating_sub(REASON_CHARS_MAX)).collect()
 }
 
 /// A node that was started on damaged files.
