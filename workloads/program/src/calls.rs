@@ -41,6 +41,8 @@ struct State {
 pub(crate) struct Served {
     pub(crate) asked: u64,
     pub(crate) answered: u64,
+    /// Number of answers that came after the client had given up.
+    pub(crate) late: u64,
     /// Number of requests since the last answer.
     pub(crate) open: u64,
 }
@@ -155,6 +157,7 @@ impl Calls {
         if let Some(served) = state.served.get_mut(&call.node).filter(|_| call.client != HARNESS) {
             served.open = 0;
             served.answered += u64::from(matches!(before, Progress::Open(_)));
+            served.late += u64::from(matches!(before, Progress::GivenUp));
         }
         if let Progress::Open(sender) = before {
             // The client may have given up at this moment.

@@ -1,37 +1,40 @@
 //! Translates a system file with an image into a compose file.
 
-use crate::system::System;
+use crate::{SystemFile, system_file::Role};
+use cluster::NodeIndex;
 use serde_json::{Map, Value, json};
 
 /// The data folder in a container. Every user can create it, and it survives a kill.
-const DATA: &str = "/var/tmp/assay-data";
-/// Runs `prepare` ($1) at the first start only, and then `start` ($2).
-const ENTRYPOINT: &str = r#"[ -e "$DATA" ] || { mkdir -p "$DATA" && sh -euc "$1"; }; exec sh -euc "$2""#;
+pub(crate) const DATA: &str = "/var/tmp/assay-data";
+/// Runs `prepare` ($1) if the data folder is empty, and then `start` ($2).
+const ENTRYPOINT: &str =
+    r#"[ -n "$(ls -A "$DATA" 2>/dev/null)" ] || { mkdir -p "$DATA" && sh -euc "$1"; }; exec sh -euc "$2""#;
 
-/// Returns a compose file with a service for each of `ids`, in the /24 subnet that begins with `prefix`. The folder of the
+/// Returns a compose file with a service for each node, in the /24 subnet that begins with `prefix`. The folder of the
 /// system file is mounted read-only at the same path.
-pub(crate) fn render(system: &System, ids: &[String], prefix: &str) -> String {
-    let addresses: Vec<String> = (0..ids.len()).map(|at| format!("{prefix}.{}", 11 + at)).collect();
+pub(crate) fn render(system: &SystemFile, members: usize, prefix: &str) -> String {
+    let addresses: Vec<String> =
+        (0..system.roles(members).count()).map(|at| format!("{prefix}.{}", 11 + at)).collect();
     let folder = system.folder().to_string_lossy();
-    let service = |(at, id): (usize, &String)| {
-        let mut variables = system.variables(at, &addresses);
+    let service = |(at, role): (usize, Role<'_>)| {
+        let mut variables = system.variables(NodeIndex(at), members, &addresses);
         variables.insert("DATA".to_owned(), DATA.to_owned());
-        let prepare = system.prepare.as_deref().unwrap_or("true");
+        let prepare = role.prepare.unwrap_or("true");
         let mut service = json!({
-            "image": system.image,
-            "entrypoint": ["sh", "-euc", ENTRYPOINT, "sh", prepare, system.start],
+            "image": role.image,
+            "entrypoint": ["sh", "-euc", ENTRYPOINT, "sh", prepare, role.start],
             "environment": variables,
             "working_dir": folder,
             "volumes": [{ "type": "bind", "source": folder, "target": folder, "read_only": true }],
             "networks": { "nodes": { "ipv4_address": addresses[at] } },
         });
-        if let Some(user) = &system.user {
-            service["user"] = user.as_str().into();
+        if let Some(user) = role.user {
+            service["user"] = user.into();
         }
-        (id.clone(), service)
+        (role.name, service)
     };
     let file = json!({
-        "services": ids.iter().enumerate().map(service).collect::<Map<String, Value>>(),
+        "services": system.roles(members).enumerate().map(service).collect::<Map<String, Value>>(),
         "networks": { "nodes": { "ipam": { "config": [{ "subnet": format!("{prefix}.0/24") }] } } },
     });
     // JSON is YAML. Compose would replace variables with a single dollar sign.

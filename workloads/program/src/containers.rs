@@ -1,242 +1,84 @@
-//! Services of a compose file, as the nodes that faults hit.
+//! Containers as nodes: those of the user's compose files, or those made for a system file with an image.
 
-use crate::{
-    complaint::{ComplaintKind, Complaints},
-    compose_file,
-    node::NodeError,
-    servers::{LOOK_EVERY, READY_LIMIT, START_LIMIT},
-    system::System,
-};
+use crate::{SystemFile, compose_file, subject::Compose};
+use async_trait::async_trait;
 use cluster::{
-    ClusterError,
-    compose::{Services, free_subnet},
+    ClusterError, Node,
+    compose::{Containers, Setup, free_subnet},
+    testbed::{Database, Hosts, Launch, Layout, Limits},
 };
-use serde_json::{Value, json};
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::Instant,
-};
-use tokio::{
-    net::TcpStream,
-    task::JoinHandle,
-    time::{sleep, timeout},
-};
+use std::{fs, path::Path, process::Command, sync::Arc, time::Duration};
 
-/// The containers of a run.
-pub(crate) struct Containers {
-    file: PathBuf,
-    /// The system from which the compose file is made; `None` for a compose file of the user.
-    system: Option<Arc<System>>,
-    /// The services that faults hit, those with an adapter first.
-    services: Vec<String>,
-    /// Their names in the history.
-    ids: Vec<String>,
-    /// Number of services with an adapter.
-    adapters: usize,
-    /// Folder for their logs.
-    folder: PathBuf,
-    /// The start, which is never interrupted: compose would leave unknown containers behind.
-    starting: Option<JoinHandle<Result<Services, ClusterError>>>,
-    started: Option<Services>,
-    /// The state in which each node is; `None` after its container ended by itself.
-    states: Vec<Option<State>>,
-    /// The nodes of the current partition.
-    cut: Vec<usize>,
+/// Time limit for a container to be healthy, and for an adapter to answer `init`.
+pub(crate) const START_LIMIT: Duration = Duration::from_secs(60);
+
+async fn create(setup: Setup) -> Result<(Arc<Containers>, Layout), String> {
+    let (containers, nodes, servers) = Containers::create(setup).await.map_err(|error| error.to_string())?;
+    let containers = Arc::new(containers);
+    Ok((Arc::clone(&containers), Layout::new(containers, nodes, servers)))
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
-    Running,
-    Paused,
-    Killed,
+/// Starts all services of the files.
+pub(crate) async fn of_compose(
+    compose: &Compose,
+    folder: &Path,
+    disks: bool,
+) -> Result<(Arc<Containers>, Layout), String> {
+    let services = [&compose.served[..], &compose.targets].concat();
+    let mut setup = Setup::new(compose.files.clone(), services, folder.to_owned());
+    setup.disks = if disks { compose.served.clone() } else { Vec::new() };
+    create(setup).await
 }
 
-impl Containers {
-    /// Prepares the services `nodes`, which are called `ids` and have adapters, and further `targets` of faults.
-    pub(crate) fn new(
-        file: &Path,
-        nodes: &[String],
-        ids: &[String],
-        targets: &[String],
-        folder: &Path,
-    ) -> Containers {
-        Containers {
-            file: file.to_owned(),
-            system: None,
-            services: [nodes, targets].concat(),
-            ids: [ids, targets].concat(),
-            adapters: nodes.len(),
-            folder: folder.to_owned(),
-            starting: None,
-            started: None,
-            states: vec![Some(State::Running); nodes.len() + targets.len()],
-            cut: Vec::new(),
-        }
+/// Creates a container for each node of a system file, and starts none.
+pub(crate) async fn of_system(
+    file: &SystemFile,
+    (ids, members): (&[String], usize),
+    folder: &Path,
+    disks: bool,
+) -> Result<(Arc<Containers>, Layout), String> {
+    let (path, subnet) =
+        (folder.join("compose.json"), free_subnet().await.map_err(|error| error.to_string())?);
+    let written = fs::write(&path, compose_file::render(file, members, &subnet));
+    written.map_err(|error| format!("{}: {error}", path.display()))?;
+    let mut setup = Setup::new(vec![path], ids.to_vec(), folder.to_owned());
+    (setup.port, setup.starts, setup.data) = (Some(file.port), false, Some(compose_file::DATA.to_owned()));
+    setup.disks = if disks { ids[..members].to_vec() } else { Vec::new() };
+    let (containers, mut layout) = create(setup).await?;
+    for (node, role) in layout.nodes.iter_mut().zip(file.roles(members)) {
+        let address = containers.address(node.index);
+        node.client_url = role.port.map(|port| format!("tcp://{address}:{port}")).unwrap_or_default();
     }
+    Ok((containers, layout))
+}
 
-    /// Prepares a container for each node of a system.
-    pub(crate) async fn of_system(
-        system: Arc<System>,
-        ids: &[String],
-        folder: &Path,
-    ) -> Result<Containers, String> {
-        let (file, subnet) = (folder.join("compose.json"), free_subnet().await.map_err(text)?);
-        fs::write(&file, compose_file::render(&system, ids, &subnet))
-            .map_err(|error| format!("{}: {error}", file.display()))?;
-        Ok(Containers { system: Some(system), ..Containers::new(&file, ids, ids, &[], folder) })
-    }
+/// The services of compose files as a store. Their containers know how to start.
+#[derive(Debug)]
+pub(crate) struct Services(pub(crate) Arc<Containers>);
 
-    pub(crate) fn ids(&self) -> &[String] {
-        &self.ids
-    }
-
-    /// Starts the compose file.
-    pub(crate) async fn start_all(&mut self) -> Result<(), NodeError> {
-        let (file, services) = (self.file.clone(), self.services.clone());
-        let start =
-            self.starting.insert(tokio::spawn(async move { Services::start(&file, &services).await }));
-        let outcome = start.await;
-        self.starting = None;
-        let started = outcome.map_err(|error| NodeError::Compose(error.to_string()))?;
-        self.started = Some(started.map_err(|error| NodeError::Compose(error.to_string()))?);
-        self.wait_ready().await.map_err(NodeError::Compose)
-    }
-
-    /// The variables of each adapter.
-    pub(crate) fn variables(&self) -> Vec<Vec<(&'static str, String)>> {
-        let nodes = || self.started.iter().flat_map(Services::nodes).take(self.adapters);
-        let all: Vec<String> = nodes().map(|(_, address)| address.to_string()).collect();
-        let variables = nodes().zip(&self.ids).zip(1..).map(|(((service, address), id), number)| {
-            vec![
-                ("NODE", id.clone()),
-                ("NUMBER", number.to_string()),
-                ("SERVICE", service.to_owned()),
-                ("IP", address.to_string()),
-                ("IPS", all.join(" ")),
-            ]
-        });
-        variables.collect()
-    }
-
-    /// Waits until the servers of a system are ready. With a compose file of the user, the adapters do that.
-    async fn wait_ready(&self) -> Result<(), String> {
-        let Some(system) = &self.system else { return Ok(()) };
-        let (started, begun) = (self.started()?, Instant::now());
-        for (at, (node, address)) in started.nodes().enumerate() {
-            let is_ready = async || match &system.ready {
-                Some(script) => started.succeeds(at, script).await,
-                None => TcpStream::connect((address, system.port)).await.is_ok(),
-            };
-            while timeout(READY_LIMIT, is_ready()).await != Ok(true) {
-                let state = started.state(at).await.map_err(text)?;
-                if state != "running" || begun.elapsed() > START_LIMIT {
-                    let (seconds, log) = (begun.elapsed().as_secs(), started.log_end(at).await);
-                    return Err(format!(
-                        "{node} is {state} and not ready after {seconds} s; its log ends: {log}"
-                    ));
-                }
-                sleep(LOOK_EVERY).await;
-            }
-        }
-        Ok(())
-    }
-
-    fn started(&self) -> Result<&Services, String> {
-        self.started.as_ref().ok_or_else(|| "the compose file is not started".to_owned())
-    }
-
-    /// Kills a container. Returns its state.
-    pub(crate) async fn kill(&mut self, at: usize) -> Result<String, String> {
-        let state = self.started()?.kill(at).await.map_err(text)?;
-        self.states[at] = Some(State::Killed);
-        Ok(state)
-    }
-
-    /// Starts killed containers again.
-    pub(crate) async fn start(&mut self, nodes: &[usize]) -> Result<(), String> {
-        let started = self.started.as_mut().ok_or("the compose file is not started")?;
-        for &at in nodes {
-            started.restart(at).await.map_err(text)?;
-            self.states[at] = Some(State::Running);
-        }
-        self.wait_ready().await
-    }
-
-    /// Freezes or continues a container. Returns its state.
-    pub(crate) async fn pause(&mut self, at: usize, pause: bool) -> Result<String, String> {
-        let state = self.started()?.pause(at, pause).await.map_err(text)?;
-        self.states[at] = Some(if pause { State::Paused } else { State::Running });
-        Ok(state)
-    }
-
-    /// Drops all packets between two groups of containers. Returns the proof.
-    pub(crate) async fn cut(&mut self, one: &[usize], other: &[usize]) -> Result<Value, String> {
-        self.cut = [one, other].concat();
-        self.started()?.cut(one, other).await.map_err(text)?;
-        Ok(json!({ "rules": "iptables in each container's network namespace" }))
-    }
-
-    /// Opens all links. Returns the number of packets that the partition dropped.
-    pub(crate) async fn open(&mut self) -> Result<u64, String> {
-        let cut = std::mem::take(&mut self.cut);
-        self.started()?.open(&cut).await.map_err(text)
-    }
-
-    /// Undoes the pause and the partition that a fault may have left.
-    pub(crate) async fn heal(&mut self) {
-        for at in 0..self.states.len() {
-            if self.states[at] == Some(State::Paused) {
-                // The final reads show whether the nodes serve again.
-                let _ = self.pause(at, false).await;
-            }
-        }
-        let _ = self.open().await;
-    }
-
-    /// Complains about each container that ended by itself, and forgets it.
-    pub(crate) async fn note_ended(&mut self, complaints: &Complaints) {
-        let Some(started) = &self.started else { return };
-        for (at, state) in self.states.iter_mut().enumerate() {
-            if *state != Some(State::Running) {
-                continue;
-            }
-            let now = started.state(at).await.unwrap_or_else(text);
-            if now != "running" && now != "restarting" {
-                *state = None;
-                let service = &self.services[at];
-                complaints.add(&format!("the service {service}"), ComplaintKind::Ended, None, &now);
-            }
-        }
-    }
-
-    /// Describes the other services of the file that failed, were restarted or are unhealthy.
-    pub(crate) async fn troubles_of_others(&self) -> Vec<String> {
-        let Some(started) = &self.started else { return Vec::new() };
-        started.troubles(&self.services).await.unwrap_or_else(|error| vec![text(error)])
-    }
-
-    /// Saves the logs, and removes everything that the compose file created.
-    pub(crate) async fn end(&mut self) {
-        if let Some(starting) = self.starting.take() {
-            // After an error, nothing is left.
-            self.started = starting.await.ok().and_then(Result::ok);
-        }
-        let Some(started) = self.started.take() else { return };
-        let log = |service: &str| {
-            let at = self.services.iter().position(|known| known == service);
-            self.folder.join(format!("{}.log", at.map_or(service, |at| &self.ids[at])))
-        };
-        if let Err(error) = started.save_logs(log).await {
-            tracing::warn!(%error, "a container's log is missing");
-        }
-        if let Err(error) = started.remove().await {
-            tracing::warn!(%error, "something of the compose file may be left");
-        }
+impl Services {
+    /// The command of the adapter for a node, of which the first `members` have one.
+    pub(crate) fn adapter(&self, program: &Path, node: &Node, members: &[Node]) -> Command {
+        let all: Vec<String> = members.iter().map(|node| self.0.address(node.index).to_string()).collect();
+        let mut command = Command::new(program);
+        command.env("NODE", &node.name).env("NUMBER", node.index.number().to_string());
+        command.env("SERVICE", &self.0.replicas()[node.index.0].service);
+        command.env("IP", &all[node.index.0]).env("IPS", all.join(" "));
+        command
     }
 }
 
-fn text(error: ClusterError) -> String {
-    error.to_string()
+#[async_trait]
+impl Database for Services {
+    fn launch(&self, node: &Node) -> Result<Launch, ClusterError> {
+        Ok(Command::new(&node.name).into())
+    }
+
+    async fn answers(&self, node: &Node) -> Result<(), String> {
+        self.0.check_health(node.index).await
+    }
+
+    fn limits(&self) -> Limits {
+        Limits::of_any_store(START_LIMIT)
+    }
 }

@@ -1,7 +1,12 @@
 //! Reads before the load, which show whether the store is empty. Values of an earlier run would look like anomalies, and
 //! may still be needed.
 
-use crate::{calls::Response, clients::Clients, complaint::ComplaintKind, network::HARNESS};
+use crate::{
+    calls::Response,
+    complaint::ComplaintKind,
+    network::{HARNESS, Network},
+    workload::Request,
+};
 use serde_json::Value;
 use std::time::Duration;
 
@@ -9,16 +14,20 @@ use std::time::Duration;
 const READS_MAX: usize = 5;
 
 /// Returns whether the store is empty, as far as some reads of the first node show. Complains if it is not.
-pub(crate) async fn find_nothing(clients: &Clients, node: &str, limit: Duration) -> bool {
-    let process = clients.new_process();
-    for request in clients.with_workload(|workload| workload.first_reads()).into_iter().take(READS_MAX) {
+pub(crate) async fn find_nothing(
+    network: &Network,
+    node: &str,
+    reads: Vec<Request>,
+    limit: Duration,
+) -> bool {
+    for request in reads.into_iter().take(READS_MAX) {
         // Missing and malformed answers are found out by the load. An empty set may be null here, as Go writes it.
-        let response = clients.network.ask(HARNESS + 1 + process, node, &request.body, limit).await;
+        let response = network.ask(HARNESS, node, &request.body, limit).await;
         let Some(Response::Body(answer)) = response else { return true };
         let found = (request.result)(&request, &answer).unwrap_or_default();
         if holds_data(&found) {
             let text = format!("{} found {found}; begin with an empty one", Value::from(request.body));
-            clients.network.complaints.add("the store", ComplaintKind::HasData, None, &text);
+            network.complaints.add("the store", ComplaintKind::HasData, None, &text);
             return false;
         }
     }

@@ -1,45 +1,53 @@
 //! Runs programs that speak Maelstrom's protocol: JSON messages, one per line, on standard input and output.
 //!
-//! [`run`] starts a process per node and carries all messages between nodes, clients and services itself. So it can
-//! delay, lose, duplicate and reorder them, and cut links. It also kills and pauses the processes. The answers to the
-//! clients become a history that `checker` judges.
-//!
-//! The programs are either the nodes themselves, or adapters that pass the requests on to the servers of a [`System`].
+//! A [`Subject`] is a store that such programs stand for. They are either its nodes, or adapters that pass the requests on
+//! to the servers of a [`SystemFile`] or to the services of compose files. A [`Store`] runs it: it gives the nemesis a
+//! testbed and the run loop its clients, and carries all messages between programs, clients and services itself.
 //!
 //! The protocol is described in `doc/protocol.md`, `doc/workloads.md` and `doc/services.md` of
 //! <https://github.com/jepsen-io/maelstrom>.
 
 mod calls;
-mod clients;
+mod compat;
 mod complaint;
 mod compose_file;
 mod conditions;
 mod containers;
-mod deployment;
+mod converge;
+mod crash_patterns;
 mod drain;
+mod error;
 mod error_code;
-mod fault;
-mod final_reads;
+mod executable;
 mod first_reads;
 mod links;
 mod message;
-mod nemesis;
 mod network;
-mod node;
 mod output;
-mod process;
-mod record;
-mod run;
-mod servers;
+mod programs;
+mod requests;
+mod scripted;
+mod scripts;
 mod services;
-mod system;
+mod speakers;
+mod start;
+mod store;
+mod subject;
+mod system_file;
+mod system_keys;
+mod template;
 mod toml_file;
 mod workload;
 
+#[expect(deprecated, reason = "released names")]
+pub use compat::{Config, Fault, Outcome, System, run};
 pub use complaint::{Complaint, ComplaintKind};
 pub use conditions::{Conditions, Latency};
-pub use fault::Fault;
-pub use run::{Config, Outcome, RunError, run};
-pub use system::{Level, System, TEMPLATE, TEMPLATE_ASSAY, TEMPLATE_ETCD, TEMPLATE_PROGRAMS};
+pub use error::RunError;
+pub use store::{Remarks, Store};
+pub use subject::Subject;
+pub use system_file::SystemFile;
+pub use system_keys::Level;
+pub use template::{TEMPLATE, TEMPLATE_ASSAY, TEMPLATE_ETCD, TEMPLATE_PROGRAMS};
 pub use toml_file::SystemError;
 pub use workload::{Mix, WorkloadName, Workloads};

@@ -49,6 +49,8 @@ struct State {
     services: Services,
     /// Standard input of each node; `None` while its process does not run.
     inputs: BTreeMap<String, Option<Input>>,
+    /// Messages of other nodes, and their size in bytes, for each node that has yet to answer `init`.
+    held: BTreeMap<String, (Vec<Vec<u8>>, usize)>,
     delayed: BinaryHeap<Reverse<Delayed>>,
     delayed_bytes: usize,
     /// Number of messages between nodes.
@@ -61,7 +63,7 @@ struct Input {
     lines: mpsc::Sender<Vec<u8>>,
     /// Size of the waiting messages, in bytes.
     bytes: Arc<AtomicUsize>,
-    /// Whether the node knows its name. Before that, only the harness and services reach it.
+    /// Whether the node has answered its first requests. Before that, no client reaches it.
     ready: bool,
 }
 
@@ -84,6 +86,7 @@ impl Network {
             links: Links::default(),
             services: Services::default(),
             inputs: nodes.iter().map(|node| (node.clone(), None)).collect(),
+            held: nodes.iter().map(|node| (node.clone(), Default::default())).collect(),
             delayed: BinaryHeap::new(),
             delayed_bytes: 0,
             sent: 0,
@@ -106,31 +109,35 @@ impl Network {
     pub(crate) fn connect(&self, node: &str) -> (mpsc::Receiver<Vec<u8>>, Arc<AtomicUsize>) {
         let (lines, receiver) = mpsc::channel(WAITING_MAX);
         let bytes = Arc::<AtomicUsize>::default();
-        self.lock()
-            .inputs
-            .insert(node.to_owned(), Some(Input { lines, bytes: Arc::clone(&bytes), ready: false }));
+        let mut state = self.lock();
+        state.held.entry(node.to_owned()).or_default();
+        state.inputs.insert(node.to_owned(), Some(Input { lines, bytes: Arc::clone(&bytes), ready: false }));
         (receiver, bytes)
     }
 
-    /// From now on, clients and other nodes reach this node.
+    /// From now on, other nodes reach this node. It also gets what they sent while it started.
+    pub(crate) fn release(&self, node: &str) {
+        let mut state = self.lock();
+        for line in state.held.remove(node).unwrap_or_default().0 {
+            state.deliver(node, line, true);
+        }
+    }
+
+    /// From now on, clients reach this node too.
     pub(crate) fn set_ready(&self, node: &str) {
+        self.release(node);
         if let Some(Some(input)) = self.lock().inputs.get_mut(node) {
             input.ready = true;
         }
     }
 
-    /// The process of a node does not run any more.
-    pub(crate) fn disconnect(&self, node: &str) {
-        self.lock().inputs.insert(node.to_owned(), None);
+    /// Whether a process of the node reads messages.
+    pub(crate) fn is_connected(&self, node: &str) -> bool {
+        matches!(self.lock().inputs.get(node), Some(Some(input)) if !input.lines.is_closed())
     }
 
-    pub(crate) fn cut(&self, groups: &[Vec<String>]) {
-        self.lock().links.cut(groups);
-    }
-
-    /// Restores all links, and returns how many messages were dropped.
-    pub(crate) fn heal(&self) -> u64 {
-        self.lock().links.heal()
+    pub(crate) fn with_links<T>(&self, change: impl FnOnce(&mut Links) -> T) -> T {
+        change(&mut self.lock().links)
     }
 
     /// Number of messages that nodes sent each other.
@@ -147,7 +154,11 @@ impl Network {
         limit: Duration,
     ) -> Option<Response> {
         let sent = self.calls.begin(client, node, request);
-        match self.lock().deliver(node, sent.line, client == HARNESS) {
+        let delivery = match &mut *self.lock() {
+            state if client != HARNESS && state.links.unreachable.contains(node) => Delivery::Done,
+            state => state.deliver(node, sent.line, client == HARNESS),
+        };
+        match delivery {
             Delivery::Done | Delivery::Full => {}
             Delivery::Down => self.calls.refuse(sent.id),
         }
@@ -208,7 +219,7 @@ impl Network {
             line.push(b'\n');
             if latency.is_zero() {
                 if state.links.passes(node, &message.dest)
-                    && matches!(state.deliver(&message.dest, line, false), Delivery::Full)
+                    && matches!(state.pass_on(&message.dest, line), Delivery::Full)
                 {
                     return Err(ComplaintKind::Flood);
                 }
@@ -256,6 +267,17 @@ enum Delivery {
 }
 
 impl State {
+    /// Writes a message of another node to a node, or holds it until the node knows its name.
+    fn pass_on(&mut self, node: &str, line: Vec<u8>) -> Delivery {
+        let Some((lines, bytes)) = self.held.get_mut(node) else { return self.deliver(node, line, true) };
+        // A node that stays down makes no other node a flooder.
+        if lines.len() < WAITING_MAX / 2 && *bytes < WAITING_BYTES_MAX / 2 {
+            *bytes += line.len();
+            lines.push(line);
+        }
+        Delivery::Done
+    }
+
     /// Writes a message to a node. One that is not `ready` gets only messages that are `early`.
     fn deliver(&mut self, node: &str, line: Vec<u8>, early: bool) -> Delivery {
         let Some(Some(input)) = self.inputs.get(node) else { return Delivery::Down };
@@ -287,7 +309,7 @@ impl State {
             self.delayed_bytes -= message.line.len();
             if self.links.passes(&message.src, &message.dest) {
                 // A message to a node that is down or does not read is lost.
-                self.deliver(&message.dest, message.line, false);
+                self.pass_on(&message.dest, message.line);
             }
         }
     }

@@ -1,24 +1,20 @@
-//! Reads what a node prints: messages on standard output, and its log on standard error.
+//! Reads the messages that a node prints on standard output.
 
 use crate::{complaint::ComplaintKind, network::Network};
 use std::{
-    fs::File,
-    io::{BufRead, Write},
-    path::PathBuf,
+    io::BufRead,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
 };
 use tokio::{
-    io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader},
+    io::{AsyncBufReadExt, BufReader},
     process::ChildStdout,
 };
 
 /// Maximum length of a message, in bytes.
 const LINE_BYTES_MAX: usize = 16 << 20;
-/// Maximum size of a node's log, in bytes. The rest is dropped.
-const LOG_BYTES_MAX: u64 = 64 << 20;
 /// Read buffer size in bytes.
 const BUFFER_BYTES: usize = 1 << 16;
 
@@ -57,21 +53,5 @@ pub(crate) async fn carry_lines(
             line.clear();
         }
         too_long &= !is_whole;
-    }
-}
-
-/// Appends what a process prints to its log.
-pub(crate) async fn write_log(mut errors: impl AsyncRead + Unpin, path: PathBuf) {
-    let mut log = File::options().create(true).append(true).open(&path).ok();
-    let mut size = log.as_ref().and_then(|log| log.metadata().ok()).map_or(0, |metadata| metadata.len());
-    let mut buffer = vec![0; BUFFER_BYTES];
-    while let Ok(read @ 1..) = errors.read(&mut buffer).await {
-        // The pipe is read to its end in any case, because a node that cannot write its log would hang.
-        let Some(log) = log.as_mut().filter(|_| size < LOG_BYTES_MAX) else { continue };
-        size += read as u64;
-        let written = log.write_all(&buffer[..read]);
-        if written.is_ok() && size >= LOG_BYTES_MAX {
-            let _ = log.write_all(b"\n--- the log is full; the rest is dropped\n");
-        }
     }
 }

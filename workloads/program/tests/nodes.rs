@@ -1,4 +1,5 @@
 //! Runs small programs as nodes: the examples of the manual, and programs that break the protocol.
+#![expect(deprecated, reason = "the released way to do a run is tested here")]
 
 use checker::{AnomalyKind as Kind, History, Options, Verdict};
 use program::{Complaint, ComplaintKind, Conditions, Config, Fault, Mix, Outcome, WorkloadName};

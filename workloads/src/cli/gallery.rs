@@ -371,7 +371,11 @@ mod tests {
                 ["assay", "run"].into_iter().chain(bug.words()).chain(bug.control.args.iter().copied());
             let parsed = crate::cli::Cli::command().try_get_matches_from(words);
             assert!(parsed.is_ok(), "#{}: {}", bug.issue, parsed.unwrap_err());
-            assert!(crate::nemesis::FaultSet::parse(&row(bug, "", false).faults).is_ok(), "#{}", bug.issue);
+            assert!(
+                crate::cluster::faults::FaultSet::parse(&row(bug, "", false).faults, &[], |_| None).is_ok(),
+                "#{}",
+                bug.issue
+            );
             assert!(bug.time_limit() >= Duration::from_secs(5), "#{}", bug.issue);
         }
     }

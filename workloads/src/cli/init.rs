@@ -1,6 +1,7 @@
 //! `assay init`: writes a system file with a small example.
 
-use super::{Failure, print, words::quote};
+use super::{Failure, print};
+use crate::words::quote;
 use std::{
     fs::OpenOptions,
     io::Write,

@@ -1,16 +1,35 @@
 //! `assay list`: shows the available workloads, faults and clusters.
 
-use super::{Failure, Format, print, run::Profile};
+use super::{
+    Failure, Format, print,
+    run::{self, ClusterArg, Profile, Tested},
+};
 use crate::{
-    cluster::{Kind, netns},
-    nemesis::{Family, Fault},
+    cluster::{
+        Kind,
+        faults::{Family, Fault, FaultSet},
+        netns,
+    },
     scenario::{Scenario, WorkloadName},
 };
 use serde_json::{Map, Value, json};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 /// Arguments of `assay list`.
 #[derive(Debug, clap::Args)]
 pub(super) struct ListArgs {
+    /// Show only the faults that the store of this system file gets here, and what would give it the others.
+    #[arg(long, value_name = "FILE")]
+    system_file: Option<PathBuf>,
+    /// Number of its nodes [default: as in the file].
+    #[arg(long, value_name = "N", requires = "system_file")]
+    nodes: Option<usize>,
+    /// Its kind of cluster, as in `assay run`.
+    #[arg(long, value_enum, value_name = "KIND", default_value = "auto", requires = "system_file")]
+    cluster: ClusterArg,
     /// Output format.
     #[arg(long, value_enum, default_value_t)]
     format: Format,
@@ -38,14 +57,10 @@ impl Item {
 }
 
 pub(super) fn list(args: &ListArgs) -> Result<u8, Failure> {
-    let sections = [
-        ("workloads", workloads()),
-        ("program-workloads", program_workloads()),
-        ("faults", faults()),
-        ("clusters", clusters()),
-        ("scenarios", scenarios()),
-        ("profiles", profiles()),
-    ];
+    let sections = match &args.system_file {
+        Some(path) => of_store(path, args)?,
+        None => everything(),
+    };
     let text = match args.format {
         Format::Text => {
             sections.iter().map(|(title, items)| section(title, items)).collect::<Vec<_>>().join("\n")
@@ -59,6 +74,45 @@ pub(super) fn list(args: &ListArgs) -> Result<u8, Failure> {
     };
     print(&text)?;
     Ok(0)
+}
+
+fn everything() -> Vec<(&'static str, Vec<Item>)> {
+    vec![
+        ("workloads", workloads()),
+        ("program-workloads", program_workloads()),
+        ("faults", faults()),
+        ("clusters", clusters()),
+        ("scenarios", scenarios()),
+        ("profiles", profiles()),
+    ]
+}
+
+/// The faults that a store gets, by family, and the others, by reason.
+fn of_store(path: &Path, args: &ListArgs) -> Result<Vec<(&'static str, Vec<Item>)>, Failure> {
+    let tested = Tested::Protocol(run::system(path, &[], args.cluster, args.nodes, &mut Vec::new())?);
+    let (met, mut left_out) = tested.possible(tested.parse_faults("*").expect("`*` is known"));
+    left_out.extend(met.iter().filter_map(|fault| Some((fault, tested.too_small(fault)?))));
+    let possible: FaultSet = met.iter().filter(|fault| tested.too_small(*fault).is_none()).collect();
+    let item =
+        |name: &str, faults: Vec<String>| Item { about: faults.join(", "), faults, name: name.to_owned() };
+    let of_family = |family: Family| {
+        item(
+            family.name(),
+            possible.iter().filter(|fault| fault.family() == family).collect::<FaultSet>().names(),
+        )
+    };
+    let mut faults: Vec<Item> = possible.families().into_iter().map(of_family).collect();
+    faults.push(Item::new("all", format!("these {} faults", possible.iter().count())));
+    let mut by_reason = BTreeMap::<String, Vec<String>>::new();
+    for (fault, lack) in left_out {
+        by_reason.entry(lack.text).or_default().push(fault.to_string());
+    }
+    let missing = |(reason, faults): (String, Vec<String>)| Item {
+        name: faults.len().to_string(),
+        about: format!("{}: {reason}", faults.join(", ")),
+        faults,
+    };
+    Ok(vec![("faults", faults), ("left-out", by_reason.into_iter().map(missing).collect())])
 }
 
 fn section(title: &str, items: &[Item]) -> String {
@@ -90,7 +144,10 @@ fn faults() -> Vec<Item> {
                 .collect();
             Item {
                 faults: faults.clone(),
-                ..Item::new(family.name(), format!("{about}: {}", faults.join(", ")))
+                ..Item::new(
+                    family.name(),
+                    format!("{about}: {}", faults.join(", ")).trim_end_matches([':', ' ']),
+                )
             }
         })
         .collect()

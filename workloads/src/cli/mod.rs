@@ -7,7 +7,6 @@ mod bench;
 mod check;
 mod compare;
 mod containers;
-mod duration;
 mod failure;
 mod gallery;
 mod init;
@@ -28,11 +27,11 @@ mod shrink;
 mod sim;
 mod trial;
 mod validate;
-mod words;
 
 use crate::cluster::compose;
 use clap::{Parser, Subcommand, error::ErrorKind};
 use failure::{Failure, UNKNOWN, USAGE};
+use harness::duration;
 use levels::level;
 use output::{Format, colour, log, print};
 use std::{

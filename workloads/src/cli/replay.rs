@@ -1,19 +1,19 @@
 //! Reads from an earlier run's folder how it was started.
 
-use super::words::unquote;
 use crate::{
-    nemesis::PlanFile,
+    cluster::faults::PlanFile,
     report::{self, Results},
+    words::unquote,
 };
 use std::path::Path;
 
 /// Flags that are replaced by their meaning in the results.
 const SPELT_OUT: [&str; 2] = ["--scenario", "--profile"];
-/// Flags of runs whose faults follow from the seed, so that they have no plan.
+/// Flags of runs that had no plan file in earlier versions. Their faults follow from the seed.
 const OF_PROGRAMS: [&str; 3] = ["--program", "--system-file", "--compose-file"];
 
 /// Whether this was a run of a program, or of a store behind adapters.
-pub(super) fn is_of_program(results: &Results) -> bool {
+fn is_of_program(results: &Results) -> bool {
     unquote(&results.run.command).iter().any(|word| OF_PROGRAMS.contains(&word.as_str()))
 }
 

@@ -2,59 +2,39 @@
 
 mod args;
 mod baseline;
+mod faults;
 mod program;
 mod program_args;
 mod repeat;
 mod series;
+mod setting;
+mod tested;
 
-use super::{Failure, Format, colour, containers, log, out, output::tell_ci, print, replay::plan_file};
+use super::{Failure, Format, colour, containers, log, out, output::tell_ci, print};
 use crate::{
-    cluster::{Kind, System, Tuning, compose, netns},
-    report,
-    runner::{self, Config, RunError, Stop, Target},
+    cluster::{Kind, compose},
+    report::{self, Conclusion, Results},
+    runner::{self, RunError, Stop, Target},
     scenario::WorkloadName,
-    workload::TxnRevisions,
 };
-use args::{ClusterArg, TxnRewritesArg};
-pub(super) use args::{Profile, RunArgs};
-use repeat::{command, words};
+pub(super) use args::{ClusterArg, Profile, RunArgs};
+pub(super) use program_args::system;
+use setting::Run;
+pub(super) use setting::Setting;
 use std::{
     io::Write,
     path::{Path, PathBuf},
     time::{SystemTime, UNIX_EPOCH},
 };
-
-/// The cheapest cost that etcd accepts. Otherwise each change of a password would hold up all writes for tens of
-/// milliseconds, since etcd 3.4 hashes it while it applies the change.
-const BCRYPT_COST: u32 = 4;
-
-/// Selects the kind of cluster. If it needs namespaces, this process moves into them.
-fn kind(arg: ClusterArg, notes: &mut Vec<String>) -> Result<Kind, Failure> {
-    match arg {
-        ClusterArg::Local => return Ok(Kind::Local),
-        ClusterArg::Compose => return Ok(Kind::Compose),
-        ClusterArg::Auto => {
-            if let Err(why) = netns::available() {
-                notes.push(format!("the cluster is local, for netns is not to be had here: {why}"));
-                return Ok(Kind::Local);
-            }
-        }
-        ClusterArg::Netns => {}
-    }
-    netns::enter().map_err(|why| Failure::Usage(format!("--cluster netns: {why}")))?;
-    Ok(Kind::Netns)
-}
+pub(super) use tested::Tested;
 
 /// The kind of cluster for `auto`: netns if it works, and otherwise local. Must be called before any thread starts.
 pub(super) fn network(notes: &mut Vec<String>) -> Result<Kind, Failure> {
-    kind(ClusterArg::Auto, notes)
+    tested::kind(ClusterArg::Auto, notes)
 }
 
 pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
     args.bounds()?;
-    if let Some(file) = args.of_program.subject() {
-        return program::run(args, file, program);
-    }
     // The link `latest` will point to the new run.
     let mut args = args.clone();
     if let Some(path) = args.replay.as_ref().and_then(|path| path.canonicalize().ok()) {
@@ -62,29 +42,19 @@ pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
         args.replay = Some(path.strip_prefix(&folder).map(Path::to_owned).unwrap_or(path));
     }
     let args = &args;
-    // All argument errors must be reported before any files are created.
-    args.workloads()?;
-    let baseline = args.baseline()?;
-    let mut notes = Vec::new();
-    let target = if args.endpoints.is_empty() {
-        let system = args.system()?;
-        Target::Start { kind: kind(args.cluster, &mut notes)?, system, nodes: args.nodes() }
-    } else {
-        Target::Running {
-            members: args.access.members(&args.endpoints)?,
-            prefix: own_prefix(),
-            keep_keys: args.keep_keys,
-            may_compact: args.allow_compaction,
-        }
-    };
-    args.faults(&target, &mut Vec::new())?;
-    if let Target::Start { kind: Kind::Compose, system, nodes } = &target
+    let (baseline, mut notes) = (args.baseline()?, Vec::new());
+    let tested = Tested::of(args, &mut notes)?;
+    let (faults, _) = args.faults(&tested, &mut Vec::new())?;
+    if let Tested::Protocol(subject) = &tested {
+        program_args::isolate(subject, &faults)?;
+    }
+    if let Tested::Etcd(Target::Start { kind: Kind::Compose, system, nodes }, _) = &tested
         && !compose::inside()
     {
         let store = args.out.as_deref().unwrap_or(Path::new(out::STORE));
         return containers::front(system, *nodes, store, program);
     }
-    let setting = Setting { target, notes, baseline, program: containers::program(program) };
+    let setting = Setting { tested, notes, baseline, program: containers::program(program) };
     let seed = args.seed.unwrap_or_else(|| fresh_number() % 1_000_000_000);
     let outcome = match args.profile {
         None | Some(Profile::Smoke) => once(args, &setting, seed),
@@ -97,93 +67,65 @@ pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
     outcome
 }
 
-/// State shared by all runs of one command.
-pub(super) struct Setting {
-    target: Target,
-    notes: Vec<String>,
-    baseline: Option<(Vec<report::Results>, report::Tolerance)>,
-    program: String,
-}
-
-impl Setting {
-    /// The configuration of a run with these arguments. The folder `out` must exist.
-    pub(super) fn config(&self, args: &RunArgs, seed: u64, out: PathBuf) -> Result<Config, Failure> {
-        let mut target = self.target.clone();
-        if let (Target::Start { system: System::Assay { plant, .. }, .. }, Some(bug)) =
-            (&mut target, &args.plant)
-        {
-            *plant = Some(bug.clone());
-        }
-        let workloads = args.workloads()?;
-        let mut notes = self.notes.clone();
-        notes.extend(args.without_effect(&target));
-        let faults = args.faults(&target, &mut notes)?;
-        let mut left_out = Vec::new();
-        let txn_revisions = match workloads.contains(&WorkloadName::Kv) {
-            true => args.txn_revisions(&target, &mut left_out),
-            false => TxnRevisions::Any,
-        };
-        let txn_rewrites = args.txn_rewrites == Some(TxnRewritesArg::Any);
-        let replay = args.replay.as_deref().map(plan_file).transpose();
-        let replay = replay.map_err(|error| Failure::Usage(format!("--replay: {error}")))?;
-        let system = match &target {
-            Target::Start { system, .. } => Some(system),
-            Target::Running { .. } => None,
-        };
-        let mut tuning = Tuning { trace: args.trace, ..args.settings.tuning(seed, system, &mut notes) };
-        if args.auth {
-            tuning.bcrypt_cost = Some(BCRYPT_COST);
-        }
-        Ok(Config {
-            command: command(&self.program, &words(args, &target, seed)),
-            args: words(&args.in_full(), &target, seed),
-            faults_named: args.names_faults(),
-            overlap: args.overlap,
-            fault_time: args.fault_time,
-            replay,
-            tuning,
-            auth: args.auth,
-            target,
-            workloads,
-            faults,
-            txn_revisions,
-            txn_rewrites,
-            time_limit: args.time_limit(),
-            rate: args.rate(),
-            concurrency: args.concurrency,
-            deadline: args.deadline,
-            impatient: args.impatient,
-            seed,
-            out,
-            notes,
-            left_out,
-            baseline: self.baseline.clone(),
-            online: !args.no_online,
-            quiet: false,
-        })
-    }
-
-    /// The command that repeats the run or the series.
-    pub(super) fn command(&self, args: &RunArgs, seed: u64) -> String {
-        command(&self.program, &words(args, &self.target, seed))
-    }
-}
-
+/// Does the run, or one for each workload if the store takes one at a time.
 fn once(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, Failure> {
-    let workloads = args.workloads()?;
-    let name = if let Some(scenario) = args.scenario {
-        scenario.name.to_string()
-    } else if workloads == WorkloadName::ALL.into() {
-        "all".to_string()
-    } else {
-        workloads.iter().map(|workload| workload.name()).collect::<Vec<_>>().join("+")
-    };
-    let dir = out::make(args.out.as_deref(), &name)?;
+    // All runs are checked before any folder is created.
+    let mut runs = Vec::new();
+    for one in setting.each(args)? {
+        runs.push((folder_name(&one, &setting.tested)?, setting.run(&one, seed, PathBuf::new())?));
+    }
+    let top = args.out.as_deref().filter(|_| runs.len() > 1);
+    let (are_several, mut all, mut verdicts) = (runs.len() > 1, Results::default(), Vec::new());
     log();
-    let results = with_runtime(async |stop| carry_out(setting.config(args, seed, dir.clone())?, stop).await)?;
-    tell_ci(&report::summary(&results));
-    print_results(args.format, &results, &dir)?;
-    Ok(results.verdict.exit_code())
+    with_runtime(async |stop| {
+        for (name, mut run) in runs {
+            if stop.is_stopped() {
+                verdicts.push((name, Conclusion::Unknown));
+                continue;
+            }
+            let dir = out::make(top.map(|top| top.join(&name)).as_deref().or(args.out.as_deref()), &name)?;
+            run.spec.out.clone_from(&dir);
+            let results = carry_out(run, stop.clone()).await?;
+            tell_ci(&report::summary(&results));
+            print_results(args.format, &results, &dir)?;
+            verdicts.push((name, results.verdict));
+            if let Some(top) = top {
+                add(&mut all, results);
+                std::fs::write(top.join(report::JUNIT), report::junit(&all).map_err(std::io::Error::other)?)?;
+            }
+        }
+        Ok(())
+    })?;
+    if are_several {
+        let all: Vec<String> = verdicts.iter().map(|(name, verdict)| format!("{name} {verdict}")).collect();
+        let _ = writeln!(std::io::stderr(), "\nall workloads: {}", all.join(", "));
+    }
+    Ok(verdicts.into_iter().map(|(_, verdict)| verdict).max().unwrap_or(Conclusion::Unknown).exit_code())
+}
+
+/// Adds a run to the results of several, as far as `junit.xml` shows them.
+fn add(all: &mut Results, run: Results) {
+    let duration_s = all.run.duration_s + run.run.duration_s;
+    all.run = report::Run { duration_s, ..run.run };
+    all.verdict = all.verdict.max(run.verdict);
+    all.workloads.extend(run.workloads);
+    all.checks.extend(run.checks);
+    all.doubts.extend(run.doubts);
+    all.reasons.extend(run.reasons);
+    all.faults.extend(run.faults);
+}
+
+/// The name of a run's folder below `store`.
+fn folder_name(args: &RunArgs, tested: &Tested) -> Result<String, Failure> {
+    if let Tested::Protocol(_) = tested {
+        return Ok(args.workload.clone());
+    }
+    let workloads = args.workloads()?;
+    Ok(match args.scenario {
+        Some(scenario) => scenario.name.to_string(),
+        None if workloads == WorkloadName::ALL.into() => "all".to_string(),
+        None => workloads.iter().map(|workload| workload.name()).collect::<Vec<_>>().join("+"),
+    })
 }
 
 /// Prints the results of the run in the folder `dir`.
@@ -215,13 +157,13 @@ pub(super) fn with_runtime<T>(work: impl AsyncFnOnce(Stop) -> Result<T, Failure>
 }
 
 /// Executes one run.
-pub(super) async fn carry_out(config: Config, stop: Stop) -> Result<report::Results, Failure> {
-    let dir = config.out.clone();
-    let _ = writeln!(std::io::stderr(), "seed {}, results in {}", config.seed, dir.display());
-    runner::run(config, stop).await.map_err(|error| match error {
+async fn carry_out(Run { store, spec }: Run, stop: Stop) -> Result<report::Results, Failure> {
+    let dir = spec.out.clone();
+    let _ = writeln!(std::io::stderr(), "seed {}, results in {}", spec.seed, dir.display());
+    runner::run_store(store, spec, stop).await.map_err(|error| match error {
         RunError::Usage(text) => {
-            // Nothing was run, so the empty folders are removed.
-            let _ = std::fs::remove_dir_all(dir.join("nodes"));
+            // Only empty folders are removed. The log of a server that did not start tells why.
+            let _ = std::fs::remove_dir(dir.join("nodes"));
             let _ = std::fs::remove_dir(&dir);
             Failure::Usage(text)
         }

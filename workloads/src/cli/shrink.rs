@@ -10,7 +10,7 @@ use super::{
     trial::{self, Trial},
 };
 use crate::{
-    nemesis::{PlanFile, PlanLine},
+    cluster::faults::{PlanFile, PlanLine},
     report::{self, Conclusion, Results, WorkloadResult},
 };
 use std::{
@@ -47,8 +47,6 @@ pub(super) struct ShrinkArgs {
 struct Candidate {
     workloads: Vec<String>,
     lines: Vec<PlanLine>,
-    /// Kinds of faults of a program, whose times follow from the seed; `None` for other runs.
-    kinds: Option<Vec<String>>,
     time: Duration,
     rate: u64,
     processes: u64,
@@ -65,20 +63,28 @@ pub(super) fn shrink(args: &ShrinkArgs) -> Result<u8, Failure> {
             results.verdict
         )));
     }
-    let file = replay::plan_file(&args.dir).map_err(Failure::Usage)?;
+    let folder = args.dir.join("shrink");
+    match fs::remove_dir_all(&folder) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
+        Ok(()) | Err(_) => {}
+    }
+    let mut file = replay::plan_file(&args.dir).map_err(Failure::Usage)?;
+    if file.lines.is_empty() && !results.faults.is_empty() {
+        // An earlier version wrote no plan, so the run is repeated to get one.
+        let (words, again) = (["--replay".to_owned(), args.dir.display().to_string()], folder.join("0"));
+        let limit = Duration::from_secs_f64(results.run.time_limit_s) + trial::OVERHEAD;
+        trial::run(&words, &again, limit).map_err(Failure::Unknown)?;
+        file = PlanFile::read(&again).map_err(Failure::Unknown)?;
+    }
     let mut shrinker = Shrinker {
         args,
-        folder: args.dir.join("shrink"),
+        folder,
         header: file.header.args.clone(),
         kinds: kinds(&results),
         end: Instant::now() + args.budget,
         trials: 0,
         best: None,
     };
-    match fs::remove_dir_all(&shrinker.folder) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
-        Ok(()) | Err(_) => {}
-    }
     let whole = whole(&results, &file);
     let mut best = shrinker.start(&results, &whole)?;
     best = shrinker.fewer_faults(best)?;
@@ -94,10 +100,8 @@ fn without_links(path: &Path) -> PathBuf {
 }
 
 impl Candidate {
-    /// The names of the faults, or of their kinds.
     fn faults(&self) -> Vec<String> {
-        let planned = self.lines.iter().map(|line| line.planned.fault.to_string());
-        planned.chain(self.kinds.iter().flatten().cloned()).collect()
+        self.lines.iter().map(|line| line.planned.fault.to_string()).collect()
     }
 }
 
@@ -106,7 +110,6 @@ fn whole(results: &Results, file: &PlanFile) -> Candidate {
     Candidate {
         workloads: results.workloads.iter().map(|workload| workload.name.clone()).collect(),
         lines: file.lines.clone(),
-        kinds: replay::is_of_program(results).then(|| results.run.faults.clone()),
         time: Duration::from_secs_f64(results.run.time_limit_s),
         rate: results.run.rate_per_s,
         processes: results.run.concurrency as u64,
@@ -135,11 +138,14 @@ fn witness(results: &Results, kinds: &BTreeSet<String>) -> Option<usize> {
 fn alone(whole: &Candidate, results: &Results, workload: &WorkloadResult) -> Candidate {
     let phases = results.workloads.iter().map(|workload| workload.phase).max().unwrap_or(1);
     let phases = u32::try_from(phases.max(1)).unwrap_or(u32::MAX);
-    let lines = whole.lines.iter().filter(|line| line.phase == workload.phase);
+    let lines = whole.lines.iter().filter(|line| line.phase == workload.phase).cloned();
+    let first = |mut line: PlanLine| {
+        line.phase = 1;
+        line
+    };
     Candidate {
         workloads: vec![workload.name.clone()],
-        lines: lines.map(|line| PlanLine { phase: 1, ..line.clone() }).collect(),
-        kinds: whole.kinds.clone(),
+        lines: lines.map(first).collect(),
         time: whole.time / phases,
         rate: workload.rate_per_s.max(1),
         processes: whole.processes,
@@ -175,18 +181,9 @@ impl Shrinker<'_> {
 
     /// Removes faults as long as the run still fails.
     fn fewer_faults(&mut self, mut best: Candidate) -> Result<Candidate, Failure> {
-        let kinds = best.kinds.as_ref().map(|_| Vec::new());
-        let none = Candidate { lines: Vec::new(), kinds, ..best.clone() };
+        let none = Candidate { lines: Vec::new(), ..best.clone() };
         if none != best && self.fails(&none)? {
             return Ok(none);
-        }
-        for kind in best.kinds.clone().into_iter().flatten() {
-            let mut kinds = best.kinds.clone().unwrap_or_default();
-            kinds.retain(|other| *other != kind);
-            let candidate = Candidate { kinds: Some(kinds), ..best.clone() };
-            if candidate != none && self.fails(&candidate)? {
-                best = candidate;
-            }
         }
         let mut parts = 2;
         while best.lines.len() > 1 && !self.is_over() {
@@ -283,9 +280,6 @@ impl Shrinker<'_> {
         let mut words: Vec<String> = vec!["--replay".into(), plan.display().to_string()];
         let mut flag = |name: &str, value: String| words.extend([format!("--{name}"), value]);
         flag("workload", candidate.workloads.join(","));
-        if let Some(kinds) = &candidate.kinds {
-            flag("faults", if kinds.is_empty() { "none".to_owned() } else { kinds.join(",") });
-        }
         flag("time-limit", duration::format(candidate.time));
         flag("rate", candidate.rate.to_string());
         flag("concurrency", candidate.processes.to_string());
@@ -298,11 +292,10 @@ impl Shrinker<'_> {
     fn tell(&self, candidate: &Candidate, outcome: &Results, failed: bool) -> io::Result<()> {
         writeln!(
             io::stderr(),
-            "try {}: {} under {} {} for {}, {} per s by {} processes: {}",
+            "try {}: {} under {} faults for {}, {} per s by {} processes: {}",
             self.trials,
             candidate.workloads.join(","),
             candidate.faults().len(),
-            if candidate.kinds.is_some() { "kinds of faults" } else { "faults" },
             duration::format(candidate.time),
             candidate.rate,
             candidate.processes,
@@ -359,12 +352,12 @@ fn whole_seconds(time: Duration) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::nemesis::{Fault, Planned, Target};
 
     fn line(phase: usize, start_ms: u64) -> PlanLine {
-        let fault = Fault::Kill(Target::One);
-        let planned = Planned { number: 0, fault, start_ms, duration_ms: 500, choice: 1, view: None };
-        PlanLine { phase, planned, outcome: serde_json::Value::Null }
+        let line = serde_json::json!({
+            "phase": phase, "number": 0, "fault": "kill-one", "start_ms": start_ms, "duration_ms": 500, "choice": 1,
+        });
+        serde_json::from_value(line).unwrap()
     }
 
     fn workload(name: &str, phase: usize, rate_per_s: u64) -> WorkloadResult {
@@ -380,7 +373,6 @@ mod tests {
         let whole = Candidate {
             workloads: vec!["kv".into(), "set".into()],
             lines: vec![line(1, 5), line(2, 7), line(2, 9)],
-            kinds: None,
             time: Duration::from_secs(30),
             rate: 300,
             processes: 9,

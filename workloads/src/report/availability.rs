@@ -10,34 +10,10 @@ use checker::{
     History,
     history::{Operation, Outcome},
 };
+use harness::is_answer;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Error kinds that do not count as service. Every other kind, also those of workloads, is a response of the store.
-const NO_SERVICE: [&str; 20] = [
-    "refused",
-    "connect_timeout",
-    "not_sent",
-    "deadline",
-    "lost",
-    "too_many_requests",
-    "no_space",
-    "unavailable",
-    "no_leader",
-    "proposal_dropped",
-    "leader_changed",
-    "server_timeout",
-    "stopped",
-    "status",
-    "malformed",
-    "crash",
-    "abort",
-    "node_not_found",
-    "not_supported",
-    "malformed_request",
-];
-/// Prefix of the kinds of errors whose code Maelstrom's protocol does not define. They say nothing about the data.
-const UNDEFINED_CODE: &str = "code_";
 /// Service has recovered when at least this share of operations is served...
 const NORMAL: f64 = 0.9;
 /// ...over a window of this length, in ns.
@@ -202,10 +178,6 @@ impl Service {
         }
         None
     }
-}
-
-fn is_answer(error_kind: &str) -> bool {
-    !NO_SERVICE.contains(&error_kind) && !error_kind.starts_with(UNDEFINED_CODE)
 }
 
 fn served_at(operation: &Operation) -> Option<u64> {

@@ -50,6 +50,9 @@ impl Tally {
 
     /// Counts a completion that was recorded elsewhere.
     pub fn recorded(&self, event: &What) {
+        if matches!(event, What::Fail { error, .. } | What::Info { error, .. } if error.kind == "malformed") {
+            self.malformed.fetch_add(1, Relaxed);
+        }
         match event {
             What::Ok { .. } => self.ok.fetch_add(1, Relaxed),
             What::Fail { .. } => self.fail.fetch_add(1, Relaxed),

@@ -1,7 +1,11 @@
 //! Checks whether the members kept running.
 
 use crate::{
-    cluster::{Crash, is_panic},
+    cluster::{
+        Crash,
+        faults::{Family, FaultSet},
+        is_panic,
+    },
     report::{Anomaly, Check, Conclusion, cut},
 };
 
@@ -12,7 +16,8 @@ const REASON_CHARS: usize = 300;
 /// its log usually tells which one: servers stop if their state is inconsistent. A member killed by SIGKILL is no
 /// anomaly, because the kernel may have run out of memory. Neither is one whose disk is full, unless the run has filled the
 /// disks on purpose.
-pub(super) fn members_stay_up(crashes: &[Crash], fills_disks: bool) -> Check {
+pub(super) fn members_stay_up(crashes: &[Crash], faults: &FaultSet) -> Check {
+    let fills_disks = faults.families().contains(&Family::Disk);
     let mut check = Check { name: "members".into(), ..Check::default() };
     for Crash { node, status, log_tail } in crashes {
         if status.contains("SIGKILL") {
@@ -58,23 +63,30 @@ mod tests {
     fn long_reason_is_cut_in_the_sentence_only() {
         let log_tail = format!("fatal: {}", "frame ".repeat(500));
         let crash = Crash { node: "n1".into(), status: "exit status: 1".into(), log_tail: log_tail.clone() };
-        let Anomaly { sentence, text, .. } = members_stay_up(&[crash], false).anomalies.remove(0);
+        let Anomaly { sentence, text, .. } =
+            members_stay_up(&[crash], &FaultSet::default()).anomalies.remove(0);
         assert!(sentence.contains("fatal: frame") && sentence.len() < 2 * REASON_CHARS, "{sentence}");
         assert_eq!(text, log_tail);
     }
 
     #[test]
     fn crashed_member_is_an_anomaly() {
-        assert_eq!(members_stay_up(&[], false).verdict, Conclusion::Valid);
+        assert_eq!(members_stay_up(&[], &FaultSet::default()).verdict, Conclusion::Valid);
         let crash = Crash {
             node: "n2".into(),
             status: "signal: 6".into(),
             log_tail: "x\nthread panicked at y\nsplit brain\nz".into(),
         };
         let full = Crash { log_tail: "write: no space left on device".into(), ..crash.clone() };
-        assert_eq!(members_stay_up(std::slice::from_ref(&full), false).verdict, Conclusion::Unknown);
-        assert_eq!(members_stay_up(&[full], true).verdict, Conclusion::Anomaly);
-        let check = members_stay_up(&[crash], false);
+        assert_eq!(
+            members_stay_up(std::slice::from_ref(&full), &FaultSet::default()).verdict,
+            Conclusion::Unknown
+        );
+        assert_eq!(
+            members_stay_up(&[full], &["disk-full".parse().unwrap()].into_iter().collect()).verdict,
+            Conclusion::Anomaly
+        );
+        let check = members_stay_up(&[crash], &FaultSet::default());
         assert_eq!(check.verdict, Conclusion::Anomaly);
         let sentence = &check.anomalies[0].sentence;
         assert!(
@@ -83,6 +95,10 @@ mod tests {
         );
         let killed =
             Crash { node: "n2".into(), status: "signal: 9 (SIGKILL)".into(), log_tail: String::new() };
-        assert_eq!(members_stay_up(&[killed], false).verdict, Conclusion::Unknown, "nobody's fault");
+        assert_eq!(
+            members_stay_up(&[killed], &FaultSet::default()).verdict,
+            Conclusion::Unknown,
+            "nobody's fault"
+        );
     }
 }

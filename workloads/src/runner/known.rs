@@ -1,26 +1,48 @@
 //! The data that a run collects for its results.
 
-use super::phase::PhaseOutcome;
+use super::online::OnlineOutcome;
 use crate::{
-    cluster::Crash,
-    report::{Doubt, NodeResult},
+    generator::Rate,
+    report::{Check, Doubt, NodeResult, Tally},
 };
-use std::sync::{Arc, Mutex, PoisonError};
+use std::{
+    path::PathBuf,
+    sync::{Arc, Mutex, PoisonError},
+};
 
 /// State collected during a run. It is kept outside the run's task, so a panic does not lose it.
 #[derive(Default)]
-pub(super) struct Known {
+pub(crate) struct Known {
     pub(super) system: Option<String>,
     pub(super) nodes: Vec<NodeResult>,
-    pub(super) phases: Vec<PhaseOutcome>,
-    pub(super) crashes: Vec<Crash>,
+    pub(super) phases: Vec<(Vec<Part>, harness::Outcome)>,
+    /// Checks of the run as a whole.
+    pub(super) checks: Vec<Check>,
     pub(super) doubts: Vec<Doubt>,
     pub(super) usage: Option<String>,
     pub(super) yardstick_ms: Option<f64>,
     pub(super) notes: Vec<String>,
+    /// Whether some answers broke the protocol, so that the histories lack them.
+    pub(super) lacks_answers: bool,
+    /// Whether the store was made for another workload, and reads values that this one never wrote.
+    pub(super) is_foreign: bool,
 }
 
-pub(super) type SharedKnown = Arc<Mutex<Known>>;
+/// One workload in a phase.
+#[derive(Clone, Debug)]
+pub(super) struct Part {
+    pub name: &'static str,
+    /// Whether its operations last for seconds by design.
+    pub lasts: bool,
+    /// Path of the history, relative to the run's folder.
+    pub history: PathBuf,
+    pub rate: Rate,
+    pub tally: Arc<Tally>,
+    /// Result of the online check, if there was one.
+    pub online: Option<OnlineOutcome>,
+}
+
+pub(crate) type SharedKnown = Arc<Mutex<Known>>;
 
 pub(super) fn lock(known: &SharedKnown) -> std::sync::MutexGuard<'_, Known> {
     known.lock().unwrap_or_else(PoisonError::into_inner)

@@ -1,41 +1,38 @@
-//! Runs: a cluster, load and faults on it, and a verdict.
+//! Runs: a store, load and faults on it, and a verdict.
 //!
 //! ```text
-//! start the cluster
-//! each phase:  base revision -> load beside faults -> heal -> wait for agreement -> final reads -> observe
-//! stop the cluster -> check every history -> results and report
+//! start the store
+//! each phase:  the loop of the crate `harness`
+//! stop the store -> check every history -> results and report
 //! ```
 //!
 //! Every failure on the way, including a panic, becomes a doubt in the results. The verdict is then at best `unknown`,
 //! and everything recorded so far is kept and reported.
 
-mod config;
+mod compat;
 mod crashes;
-mod guest;
-mod handover;
-mod job;
+mod etcd;
 mod judge;
 mod known;
-mod load;
-mod member;
 mod online;
-mod permissions;
 mod phase;
-mod program;
-mod roles;
+mod protocol;
 mod run;
-mod settle;
+mod spec;
 mod stop;
-mod users;
+mod store;
 mod verdict;
 mod writes;
 mod yardstick;
 
-pub use config::{Config, Target};
-pub use guest::remove_keys;
+#[expect(deprecated, reason = "released names")]
+pub use compat::{Config, ProgramRun, run, run_program};
+pub(crate) use etcd::EtcdStore;
+pub use etcd::{Member, Target, remove_keys, settle};
 pub use judge::{conclude, judge};
-pub use member::Member;
-pub use program::{ProgramRun, run_program};
-pub use run::{RunError, run};
-pub use settle::settle;
+pub(crate) use protocol::ProtocolStore;
+pub use run::RunError;
+pub(crate) use run::{plans, run_store};
+pub(crate) use spec::RunSpec;
 pub use stop::Stop;
+pub(crate) use store::Store;

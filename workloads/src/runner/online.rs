@@ -2,13 +2,15 @@
 //!
 //! It never slows down the load. If it falls behind, it ends, and only the check of the complete history decides.
 
-use super::stop::Stop;
 use crate::{
     recorder::Recorder,
     report::{Anomaly, Check, Conclusion},
-    scenario::WorkloadName,
 };
-use checker::{Cancel, Options, online::OnlineProgress};
+use checker::{
+    Cancel, Options,
+    online::{self, OnlineProgress},
+};
+use harness::Flag;
 use std::{
     io,
     sync::{Arc, mpsc},
@@ -47,16 +49,15 @@ pub(super) struct OnlineOutcome {
 }
 
 impl Online {
-    /// Starts to check what `recorder` records. `base` is the store's revision at the start. Returns `None` if the
-    /// workload does not support online checks. At the first anomaly, `stop` is set.
+    /// Starts to check what `recorder` records. Returns `None` if `create` has no check for the
+    /// workload. At the first anomaly, `stop` is set.
     ///
     /// # Errors
     /// If no thread can be started.
     pub(super) fn begin(
-        workload: WorkloadName,
+        create: impl FnOnce(&Options) -> Option<(&'static str, Box<dyn online::Check>)>,
         recorder: &Arc<Recorder>,
-        base: i64,
-        stop: Stop,
+        stop: Flag,
     ) -> io::Result<Option<Online>> {
         let cancel = Cancel::default();
         let options = Options {
@@ -65,9 +66,7 @@ impl Online {
             cancel: cancel.clone(),
             ..Options::default()
         };
-        let Some(check) = workload.definition().online else { return Ok(None) };
-        let mut judge = (check.create)(&options, base);
-        let decided_by = check.decided_by;
+        let Some((decided_by, mut judge)) = create(&options) else { return Ok(None) };
         let (tap, events) = mpsc::sync_channel(EVENTS_MAX);
         let (is_running, running) = mpsc::channel();
         let check = move || {
@@ -76,7 +75,7 @@ impl Online {
             for event in events {
                 if let Some(sentence) = judge.event(&event) {
                     anomaly.get_or_insert(sentence);
-                    stop.stop();
+                    stop.cancel();
                     break;
                 }
             }
@@ -138,8 +137,14 @@ impl OnlineOutcome {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::scenario::WorkloadName;
     use checker::history::event::{Header, VERSION, What};
     use serde_json::{Value, json};
+
+    fn begin(workload: WorkloadName, recorder: &Arc<Recorder>, stop: Flag) -> io::Result<Option<Online>> {
+        let create = |options: &_| workload.definition().online.map(|check| ("", (check.create)(options, 1)));
+        Online::begin(create, recorder, stop)
+    }
 
     fn recorder(dir: &tempfile::TempDir) -> Arc<Recorder> {
         let header = Header {
@@ -165,9 +170,8 @@ mod tests {
     #[tokio::test]
     async fn load_stops_at_the_first_anomaly() {
         let dir = tempfile::tempdir().unwrap();
-        let (recorder, stop) = (recorder(&dir), Stop::default());
-        let online =
-            Online::begin(WorkloadName::Register, &recorder, 1, stop.clone()).unwrap().expect("a check");
+        let (recorder, stop) = (recorder(&dir), Flag::new());
+        let online = begin(WorkloadName::Register, &recorder, stop.clone()).unwrap().expect("a check");
         operation(&recorder, "write", json!(1), Value::Null, Some(2));
         operation(&recorder, "write", json!(2), Value::Null, Some(3));
         operation(
@@ -177,7 +181,7 @@ mod tests {
             json!({"value": 1, "mod_revision": 2, "version": 1}),
             Some(3),
         );
-        stop.stopped().await;
+        stop.cancelled().await;
         let check = online.end().check().expect("it found something");
         assert_eq!(check.verdict, Conclusion::Anomaly);
         let sentence = &check.anomalies[0].sentence;
@@ -187,14 +191,13 @@ mod tests {
     #[tokio::test]
     async fn a_lost_append_is_found_while_the_load_goes_on() {
         let dir = tempfile::tempdir().unwrap();
-        let (recorder, stop) = (recorder(&dir), Stop::default());
-        let online =
-            Online::begin(WorkloadName::Append, &recorder, 1, stop.clone()).unwrap().expect("a check");
+        let (recorder, stop) = (recorder(&dir), Flag::new());
+        let online = begin(WorkloadName::Append, &recorder, stop.clone()).unwrap().expect("a check");
         let append = json!([["append", "k", 1]]);
         operation(&recorder, "txn", append.clone(), append, Some(2));
         operation(&recorder, "txn", json!([["r", "k", null]]), json!([["r", "k", [1]]]), Some(2));
         operation(&recorder, "txn", json!([["r", "k", null]]), json!([["r", "k", []]]), Some(2));
-        stop.stopped().await;
+        stop.cancelled().await;
         let check = online.end().check().expect("it found something");
         assert_eq!((check.verdict, check.counts["decided"]), (Conclusion::Anomaly, 3));
         let sentence = &check.anomalies[0].sentence;
@@ -204,9 +207,8 @@ mod tests {
     #[test]
     fn online_check_reports_whether_it_covered_everything() {
         let dir = tempfile::tempdir().unwrap();
-        let (recorder, stop) = (recorder(&dir), Stop::default());
-        let online =
-            Online::begin(WorkloadName::Register, &recorder, 1, stop.clone()).unwrap().expect("a check");
+        let (recorder, stop) = (recorder(&dir), Flag::new());
+        let online = begin(WorkloadName::Register, &recorder, stop.clone()).unwrap().expect("a check");
         operation(&recorder, "write", json!(1), Value::Null, Some(2));
         operation(
             &recorder,
@@ -218,7 +220,7 @@ mod tests {
         let outcome = online.end();
         let check = outcome.check().expect("all was judged");
         assert_eq!(
-            (check.verdict, check.counts["decided"], stop.is_stopped()),
+            (check.verdict, check.counts["decided"], stop.is_cancelled()),
             (Conclusion::Valid, 2, false)
         );
         let slow = OnlineOutcome { followed: false, ..outcome.clone() };
@@ -226,6 +228,6 @@ mod tests {
         let seen = OnlineProgress { given_up: ["k".to_string()].into(), ..outcome.seen.clone() };
         let busy = OnlineOutcome { seen, ..outcome };
         assert!(busy.check().is_err_and(|why| why.contains("1 parts were too busy")));
-        assert!(Online::begin(WorkloadName::Bank, &recorder, 1, stop).unwrap().is_none());
+        assert!(begin(WorkloadName::Bank, &recorder, stop).unwrap().is_none());
     }
 }

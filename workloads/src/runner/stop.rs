@@ -1,36 +1,34 @@
 //! Stopping a run by Ctrl-C, SIGTERM, or the end of its terminal.
 
-use std::sync::Arc;
-use tokio::{
-    signal::unix::{SignalKind, signal},
-    sync::watch,
-};
+use harness::Flag;
+use tokio::signal::unix::{SignalKind, signal};
 
 /// Stop flag of a run. All clones share the same flag.
-#[derive(Clone, Debug)]
-pub struct Stop(Arc<watch::Sender<u32>>);
-
-impl Default for Stop {
-    fn default() -> Stop {
-        Stop(Arc::new(watch::Sender::new(0)))
-    }
-}
+#[derive(Clone, Debug, Default)]
+pub struct Stop(Flag);
 
 impl Stop {
+    pub(super) fn of(flag: &Flag) -> Stop {
+        Stop(flag.clone())
+    }
+
+    pub(super) fn flag(&self) -> &Flag {
+        &self.0
+    }
+
     /// Sets the flag.
     pub fn stop(&self) {
-        self.0.send_modify(|times| *times += 1);
+        self.0.cancel();
     }
 
     /// Whether the flag is set.
     pub fn is_stopped(&self) -> bool {
-        *self.0.borrow() > 0
+        self.0.is_cancelled()
     }
 
     /// Waits until the flag is set.
     pub async fn stopped(&self) {
-        // The sender lives in `self`, so waiting cannot fail.
-        let _ = self.0.subscribe().wait_for(|times| *times > 0).await;
+        self.0.cancelled().await;
     }
 
     /// From now on, Ctrl-C, SIGTERM and SIGHUP set the flag instead of ending this process. `notice` is called with the number

@@ -1,80 +1,70 @@
-//! The verdict on a whole run, from its histories, faults and members.
+//! The verdict on a whole run. It is `valid` only if all of these hold, whatever the store:
+//!
+//! 1. Every planned fault was observed to take effect under load, and so was its end.
+//! 2. Every node served requests before and after the faults, and the store served enough of the load.
+//! 3. After healing a write succeeded, and every node read back everything that was written.
+//! 4. Every answer followed the protocol, and every check of every history passed.
+//! 5. No node ended by itself.
 
 use super::{
-    config::{Config, Target},
-    crashes::members_stay_up,
-    handover,
     judge::{CHECK_LIMIT, judge_guarded},
-    known::Known,
+    known::{Known, Part},
     online::OnlineOutcome,
-    permissions,
-    phase::{Part, PhaseOutcome},
+    spec::RunSpec,
+    store::Store,
     writes,
 };
 use crate::{
-    cluster::System,
-    nemesis::Family,
+    cluster::faults::{self, Family, Fault, FaultSet},
     report::{self, Conclusion, Doubt, DoubtKind, FaultResult, Results, Service, WorkloadResult},
-    scenario::WorkloadName,
 };
 use checker::History;
+use harness::{Gap, GapKind, Sent};
 use std::path::Path;
 
 /// Checks every history, and adds all doubts.
 pub(super) fn judge_all(
-    config: &Config,
+    store: &dyn Store,
+    spec: &RunSpec,
     known: Known,
     cancel: &checker::Cancel,
     stopped: bool,
     results: &mut Results,
 ) {
-    known.doubts.into_iter().for_each(|doubt| results.doubt(doubt));
-    if !stopped {
-        report_faults_without_effect(config, &known.phases, results);
+    // These explain a history with few answers, so they come first.
+    known.doubts.iter().for_each(|doubt| results.doubt(doubt.clone()));
+    if !stopped && !known.phases.is_empty() {
+        report_faults_without_effect(spec, &known, results);
     }
-    if config.auth {
-        report_users(&known.phases, results);
-    }
-    let (mut possible, phases) = (0, known.phases.len());
-    for (index, phase) in known.phases.into_iter().enumerate() {
+    let mut possible = 0;
+    for (number, (parts, outcome)) in (1..).zip(&known.phases) {
         let (mut service, mut faults, mut not_begun) = (Service::default(), Vec::new(), 0);
-        for (n, part) in phase.parts.iter().enumerate() {
+        for (at, part) in parts.iter().enumerate() {
+            let sent = outcome.sent.get(at).copied().flatten();
             let mut workload = WorkloadResult {
-                name: part.workload.name().into(),
-                phase: index + 1,
+                name: part.name.into(),
+                phase: number,
                 history: part.history.clone(),
                 rate_per_s: part.rate.per_s(),
-                not_begun: part.outcome.map_or(0, |outcome| outcome.due - outcome.invoked),
+                not_begun: sent.map_or(0, |sent| sent.due - sent.invoked),
                 verdict: Conclusion::Unknown,
                 ..WorkloadResult::default()
             };
-            match History::load(&config.out.join(&part.history)) {
+            match History::load(&spec.out.join(&part.history)) {
                 Ok(history) => {
                     report::measure(&history, &mut workload);
                     // Long operations are limited by the number of processes, so due operations that could not start
                     // are no outage.
-                    let begun = part.outcome.map_or(0, |outcome| outcome.invoked);
-                    match part.workload.lasts() {
-                        true => service.add(&history, per_s(begun, config, phases)),
-                        false => {
-                            service.add(&history, workload.rate_per_s);
-                            not_begun += workload.not_begun;
-                        }
+                    service
+                        .add(&history, if part.lasts { sent.map_or(0, per_s) } else { workload.rate_per_s });
+                    not_begun += if part.lasts { 0 } else { workload.not_begun };
+                    if at == 0 {
+                        faults = report::faults(&history, number);
                     }
-                    if n == 0 {
-                        faults = report::faults(&history, index + 1);
-                    }
-                    if !stopped {
-                        let options = checker::Options {
-                            time_limit: CHECK_LIMIT,
-                            cancel: cancel.clone(),
-                            ..Default::default()
-                        };
-                        judge_guarded(&history, &options, &mut workload, &config.out, results);
-                        if let Some(missing) = writes::missing(&history) {
-                            let sentence = format!("{}: {missing}", workload.name);
-                            results.doubt(Doubt::new(DoubtKind::HardlyAnyWrite, sentence));
-                        }
+                    if !stopped && judge_history(&history, &known, cancel, &spec.out, &mut workload, results)
+                    {
+                        online(part, &mut workload, results);
+                        store.review(spec, &history, &faults, &mut workload, results);
                     }
                 }
                 Err(error) => results.doubt(Doubt::new(
@@ -82,77 +72,107 @@ pub(super) fn judge_all(
                     format!("{}: its history cannot be read: {error}", workload.name),
                 )),
             }
-            doubts_of(part, &workload, results);
-            online(part, &mut workload, results);
-            if config.txn_rewrites && part.workload == WorkloadName::Kv {
-                distrust(&mut workload);
-            }
-            let is_etcd = matches!(config.target, Target::Start { system: System::Etcd { .. }, .. });
-            if is_etcd && !config.faults_named && handover::leave_out(&mut workload, &faults) {
-                results.left_out.push(handover::LEFT_OUT.to_owned());
-            }
+            doubts_of(part, sent, &known, &mut workload, results);
             results.verdict = results.verdict.max(workload.verdict);
             let broken = workload.verdict == Conclusion::Anomaly;
             results.workloads.push(workload);
             if broken {
-                write_early(&config.out, results, &faults);
+                write_early(&spec.out, results, &faults);
             }
         }
         service.impacts(&mut faults);
         results.faults.extend(faults);
         results.availability = results.availability.plus(service.availability(not_begun));
         possible += service.possible(not_begun);
-        for Doubt { kind, sentence } in phase.doubts {
-            results.doubt(Doubt::new(kind, format!("phase {}: {sentence}", index + 1)));
-        }
+        outcome.gaps.iter().for_each(|gap| results.doubt(doubt_of(number, gap)));
     }
     if !stopped {
         report::too_little(results, possible).into_iter().for_each(|doubt| results.doubt(doubt));
     }
-    let stayed_up = members_stay_up(&known.crashes, config.faults.families().contains(&Family::Disk));
-    results.verdict = results.verdict.max(stayed_up.verdict);
-    results.checks.push(stayed_up);
+    for check in known.checks {
+        results.verdict = results.verdict.max(check.verdict);
+        results.checks.push(check);
+    }
     if results.workloads.is_empty() {
         results.doubt(Doubt::new(DoubtKind::NoStore, "no operation was done"));
     }
-    let problems = std::mem::take(&mut results.reasons);
-    results.reasons = verdict_reasons(results);
-    results.reasons.extend(problems);
+    // The first reason becomes the verdict's sentence: an anomaly, or else what kept the checks from deciding.
+    let (of_checks, at) = (verdict_reasons(results), results.reasons.len());
+    let at = if results.verdict == Conclusion::Anomaly { 0 } else { at };
+    results.reasons.splice(at..at, of_checks);
 }
 
-/// Adds the check of the members' permissions, and the number of changes of users.
-fn report_users(phases: &[PhaseOutcome], results: &mut Results) {
-    let check = permissions::check(phases.iter().map(|phase| phase.permissions.as_ref()));
-    results.verdict = results.verdict.max(check.verdict);
-    results.checks.push(check);
-    let changes: u64 = phases.iter().map(|phase| phase.changes).sum();
-    results.notes.push(format!("an administrator made {changes} changes of users and roles during the load"));
-}
-
-/// Operations per second during one of `phases` phases.
-fn per_s(operations: u64, config: &Config, phases: usize) -> u64 {
-    let seconds = config.time_limit.as_secs_f64() / phases.max(1) as f64;
-    (operations as f64 / seconds.max(1.0)) as u64
-}
-
-/// Tells which kinds of faults never took effect. That is a doubt if the user named them, or if no fault did.
-fn report_faults_without_effect(config: &Config, phases: &[PhaseOutcome], results: &mut Results) {
-    let Target::Start { .. } = config.target else { return };
-    let planned = config.families();
-    let proved = |family: &Family| phases.iter().any(|phase| phase.proved.contains(family));
-    let missing: Vec<String> =
-        planned.iter().filter(|family| !proved(family)).map(ToString::to_string).collect();
-    if missing.is_empty() {
-        return;
+/// Checks a history. Returns false if it is not worth it.
+fn judge_history(
+    history: &History,
+    known: &Known,
+    cancel: &checker::Cancel,
+    out: &Path,
+    workload: &mut WorkloadResult,
+    results: &mut Results,
+) -> bool {
+    let missing = writes::missing(history);
+    let is_judged = missing.is_none() || !known.is_foreign;
+    if is_judged {
+        let options =
+            checker::Options { time_limit: CHECK_LIMIT, cancel: cancel.clone(), ..Default::default() };
+        judge_guarded(history, &options, workload, out, results);
     }
-    let text = format!(
-        "no fault of the kind {} took effect; a longer --time-limit gives it more chances, and faults that compact the \
-         store need at least two workloads",
-        missing.join(", ")
-    );
-    match config.faults_named || missing.len() == planned.len() {
+    if let Some(missing) = missing {
+        let sentence =
+            format!("{}: {missing}{}", workload.name, if is_judged { "" } else { "; nothing was judged" });
+        results.doubt(Doubt::new(DoubtKind::HardlyAnyWrite, sentence));
+    }
+    is_judged
+}
+
+fn doubt_of(phase: usize, gap: &Gap) -> Doubt {
+    let kind = match gap.kind {
+        GapKind::FaultFailed => DoubtKind::FaultWithoutEffect,
+        GapKind::NotHealed => DoubtKind::NotHealed,
+        GapKind::NotServed => DoubtKind::HardlyServed,
+        GapKind::Unread(_) | GapKind::NotSettled => DoubtKind::NotSettled,
+        _ => DoubtKind::HarnessError,
+    };
+    Doubt::new(kind, format!("phase {phase}: {}", gap.sentence))
+}
+
+/// Operations per second that were really sent.
+fn per_s(sent: Sent) -> u64 {
+    (sent.invoked as f64 / sent.took.as_secs_f64().max(1.0)) as u64
+}
+
+/// Tells which faults never took effect. That is a doubt if the user named them, or if no fault did.
+fn report_faults_without_effect(spec: &RunSpec, known: &Known, results: &mut Results) {
+    let outcomes = || known.phases.iter().flat_map(|(_, phase)| &phase.faults.outcomes);
+    let with = |wanted: fn(&faults::Result) -> bool| -> FaultSet {
+        outcomes().filter(|outcome| wanted(&outcome.result)).map(|outcome| outcome.planned.fault).collect()
+    };
+    let proved = with(|result| matches!(result, faults::Result::Proved { .. }));
+    let mut report = |is_doubt: bool, text: String| match is_doubt {
         true => results.doubt(Doubt::new(DoubtKind::FaultWithoutEffect, text)),
         false => results.notes.push(text),
+    };
+    let planned = spec.faults_to_inject().into_iter().collect::<FaultSet>().families();
+    let missing: Vec<Family> = planned.difference(&proved.families()).copied().collect();
+    if !missing.is_empty() {
+        let names: Vec<&str> = missing.iter().map(|family| family.name()).collect();
+        let compacts = spec.faults.iter().any(|fault| fault.compacts() && missing.contains(&fault.family()));
+        let more =
+            if compacts { ", and faults that compact the store need at least two workloads" } else { "" };
+        let text = format!(
+            "no fault of the kind {} took effect; a longer --time-limit gives it more chances{more}",
+            names.join(", ")
+        );
+        let is_required = spec.required.families().iter().any(|family| missing.contains(family));
+        report(spec.faults_named || is_required || missing.len() == planned.len(), text);
+    }
+    let is_missed = |fault: &Fault| !proved.contains(*fault) && !missing.contains(&fault.family());
+    for fault in with(|result| *result == faults::Result::Skipped).iter().filter(is_missed) {
+        report(
+            spec.required.contains(fault),
+            format!("{fault} was planned, but found no free node or no suitable moment"),
+        );
     }
 }
 
@@ -165,24 +185,6 @@ pub(super) fn write_early(out: &Path, results: &Results, faults: &[FaultResult])
     early.doubt(Doubt::new(DoubtKind::HarnessError, sentence));
     if let Err(error) = report::write_all(out, &early) {
         tracing::warn!(%error, "the early report is not written");
-    }
-}
-
-/// Turns anomalies of a workload's history into doubts. The checks of `kv` assume that a created key was absent at the
-/// revision before. So if a transaction puts a key that it has just deleted, they may blame another write.
-fn distrust(workload: &mut WorkloadResult) {
-    for check in &mut workload.checks {
-        // Convergence compares members, and makes no such assumption.
-        if check.verdict == Conclusion::Anomaly && check.name != "convergence" {
-            check.verdict = Conclusion::Unknown;
-            let doubts = check.anomalies.drain(..).map(|anomaly| {
-                format!("perhaps {}, or a key that was put again: {}", anomaly.kind, anomaly.sentence)
-            });
-            check.reasons.extend(doubts);
-        }
-    }
-    if workload.verdict == Conclusion::Anomaly {
-        workload.verdict = workload.checks.iter().map(|check| check.verdict).max().unwrap_or_default();
     }
 }
 
@@ -201,14 +203,23 @@ fn online(part: &Part, workload: &mut WorkloadResult, results: &mut Results) {
     }
 }
 
-fn doubts_of(part: &Part, workload: &WorkloadResult, results: &mut Results) {
-    if part.outcome.is_none() {
+fn doubts_of(
+    part: &Part,
+    sent: Option<Sent>,
+    known: &Known,
+    workload: &mut WorkloadResult,
+    results: &mut Results,
+) {
+    if sent.is_none() {
         let sentence = format!("{}: the load did not come to its end", workload.name);
         results.doubt(Doubt::new(DoubtKind::HarnessError, sentence));
     }
     let malformed = part.tally.malformed();
-    if malformed > 0 {
-        let sentence = format!("{}: {malformed} answers break the contract of etcd's API", workload.name);
+    if known.lacks_answers {
+        workload.verdict = workload.verdict.max(Conclusion::Unknown);
+    } else if malformed > 0 {
+        let sentence =
+            format!("{}: {malformed} answers break the contract of the store's API", workload.name);
         results.doubt(Doubt::new(DoubtKind::MalformedAnswers, sentence));
     }
 }
@@ -233,28 +244,6 @@ pub(super) fn verdict_reasons(results: &Results) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::report::{Anomaly, Check};
-
-    #[test]
-    fn distrusted_checks_find_no_anomaly() {
-        let check = |name: &str| Check {
-            name: name.into(),
-            verdict: Conclusion::Anomaly,
-            anomalies: vec![Anomaly { kind: "stale-read".into(), ..Anomaly::default() }],
-            ..Check::default()
-        };
-        let result = |checks: Vec<Check>| {
-            let mut result =
-                WorkloadResult { verdict: Conclusion::Anomaly, checks, ..WorkloadResult::default() };
-            distrust(&mut result);
-            result
-        };
-        let doubted = result(vec![check("linearizable")]);
-        assert_eq!(doubted.verdict, Conclusion::Unknown);
-        assert!(
-            doubted.checks[0].anomalies.is_empty() && doubted.checks[0].reasons[0].contains("stale-read")
-        );
-        assert_eq!(result(vec![check("linearizable"), check("convergence")]).verdict, Conclusion::Anomaly);
-    }
 
     #[test]
     fn reasons_name_the_check_and_the_anomaly() {

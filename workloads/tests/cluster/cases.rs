@@ -1,4 +1,5 @@
 //! Test cases that need no namespaces, and those shared with the cases that do.
+#![expect(deprecated, reason = "the released names of the nemesis are tested here")]
 
 use crate::setup::{Bench, runtime, spec};
 use checker::history::event::What;

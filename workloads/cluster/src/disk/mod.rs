@@ -83,7 +83,11 @@ impl Disk {
             .map(drop)
     }
 
-    pub(crate) async fn sync(&self) -> Result<(), ClusterError> {
+    /// Makes everything durable that was written so far.
+    ///
+    /// # Errors
+    /// If `sync` fails.
+    pub async fn sync(&self) -> Result<(), ClusterError> {
         run(Command::new("sync").arg("-f").arg(&self.mount), "").await.map(drop)
     }
 

@@ -86,11 +86,21 @@ pub struct Limits {
     pub stop: Duration,
     /// Whether a server is killed after `stop`, as an init system does. Otherwise the fault fails.
     pub kills_after_stop: bool,
+    /// Whether healing starts a crashed server again. Data that it loses then counts as an anomaly.
+    pub restarts_crashed: bool,
 }
 
 impl Default for Limits {
     fn default() -> Limits {
-        Limits { start: Duration::from_secs(15), stop: Duration::from_secs(10), kills_after_stop: false }
+        let (start, stop) = (Duration::from_secs(15), Duration::from_secs(10));
+        Limits { start, stop, kills_after_stop: false, restarts_crashed: true }
+    }
+}
+
+impl Limits {
+    /// For a store that has promised neither to end on SIGTERM nor to survive a crash.
+    pub fn of_any_store(start: Duration) -> Limits {
+        Limits { start, kills_after_stop: true, restarts_crashed: false, ..Limits::default() }
     }
 }
 

@@ -7,6 +7,7 @@ use crate::{
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::Range,
     sync::{Arc, Mutex as StdMutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -57,6 +58,7 @@ pub struct Testbed {
     /// Additional machine uptime that the node's next process sees.
     pub(super) uptimes: StdMutex<BTreeMap<NodeIndex, Duration>>,
     cuts: Mutex<Cuts>,
+    excused: StdMutex<Vec<(NodeIndex, Range<u64>)>>,
 }
 
 impl Testbed {
@@ -64,8 +66,8 @@ impl Testbed {
     pub fn new(layout: Layout, database: Arc<dyn Database>) -> Testbed {
         let Layout { hosts, nodes, servers, members, clocks } = layout;
         let servers = servers.into_iter().map(Mutex::new).collect();
-        let (uptimes, cuts) = (StdMutex::default(), Mutex::default());
-        Testbed { nodes, members, servers, database, hosts, has_clocks: clocks, uptimes, cuts }
+        let (uptimes, cuts, excused) = Default::default();
+        Testbed { nodes, members, servers, database, hosts, has_clocks: clocks, uptimes, cuts, excused }
     }
 
     pub fn nodes(&self) -> &[Node] {
@@ -101,7 +103,10 @@ impl Testbed {
     /// # Errors
     /// If the program cannot be run. If it starts and then ends, [`Testbed::state`] shows it.
     pub async fn start_node(&self, index: NodeIndex) -> Result<u32, ClusterError> {
-        let node = self.node(index);
+        let (node, written) = (self.node(index), self.log_bytes(index));
+        for (_, bytes) in lock(&self.excused).iter_mut().filter(|(of, _)| *of == index) {
+            bytes.end = bytes.end.min(written);
+        }
         self.servers[index.0].lock().await.start(node, &|| self.launch(node), self.hosts()).await
     }
 
@@ -137,6 +142,15 @@ impl Testbed {
         log_tail(&self.node(index).log)
     }
 
+    fn log_bytes(&self, index: NodeIndex) -> u64 {
+        std::fs::metadata(&self.node(index).log).map_or(0, |metadata| metadata.len())
+    }
+
+    /// The parts of a node's log, in bytes, from the times when a fault was meant to end its server.
+    pub fn excused(&self, index: NodeIndex) -> Vec<Range<u64>> {
+        lock(&self.excused).iter().filter(|(of, _)| *of == index).map(|(_, bytes)| bytes.clone()).collect()
+    }
+
     /// Every server that has ended by itself since the start, even if it was started again.
     pub async fn crashes(&self) -> Vec<Crash> {
         let mut all = Vec::new();
@@ -160,7 +174,11 @@ impl Testbed {
             }
             outcome = outcome.and(self.unlimit_memory(index).await);
             outcome = outcome.and(self.resume(index).await.map(drop));
-            outcome = outcome.and(self.start_node(index).await.map(drop));
+            if self.database.limits().restarts_crashed
+                || !matches!(self.state(index).await, ProcessState::Exited { .. })
+            {
+                outcome = outcome.and(self.start_node(index).await.map(drop));
+            }
         }
         outcome
     }
@@ -193,6 +211,7 @@ impl Testbed {
     }
 
     pub(crate) async fn expect_end(&self, index: NodeIndex) {
+        lock(&self.excused).push((index, self.log_bytes(index)..u64::MAX));
         self.servers[index.0].lock().await.expect_end();
     }
 

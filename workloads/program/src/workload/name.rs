@@ -72,8 +72,7 @@ impl WorkloadName {
     }
 
     /// Starts the check during the load, if the workload has one at the level of `options`. The text names its method.
-    #[cfg_attr(not(test), expect(dead_code))]
-    pub(crate) fn online(self, options: &Options) -> Option<(&'static str, Box<dyn Check>)> {
+    pub fn online(self, options: &Options) -> Option<(&'static str, Box<dyn Check>)> {
         let is_strict = options.model.is_none_or(|level| level == STRONGEST);
         match self.judged_as() {
             "register" => {

@@ -5,9 +5,10 @@ use super::{
     target::Target,
 };
 use crate::{
-    cli::{duration, words::Words},
+    cli::duration,
     cluster::System,
     load::{Load, Workload},
+    words::Words,
 };
 use clap::{Parser, ValueEnum};
 use std::collections::BTreeMap;

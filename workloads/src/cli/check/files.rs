@@ -1,6 +1,6 @@
 //! Finds histories in files and folders.
 
-use crate::{nemesis::PlanFile, report};
+use crate::{cluster::faults::PlanFile, report};
 use checker::history::import::file;
 use std::{
     fs, io,

@@ -5,7 +5,6 @@ use crate::{
     cli::{Failure, Format, access::AccessArgs, duration, settings::Settings},
     cluster::{SERVER_ARGV0, Spec, System, compose, etcd_dir},
     generator::Rate,
-    nemesis::{FaultSet, LeftOut},
     report,
     runner::Target,
     scenario::{Scenario, WorkloadName},
@@ -13,13 +12,10 @@ use crate::{
 };
 use clap::ValueEnum;
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     path::{Path, PathBuf},
     time::Duration,
 };
-
-/// Default faults.
-const DEFAULT_FAULTS: &str = "kill,pause,partition";
 
 /// Arguments of `assay run`.
 #[derive(Clone, Debug, PartialEq, clap::Args)]
@@ -34,6 +30,9 @@ pub(in crate::cli) struct RunArgs {
     /// Folder with etcd's programs; needed for --system etcd.
     #[arg(long, value_name = "PATH")]
     pub(super) etcd_bin: Option<PathBuf>,
+    /// Begin with this older program, of etcd or of Assay as in --system, and upgrade the members one by one under load.
+    #[arg(long, value_name = "PATH", conflicts_with = "endpoints")]
+    pub(super) upgrade_from: Option<PathBuf>,
     /// Number of nodes [default: 3, or as in the --system-file].
     #[arg(long, alias = "node-count", value_name = "N")]
     pub(super) nodes: Option<usize>,
@@ -48,8 +47,8 @@ pub(in crate::cli) struct RunArgs {
     /// If any may, only crashes and differences between members count as anomalies of `kv`; default: none.
     #[arg(long, value_enum, value_name = "WHICH")]
     pub(super) txn_rewrites: Option<TxnRewritesArg>,
-    /// Faults, separated by commas, or `all` that the cluster supports, or `none`; default: kill, pause and partition,
-    /// and none with --endpoints.
+    /// Faults and families, separated by commas; `all` that the store can have, or `none`. `assay list` shows them. Default:
+    /// kill, pause and partition; those of the --system-file; none for other stores.
     #[arg(long, alias = "nemesis", value_name = "NAMES")]
     pub(super) faults: Option<String>,
     /// Maximum number of simultaneous faults, which are always of different kinds.
@@ -58,7 +57,7 @@ pub(in crate::cli) struct RunArgs {
     /// Duration of each fault; default: random, within limits that depend on the length of the run.
     #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
     pub(super) fault_time: Option<Duration>,
-    /// Check only after the load. Otherwise, workloads that support it (register, kv, set) are also checked during the
+    /// Check only after the load. Otherwise, workloads that support it are also checked during the
     /// load, and end at the first anomaly.
     #[arg(long)]
     pub(super) no_online: bool,
@@ -80,15 +79,15 @@ pub(in crate::cli) struct RunArgs {
     /// Purpose of the run, which sets its duration, and whether there are several runs.
     #[arg(long, value_enum)]
     pub(super) profile: Option<Profile>,
-    /// Time under load: 60s, 2m, 1m30s; default: 25s, or as set by the profile.
+    /// Time under load, which goes on until the last fault has ended: 60s, 2m, 1m30s; default: 25s, or as set by the profile.
     #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
     pub(super) time_limit: Option<Duration>,
     /// Operations per second [default: 300].
     #[arg(long, value_name = "PER_S")]
     pub(super) rate: Option<Rate>,
-    /// Number of client processes per workload.
-    #[arg(long, alias = "clients", value_name = "N", default_value_t = 9)]
-    pub(super) concurrency: usize,
+    /// Number of client processes per workload [default: 9, or one for each node if there are more].
+    #[arg(long, alias = "clients", value_name = "N")]
+    pub(super) concurrency: Option<usize>,
     /// Timeout of an operation, after which its outcome counts as unknown.
     #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = duration::parse)]
     pub(super) deadline: Duration,
@@ -171,7 +170,7 @@ impl Profile {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum ClusterArg {
+pub(in crate::cli) enum ClusterArg {
     Auto,
     Netns,
     Local,
@@ -199,6 +198,28 @@ pub(super) enum SystemArg {
 impl RunArgs {
     pub(super) fn nodes(&self) -> usize {
         self.nodes.unwrap_or(3)
+    }
+
+    pub(super) fn concurrency(&self, nodes: usize) -> usize {
+        self.concurrency.unwrap_or(nodes.max(9))
+    }
+
+    /// The program that the nodes begin with, if they are upgraded.
+    pub(super) fn upgrade_from(&self) -> Result<Option<System>, Failure> {
+        let Some(path) = &self.upgrade_from else { return Ok(None) };
+        let usage = |text: String| Failure::Usage(format!("--upgrade-from: {text}"));
+        if self.cluster == ClusterArg::Compose {
+            return Err(usage(
+                "containers of --cluster compose keep their image; use netns or local".to_owned(),
+            ));
+        }
+        let path = std::path::absolute(path)?;
+        let old = match self.system {
+            SystemArg::Assay => System::Assay { program: path, plant: None },
+            SystemArg::Etcd => System::Etcd { dir: etcd_dir(&path) },
+        };
+        old.version().map_err(|error| usage(error.to_string()))?;
+        Ok(Some(old))
     }
 
     pub(super) fn rate(&self) -> Rate {
@@ -264,99 +285,6 @@ impl RunArgs {
         Ok(workloads)
     }
 
-    /// The faults that the target supports. Adds a note on the others.
-    pub(super) fn faults(&self, target: &Target, notes: &mut Vec<String>) -> Result<FaultSet, Failure> {
-        let parse = |names: &str| {
-            let refuse = |text: &str| Err(Failure::Usage(format!("--faults: {text}")));
-            let all: Vec<&str> = names.split(',').map(str::trim).filter(|name| !name.is_empty()).collect();
-            match all.as_slice() {
-                [] => return refuse("it names nothing; write `none` for a run without faults"),
-                several @ [_, _, ..] if several.contains(&"none") => {
-                    return refuse("`none` stands beside other faults; leave out one or the other");
-                }
-                _ => {}
-            }
-            FaultSet::parse(names)
-                .map_err(|error| Failure::Usage(format!("--faults: {error}; see `assay list`")))
-        };
-        let named = self.scenario.map(|scenario| scenario.faults).or(self.faults.as_deref());
-        match target {
-            Target::Start { kind, nodes, system } => {
-                let (faults, left_out) = parse(named.unwrap_or(DEFAULT_FAULTS))?.for_nodes(*nodes);
-                if let Some(least) = left_out.iter().map(|fault| fault.nodes_min()).min() {
-                    let names: Vec<String> = left_out.iter().map(ToString::to_string).collect();
-                    let nodes =
-                        if *nodes == 1 { "1 node is".to_owned() } else { format!("{nodes} nodes are") };
-                    let text = format!("{nodes} too few for {}", names.join(", "));
-                    if faults.is_empty() {
-                        return Err(Failure::Usage(format!("--faults: {text}; use --nodes {least}")));
-                    }
-                    notes.push(text);
-                }
-                if !faults.is_empty()
-                    && faults.without_compaction().is_empty()
-                    && self.workloads()?.len() == 1
-                {
-                    let names: Vec<String> = faults.iter().map(|fault| fault.to_string()).collect();
-                    return Err(Failure::Usage(format!(
-                        "--faults: {} compacts the store, and a workload that runs alone accounts for every revision; \
-                         name two, as in --workload kv,register",
-                        names.join(", ")
-                    )));
-                }
-                let (faults, left_out) = faults.for_cluster(*kind, system);
-                self.leave_out(&faults, &left_out, notes)?;
-                Ok(faults)
-            }
-            Target::Running { .. } => {
-                let faults = parse(named.unwrap_or("none"))?;
-                if faults.is_empty() {
-                    return Ok(faults);
-                }
-                let remedy = match (self.scenario, self.profile) {
-                    (Some(_), _) => "choose the workloads with --workload instead of --scenario",
-                    (None, Some(_)) if self.faults.is_none() => "leave --profile out",
-                    _ => "leave --faults out",
-                };
-                let text = format!("--endpoints: a store that was not started here gets no faults; {remedy}");
-                Err(Failure::Usage(text))
-            }
-        }
-    }
-
-    /// Adds a note on requested faults that the cluster does not support. Returns an error if such a fault was named
-    /// individually, or if no fault of its family is left.
-    fn leave_out(
-        &self,
-        possible: &FaultSet,
-        left_out: &[LeftOut],
-        notes: &mut Vec<String>,
-    ) -> Result<(), Failure> {
-        let mut by_reason: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-        for LeftOut { fault, lack } in left_out {
-            by_reason.entry(&lack.text).or_default().push(fault.to_string());
-        }
-        let texts: Vec<String> = by_reason
-            .iter()
-            .map(|(reason, faults)| format!("{} left out: {reason}", faults.join(", ")))
-            .collect();
-        let possible = possible.families();
-        let essential = |out: &&LeftOut| {
-            self.asks_for(&out.fault.to_string())
-                || (!self.asks_for_all() && !possible.contains(&out.fault.family()))
-        };
-        let essential: Vec<&LeftOut> = left_out.iter().filter(essential).collect();
-        if essential.is_empty() {
-            notes.extend(texts);
-            return Ok(());
-        }
-        let text = format!("--faults: {}", texts.join("; "));
-        match essential.iter().any(|out| !out.lack.of_machine) {
-            true => Err(Failure::Usage(text)),
-            false => Err(Failure::Unknown(text)),
-        }
-    }
-
     /// Notes on flags that this target ignores. clap accepts them: `requires` is waived if the required flag conflicts
     /// with another one that is present.
     pub(super) fn without_effect(&self, target: &Target) -> Option<String> {
@@ -381,20 +309,6 @@ impl RunArgs {
         let ignored: Vec<&str> =
             flags.into_iter().filter(|(_, given)| *given).map(|(flag, _)| flag).collect();
         (!ignored.is_empty()).then(|| format!("{} has no effect: {why}", ignored.join(", ")))
-    }
-
-    pub(super) fn asks_for_all(&self) -> bool {
-        self.asks_for("all")
-    }
-
-    /// Whether faults were named one by one.
-    pub(super) fn names_faults(&self) -> bool {
-        (self.scenario.is_some() || self.faults.is_some()) && !self.asks_for_all()
-    }
-
-    fn asks_for(&self, name: &str) -> bool {
-        let named = self.scenario.map(|scenario| scenario.faults).or(self.faults.as_deref());
-        named.is_some_and(|names| names.split(',').any(|other| other.trim() == name))
     }
 
     /// The same arguments as a single run, with scenario and profile replaced by their meaning.
@@ -490,14 +404,14 @@ impl RunArgs {
     pub(super) fn bounds(&self) -> Result<(), Failure> {
         let refuse = |text: String| Err(Failure::Usage(text));
         let nodes_max = match self.cluster {
-            ClusterArg::Compose => compose::NODES_MAX,
-            ClusterArg::Auto | ClusterArg::Netns | ClusterArg::Local => Spec::NODES_MAX,
+            ClusterArg::Compose if self.of_program.subject().is_none() => compose::NODES_MAX,
+            ClusterArg::Compose | ClusterArg::Auto | ClusterArg::Netns | ClusterArg::Local => Spec::NODES_MAX,
         };
         if !(1..=nodes_max).contains(&self.nodes()) {
             return refuse(format!("--nodes {}: such a cluster has 1 to {nodes_max} nodes", self.nodes()));
         }
-        if !(1..=1000).contains(&self.concurrency) {
-            return refuse(format!("--concurrency {}: choose 1 to 1000 processes", self.concurrency));
+        if let Some(processes) = self.concurrency.filter(|processes| !(1..=1000).contains(processes)) {
+            return refuse(format!("--concurrency {processes}: choose 1 to 1000 processes"));
         }
         if [self.deadline, self.time_limit(), self.impatient.unwrap_or(Duration::MAX)]
             .contains(&Duration::ZERO)
@@ -557,7 +471,7 @@ pub(super) mod tests {
             (RunArgs { system: SystemArg::Etcd, ..defaults() }, "--etcd-bin PATH"),
             (RunArgs { etcd_bin: Some("/x".into()), ..defaults() }, "--system etcd"),
             (RunArgs { nodes: Some(0), ..defaults() }, "1 to 99"),
-            (RunArgs { concurrency: 0, ..defaults() }, "1 to 1000"),
+            (RunArgs { concurrency: Some(0), ..defaults() }, "1 to 1000"),
             (RunArgs { time_limit: Some(Duration::ZERO), ..defaults() }, "longer than 0"),
         ] {
             let text = usage(args);

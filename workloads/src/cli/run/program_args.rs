@@ -1,24 +1,31 @@
 //! The flags of `assay run` for programs, system files and compose files.
 
-use crate::cli::{Failure, level};
-use program::System;
+use super::{args::ClusterArg, tested::kind};
+use crate::{
+    cli::{Failure, level},
+    cluster::{
+        Kind,
+        faults::{Fault, FaultSet},
+        netns,
+    },
+};
+use program::{Conditions, RunError, Subject, SystemFile};
 use std::path::{Path, PathBuf};
 
 /// Arguments for programs and system files only.
 #[derive(Clone, Debug, PartialEq, clap::Args)]
 #[command(group(clap::ArgGroup::new("subject").args(["program", "system_file", "compose_file"])))]
-pub(super) struct ProgramArgs {
+pub(in crate::cli) struct ProgramArgs {
     /// Test a program that speaks Maelstrom's protocol: messages as lines of JSON on standard input and output. Every
-    /// node runs it. --workload names some of the protocol's workloads, and --faults some of kill, kill-all, pause and
-    /// partition [default: none].
+    /// node runs it. --workload names some of the protocol's workloads.
     #[arg(long, alias = "bin", value_name = "FILE")]
     pub(super) program: Option<PathBuf>,
     /// Test a store of any kind: the TOML file says how its nodes start, and which adapter passes requests on to them.
-    /// `assay init` writes such a file. --workload and --faults are those of --program [default: as in the file].
+    /// `assay init` writes such a file. --workload is that of --program [default: as in the file].
     #[arg(long, value_name = "FILE", conflicts_with = "program")]
     pub(super) system_file: Option<PathBuf>,
     /// Test a store in a compose file, which stays as it is: it is started as a project of its own, and removed at the end.
-    /// --workload and --faults are those of --program.
+    /// --workload is that of --program.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["program", "system_file"], requires_all = ["nodes_from", "adapter"])]
     pub(super) compose_file: Option<PathBuf>,
     /// Services of the --compose-file that faults hit, separated by commas.
@@ -63,18 +70,113 @@ fn variable(text: &str) -> Result<(String, String), String> {
 
 impl ProgramArgs {
     /// The program, the system file or the adapter, if one is given.
-    pub(super) fn subject(&self) -> Option<&Path> {
+    pub(in crate::cli) fn subject(&self) -> Option<&Path> {
         self.program.as_deref().or(self.system_file.as_deref()).or(self.adapter.as_deref())
     }
 
-    /// Reads the system file, and replaces its variables.
-    pub(super) fn system(&self) -> Result<Option<System>, Failure> {
-        let Some(file) = &self.system_file else { return Ok(None) };
-        let usage = |flag: &str, error| Failure::Usage(format!("--{flag}: {error}"));
-        let mut system = System::read(file).map_err(|error| usage("system-file", error))?;
-        for (name, value) in &self.env {
-            system.set(name, value).map_err(|error| usage("env", error))?;
+    /// The flag that names what is tested.
+    pub(in crate::cli) fn flag(&self) -> &'static str {
+        match (&self.program, &self.compose_file) {
+            (Some(_), _) => "--program",
+            (None, Some(_)) => "--compose-file",
+            (None, None) => "--system-file",
         }
-        Ok(Some(system))
     }
+
+    /// Reads and checks what the flags name. Must be called before any thread starts, since the process may move into
+    /// namespaces.
+    pub(in crate::cli) fn open(
+        &self,
+        cluster: ClusterArg,
+        nodes: Option<usize>,
+        notes: &mut Vec<String>,
+    ) -> Result<Subject, Failure> {
+        let subject = match (&self.system_file, &self.compose_file, &self.adapter, &self.program) {
+            (Some(path), ..) => return system(path, &self.env, cluster, nodes, notes),
+            (_, Some(file), Some(adapter), _) => {
+                let survey = Subject::compose(
+                    vec![file.clone()],
+                    self.nodes_from.clone(),
+                    self.targets.clone(),
+                    adapter,
+                );
+                tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(survey)
+            }
+            (.., Some(program)) => {
+                let share = |percent: u8| f64::from(percent) / 100.0;
+                let conditions = Conditions {
+                    latency: self.latency,
+                    loss: share(self.loss),
+                    duplication: share(self.duplication),
+                };
+                Subject::program(program, nodes.unwrap_or(3), conditions)
+            }
+            _ => {
+                return Err(Failure::Usage(
+                    "name a --program, a --system-file or a --compose-file".to_owned(),
+                ));
+            }
+        };
+        subject.map_err(|error| match error {
+            RunError::Program(..) if self.compose_file.is_some() => {
+                Failure::Usage(format!("--adapter: {error}"))
+            }
+            error => Failure::Usage(format!("{}: {error}", self.flag())),
+        })
+    }
+
+    /// The flags that name the subject again, each with its value.
+    pub(in crate::cli) fn words(&self, subject: &Subject) -> Vec<(&'static str, String)> {
+        let path = |path: &PathBuf| path.display().to_string();
+        let list = |names: &[String]| (!names.is_empty()).then(|| names.join(","));
+        let share = |percent: u8| (percent > 0).then(|| percent.to_string());
+        let flags = [
+            ("program", self.program.as_ref().map(path)),
+            ("system-file", self.system_file.as_ref().map(path)),
+            ("compose-file", self.compose_file.as_ref().map(path)),
+            ("nodes-from", list(&self.nodes_from)),
+            ("adapter", self.adapter.as_ref().map(path)),
+            ("nodes", self.compose_file.is_none().then(|| subject.members().to_string())),
+            ("cluster", subject.system_file().map(|(_, kind)| kind.to_string())),
+            ("targets", list(&self.targets)),
+            ("workload-file", self.workload_file.as_ref().map(path)),
+            ("model", self.model.map(str::to_owned)),
+            ("latency", (self.latency != Conditions::default().latency).then(|| self.latency.to_string())),
+            ("loss", share(self.loss)),
+            ("duplication", share(self.duplication)),
+        ];
+        let variables = self.env.iter().map(|(name, value)| ("env", format!("{name}={value}")));
+        flags.into_iter().filter_map(|(flag, value)| Some((flag, value?))).chain(variables).collect()
+    }
+}
+
+/// The store of a system file, with other values of its variables. The process may move into namespaces.
+pub(in crate::cli) fn system(
+    path: &Path,
+    variables: &[(String, String)],
+    cluster: ClusterArg,
+    nodes: Option<usize>,
+    notes: &mut Vec<String>,
+) -> Result<Subject, Failure> {
+    let usage = |flag: &str, error: &dyn std::fmt::Display| Failure::Usage(format!("--{flag}: {error}"));
+    let mut file = SystemFile::read(path).map_err(|error| usage("system-file", &error))?;
+    for (name, value) in variables {
+        file.set(name, value).map_err(|error| usage("env", &error))?;
+    }
+    let kind = if file.image.is_some() && cluster == ClusterArg::Auto {
+        Kind::Compose
+    } else {
+        kind(cluster, notes)?
+    };
+    let nodes = nodes.unwrap_or(file.nodes);
+    Subject::system(path, file, kind, nodes).map_err(|error| usage("system-file", &error))
+}
+
+/// Moves this process into namespaces if the nodes of a program get disks, whose mounts must disappear with the run. Must be
+/// called before any thread starts.
+pub(in crate::cli) fn isolate(subject: &Subject, faults: &FaultSet) -> Result<(), Failure> {
+    if subject.is_program() && faults.iter().any(Fault::needs_disks) {
+        netns::enter().map_err(|why| Failure::Usage(format!("--faults: disks need namespaces: {why}")))?;
+    }
+    Ok(())
 }

@@ -1,10 +1,11 @@
 //! The command that repeats a run.
 
-use super::args::RunArgs;
+use super::{args::RunArgs, tested::Tested};
 use crate::{
-    cli::{duration, settings::Settings, words::quote},
+    cli::{duration, settings::Settings},
     cluster::{Kind, System},
     runner::Target,
+    words::quote,
 };
 use clap::ValueEnum;
 
@@ -15,11 +16,14 @@ pub(super) fn command(program: &str, words: &[String]) -> String {
 }
 
 /// The arguments that repeat the run. They contain every setting, so later changes of the defaults have no effect.
-pub(super) fn words(args: &RunArgs, target: &Target, seed: u64) -> Vec<String> {
+pub(super) fn words(args: &RunArgs, tested: &Tested, seed: u64) -> Vec<String> {
     let mut words: Vec<String> = vec!["run".into()];
     let mut flag = |name: &str, value: &str| words.extend([format!("--{name}"), value.to_string()]);
-    match target {
-        Target::Start { kind, system, nodes } => {
+    match tested {
+        Tested::Protocol(subject) => {
+            args.of_program.words(subject).iter().for_each(|(name, value)| flag(name, value))
+        }
+        Tested::Etcd(Target::Start { kind, system, nodes }, _) => {
             flag("cluster", &kind.to_string());
             flag("system", &system.to_string());
             match system {
@@ -29,8 +33,9 @@ pub(super) fn words(args: &RunArgs, target: &Target, seed: u64) -> Vec<String> {
                 System::Assay { plant: None, .. } => {}
             }
             flag("nodes", &nodes.to_string());
+            args.upgrade_from.iter().for_each(|path| flag("upgrade-from", &path.display().to_string()));
         }
-        Target::Running { .. } => {
+        Tested::Etcd(Target::Running { .. }, _) => {
             flag("endpoints", &args.endpoints.join(","));
             args.access.flags().iter().for_each(|(name, value)| flag(name, value));
         }
@@ -58,8 +63,9 @@ pub(super) fn words(args: &RunArgs, target: &Target, seed: u64) -> Vec<String> {
         Some(scenario) => flag("scenario", scenario.name),
         None => flag("workload", &args.workload),
     }
-    if let Some(faults) = &args.faults {
-        flag("faults", faults);
+    // The defaults of a system file may change.
+    if let Some(faults) = args.faults.clone().or_else(|| tested.defaults_in_force()) {
+        flag("faults", &faults);
     }
     if args.overlap != 1 {
         flag("overlap", &args.overlap.to_string());
@@ -78,7 +84,7 @@ pub(super) fn words(args: &RunArgs, target: &Target, seed: u64) -> Vec<String> {
     }
     flag("time-limit", &duration::format(args.time_limit()));
     flag("rate", &args.rate().to_string());
-    flag("concurrency", &args.concurrency.to_string());
+    flag("concurrency", &args.concurrency(tested.members()).to_string());
     flag("deadline", &duration::format(args.deadline));
     if let Some(deadline) = args.impatient {
         flag("impatient", &duration::format(deadline));
@@ -105,7 +111,7 @@ mod tests {
         let system = System::Etcd { dir: PathBuf::from("/opt/my etcd") };
         let target = Target::Start { kind: Kind::Local, system, nodes: 5 };
         assert_eq!(
-            command("assay", &words(&args, &target, 7)),
+            command("assay", &words(&args, &Tested::Etcd(target, false), 7)),
             "assay run --cluster local --system etcd --etcd-bin '/opt/my etcd' --nodes 5 --workload register,kv \
              --time-limit 25s --rate 300 --concurrency 9 --deadline 1s --seed 7"
         );

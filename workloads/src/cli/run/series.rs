@@ -100,18 +100,25 @@ pub(super) fn regression(args: &RunArgs, setting: &Setting) -> Result<u8, Failur
 
 /// Repeats runs until the time is over or an anomaly is found.
 pub(super) fn soak(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, Failure> {
+    // A store that takes one workload at a time gets them in turn.
+    let each = setting.each(args)?;
+    let length = ROUND.min(args.soak_time() / each.len() as u32);
+    for one in &each {
+        setting.run(&one.of_round(length), seed, PathBuf::new())?;
+    }
     let mut series = Series::begin(Profile::Soak, args, setting, seed)?;
     log();
     run::with_runtime(async |stop| {
         let (began, limit) = (Instant::now(), args.soak_time());
         let mut unknown_in_a_row = 0;
-        for round in 0u64.. {
+        for (round, args) in (0u64..).zip(each.iter().cycle()) {
             let left = limit.saturating_sub(began.elapsed());
             // A run that is too short for a fault would prove nothing.
-            if stop.is_stopped() || (round > 0 && left < ROUND.min(limit) / 4) {
+            let one = args.of_round(length.min(left));
+            let is_short = || left < length / 4 || setting.run(&one, seed, PathBuf::new()).is_err();
+            if stop.is_stopped() || (round > 0 && is_short()) {
                 break;
             }
-            let one = args.of_round(ROUND.min(left));
             let name = format!("round-{:04}", round + 1);
             let verdict =
                 series.run(setting, &one, &name, seed.wrapping_add(round), None, &stop, began).await?;
@@ -162,7 +169,7 @@ impl Series {
         let dir = self.out.join(name);
         fs::create_dir(&dir)?;
         let _ = writeln!(io::stderr(), "\n{name}");
-        let results = run::carry_out(setting.config(args, seed, dir.clone())?, stop.clone()).await?;
+        let results = run::carry_out(setting.run(args, seed, dir.clone())?, stop.clone()).await?;
         give_memory_back();
         let done = Done::of(name, &results, expected);
         let _ = writeln!(io::stderr(), "{}", done.line());

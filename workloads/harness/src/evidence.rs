@@ -1,0 +1,64 @@
+//! What a run must have shown before its verdict can be `valid`.
+
+/// Error kinds that do not count as service. Every other kind, also those of workloads, is a response of the store.
+const NO_SERVICE: [&str; 20] = [
+    "refused",
+    "connect_timeout",
+    "not_sent",
+    "deadline",
+    "lost",
+    "too_many_requests",
+    "no_space",
+    "unavailable",
+    "no_leader",
+    "proposal_dropped",
+    "leader_changed",
+    "server_timeout",
+    "stopped",
+    "status",
+    "malformed",
+    "crash",
+    "abort",
+    "node_not_found",
+    "not_supported",
+    "malformed_request",
+];
+/// Prefix of the kinds of errors whose code Maelstrom's protocol does not define. They say nothing about the data.
+const UNDEFINED_CODE: &str = "code_";
+
+/// Whether an error of this kind says something about the data, such as a failed guard.
+pub fn is_answer(kind: &str) -> bool {
+    !NO_SERVICE.contains(&kind) && !kind.starts_with(UNDEFINED_CODE)
+}
+
+/// Evidence that a phase lacks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Gap {
+    pub kind: GapKind,
+    pub sentence: String,
+}
+
+impl Gap {
+    pub(crate) fn new(kind: GapKind, sentence: impl Into<String>) -> Gap {
+        Gap { kind, sentence: sentence.into() }
+    }
+}
+
+/// The kinds of missing evidence.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum GapKind {
+    /// A planned fault was not seen to take effect, or to end.
+    FaultFailed,
+    /// The store was not whole again after the faults.
+    NotHealed,
+    /// A node served nothing before the faults.
+    NotServed,
+    /// This node did not serve after healing.
+    Unread(String),
+    /// After healing the nodes did not agree, or took no write.
+    NotSettled,
+    /// The harness itself failed.
+    Harness,
+}

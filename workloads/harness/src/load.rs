@@ -1,0 +1,68 @@
+//! A workload together with the driver of its store.
+
+use crate::Clients;
+use checker::history::event::{OpError, ProcessId};
+use serde_json::Value;
+use std::{io, time::Duration};
+
+/// An operation as the history records its start.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Invocation {
+    pub f: &'static str,
+    pub key: Option<String>,
+    pub value: Value,
+}
+
+/// How an operation ended.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Completion {
+    /// It took effect, at this revision if the store has revisions.
+    Ok(Value, Option<i64>),
+    /// It certainly had no effect.
+    Fail(OpError),
+    /// It may have an effect.
+    Info(OpError),
+}
+
+/// Draws the operations of one workload, and executes them.
+pub trait Load: Send + Sync + Sized + 'static {
+    /// The connection of one process to one node.
+    type Client: Send + 'static;
+    type Op: Clone + Send + Sync + 'static;
+
+    /// Whether a client tries the next node after an operation of unknown outcome.
+    const FAILS_OVER: bool;
+    /// Minimum timeout of an operation after the load.
+    const FINAL_DEADLINE: Duration = Duration::ZERO;
+
+    /// `deadline` is the timeout of each operation.
+    fn open(&self, node: usize, process: ProcessId, deadline: Duration) -> Self::Client;
+
+    fn next(&self) -> Self::Op;
+
+    fn invocation(op: &Self::Op) -> Invocation;
+
+    /// Sends the operation once.
+    fn execute(&self, op: &Self::Op, client: &mut Self::Client) -> impl Future<Output = Completion> + Send;
+
+    /// Whether the node would reject the client's next operation at once.
+    fn is_turned_away(client: &Self::Client, completion: &Completion) -> bool;
+
+    /// Announces that the load has ended. Long operations then end early.
+    fn wind_down(&self) {}
+
+    /// Resolves what the load has left open, before the final reads. `limit` is the time without progress after which it
+    /// gives up. Returns why it did not succeed.
+    fn conclude(
+        _clients: &Clients<Self>,
+        _limit: Duration,
+    ) -> impl Future<Output = io::Result<Option<String>>> + Send {
+        async { Ok(None) }
+    }
+
+    /// Reads that together cover everything that was written.
+    fn final_reads(&self) -> Vec<Self::Op>;
+
+    /// A new write that a healthy store accepts; `None` if [`Driver::settle`](crate::Driver::settle) writes.
+    fn last_write(&self) -> Option<Self::Op>;
+}

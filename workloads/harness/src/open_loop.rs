@@ -1,0 +1,132 @@
+//! The load: operations at scheduled times, by client processes that are spread over all nodes.
+//!
+//! The load is open-loop: due times follow only from the rate, and the next free process takes the next due operation.
+//! If all processes are busy, for example in an outage, due operations wait in a backlog. Operations that still wait at
+//! the end are counted, but not sent.
+
+use crate::{Clients, Completion, Flag, Load, Process};
+use checker::history::event::ProcessId;
+use std::{collections::VecDeque, io, sync::Arc, time::Duration};
+use tokio::{
+    task::{JoinError, JoinSet},
+    time::{Instant, sleep, sleep_until},
+};
+
+/// Pause of a process after a refused connection or a rejected request. Without it, the processes of a crashed node or a
+/// learner would always be free at once, and would take most operations.
+pub(crate) const REFUSED_PAUSE: Duration = Duration::from_millis(100);
+/// Time after which a slot returns to its home node after an operation of unknown outcome moved it away. Without this, a
+/// node that was isolated once would have no clients left, and later faults on it would go unnoticed.
+const RETURN_AFTER: Duration = Duration::from_secs(3);
+/// With fewer processes than nodes, each slot gets a new home after this time, so that every node has clients.
+const ROTATE_AFTER: Duration = Duration::from_millis(300);
+/// One of this many processes is impatient, if any are.
+const IMPATIENT_ONE_IN: usize = 3;
+
+/// Counters of the load.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Sent {
+    pub due: u64,
+    pub invoked: u64,
+    /// Duration of the load.
+    pub took: Duration,
+}
+
+/// A place for one client process at a time.
+struct Slot<L: Load> {
+    process: Process<L>,
+    home: usize,
+    /// When the slot came to its home, or left it.
+    since: Instant,
+}
+
+type Running<L> = JoinSet<io::Result<Slot<L>>>;
+
+impl<L: Load> Clients<L> {
+    /// Runs the load for `duration`, and beyond until `may_end` is set. No operation is in flight when it returns.
+    pub(crate) async fn run(self: &Arc<Self>, duration: Duration, may_end: &Flag) -> io::Result<Sent> {
+        let (start, settings) = (Instant::now(), &self.settings);
+        let slot = |number: usize| {
+            let impatient = settings.impatient.filter(|_| number % IMPATIENT_ONE_IN == IMPATIENT_ONE_IN - 1);
+            let home = number % settings.nodes.len();
+            let process = self.process(number as ProcessId, home, impatient.unwrap_or(settings.deadline));
+            Slot { process, home, since: start }
+        };
+        let mut free: VecDeque<Slot<L>> = (0..settings.processes).map(slot).collect();
+        let mut running = Running::<L>::new();
+        let mut over = std::pin::pin!(settings.stop.run_until_cancelled(async {
+            sleep_until(start + duration).await;
+            may_end.cancelled().await;
+        }));
+        let (mut invoked, rate) = (0, u128::from(settings.rate_per_s.max(1)));
+        'load: loop {
+            let ns = u64::try_from(u128::from(invoked) * 1_000_000_000 / rate).unwrap_or(u64::MAX);
+            let mut due = std::pin::pin!(sleep_until(start + Duration::from_nanos(ns)));
+            // The process that has been free for the longest time takes the operation.
+            let slot = loop {
+                tokio::select! {
+                    biased;
+                    _ = &mut over => break 'load,
+                    Some(done) = running.join_next() => free.push_back(finished(done)?),
+                    () = &mut due, if !free.is_empty() => break free.pop_front().expect("one is free"),
+                }
+            };
+            let op = self.load.next();
+            let invocation = self.invoke(&slot.process, &op)?;
+            running.spawn(Arc::clone(self).execute(op, invocation, slot));
+            invoked += 1;
+        }
+        let took = start.elapsed();
+        self.load.wind_down();
+        while let Some(done) = running.join_next().await {
+            finished(done)?;
+        }
+        let due = u64::try_from(took.as_millis() * rate / 1000).unwrap_or(u64::MAX);
+        Ok(Sent { due: due.max(invoked), invoked, took })
+    }
+
+    /// Executes an operation whose invocation is recorded. Returns the slot with its process, or with the successor.
+    async fn execute(
+        self: Arc<Self>,
+        op: L::Op,
+        invocation: (&'static str, Option<String>),
+        mut slot: Slot<L>,
+    ) -> io::Result<Slot<L>> {
+        let completion = self.load.execute(&op, &mut slot.process.client).await;
+        let is_turned_away = L::is_turned_away(&slot.process.client, &completion);
+        let is_certain = !matches!(completion, Completion::Info(_));
+        self.complete(&slot.process, invocation, completion)?;
+        if is_turned_away {
+            self.settings.stop.run_until_cancelled(sleep(REFUSED_PAUSE)).await;
+        }
+        if let Some(node) = self.moves_to(&mut slot, is_certain) {
+            // A process whose last operation has an unknown outcome never acts again, and each process uses one node.
+            let Process { id, deadline, .. } = slot.process;
+            slot.process = self.process(id + self.settings.processes as ProcessId, node, deadline);
+        }
+        Ok(slot)
+    }
+
+    /// The node of the slot's next process; `None` if its process goes on.
+    fn moves_to(&self, slot: &mut Slot<L>, is_certain: bool) -> Option<usize> {
+        let (nodes, processes, node) =
+            (self.settings.nodes.len(), self.settings.processes, slot.process.node);
+        if processes < nodes && slot.since.elapsed() >= ROTATE_AFTER {
+            (slot.home, slot.since) = ((slot.home + processes) % nodes, Instant::now());
+            return Some(slot.home);
+        }
+        if is_certain {
+            return (node != slot.home && slot.since.elapsed() >= RETURN_AFTER).then_some(slot.home);
+        }
+        if L::FAILS_OVER && node == slot.home {
+            slot.since = Instant::now();
+        }
+        Some(if L::FAILS_OVER { (node + 1) % nodes } else { node })
+    }
+}
+
+/// Result of a task. A panic is an error of the harness, and leaves the operation without a completion.
+pub(crate) fn finished<T>(done: Result<io::Result<T>, JoinError>) -> io::Result<T> {
+    done.map_err(|error| io::Error::other(format!("the harness failed within an operation: {error}")))?
+}

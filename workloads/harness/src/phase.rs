@@ -1,0 +1,310 @@
+//! One phase of a run: some workloads at the same time, faults during their load, then healing and final reads.
+
+use crate::{Clients, Flag, Gap, GapKind, Load, Sent, Show, open_loop::finished};
+use async_trait::async_trait;
+use checker::history::{
+    event::What,
+    recorder::{Record, Recorder},
+};
+use cluster::{
+    ProcessState,
+    faults::{self, Fault, Plan, Summary},
+    testbed::Testbed,
+};
+use futures_util::future::join_all;
+use std::{io, sync::Arc, time::Duration};
+use tokio::time::{sleep, timeout};
+
+/// Time limit for every node to serve, before the first fault begins anyway.
+const FIRST_SERVICE_LIMIT: Duration = Duration::from_secs(10);
+/// Maximum time for which the load goes on after a plan that has ended late.
+const RECOVERY_MAX: Duration = Duration::from_secs(10);
+/// Time limit for answers after healing if a server has crashed, since it never answers...
+const CRASHED_LIMIT: Duration = Duration::from_secs(2);
+/// ...and if the nodes have already failed to agree. Nodes that still work answer quickly.
+const UNSETTLED_LIMIT: Duration = Duration::from_secs(5);
+/// Interval between checks for crashed servers.
+const CRASH_POLL: Duration = Duration::from_millis(250);
+
+/// The store of a run, as the loop sees it.
+#[async_trait]
+pub trait Driver: Send + Sync {
+    /// `None` for a store that the run has not started.
+    fn testbed(&self) -> Option<&Arc<Testbed>>;
+
+    /// Time limit for the store to answer after healing.
+    fn final_limit(&self, had_faults: bool) -> Duration;
+
+    /// The name of a fault's events in the history.
+    fn event_name(&self, fault: Fault) -> String {
+        fault.family().to_string()
+    }
+
+    /// Does whatever belongs beside the load, and returns when `until` is set.
+    async fn beside_load(&self, _recorders: &[Arc<Recorder>], _until: &Flag) {}
+
+    /// Waits until the nodes agree, and returns what it observed.
+    async fn settle(&self, _limit: Duration) -> Result<Vec<What>, String> {
+        Ok(Vec::new())
+    }
+}
+
+/// The [`Clients`] of any workload.
+#[async_trait]
+pub trait Job: Send + Sync {
+    fn recorder(&self) -> &Arc<Recorder>;
+
+    /// Each node, and whether it has served.
+    fn served(&self) -> Vec<(&str, bool)>;
+
+    async fn load(self: Arc<Self>, duration: Duration, may_end: Flag) -> io::Result<Sent>;
+
+    async fn finish(self: Arc<Self>, limit: Duration) -> io::Result<Vec<Gap>>;
+}
+
+#[async_trait]
+impl<L: Load> Job for Clients<L> {
+    fn recorder(&self) -> &Arc<Recorder> {
+        &self.settings.recorder
+    }
+
+    fn served(&self) -> Vec<(&str, bool)> {
+        self.settings.nodes.iter().enumerate().map(|(node, name)| (&**name, self.has_served(node))).collect()
+    }
+
+    async fn load(self: Arc<Self>, duration: Duration, may_end: Flag) -> io::Result<Sent> {
+        self.run(duration, &may_end).await
+    }
+
+    async fn finish(self: Arc<Self>, limit: Duration) -> io::Result<Vec<Gap>> {
+        self.end(limit).await
+    }
+}
+
+/// The parts of a phase.
+pub struct Phase<'a> {
+    pub driver: &'a dyn Driver,
+    /// At least one. All have the same nodes.
+    pub jobs: Vec<Arc<dyn Job>>,
+    pub plan: Plan,
+    /// Minimum duration of the load. It lasts until the plan has ended.
+    pub duration: Duration,
+    /// Gets the steps of the phase, and its faults.
+    pub show: Show,
+    /// Interrupts the run: faults are healed, and nothing is read back.
+    pub interrupt: &'a Flag,
+    /// The flag in the settings of all jobs: a child of `interrupt`.
+    pub stop: &'a Flag,
+}
+
+/// Result of a phase, apart from its histories.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Outcome {
+    /// For each job; `None` if its load was aborted.
+    pub sent: Vec<Option<Sent>>,
+    pub faults: Summary,
+    pub gaps: Vec<Gap>,
+    /// Whether the nodes agreed at the end.
+    pub is_settled: bool,
+}
+
+impl Phase<'_> {
+    /// Runs the phase. The store is healed when it returns, whatever has failed.
+    pub async fn run(&self) -> Outcome {
+        let mut outcome = Outcome::default();
+        let steps = self.steps(&mut outcome).await;
+        let flushed = self.jobs.iter().try_for_each(|job| job.recorder().flush());
+        if let Err(error) = steps.and(flushed) {
+            outcome.gaps.push(Gap::new(GapKind::Harness, error.to_string()));
+        }
+        outcome
+    }
+
+    async fn steps(&self, outcome: &mut Outcome) -> io::Result<()> {
+        self.step("load")?;
+        let errors = self.load_beside_faults(outcome).await;
+        let marked = self.step("heal");
+        if let Some(testbed) = self.driver.testbed()
+            && let Err(error) = testbed.heal().await
+        {
+            outcome.gaps.push(Gap::new(GapKind::NotHealed, format!("healing failed: {error}")));
+        }
+        errors.into_iter().try_for_each(Err).and(marked)?;
+        if self.interrupt.is_cancelled() {
+            return Ok(());
+        }
+        let mut limit = self.driver.final_limit(!self.plan.faults.is_empty());
+        if !self.settle(limit, outcome).await? {
+            limit = limit.min(UNSETTLED_LIMIT);
+        }
+        self.step("final")?;
+        let patience = if self.crashed().await.is_empty() { limit } else { limit.min(CRASHED_LIMIT) };
+        let ends = self.jobs.iter().map(|job| tokio::spawn(Arc::clone(job).finish(patience)));
+        for gaps in join_all(ends).await {
+            outcome.gaps.extend(finished(gaps)?);
+        }
+        // The nodes must agree again, as the reads may have caused changes.
+        outcome.is_settled = self.settle(limit, outcome).await?;
+        Ok(())
+    }
+
+    fn recorders(&self) -> Vec<Arc<Recorder>> {
+        self.jobs.iter().map(|job| Arc::clone(job.recorder())).collect()
+    }
+
+    fn step(&self, name: &str) -> io::Result<()> {
+        let what = What::Phase { f: name.to_owned() };
+        (self.show)(&what);
+        self.recorders().record(what)
+    }
+
+    /// Returns the errors of the load.
+    async fn load_beside_faults(&self, outcome: &mut Outcome) -> Vec<io::Error> {
+        let (may_end, loaded, recorders) = (Flag::new(), Flag::new(), self.recorders());
+        let load = async {
+            let loads = self
+                .jobs
+                .iter()
+                .map(|job| tokio::spawn(Arc::clone(job).load(self.duration, may_end.clone())));
+            let done = join_all(loads).await;
+            loaded.cancel();
+            done
+        };
+        let mut unserved = None;
+        let faults = async {
+            let summary = self.faults(&mut unserved, &loaded).await;
+            let planned_end = self.plan.faults.iter().map(|planned| planned.end_ms()).max();
+            let rest = planned_end.map(|end| self.duration.saturating_sub(Duration::from_millis(end)));
+            loaded.run_until_cancelled(sleep(rest.unwrap_or_default().min(RECOVERY_MAX))).await;
+            may_end.cancel();
+            summary
+        };
+        let watch = loaded.run_until_cancelled(async {
+            let nodes = self.driver.testbed().map_or(usize::MAX, |testbed| testbed.nodes().len());
+            while self.crashed().await.len() < nodes {
+                sleep(CRASH_POLL).await;
+            }
+            // The rest of the load would only be refused.
+            self.stop.cancel();
+        });
+        let (done, summary, (), _) =
+            tokio::join!(load, faults, self.driver.beside_load(&recorders, &loaded), watch);
+        if !self.stop.is_cancelled() {
+            let when = if unserved.is_some() { "before the first fault" } else { "during the load" };
+            for node in unserved.unwrap_or_else(|| self.unserved()) {
+                outcome.gaps.push(Gap::new(GapKind::NotServed, format!("{node} served no request {when}")));
+            }
+        }
+        self.note_faults(summary, outcome);
+        let mut errors = Vec::new();
+        outcome.sent =
+            done.into_iter().map(|sent| finished(sent).map_err(|error| errors.push(error)).ok()).collect();
+        errors
+    }
+
+    /// Injects every fault of the plan, unless the load is stopped. Notes the nodes that had not served before the first.
+    async fn faults(&self, unserved: &mut Option<Vec<String>>, loaded: &Flag) -> Summary {
+        let Some(testbed) = self.driver.testbed().filter(|_| !self.plan.faults.is_empty()) else {
+            return Summary::default();
+        };
+        let mut plan = self.plan.clone();
+        plan.time_limit_ms = u64::MAX;
+        let all_serve = async {
+            let wait = async {
+                while !self.unserved().is_empty() {
+                    sleep(Duration::from_millis(10)).await;
+                }
+            };
+            let _ = timeout(FIRST_SERVICE_LIMIT, wait).await;
+            *unserved = Some(self.unserved());
+        };
+        let stop = self.stop.run_until_cancelled(loaded.cancelled());
+        faults::run(&plan, Arc::clone(testbed), self.sink(), all_serve, async {
+            stop.await.unwrap_or_default()
+        })
+        .await
+    }
+
+    fn sink(&self) -> faults::Sink {
+        let name = |planned: &faults::Planned| (planned.number, self.driver.event_name(planned.fault));
+        let names: Vec<(u64, String)> = self.plan.faults.iter().map(name).collect();
+        let (recorders, show) = (self.recorders(), Arc::clone(&self.show));
+        Arc::new(move |mut what| {
+            if let What::NemesisStart { f, fault, .. }
+            | What::NemesisEnd { f, fault, .. }
+            | What::NemesisError { f, fault, .. } = &mut what
+                && let Some((_, name)) = names.iter().find(|(number, _)| number == fault)
+            {
+                f.clone_from(name);
+            }
+            show(&what);
+            // The recorders report the error again when the phase ends.
+            if let Err(error) = recorders.record(what) {
+                tracing::error!(%error, "a fault is missing from a history");
+            }
+        })
+    }
+
+    fn note_faults(&self, mut summary: Summary, outcome: &mut Outcome) {
+        // A load ends early only for a reason that is reported elsewhere.
+        summary.stopped = false;
+        let not_healed = std::mem::take(&mut summary.heal_errors);
+        outcome.gaps.extend(not_healed.into_iter().map(|error| Gap::new(GapKind::NotHealed, error)));
+        if !self.interrupt.is_cancelled() {
+            outcome
+                .gaps
+                .extend(summary.doubts().into_iter().map(|error| Gap::new(GapKind::FaultFailed, error)));
+        }
+        outcome.faults = summary;
+    }
+
+    /// The nodes that have served no operation of any workload.
+    fn unserved(&self) -> Vec<String> {
+        let all: Vec<Vec<(&str, bool)>> = self.jobs.iter().map(|job| job.served()).collect();
+        let nodes = all[0].iter().enumerate().filter(|(node, _)| all.iter().all(|job| !job[*node].1));
+        nodes.map(|(_, (name, _))| (*name).to_owned()).collect()
+    }
+
+    /// The nodes whose servers have ended by themselves, and do not run.
+    async fn crashed(&self) -> Vec<&str> {
+        let mut crashed = Vec::new();
+        let Some(testbed) = self.driver.testbed() else { return crashed };
+        // Records the crashes, so that a later fault cannot pass them off as its effect.
+        if !testbed.crashes().await.is_empty() {
+            for node in testbed.nodes() {
+                if let ProcessState::Exited { .. } = testbed.state(node.index).await {
+                    crashed.push(&*node.name);
+                }
+            }
+        }
+        crashed
+    }
+
+    /// Waits until the nodes agree, and records what they show. Returns whether they agreed.
+    async fn settle(&self, limit: Duration, outcome: &mut Outcome) -> io::Result<bool> {
+        let crash = async {
+            loop {
+                if let Some(node) = self.crashed().await.first() {
+                    return Err(format!("{node} has ended by itself"));
+                }
+                sleep(CRASH_POLL).await;
+            }
+        };
+        let settled = tokio::select! {
+            biased;
+            settled = self.driver.settle(limit) => settled,
+            crash = crash => crash,
+        };
+        match settled {
+            Ok(observed) => {
+                observed.into_iter().try_for_each(|what| self.recorders().record(what)).map(|()| true)
+            }
+            Err(missing) => {
+                let sentence = format!("the members did not come to agree after healing: {missing}");
+                outcome.gaps.push(Gap::new(GapKind::NotSettled, sentence));
+                Ok(false)
+            }
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! Phases against a store in memory, on a paused clock.
+
+use crate::{Clients, Completion, Driver, Flag, GapKind, Invocation, Load, Outcome, Phase, Settings};
+use checker::{
+    History,
+    history::{
+        event::{Header, OpError, ProcessId, VERSION},
+        recorder::Recorder,
+    },
+};
+use cluster::{faults::Plan, testbed::Testbed};
+use serde_json::Value;
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+/// Answers each function on each node as told: `ok`, `info`, or the kind of an error.
+struct Fake(fn(&str, usize) -> &'static str);
+
+impl Load for Fake {
+    type Client = usize;
+    type Op = &'static str;
+    const FAILS_OVER: bool = true;
+
+    fn open(&self, node: usize, _: ProcessId, _: Duration) -> usize {
+        node
+    }
+
+    fn next(&self) -> &'static str {
+        "load"
+    }
+
+    fn invocation(f: &&'static str) -> Invocation {
+        Invocation { f, key: None, value: Value::Null }
+    }
+
+    async fn execute(&self, f: &&'static str, node: &mut usize) -> Completion {
+        let error = |kind: &str| OpError { kind: kind.to_owned(), text: String::new() };
+        match self.0(f, *node) {
+            "ok" => Completion::Ok(Value::Null, None),
+            "info" => Completion::Info(error("deadline")),
+            kind => Completion::Fail(error(kind)),
+        }
+    }
+
+    fn is_turned_away(_: &usize, _: &Completion) -> bool {
+        false
+    }
+
+    fn final_reads(&self) -> Vec<&'static str> {
+        vec!["read"]
+    }
+
+    fn last_write(&self) -> Option<&'static str> {
+        Some("write")
+    }
+}
+
+impl Driver for Fake {
+    fn testbed(&self) -> Option<&Arc<Testbed>> {
+        None
+    }
+
+    fn final_limit(&self, _: bool) -> Duration {
+        Duration::from_secs(1)
+    }
+}
+
+/// Runs 100 operations on three nodes.
+async fn run(processes: usize, answer: fn(&str, usize) -> &'static str) -> (Outcome, History) {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("history.jsonl");
+    let (scenario, faults, system) = Default::default();
+    let header =
+        Header { v: VERSION, seed: 1, scenario, faults, system, nodes: 0, clock: "monotonic_ns".into() };
+    let (recorder, flag) = (Arc::new(Recorder::create(&path, &header).unwrap()), Flag::new());
+    let mut settings =
+        Settings::new(["n1", "n2", "n3"].map(String::from).into(), recorder, Arc::new(|_| {}), flag.clone());
+    (settings.rate_per_s, settings.processes) = (10, processes);
+    let (show, duration) = (Arc::clone(&settings.show), Duration::from_secs(10));
+    let jobs = vec![Arc::new(Clients::new(Fake(answer), settings)) as _];
+    let plan = Plan::again(Vec::new(), duration);
+    let phase = Phase { driver: &Fake(answer), jobs, plan, duration, show, interrupt: &flag, stop: &flag };
+    (phase.run().await, History::load(&path).unwrap())
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_missing_piece_of_evidence_is_a_gap() {
+    let unread = || GapKind::Unread("n3".to_owned());
+    let cases: [(fn(&str, usize) -> &'static str, Vec<GapKind>); 6] = [
+        (|_, _| "ok", vec![]),
+        (|f, node| if f == "write" && node > 0 { "unavailable" } else { "ok" }, vec![]),
+        (|f, _| if f == "write" { "info" } else { "ok" }, vec![GapKind::NotSettled]),
+        (|f, node| if f == "read" && node == 2 { "crash" } else { "ok" }, vec![unread()]),
+        (|f, node| if f == "load" && node == 2 { "crash" } else { "ok" }, vec![GapKind::NotServed]),
+        (|_, node| if node == 2 { "unavailable" } else { "ok" }, vec![GapKind::NotServed, unread()]),
+    ];
+    for (number, (answer, kinds)) in cases.into_iter().enumerate() {
+        let gaps = run(3, answer).await.0.gaps;
+        assert_eq!(
+            gaps.iter().map(|gap| gap.kind.clone()).collect::<Vec<_>>(),
+            kinds,
+            "case {number}: {gaps:?}"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_process_visits_every_node() {
+    let (outcome, _) = run(1, |_, _| "ok").await;
+    assert_eq!(outcome.gaps, []);
+    assert_eq!(outcome.sent[0].map(|sent| (sent.due, sent.invoked)), Some((100, 100)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn process_ends_after_an_unknown_outcome_and_its_slot_returns_home() {
+    let (_, history) = run(3, |f, node| if f == "load" && node == 0 { "info" } else { "ok" }).await;
+    let of_first =
+        history.operations().iter().filter(|op| op.f == "load" && op.node.as_deref() == Some("n1"));
+    let processes: Vec<_> = of_first.map(|op| op.process).collect();
+    assert_eq!(processes.len(), 4, "once at first, and again every 3 s");
+    assert_eq!(processes.iter().collect::<BTreeSet<_>>().len(), 4);
+}

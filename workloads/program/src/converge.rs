@@ -1,0 +1,63 @@
+//! Waits for objects whose nodes may differ for a while, before their final reads are recorded.
+
+use crate::{
+    error_code::{NOT_SUPPORTED, name},
+    requests::{REFUSED, Requests},
+    workload::Request,
+};
+use futures_util::future::join_all;
+use harness::{Clients, Completion, Load};
+use serde_json::Value;
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
+
+/// Minimum time that nodes have to converge. It begins again with each progress, so that slow nodes on a busy machine do
+/// not look like broken ones...
+pub(crate) const SETTLE_LIMIT: Duration = Duration::from_secs(10);
+/// ...up to this many times in all.
+const SETTLE_TIMES: u32 = 3;
+/// Time between two tries, at first and at most.
+const TRY_EVERY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
+
+/// Waits until the nodes have converged, or have made no progress for `limit`.
+pub(crate) async fn converge(clients: &Clients<Requests>, limit: Duration) {
+    let (load, nodes) = (&clients.load, clients.settings.nodes.len());
+    if load.with_workload(|workload| workload.has_converged(&[])).is_none() {
+        return;
+    }
+    let (begun, reads) = (Instant::now(), load.final_reads());
+    let (mut progress, mut last, mut pause) = (begun, Vec::new(), TRY_EVERY.0);
+    loop {
+        let all = join_all((0..nodes).map(|node| read(clients, node, &reads))).await;
+        // Waiting does not help a process that ended by itself, or was written for another workload.
+        let is_unable = |kind: &String| kind == REFUSED || *kind == name(NOT_SUPPORTED);
+        let able = all.iter().filter(|result| !result.as_ref().is_err_and(is_unable)).count();
+        let answers: Vec<Vec<Value>> = all.into_iter().flatten().collect();
+        let converged = load.with_workload(|workload| workload.has_converged(&answers)) == Some(true);
+        let done = converged && answers.len() == able;
+        if answers != last {
+            (progress, last) = (Instant::now(), answers);
+        }
+        let is_over = progress.elapsed() >= limit || begun.elapsed() >= limit * SETTLE_TIMES;
+        if done
+            || able == 0
+            || is_over
+            || clients.settings.stop.run_until_cancelled(sleep(pause)).await.is_none()
+        {
+            return;
+        }
+        pause = (pause * 2).min(TRY_EVERY.1);
+    }
+}
+
+/// Sends reads to a node without recording them. Returns their results, or the kind of the first error.
+async fn read(clients: &Clients<Requests>, node: usize, reads: &[Request]) -> Result<Vec<Value>, String> {
+    let (process, mut results) = (clients.late_process(node), Vec::new());
+    for read in reads {
+        match clients.load.ask(read, &process.client).await {
+            Completion::Ok(result, _) => results.push(result),
+            Completion::Fail(error) | Completion::Info(error) => return Err(error.kind),
+        }
+    }
+    Ok(results)
+}

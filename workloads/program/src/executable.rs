@@ -1,0 +1,40 @@
+//! Tells why a file cannot be run, before a run begins.
+
+use crate::RunError;
+use std::{
+    fs,
+    io::Read,
+    os::unix::fs::PermissionsExt,
+    path::{Path, PathBuf},
+};
+
+/// Returns the absolute path of a program. The error names the remedy.
+pub(crate) fn check(program: &Path) -> Result<PathBuf, RunError> {
+    let wrong = |why: String| RunError::Program(program.to_owned(), why);
+    let path = fs::canonicalize(program)
+        .map_err(|error| wrong(format!("{error}; name an existing program, without arguments")))?;
+    let metadata = fs::metadata(&path).map_err(|error| wrong(error.to_string()))?;
+    if !metadata.is_file() {
+        return Err(wrong("this is no file; name a program".to_owned()));
+    }
+    if metadata.permissions().mode() & 0o111 == 0 {
+        let command = format!("chmod +x {}", program.display());
+        return Err(wrong(format!("the file is not executable; run `{command}`")));
+    }
+    let mut start = Vec::new();
+    let read = fs::File::open(&path).and_then(|file| file.take(256).read_to_end(&mut start));
+    // A program may be executable without being readable.
+    if read.is_ok() && !start.starts_with(b"#!") && !start.starts_with(b"\x7fELF") {
+        let why = "this is neither a program nor a script with a first line such as `#!/usr/bin/env python3`";
+        return Err(wrong(why.to_owned()));
+    }
+    if start.starts_with(b"#!")
+        && start.split(|byte| *byte == b'\n').next().is_some_and(|line| line.ends_with(b"\r"))
+    {
+        let command = format!("sed -i 's/\\r$//' {}", program.display());
+        return Err(wrong(format!(
+            "its lines end as on Windows, so its interpreter is not found; run `{command}`"
+        )));
+    }
+    Ok(path)
+}

@@ -1,0 +1,124 @@
+//! Nodes that speak the protocol themselves: the program is the store, and the network in this process has the links.
+
+use crate::{network::Network, speakers::Speakers};
+use async_trait::async_trait;
+use cluster::{
+    Ability, ClusterError, Hindrance, Kind, Lack, Link, Node, NodeIndex, Probe, netns,
+    testbed::{Database, Disk, Hosts, Launch, Limits, Need, Port},
+};
+use std::{
+    collections::BTreeMap,
+    fs, io,
+    net::IpAddr,
+    path::{Path, PathBuf},
+    process::Command,
+    sync::Arc,
+};
+use tokio::process::Child;
+
+/// Why a program cannot meet a need.
+pub(crate) fn lack(need: Need) -> Option<Lack> {
+    match need {
+        Need::Links
+        | Need::DataFiles
+        | Need::LogFiles
+        | Need::Hosts(Ability::ClientLinks | Ability::Payload) => None,
+        Need::Hosts(Ability::Packets) => {
+            Lack::always("programs send no packets; use --latency, --loss and --duplication")
+        }
+        // The mounts must disappear with the run's namespaces.
+        Need::Hosts(ability @ (Ability::Disks | Ability::SlowDisks)) => ability
+            .lack_of_hosts(Kind::Netns)
+            .or_else(|| netns::available().err().map(|why| Lack { text: why.to_string(), of_machine: true })),
+        Need::Hosts(ability @ (Ability::Syscalls | Ability::Uptime)) => ability.lack_of_hosts(Kind::Local),
+        _ => Lack::always("the protocol has no request for that; describe the store in a system file"),
+    }
+}
+
+/// A program as a store.
+#[derive(Debug)]
+pub(crate) struct Programs {
+    pub(crate) program: PathBuf,
+    pub(crate) speakers: Arc<Speakers>,
+}
+
+#[async_trait]
+impl Database for Programs {
+    fn launch(&self, node: &Node) -> Result<Launch, ClusterError> {
+        Ok(self.speakers.launch(node.index.0, Command::new(&self.program), &node.data))
+    }
+
+    async fn answers(&self, node: &Node) -> Result<(), String> {
+        self.speakers.greeting(node.index.0).unwrap_or_else(|| Err("it has not answered `init`".to_owned()))
+    }
+
+    fn limits(&self) -> Limits {
+        Limits::of_any_store(self.speakers.limit)
+    }
+
+    async fn prepare(&self, node: &Node) -> Result<(), String> {
+        fs::create_dir_all(&node.data).map_err(|error| format!("{}: {error}", node.data.display()))
+    }
+
+    fn is_log(&self, _file: &Path) -> bool {
+        true
+    }
+}
+
+/// Hosts for processes, with the links of the network in this process.
+#[derive(Debug)]
+pub(crate) struct Routed {
+    pub(crate) hosts: Arc<dyn Hosts>,
+    pub(crate) network: Arc<Network>,
+}
+
+#[async_trait]
+impl Hosts for Routed {
+    fn address(&self, node: NodeIndex) -> IpAddr {
+        self.hosts.address(node)
+    }
+
+    async fn spawn(&self, node: NodeIndex, command: Command) -> io::Result<Child> {
+        self.hosts.spawn(node, command).await
+    }
+
+    async fn apply(&self, all: &Hindrance) -> Result<(), ClusterError> {
+        self.network.with_links(|links| {
+            links.blocked.clear();
+            for Link { from, to } in all.links.keys() {
+                links.blocked.entry(from.to_string()).or_default().insert(to.to_string());
+            }
+            links.unreachable = all.unreachable.iter().map(NodeIndex::to_string).collect();
+        });
+        Ok(())
+    }
+
+    async fn probe(&self, link: Link) -> Result<Probe, ClusterError> {
+        let passes =
+            self.network.with_links(|links| links.passes(&link.from.to_string(), &link.to.to_string()));
+        Ok(if passes { Probe::Arrived } else { Probe::Lost })
+    }
+
+    async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {
+        let index =
+            |name: &str| Some(NodeIndex(name.strip_prefix('n')?.parse::<usize>().ok()?.checked_sub(1)?));
+        let count = |((from, to), count): (&(String, String), &u64)| {
+            Some((Link::new(index(from)?, index(to)?), *count))
+        };
+        Ok(self.network.with_links(|links| links.dropped.iter().filter_map(count).collect()))
+    }
+
+    async fn knock(&self, node: &Node) -> Port {
+        // The caller may wait for a change in a loop.
+        tokio::task::yield_now().await;
+        match self.network.with_links(|links| links.unreachable.contains(&node.name)) {
+            true => Port::Silent,
+            false if self.network.is_connected(&node.name) => Port::Accepts,
+            false => Port::Refuses,
+        }
+    }
+
+    fn disk(&self, node: NodeIndex) -> Option<&Disk> {
+        self.hosts.disk(node)
+    }
+}

@@ -1,0 +1,245 @@
+//! A workload of the protocol as the load of the run loop: sends its requests, and judges what the answers prove.
+
+use crate::{
+    calls::Response,
+    complaint::ComplaintKind,
+    converge::{SETTLE_LIMIT, converge},
+    drain::drain,
+    error_code::{KEY_DOES_NOT_EXIST, NOT_SUPPORTED, is_definite, name},
+    message::Body,
+    network::HARNESS,
+    speakers::Speakers,
+    workload::{Request, Workload},
+};
+use checker::history::event::{OpError, ProcessId};
+use harness::{Clients, Completion, Invocation, Load};
+use rand::SeedableRng;
+use rand_chacha::ChaCha8Rng;
+use serde_json::Value;
+use std::{
+    io,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+/// Kind of the error of a request without an answer.
+const DEADLINE: &str = "deadline";
+/// Kind of the error of a request to a process that does not run.
+pub(crate) const REFUSED: &str = "refused";
+/// Maximum number of requests for one read.
+const PARTS_MAX: usize = 10_000;
+/// Random stream of the requests.
+const STREAM: u64 = 102;
+
+pub(crate) struct Requests {
+    speakers: Arc<Speakers>,
+    state: Mutex<State>,
+}
+
+struct State {
+    workload: Box<dyn Workload>,
+    rng: ChaCha8Rng,
+    /// Number of requests of the load.
+    drawn: u64,
+}
+
+pub(crate) struct Client {
+    node: usize,
+    process: ProcessId,
+    deadline: Duration,
+}
+
+impl Requests {
+    pub(crate) fn new(speakers: Arc<Speakers>, workload: Box<dyn Workload>, seed: u64) -> Requests {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        rng.set_stream(STREAM);
+        Requests { speakers, state: Mutex::new(State { workload, rng, drawn: 0 }) }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn with_workload<T>(&self, look: impl FnOnce(&dyn Workload) -> T) -> T {
+        look(&*self.lock().workload)
+    }
+
+    /// Sends a request, and the further ones that a long read needs. The workload does not learn of it.
+    pub(crate) async fn ask(&self, request: &Request, client: &Client) -> Completion {
+        let (network, node) = (&self.speakers.network, &self.speakers.ids[client.node]);
+        let (mut request, mut all) = (request.clone(), Vec::new());
+        for _ in 0..PARTS_MAX {
+            let response =
+                network.ask(HARNESS + 1 + client.process, node, &request.body, client.deadline).await;
+            let (outcome, complaint) = judge(&request, response.as_ref());
+            let Some(Response::Body(answer)) = response else { return outcome };
+            let next = (request.more)(&request, &answer);
+            if let Some(kind) = complaint {
+                let asked = request.body.get("type").and_then(Value::as_str).unwrap_or_default();
+                let text = format!("`{asked}` was answered by {}", Value::from(answer));
+                network.complaints.add(node, kind, None, &text);
+            }
+            match (outcome, next) {
+                (Completion::Ok(Value::Array(part), _), Some(next)) => {
+                    all.extend(part);
+                    request.body = next;
+                }
+                (Completion::Ok(Value::Array(part), _), None) if !all.is_empty() => {
+                    all.extend(part);
+                    return Completion::Ok(all.into(), None);
+                }
+                (outcome, _) => return outcome,
+            }
+        }
+        let text = format!("a read did not end after {PARTS_MAX} requests");
+        network.complaints.add(node, ComplaintKind::WrongAnswer, None, &text);
+        Completion::Fail(OpError { kind: "malformed".to_owned(), text })
+    }
+}
+
+impl Load for Requests {
+    type Client = Client;
+    type Op = Request;
+    /// As in Maelstrom.
+    const FAILS_OVER: bool = false;
+    /// A node may still work through the load.
+    const FINAL_DEADLINE: Duration = Duration::from_secs(5);
+
+    fn open(&self, node: usize, process: ProcessId, deadline: Duration) -> Client {
+        Client { node, process, deadline }
+    }
+
+    fn next(&self) -> Request {
+        let State { workload, rng, drawn } = &mut *self.lock();
+        *drawn += 1;
+        workload.next(rng)
+    }
+
+    fn invocation(request: &Request) -> Invocation {
+        Invocation { f: request.f, key: request.key.clone(), value: request.value.clone() }
+    }
+
+    async fn execute(&self, request: &Request, client: &mut Client) -> Completion {
+        let completion = self.ask(request, client).await;
+        let workload = &mut self.lock().workload;
+        match &completion {
+            Completion::Ok(result, _) => workload.on_ok(request, result),
+            Completion::Fail(error) => workload.on_fail(request, error),
+            Completion::Info(_) => workload.on_info(request),
+        }
+        completion
+    }
+
+    fn is_turned_away(_: &Client, completion: &Completion) -> bool {
+        matches!(completion, Completion::Fail(error) if error.kind == REFUSED)
+    }
+
+    async fn conclude(clients: &Clients<Requests>, limit: Duration) -> io::Result<Option<String>> {
+        let (drawn, limit) = (clients.load.lock().drawn, limit.max(SETTLE_LIMIT));
+        let undrained = drain(clients, drawn, limit).await?;
+        converge(clients, limit).await;
+        Ok(undrained.map(str::to_owned))
+    }
+
+    fn final_reads(&self) -> Vec<Request> {
+        self.lock().workload.final_reads()
+    }
+
+    fn last_write(&self) -> Option<Request> {
+        Some(self.lock().workload.last_write())
+    }
+}
+
+/// Decides what a response proves, and whether the node is to blame.
+fn judge(request: &Request, response: Option<&Response>) -> (Completion, Option<ComplaintKind>) {
+    let error = |kind: &str, text: &str| OpError { kind: kind.to_owned(), text: text.to_owned() };
+    // A read without an answer changed nothing.
+    let open = |error| if request.read_only { Completion::Fail(error) } else { Completion::Info(error) };
+    let answer = match response {
+        None => return (open(error(DEADLINE, "")), None),
+        Some(Response::Refused) => {
+            return (Completion::Fail(error(REFUSED, "the node's process does not run")), None);
+        }
+        Some(Response::Body(answer)) => answer,
+    };
+    let kind = answer.get("type").and_then(Value::as_str).unwrap_or_default();
+    let asked = request.body.get("type").and_then(Value::as_str).unwrap_or_default();
+    if kind == "error" {
+        return refused(request, answer, open);
+    }
+    let result =
+        (kind.strip_suffix("_ok") == Some(asked)).then(|| (request.result)(request, answer)).flatten();
+    match result {
+        Some(result) => (Completion::Ok(result, None), None),
+        None => (open(error("malformed", "")), Some(ComplaintKind::WrongAnswer)),
+    }
+}
+
+fn refused(
+    request: &Request,
+    answer: &Body,
+    open: impl Fn(OpError) -> Completion,
+) -> (Completion, Option<ComplaintKind>) {
+    let text = answer.get("text").and_then(Value::as_str).unwrap_or_default().to_owned();
+    let Some(code) = answer.get("code").and_then(Value::as_i64) else {
+        return (open(OpError { kind: "malformed".to_owned(), text }), Some(ComplaintKind::WrongAnswer));
+    };
+    // A store that says that a key does not exist has read it.
+    if code == KEY_DOES_NOT_EXIST && request.read_only && request.key.is_some() {
+        return (Completion::Ok(Value::Null, None), None);
+    }
+    let error = OpError { kind: name(code), text };
+    let complaint = (code == NOT_SUPPORTED).then_some(ComplaintKind::NotSupported);
+    (if is_definite(code) { Completion::Fail(error) } else { open(error) }, complaint)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{message::body, workload::WorkloadName};
+    use serde_json::json;
+
+    #[test]
+    fn only_definite_errors_prove_that_a_write_had_no_effect() {
+        let mut rng = ChaCha8Rng::seed_from_u64(3);
+        let mut workload = WorkloadName::LinKv.create(&Default::default());
+        let mut next = |f: &str| loop {
+            let request = workload.next(&mut rng);
+            if request.f == f {
+                return request;
+            }
+        };
+        let (read, write) = (next("read"), next("write"));
+        let judged = |request: &Request, answer: Option<Value>| {
+            let response = answer.map(|answer| Response::Body(body(answer)));
+            let (outcome, complaint) = judge(request, response.as_ref());
+            let outcome = match outcome {
+                Completion::Ok(value, _) => format!("ok {value}"),
+                Completion::Fail(error) => format!("fail {}", error.kind),
+                Completion::Info(error) => format!("info {}", error.kind),
+            };
+            (outcome, complaint)
+        };
+        for (request, answer, outcome, complaint) in [
+            (&write, None, "info deadline", None),
+            (&read, None, "fail deadline", None),
+            (&write, Some(json!({ "type": "error", "code": 11 })), "fail unavailable", None),
+            (&write, Some(json!({ "type": "error", "code": 13 })), "info crash", None),
+            (&write, Some(json!({ "type": "error", "code": 1500 })), "info code_1500", None),
+            (
+                &write,
+                Some(json!({ "type": "error", "code": 10 })),
+                "fail not_supported",
+                Some(ComplaintKind::NotSupported),
+            ),
+            (&write, Some(json!({ "type": "error" })), "info malformed", Some(ComplaintKind::WrongAnswer)),
+            (&write, Some(json!({ "type": "read_ok" })), "info malformed", Some(ComplaintKind::WrongAnswer)),
+            (&write, Some(json!({ "type": "write_ok" })), "ok null", None),
+            (&read, Some(json!({ "type": "error", "code": 20 })), "ok null", None),
+            (&read, Some(json!({ "type": "read_ok", "value": 5 })), "ok 5", None),
+            (&read, Some(json!({ "type": "read_ok" })), "fail malformed", Some(ComplaintKind::WrongAnswer)),
+        ] {
+            assert_eq!(judged(request, answer.clone()), (outcome.to_owned(), complaint), "{answer:?}");
+        }
+    }
+}

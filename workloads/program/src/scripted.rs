@@ -1,0 +1,204 @@
+//! The servers of a system file as a store. Each call of the nemesis runs one of the file's scripts.
+
+use crate::{SystemFile, scripts::Scripts, system_file::OwnScripts};
+use async_trait::async_trait;
+use cluster::{
+    ClusterError, Node, NodeIndex,
+    compose::Containers,
+    faults::CustomName,
+    testbed::{Custom, Database, Launch, Limits, Members, Port, View, last_lines},
+};
+use futures_util::future::join_all;
+use serde_json::{Map, Value, json};
+use std::{fs, path::Path, sync::Arc};
+
+#[derive(Debug)]
+pub(crate) struct Scripted {
+    scripts: Arc<Scripts>,
+    /// Set if the nodes are containers. These run `prepare` and `start` themselves.
+    containers: Option<Arc<Containers>>,
+    own_faults: Vec<Own>,
+}
+
+impl Scripted {
+    pub(crate) fn new(scripts: Arc<Scripts>, containers: Option<Arc<Containers>>) -> Scripted {
+        let own = |(name, texts): (&crate::system_keys::OwnFault, &OwnScripts)| Own {
+            name: name.0,
+            texts: texts.clone(),
+            scripts: Arc::clone(&scripts),
+        };
+        Scripted { own_faults: scripts.file.custom_faults.iter().map(own).collect(), scripts, containers }
+    }
+
+    fn file(&self) -> &SystemFile {
+        &self.scripts.file
+    }
+
+    /// Runs `join` or `leave` on the node that joins or leaves.
+    async fn change(
+        &self,
+        key: &str,
+        text: Option<&str>,
+        by: NodeIndex,
+        node: NodeIndex,
+    ) -> Result<String, String> {
+        let mut script = self.scripts.logged(node, text.ok_or_else(|| format!("the file has no `{key}`"))?);
+        script.variables.insert("PEER".to_owned(), self.scripts.hosts.address(by).to_string());
+        self.scripts.run(node, key, &script).await
+    }
+}
+
+#[async_trait]
+impl Database for Scripted {
+    fn launch(&self, node: &Node) -> Result<Launch, ClusterError> {
+        Ok(self
+            .scripts
+            .script(node.index, self.file().role(node.index, self.scripts.members).start)
+            .command()
+            .into())
+    }
+
+    async fn answers(&self, node: &Node) -> Result<(), String> {
+        match self.file().role(node.index, self.scripts.members).ready {
+            Some(text) => self.scripts.look(node.index, "ready", text).await.map(drop),
+            None => match self.scripts.hosts.knock(node).await {
+                Port::Accepts | Port::Unknown => Ok(()),
+                _ => Err(format!("nothing listens on {}", node.client_url.trim_start_matches("tcp://"))),
+            },
+        }
+    }
+
+    fn limits(&self) -> Limits {
+        let mut limits = Limits::of_any_store(self.file().start_limit());
+        limits.stop = self.file().time_limits.stop.unwrap_or(limits.stop);
+        limits
+    }
+
+    async fn prepare(&self, node: &Node) -> Result<(), String> {
+        if self.containers.is_some() {
+            return Ok(());
+        }
+        self.scripts.make_data_folder(node).map_err(|error| format!("{}: {error}", node.data.display()))?;
+        if let Some(text) = self.file().role(node.index, self.scripts.members).prepare {
+            self.scripts.run(node.index, "prepare", &self.scripts.logged(node.index, text)).await?;
+        }
+        // A power loss must not undo it.
+        let Some(disk) = self.scripts.hosts.disk(node.index) else { return Ok(()) };
+        disk.sync().await.map_err(|error| error.to_string())
+    }
+
+    async fn view(&self) -> Option<View> {
+        let text = self.file().leader.as_deref()?;
+        let members = (0..self.scripts.members).map(NodeIndex);
+        let leads = join_all(members.map(|node| self.scripts.look(node, "leader", text))).await;
+        Some(View { leader: leads.iter().position(Result::is_ok).map(NodeIndex), lagging: None })
+    }
+
+    fn is_log(&self, file: &Path) -> bool {
+        self.file().log_files.iter().any(|pattern| pattern.matches(file))
+    }
+
+    fn is_data(&self, file: &Path) -> bool {
+        self.is_log(file)
+            || self.file().data_files.iter().any(|pattern| pattern.matches(file))
+            || !self.file().names_files()
+    }
+
+    async fn repair(&self, node: &Node) -> Option<Result<String, String>> {
+        let script = self.scripts.logged(node.index, self.file().repair.as_deref()?);
+        Some(self.scripts.run(node.index, "repair", &script).await)
+    }
+
+    async fn time_of_day(&self, node: &Node) -> Result<f64, String> {
+        let text = self.file().clock.as_deref().ok_or("the file has no `clock`")?;
+        let output = self.scripts.look(node.index, "clock", text).await?;
+        let seconds = output.split_whitespace().next().and_then(|word| word.parse().ok());
+        seconds
+            .ok_or_else(|| format!("`clock` printed {:?} instead of seconds since 1970", last_lines(&output)))
+    }
+
+    fn members(&self) -> Option<&dyn Members> {
+        self.file().leave.is_some().then_some(self)
+    }
+
+    async fn upgrade(&self, node: &Node) -> Result<(), String> {
+        let upgrade = self.file().upgrade.as_ref().ok_or("the file has no [upgrade]")?;
+        self.scripts.state().upgraded.insert(node.index);
+        let Some(containers) = &self.containers else { return Ok(()) };
+        let switched = containers.switch(node.index, upgrade.image.as_deref(), &upgrade.environment).await;
+        switched.map_err(|error| error.to_string())
+    }
+
+    async fn version(&self, node: &Node, pids: &[u32]) -> Value {
+        let Some(upgrade) = &self.file().upgrade else { return Value::Null };
+        if let Some(text) = &upgrade.version {
+            let output = self.scripts.look(node.index, "version", text).await;
+            return json!({"version": output.ok().map(|output| last_lines(&output))});
+        }
+        let mut shown = Map::new();
+        if let Some(containers) = &self.containers {
+            shown.insert("image".to_owned(), json!(containers.image(node.index).await.ok()));
+        }
+        if let Some(pid) = pids.first() {
+            shown.insert("program".to_owned(), json!(fs::read_link(format!("/proc/{pid}/exe")).ok()));
+            let environment = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
+            let environment = String::from_utf8_lossy(&environment);
+            let variables = environment.split('\0').filter_map(|entry| entry.split_once('='));
+            let changed = variables.filter(|(name, _)| upgrade.environment.contains_key(*name));
+            shown.extend(changed.map(|(name, value)| (name.to_owned(), value.into())));
+        }
+        shown.into()
+    }
+
+    fn custom(&self, name: &str) -> Option<&dyn Custom> {
+        self.own_faults.iter().find(|own| Some(own.name) == CustomName::new(name)).map(|own| own as _)
+    }
+}
+
+#[async_trait]
+impl Members for Scripted {
+    async fn is_member(&self, _by: NodeIndex, node: NodeIndex) -> Result<bool, String> {
+        Ok(!self.scripts.state().outside.contains(&node))
+    }
+
+    async fn remove(&self, by: NodeIndex, node: NodeIndex) -> Result<Value, String> {
+        let output = self.change("leave", self.file().leave.as_deref(), by, node).await?;
+        let mut state = self.scripts.state();
+        state.outside.insert(node);
+        state.joining.insert(node);
+        Ok(json!(format!("`leave` succeeded: {}", last_lines(&output))))
+    }
+
+    async fn admit(&self, by: NodeIndex, node: NodeIndex) -> Result<(), String> {
+        self.change("join", self.file().join.as_deref(), by, node).await?;
+        self.scripts.state().outside.remove(&node);
+        Ok(())
+    }
+}
+
+/// A fault of the user's own.
+#[derive(Debug)]
+struct Own {
+    name: CustomName,
+    texts: OwnScripts,
+    scripts: Arc<Scripts>,
+}
+
+#[async_trait]
+impl Custom for Own {
+    fn target(&self) -> &str {
+        self.texts.target().name()
+    }
+
+    async fn start(&self, node: &Node) -> Result<String, String> {
+        self.scripts.run(node.index, "start", &self.scripts.of_fault(node.index, &self.texts.start)).await
+    }
+
+    async fn prove(&self, node: &Node) -> Result<String, String> {
+        self.scripts.run(node.index, "prove", &self.scripts.of_fault(node.index, &self.texts.prove)).await
+    }
+
+    async fn end(&self, node: &Node) -> Result<String, String> {
+        self.scripts.run(node.index, "end", &self.scripts.of_fault(node.index, &self.texts.end)).await
+    }
+}

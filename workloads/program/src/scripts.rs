@@ -1,0 +1,128 @@
+//! Gives the scripts of a system file their variables, user and time limit, and runs them on the nodes.
+
+use crate::{SystemFile, compose_file};
+use cluster::{
+    Kind, Node, NodeIndex,
+    testbed::{Hosts, Layout, RunAs, Script},
+};
+use nix::unistd::{User, chown, geteuid};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs, io,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+#[derive(Debug)]
+pub(crate) struct Scripts {
+    pub(crate) file: Arc<SystemFile>,
+    pub(crate) hosts: Arc<dyn Hosts>,
+    /// Number of nodes of the store itself. The nodes of its groups follow.
+    pub(crate) members: usize,
+    nodes: Vec<Node>,
+    kind: Kind,
+    /// For each node; set if this process runs as root and the server must not.
+    users: Vec<Option<RunAs>>,
+    state: Mutex<State>,
+}
+
+/// What faults have done to the nodes.
+#[derive(Debug, Default)]
+pub(crate) struct State {
+    pub(crate) upgraded: BTreeSet<NodeIndex>,
+    /// Nodes that have left, and have not joined again.
+    pub(crate) outside: BTreeSet<NodeIndex>,
+    /// Nodes that have ever left.
+    pub(crate) joining: BTreeSet<NodeIndex>,
+}
+
+impl Scripts {
+    pub(crate) fn new(file: Arc<SystemFile>, kind: Kind, layout: &Layout) -> Result<Scripts, String> {
+        let user = |node: &Node| {
+            let name = file.role(node.index, layout.members).user;
+            let Some(name) = name.filter(|_| geteuid().is_root() && kind != Kind::Compose) else {
+                return Ok(None);
+            };
+            let user = User::from_name(name).ok().flatten().ok_or_else(|| {
+                format!("`user`: this machine has no user `{name}`; install the server, or name another")
+            })?;
+            Ok(Some(if kind == Kind::Local { RunAs::User(user) } else { RunAs::Mapped(user) }))
+        };
+        let users = layout.nodes.iter().map(user).collect::<Result<_, String>>()?;
+        let (hosts, nodes) = (Arc::clone(&layout.hosts), layout.nodes.clone());
+        Ok(Scripts { file, hosts, members: layout.members, nodes, kind, users, state: Mutex::default() })
+    }
+
+    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn variables(&self, node: NodeIndex) -> BTreeMap<String, String> {
+        let addresses: Vec<String> =
+            self.nodes.iter().map(|node| self.hosts.address(node.index).to_string()).collect();
+        let (mut variables, state) = (self.file.variables(node, self.members, &addresses), self.state());
+        let upgrade = self.file.upgrade.iter().filter(|_| state.upgraded.contains(&node));
+        variables.extend(upgrade.flat_map(|upgrade| upgrade.environment.clone()));
+        if state.joining.contains(&node) {
+            variables.insert("JOINS".to_owned(), "yes".to_owned());
+        }
+        variables
+    }
+
+    /// A script that runs on this machine, as the user of the harness.
+    pub(crate) fn beside(&self, node: NodeIndex, text: &str) -> Script {
+        let mut script = Script::default();
+        (script.text, script.folder) = (text.to_owned(), self.file.folder().to_owned());
+        (script.variables, script.limit) = (self.variables(node), self.file.start_limit());
+        script.variables.insert("DATA".to_owned(), self.nodes[node.0].data.display().to_string());
+        let program =
+            std::env::current_exe().map(|program| ("ASSAY".to_owned(), program.display().to_string()));
+        script.variables.extend(program);
+        script
+    }
+
+    /// A script that runs where the node's server does, as its user.
+    pub(crate) fn script(&self, node: NodeIndex, text: &str) -> Script {
+        let mut script = self.beside(node, text);
+        script.user.clone_from(&self.users[node.0]);
+        if self.kind == Kind::Compose {
+            script.variables.insert("DATA".to_owned(), compose_file::DATA.to_owned());
+            script.variables.remove("ASSAY");
+        }
+        script
+    }
+
+    /// The same with its output in the node's log.
+    pub(crate) fn logged(&self, node: NodeIndex, text: &str) -> Script {
+        let mut script = self.script(node, text);
+        script.log = Some(self.nodes[node.0].log.clone());
+        script
+    }
+
+    /// A script of the user's own fault. It keeps the rights of the harness, which it may need to break something.
+    pub(crate) fn of_fault(&self, node: NodeIndex, text: &str) -> Script {
+        let mut script = self.script(node, text);
+        script.user = None;
+        script
+    }
+
+    /// Runs the script of a key. The error names both, and has the end of the output.
+    pub(crate) async fn run(&self, node: NodeIndex, key: &str, script: &Script) -> Result<String, String> {
+        let outcome = self.hosts.run(node, script).await;
+        outcome.map_err(|why| format!("`{key}` failed on {}: {why}", self.nodes[node.0].name))
+    }
+
+    /// Runs a script that only asks the server something, and must be quick.
+    pub(crate) async fn look(&self, node: NodeIndex, key: &str, text: &str) -> Result<String, String> {
+        let mut script = self.script(node, text);
+        script.limit = self.file.ready_limit();
+        self.run(node, key, &script).await
+    }
+
+    pub(crate) fn make_data_folder(&self, node: &Node) -> io::Result<()> {
+        fs::create_dir_all(&node.data)?;
+        if let Some(RunAs::User(user)) = &self.users[node.index.0] {
+            chown(&node.data, Some(user.uid), Some(user.gid))?;
+        }
+        Ok(())
+    }
+}

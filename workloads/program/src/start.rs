@@ -1,0 +1,139 @@
+//! Starts a store: `prepare`, the servers, `setup`, and then the adapters.
+
+use crate::{ComplaintKind, RunError, Store, store::crash_text, subject::Form};
+use cluster::{
+    ClusterError, NodeIndex, ProcessState,
+    testbed::{Server, last_lines},
+};
+use std::{
+    fs,
+    time::{Duration, Instant},
+};
+use tokio::time::sleep;
+
+/// Time between two looks whether a process is ready.
+const POLL: Duration = Duration::from_millis(30);
+
+impl Store {
+    /// Starts everything, and waits until it is ready. Returns false if a process breaks the protocol; [`Store::end`] then
+    /// tells how.
+    ///
+    /// # Errors
+    /// If a program cannot be run, or a script of the system file fails.
+    pub async fn start(&self) -> Result<bool, RunError> {
+        let failed = |why: String| RunError::Program(self.subject.name.clone().into(), why);
+        for node in self.testbed.nodes() {
+            self.testbed.database().prepare(node).await.map_err(failed)?;
+        }
+        let all: Vec<NodeIndex> = self.testbed.indexes().collect();
+        let in_turn = self.subject.system_file().is_some_and(|(file, _)| file.start_in_turn);
+        for nodes in all.chunks(if in_turn { 1 } else { all.len() }) {
+            for &node in nodes {
+                self.testbed.start_node(node).await.map_err(cannot_run)?;
+            }
+            // The adapters of compose files wait for their services themselves.
+            if let Form::System(..) = self.subject.form {
+                self.wait_for_servers(nodes).await.map_err(failed)?;
+            }
+        }
+        self.set_up().await.map_err(failed)?;
+        for (at, adapter) in self.adapters.iter().enumerate() {
+            fs::create_dir_all(&adapter.node.data)?;
+            let launch = || Ok(self.speakers.launch(at, (adapter.command)(), &adapter.node.data));
+            adapter
+                .process
+                .lock()
+                .await
+                .start(&adapter.node, &launch, self.testbed.hosts())
+                .await
+                .map_err(cannot_run)?;
+        }
+        let is_ready = self.wait_for_speakers().await;
+        // A power loss must not undo the setup.
+        for disk in all.iter().filter_map(|node| self.testbed.hosts().disk(*node)) {
+            disk.sync().await.map_err(|error| RunError::Setting(error.to_string()))?;
+        }
+        Ok(is_ready)
+    }
+
+    async fn wait_for_servers(&self, nodes: &[NodeIndex]) -> Result<(), String> {
+        let (begun, database) = (Instant::now(), self.testbed.database());
+        for node in nodes.iter().map(|node| self.testbed.node(*node)) {
+            loop {
+                let answer = database.answers(node).await;
+                // The others may be waiting for a server that has ended.
+                if let Some(crash) = self.testbed.crashes().await.first() {
+                    let is_daemon = crash.status.ends_with("status: 0");
+                    let remedy =
+                        if is_daemon { "; `start` must run the server in the foreground" } else { "" };
+                    return Err(format!("`start` failed on {}: {}{remedy}", crash.node, crash_text(crash)));
+                }
+                let Err(why) = answer else { break };
+                if begun.elapsed() > database.limits().start {
+                    let (seconds, log) =
+                        (begun.elapsed().as_secs(), last_lines(&self.testbed.log_tail(node.index)));
+                    return Err(format!(
+                        "{} is not ready after {seconds} s: {why}; the server's log ends: {log}; `start` in \
+                         [time-limits] gives it more time",
+                        node.name
+                    ));
+                }
+                sleep(POLL).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs `setup` on the first node, and waits until some node leads.
+    async fn set_up(&self) -> Result<(), String> {
+        let Some(scripts) = &self.scripts else { return Ok(()) };
+        let first = NodeIndex(0);
+        if let Some(text) = &scripts.file.setup {
+            scripts.run(first, "setup", &scripts.logged(first, text)).await?;
+        }
+        let (begun, Some(text)) = (Instant::now(), &scripts.file.leader) else { return Ok(()) };
+        while self.testbed.database().view().await.is_some_and(|view| view.leader.is_none()) {
+            if begun.elapsed() > scripts.file.start_limit() {
+                let why = scripts.look(first, "leader", text).await.err().unwrap_or_default();
+                return Err(format!("no node leads after {} s; {why}", begun.elapsed().as_secs()));
+            }
+            sleep(POLL).await;
+        }
+        Ok(())
+    }
+
+    /// Waits until all programs or adapters have answered their first requests.
+    async fn wait_for_speakers(&self) -> bool {
+        loop {
+            let mut are_ready = true;
+            for (at, id) in self.speakers.ids.iter().enumerate() {
+                let state = match self.adapters.get(at) {
+                    Some(adapter) => adapter.process.lock().await.state().await,
+                    None => self.testbed.state(NodeIndex(at)).await,
+                };
+                match self.speakers.greeting(at) {
+                    _ if matches!(state, ProcessState::Exited { .. }) => return false,
+                    Some(Ok(())) => {}
+                    Some(Err(why)) => {
+                        self.speakers.network.complaints.add(id, ComplaintKind::Silent, None, &why);
+                        return false;
+                    }
+                    None => are_ready = false,
+                }
+            }
+            if are_ready {
+                return true;
+            }
+            sleep(POLL).await;
+        }
+    }
+}
+
+fn cannot_run(error: ClusterError) -> RunError {
+    match error {
+        ClusterError::Program { program, message, remedy } => {
+            RunError::Program(program, format!("it {message}; {remedy}"))
+        }
+        other => RunError::Setting(other.to_string()),
+    }
+}

@@ -1,0 +1,286 @@
+//! A subject that runs: its testbed, and the processes that speak the protocol.
+
+use crate::{
+    Complaint, ComplaintKind, Conditions, Mix, RunError, Subject, WorkloadName,
+    containers::{self, Services},
+    crash_patterns, first_reads,
+    network::Network,
+    programs::{Programs, Routed},
+    requests::Requests,
+    scripted::Scripted,
+    scripts::Scripts,
+    speakers::Speakers,
+    subject::Form,
+    system_file,
+};
+use async_trait::async_trait;
+use cluster::{
+    Ability, Crash, Kind, Node,
+    faults::{Fault, Target},
+    testbed::{Database, Layout, Need, Process, Server, Testbed, last_lines},
+};
+use harness::{Clients, Driver, Job, Settings};
+use std::{path::Path, process::Command, sync::Arc, time::Duration};
+use tokio::{sync::Mutex, task::JoinSet};
+
+/// Time limit for a program's answer to `init`. Some languages start slowly.
+const INIT_LIMIT: Duration = Duration::from_secs(20);
+/// Time limits for an answer after the load: without faults, for a program, and for servers.
+const FINAL_LIMITS: [Duration; 3] =
+    [Duration::from_secs(5), Duration::from_secs(10), Duration::from_secs(30)];
+/// Number of requests in a row without an answer from which on a node counts as silent.
+const OPEN_MAX: u64 = 3;
+
+/// A store with the clients' way to it. [`Store::start`] starts it, and [`Store::end`] must follow in any case.
+pub struct Store {
+    pub(crate) subject: Subject,
+    pub(crate) testbed: Arc<Testbed>,
+    pub(crate) speakers: Arc<Speakers>,
+    /// The scripts of a system file.
+    pub(crate) scripts: Option<Arc<Scripts>>,
+    /// Empty for a program.
+    pub(crate) adapters: Vec<Adapter>,
+    workload: WorkloadName,
+    mix: Mix,
+    seed: u64,
+    /// Delivers delayed messages.
+    _carrier: JoinSet<()>,
+}
+
+/// The process that answers for one node. Faults do not hit it.
+pub(crate) struct Adapter {
+    /// The node, with the adapter's log.
+    pub(crate) node: Node,
+    pub(crate) command: Box<dyn Fn() -> Command + Send + Sync>,
+    pub(crate) process: Mutex<Process>,
+}
+
+/// What a store did besides answering.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Remarks {
+    /// Violations of the protocol. A run with any proves nothing about the guarantees of the nodes.
+    pub complaints: Vec<Complaint>,
+    /// Servers or programs that ended by themselves, or whose logs say that they crashed.
+    pub crashes: Vec<Crash>,
+    /// Other services of compose files that failed, were restarted or are unhealthy.
+    pub troubles: Vec<String>,
+    /// Number of messages that nodes sent each other.
+    pub messages: u64,
+    /// Number of answers to requests that had an answer.
+    pub repeated_answers: u64,
+    /// Number of requests of clients, and of those that were answered after their deadline.
+    pub requests: u64,
+    pub late_answers: u64,
+}
+
+impl Store {
+    /// Creates the hosts, with what these faults need. Logs and data are in `folder`.
+    ///
+    /// # Errors
+    /// If the hosts cannot be created. Nothing is left behind then.
+    pub async fn create(
+        subject: &Subject,
+        (workload, mix): (WorkloadName, &Mix),
+        faults: &[Fault],
+        folder: &Path,
+        seed: u64,
+    ) -> Result<Store, RunError> {
+        let (folder, members) = (&std::path::absolute(folder)?, subject.members);
+        let (conditions, limit) = match &subject.form {
+            Form::Program(_, conditions) => (*conditions, INIT_LIMIT),
+            Form::System(file, _) => (Conditions::default(), file.start_limit()),
+            Form::Compose(_) => (Conditions::default(), containers::START_LIMIT),
+        };
+        let ids = subject.ids[..members].to_vec();
+        let (network, setup) =
+            (Arc::new(Network::new(&ids, conditions, seed)), workload.create(mix).setup(&ids));
+        let speakers = Arc::new(Speakers::new(Arc::clone(&network), ids, setup, limit));
+        let needs = |need| faults.iter().any(|fault| fault.needs().contains(&need));
+        let disks = faults.iter().any(|fault| fault.needs_disks());
+        // The files of a container are in reach only on a disk of ours.
+        let volumes = disks || needs(Need::DataFiles);
+        let made = match &subject.form {
+            Form::Program(..) => lay_out(Kind::Local, &vec![None; members], folder, disks).await,
+            Form::System(file, Kind::Compose) => {
+                containers::of_system(file, (&subject.ids, members), folder, volumes)
+                    .await
+                    .map(with_containers)
+            }
+            Form::System(file, kind) => {
+                lay_out(*kind, &file.roles(members).map(|role| role.port).collect::<Vec<_>>(), folder, disks)
+                    .await
+            }
+            Form::Compose(compose) => {
+                containers::of_compose(compose, folder, volumes).await.map(with_containers)
+            }
+        };
+        let (containers, mut layout) = made.map_err(RunError::Setting)?;
+        (layout.members, layout.clocks) = (members, needs(Need::Hosts(Ability::TimeOfDay)));
+        for (node, id) in layout.nodes.iter_mut().zip(&subject.ids) {
+            // Containers have begun their logs.
+            if containers.is_none() {
+                node.log.set_file_name(format!("{id}.log"));
+            }
+            node.name.clone_from(id);
+        }
+        let served = layout.nodes[..members].to_vec();
+        let adapter = |node: &Node, command| {
+            let node = Node { log: folder.join(format!("{}.adapter.log", node.name)), ..node.clone() };
+            Adapter { node, command, process: Mutex::default() }
+        };
+        let (mut scripts, mut adapters) = (None, Vec::new());
+        let database: Arc<dyn Database> = match (&subject.form, containers) {
+            (Form::System(file, kind), containers) => {
+                let all =
+                    Arc::new(Scripts::new(Arc::clone(file), *kind, &layout).map_err(RunError::Setting)?);
+                for node in &served {
+                    let (all, index) = (Arc::clone(&all), node.index);
+                    adapters.push(adapter(
+                        node,
+                        Box::new(move || all.beside(index, &all.file.adapter).command()),
+                    ));
+                }
+                Arc::new(Scripted::new(Arc::clone(scripts.insert(all)), containers))
+            }
+            (Form::Compose(compose), Some(containers)) => {
+                let services = Arc::new(Services(containers));
+                for node in &served {
+                    let (services, program, own, all) =
+                        (Arc::clone(&services), compose.adapter.clone(), node.clone(), served.clone());
+                    adapters.push(adapter(node, Box::new(move || services.adapter(&program, &own, &all))));
+                }
+                services
+            }
+            (Form::Program(program, _), _) => {
+                layout.hosts = Arc::new(Routed { hosts: layout.hosts, network: Arc::clone(&network) });
+                Arc::new(Programs { program: program.clone(), speakers: Arc::clone(&speakers) })
+            }
+            (Form::Compose(_), None) => unreachable!("compose files have containers"),
+        };
+        if !adapters.is_empty() {
+            network.calls.refuse_repeats();
+        }
+        let mut carrier = JoinSet::new();
+        carrier.spawn(async move { network.carry().await });
+        let (subject, testbed) = (subject.clone(), Arc::new(Testbed::new(layout, database)));
+        Ok(Store {
+            subject,
+            testbed,
+            speakers,
+            scripts,
+            adapters,
+            workload,
+            mix: mix.clone(),
+            seed,
+            _carrier: carrier,
+        })
+    }
+
+    /// Whether the store is empty, as far as some reads show. Complains if it is not.
+    pub async fn is_empty(&self, limit: Duration) -> bool {
+        let reads = self.workload.create(&self.mix).first_reads();
+        first_reads::find_nothing(&self.speakers.network, &self.speakers.ids[0], reads, limit).await
+    }
+
+    /// The clients of the workload.
+    pub fn job(&self, settings: Settings) -> Arc<dyn Job> {
+        let requests = Requests::new(Arc::clone(&self.speakers), self.workload.create(&self.mix), self.seed);
+        Arc::new(Clients::new(requests, settings))
+    }
+
+    /// Whether the system file says that a crash is an anomaly.
+    pub fn is_crash_an_anomaly(&self) -> bool {
+        self.subject.system_file().is_some_and(|(file, _)| file.crash == system_file::Crash::Anomaly)
+    }
+
+    /// Ends all processes, and removes the hosts. After a run that `is_complete`, complains about nodes that fell silent.
+    pub async fn end(&self, is_complete: bool) -> Remarks {
+        let network = &self.speakers.network;
+        let mut remarks = Remarks { crashes: self.testbed.crashes().await, ..Remarks::default() };
+        for Adapter { node, process, .. } in &self.adapters {
+            let mut process = process.lock().await;
+            for crash in process.crashes(node).await {
+                network.complaints.add(&node.name, ComplaintKind::Ended, None, &crash_text(&crash));
+            }
+            // It has got its signal, and ends as soon as the kernel can do it.
+            let _ = process.kill(node).await;
+        }
+        if let Some((file, _)) = self.subject.system_file() {
+            let uncrashed = |node: &&Node| remarks.crashes.iter().all(|crash| crash.node != node.name);
+            let find = |node: &Node| {
+                crash_patterns::find(&file.crash_patterns, node, &self.testbed.excused(node.index))
+            };
+            let logged: Vec<Crash> = self.testbed.nodes().iter().filter(uncrashed).filter_map(find).collect();
+            remarks.crashes.extend(logged);
+        }
+        remarks.troubles = self.testbed.stop().await;
+        for id in &self.speakers.ids {
+            let served = network.calls.served(id);
+            if is_complete
+                && (served.open >= OPEN_MAX || (served.asked > 0 && served.answered + served.late == 0))
+            {
+                let text = format!(
+                    "of {} requests of clients, the last {} had no answer",
+                    served.asked, served.open
+                );
+                network.complaints.add(id, ComplaintKind::Silent, None, &text);
+            }
+            remarks.requests += served.asked;
+            remarks.late_answers += served.late;
+        }
+        (remarks.messages, remarks.repeated_answers) = (network.sent(), network.calls.repeated());
+        remarks.complaints = network.complaints.take();
+        let of_adapter =
+            |complaint: &&mut Complaint| self.adapters.iter().any(|one| one.node.name == complaint.node);
+        remarks.complaints.iter_mut().filter(of_adapter).for_each(|complaint| complaint.node += "'s adapter");
+        remarks
+    }
+
+    /// Crashes as violations of the protocol, for stores whose crashes are no anomalies.
+    pub fn complaints_of(&self, crashes: &[Crash]) -> Vec<Complaint> {
+        let complaints = crate::complaint::Complaints::default();
+        for crash in crashes {
+            let node = match self.subject.form {
+                Form::Program(..) => crash.node.clone(),
+                Form::System(..) => format!("{}'s server", crash.node),
+                Form::Compose(_) => format!("the service {}", crash.node),
+            };
+            complaints.add(&node, ComplaintKind::Ended, None, &crash_text(crash));
+        }
+        complaints.take()
+    }
+}
+
+#[async_trait]
+impl Driver for Store {
+    fn testbed(&self) -> Option<&Arc<Testbed>> {
+        Some(&self.testbed)
+    }
+
+    fn final_limit(&self, had_faults: bool) -> Duration {
+        let usual = FINAL_LIMITS[if had_faults { 2 - usize::from(self.subject.is_program()) } else { 0 }];
+        self.subject.system_file().and_then(|(file, _)| file.time_limits.final_reads).unwrap_or(usual)
+    }
+
+    fn event_name(&self, fault: Fault) -> String {
+        if fault == Fault::Kill(Target::All) { fault.to_string() } else { fault.family().to_string() }
+    }
+}
+
+type Hosted = (Option<Arc<cluster::compose::Containers>>, Layout);
+
+async fn lay_out(kind: Kind, ports: &[Option<u16>], folder: &Path, disks: bool) -> Result<Hosted, String> {
+    Ok((None, cluster::lay_out(kind, ports, folder, disks).await.map_err(|error| error.to_string())?))
+}
+
+fn with_containers((containers, layout): (Arc<cluster::compose::Containers>, Layout)) -> Hosted {
+    (Some(containers), layout)
+}
+
+pub(crate) fn crash_text(crash: &Crash) -> String {
+    match last_lines(&crash.log_tail) {
+        lines if lines.is_empty() => format!("{}; its log is empty", crash.status),
+        lines => format!("{}; its log ends: {lines}", crash.status),
+    }
+}

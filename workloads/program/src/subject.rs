@@ -1,0 +1,207 @@
+//! What a run tests: a program, the servers of a system file, or services of compose files.
+
+use crate::{
+    Conditions, RunError, SystemFile, executable, message::is_client, programs, services::is_service,
+};
+use cluster::{
+    Kind, Lack, Spec,
+    compose::{Containers, Replica},
+    faults::{Family, Fault, FaultSet, Shape, Target, Turns, UnknownFault},
+    testbed::Need,
+};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+/// A store behind Maelstrom's protocol, checked but not started.
+#[derive(Clone, Debug)]
+pub struct Subject {
+    pub(crate) form: Form,
+    /// The file that names it, as the user wrote it.
+    pub(crate) name: String,
+    /// The names of all nodes. The first `members` serve clients.
+    pub(crate) ids: Vec<String>,
+    pub(crate) members: usize,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Form {
+    Program(PathBuf, Conditions),
+    System(Arc<SystemFile>, Kind),
+    Compose(Compose),
+}
+
+/// Services of compose files.
+#[derive(Clone, Debug)]
+pub(crate) struct Compose {
+    pub(crate) files: Vec<PathBuf>,
+    /// The services with an adapter, and further ones that faults hit.
+    pub(crate) served: Vec<String>,
+    pub(crate) targets: Vec<String>,
+    pub(crate) adapter: PathBuf,
+}
+
+fn numbered(nodes: usize) -> Vec<String> {
+    (1..=nodes).map(|number| format!("n{number}")).collect()
+}
+
+impl Subject {
+    /// A program that every node runs.
+    ///
+    /// # Errors
+    /// If the file cannot be run, or the number of nodes is impossible. The text names the remedy.
+    pub fn program(path: &Path, nodes: usize, conditions: Conditions) -> Result<Subject, RunError> {
+        Subject::new(Form::Program(executable::check(path)?, conditions), path, numbered(nodes), nodes)
+    }
+
+    /// The store of the system file at `path`, on hosts of this kind.
+    ///
+    /// # Errors
+    /// If the file does not fit the hosts, or the number of nodes is impossible.
+    pub fn system(path: &Path, file: SystemFile, kind: Kind, nodes: usize) -> Result<Subject, RunError> {
+        if kind == Kind::Compose && file.image.is_none() {
+            let why = "the file names no `image` for containers; add one, or use --cluster netns or local";
+            return Err(RunError::Setting(why.to_owned()));
+        }
+        let ids = file.roles(nodes).take(Spec::NODES_MAX + 1).map(|role| role.name).collect();
+        Subject::new(Form::System(Arc::new(file), kind), path, ids, nodes)
+    }
+
+    /// The containers of the services `served`, each with an adapter, and those of `targets`, which only faults hit.
+    ///
+    /// # Errors
+    /// If the adapter cannot be run, compose refuses the files, or a service cannot be a node.
+    pub async fn compose(
+        files: Vec<PathBuf>,
+        served: Vec<String>,
+        targets: Vec<String>,
+        adapter: &Path,
+    ) -> Result<Subject, RunError> {
+        let adapter = executable::check(adapter)?;
+        let surveyed = Containers::survey(&files, &[&served[..], &targets].concat()).await;
+        let replicas = surveyed.map_err(|error| RunError::Setting(error.to_string()))?;
+        let members = replicas.iter().filter(|replica| served.contains(&replica.service)).count();
+        // The protocol has other uses for some names.
+        let is_free = |replica: &Replica| !is_client(&replica.name) && !is_service(&replica.name);
+        let mut ids: Vec<String> = replicas.iter().map(|replica| replica.name.clone()).collect();
+        if !replicas[..members].iter().all(is_free) {
+            ids.splice(..members, numbered(members));
+        }
+        let name = files.first().cloned().unwrap_or_default();
+        Subject::new(Form::Compose(Compose { files, served, targets, adapter }), &name, ids, members)
+    }
+
+    fn new(form: Form, path: &Path, ids: Vec<String>, members: usize) -> Result<Subject, RunError> {
+        if members == 0 || ids.len() > Spec::NODES_MAX {
+            let nodes = members.max(ids.len());
+            return Err(RunError::Setting(format!("{nodes} nodes: choose 1 to {}", Spec::NODES_MAX)));
+        }
+        Ok(Subject { form, name: path.display().to_string(), ids, members })
+    }
+
+    /// The file that names it.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// The names of all nodes.
+    pub fn nodes(&self) -> &[String] {
+        &self.ids
+    }
+
+    /// Number of nodes that serve clients. They come first.
+    pub fn members(&self) -> usize {
+        self.members
+    }
+
+    /// The system file, and the kind of its hosts.
+    pub fn system_file(&self) -> Option<(&SystemFile, Kind)> {
+        match &self.form {
+            Form::System(file, kind) => Some((file, *kind)),
+            Form::Program(..) | Form::Compose(_) => None,
+        }
+    }
+
+    /// Whether the nodes speak the protocol themselves, without adapters.
+    pub fn is_program(&self) -> bool {
+        matches!(self.form, Form::Program(..))
+    }
+
+    /// Where its nodes run, for the results.
+    pub fn hosts_name(&self) -> String {
+        match &self.form {
+            Form::Program(..) => "a simulated network".to_owned(),
+            Form::System(_, kind) => kind.to_string(),
+            Form::Compose(_) => "docker".to_owned(),
+        }
+    }
+
+    /// Why the store cannot meet a need on this machine. On [`Kind::Netns`], the process must have entered its namespaces.
+    pub fn lack(&self, need: Need) -> Option<Lack> {
+        match &self.form {
+            Form::Program(..) => programs::lack(need),
+            Form::System(file, kind) => file.lack(need).or_else(|| match (need, kind) {
+                (_, Kind::Compose) => Containers::lack(need),
+                (Need::Links, Kind::Local) => {
+                    Lack::always("a partition needs a network namespace for every node; use --cluster netns")
+                }
+                (Need::Upgrade, _)
+                    if file.upgrade.as_ref().is_some_and(|upgrade| upgrade.environment.is_empty()) =>
+                {
+                    Lack::always("[upgrade] has only an `image`, and these nodes are no containers")
+                }
+                (Need::Hosts(ability), _) => ability.lack_of_hosts(*kind),
+                _ => None,
+            }),
+            Form::Compose(_) => match need {
+                Need::Hosts(_) | Need::Links | Need::DataFiles => Containers::lack(need),
+                _ => Lack::always(
+                    "a compose file does not tell that; describe the store in a system file with `image`",
+                ),
+            },
+        }
+    }
+
+    /// Why there are too few nodes for a fault.
+    pub fn too_small(&self, fault: Fault) -> Option<Lack> {
+        let nodes = if fault.needs().contains(&Need::Links) { self.ids.len() } else { self.members };
+        let least = fault.nodes_min();
+        (nodes < least).then(|| Lack { text: format!("it needs {least} nodes or more"), of_machine: false })
+    }
+
+    /// Parses the value of `--faults`. The names `kill`, `pause` and `partition` stand for one fault each, on a minority.
+    ///
+    /// # Errors
+    /// The first unknown name.
+    pub fn faults(&self, text: &str) -> Result<FaultSet, UnknownFault> {
+        let own = self.system_file().map(|(file, _)| file.own_faults()).unwrap_or_default();
+        FaultSet::parse(text, &own, |name| {
+            let short = self.on_minority().into_iter().find(|fault| fault.family().name() == name);
+            let custom = || {
+                own.iter().copied().find(|fault| fault.to_string() == format!("{}-{name}", Family::Custom))
+            };
+            let is_known = || FaultSet::parse(name, &[], |_| None).is_ok();
+            short.or_else(|| custom().filter(|_| !is_known())).map(|fault| vec![fault])
+        })
+    }
+
+    /// The shortest name of a fault in `--faults`.
+    pub fn fault_name(&self, fault: Fault) -> String {
+        if self.on_minority().contains(&fault) { fault.family().to_string() } else { fault.to_string() }
+    }
+
+    /// Of one or two nodes, one is hit.
+    fn on_minority(&self) -> [Fault; 3] {
+        let (target, shape) =
+            if self.members < 3 { (Target::One, Shape::One) } else { (Target::Minority, Shape::Minority) };
+        [Fault::Kill(target), Fault::Pause(target), Fault::Partition(shape)]
+    }
+
+    /// The parameters of a fault plan that follow from the nodes.
+    pub fn turns(&self) -> Turns {
+        let mut turns = Turns::default();
+        (turns.nodes, turns.members) = (self.ids.len(), self.members);
+        turns
+    }
+}

@@ -1,0 +1,134 @@
+//! The faults of a run: those that its flags name, as far as the store can have them.
+
+use super::{RunArgs, tested::Tested};
+use crate::{
+    cli::Failure,
+    cluster::{
+        Lack,
+        faults::{Fault, FaultSet},
+    },
+    runner::Target,
+};
+use std::collections::BTreeMap;
+
+impl RunArgs {
+    /// The names that the user gave.
+    fn fault_names(&self) -> Option<&str> {
+        self.scenario.map(|scenario| scenario.faults).or(self.faults.as_deref())
+    }
+
+    fn asks_for_all(&self) -> bool {
+        self.fault_names().is_some_and(|names| split(names).any(|name| matches!(name, "all" | "*")))
+    }
+
+    /// Whether faults or families were named, by a flag or by the system file.
+    pub(super) fn names_faults(&self, tested: &Tested) -> bool {
+        let names = self.fault_names().map(str::to_owned);
+        let names = names.or_else(|| matches!(tested, Tested::Protocol(_)).then(|| tested.default_faults()));
+        names.is_some_and(|names| !split(&names).any(|name| matches!(name, "all" | "*")))
+    }
+
+    /// The faults that the store can have, and those among them that were named one by one. Adds notes on the others.
+    pub(super) fn faults(
+        &self,
+        tested: &Tested,
+        notes: &mut Vec<String>,
+    ) -> Result<(FaultSet, FaultSet), Failure> {
+        let refuse = |text: &str| Failure::Usage(format!("--faults: {text}"));
+        let given = self.fault_names().map_or_else(|| tested.default_faults(), str::to_owned);
+        let mut names: Vec<&str> = split(&given).collect();
+        match names.as_slice() {
+            [] => return Err(refuse("it names nothing; write `none` for a run without faults")),
+            [_, _, ..] if names.contains(&"none") => {
+                return Err(refuse("`none` stands beside other faults; leave out one or the other"));
+            }
+            _ => names.extend(self.upgrade_from.is_some().then_some("upgrade")),
+        }
+        let parse = |name: &&str| {
+            tested.parse_faults(name).map_err(|error| refuse(&format!("{error}; see `assay list`")))
+        };
+        let sets = names.iter().map(parse).collect::<Result<Vec<FaultSet>, Failure>>()?;
+        let asked: FaultSet = sets.iter().flat_map(FaultSet::iter).collect();
+        let single: FaultSet =
+            sets.iter().filter(|set| set.iter().count() == 1).flat_map(FaultSet::iter).collect();
+        if matches!(tested, Tested::Etcd(Target::Running { .. }, _)) && !asked.is_empty() {
+            let remedy = match self.scenario {
+                Some(_) => "choose the workloads with --workload instead of --scenario",
+                None => "leave --faults out",
+            };
+            let text = format!("--endpoints: a store that was not started here gets no faults; {remedy}");
+            return Err(Failure::Usage(text));
+        }
+        let fitting = self.for_nodes(tested, &asked, &single, notes)?;
+        if !fitting.is_empty() && fitting.without_compaction().is_empty() && self.runs_alone(tested)? {
+            return Err(refuse(&format!(
+                "{} compacts the store, and a workload that runs alone accounts for every revision; name two, as in \
+                 --workload kv,register",
+                fitting.names().join(", ")
+            )));
+        }
+        let (possible, left_out) = tested.possible(fitting);
+        let is_essential = |(fault, _): &&(Fault, Lack)| {
+            single.contains(*fault)
+                || (!self.asks_for_all() && !possible.families().contains(&fault.family()))
+        };
+        let essential: Vec<&(Fault, Lack)> = left_out.iter().filter(is_essential).collect();
+        if !essential.is_empty() {
+            let text = format!("--faults: {}", by_reason(&left_out).join("; "));
+            let is_of_machine = essential.iter().all(|(_, lack)| lack.of_machine);
+            return Err(if is_of_machine { Failure::Unknown(text) } else { Failure::Usage(text) });
+        }
+        notes.extend(by_reason(&left_out));
+        let required = single.iter().filter(|fault| possible.contains(*fault)).collect();
+        Ok((possible, required))
+    }
+
+    fn runs_alone(&self, tested: &Tested) -> Result<bool, Failure> {
+        Ok(matches!(tested, Tested::Etcd(..)) && self.workloads()?.len() == 1)
+    }
+
+    /// Leaves out the faults for which there are too few nodes.
+    fn for_nodes(
+        &self,
+        tested: &Tested,
+        asked: &FaultSet,
+        single: &FaultSet,
+        notes: &mut Vec<String>,
+    ) -> Result<FaultSet, Failure> {
+        let (fitting, rest): (Vec<Fault>, Vec<Fault>) =
+            asked.iter().partition(|fault| tested.too_small(*fault).is_none());
+        let Some(least) = rest.iter().map(|fault| fault.nodes_min()).min() else { return Ok(asked.clone()) };
+        let nodes = tested.members();
+        let nodes = if nodes == 1 { "1 node is".to_owned() } else { format!("{nodes} nodes are") };
+        let text =
+            format!("{nodes} too few for {}", rest.iter().copied().collect::<FaultSet>().names().join(", "));
+        let is_refused = match tested {
+            Tested::Etcd(..) => fitting.is_empty(),
+            // The faults of a system file are meant for its own number of nodes.
+            Tested::Protocol(_) => {
+                self.faults.is_some()
+                    && (fitting.is_empty() || rest.iter().any(|fault| single.contains(*fault)))
+            }
+        };
+        if is_refused {
+            return Err(Failure::Usage(format!(
+                "--faults: {text}; that needs {least} nodes: use --nodes {least}"
+            )));
+        }
+        notes.push(text);
+        Ok(fitting.into_iter().collect())
+    }
+}
+
+fn split(names: &str) -> impl Iterator<Item = &str> {
+    names.split(',').map(str::trim).filter(|name| !name.is_empty())
+}
+
+/// A sentence for each reason why faults are left out.
+fn by_reason(left_out: &[(Fault, Lack)]) -> Vec<String> {
+    let mut all: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for (fault, lack) in left_out {
+        all.entry(&lack.text).or_default().push(fault.to_string());
+    }
+    all.iter().map(|(reason, faults)| format!("{} left out: {reason}", faults.join(", "))).collect()
+}

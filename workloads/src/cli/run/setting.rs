@@ -1,0 +1,161 @@
+//! Turns the flags of a command into the settings of its runs.
+
+use super::{
+    Profile, RunArgs,
+    args::TxnRewritesArg,
+    repeat::{command, words},
+    tested::Tested,
+};
+use crate::{
+    cli::{Failure, replay::plan_file},
+    cluster::{System, Tuning, faults::PlanFile},
+    generator::Rate,
+    report::{Results, Tolerance},
+    runner::{self, EtcdStore, ProtocolStore, RunSpec, Store, Target},
+    scenario::WorkloadName,
+    workload::TxnRevisions,
+};
+use std::{path::PathBuf, sync::Arc, time::Duration};
+
+/// The cheapest cost that etcd accepts. Otherwise each change of a password would hold up all writes for tens of
+/// milliseconds, since etcd 3.4 hashes it while it applies the change.
+const BCRYPT_COST: u32 = 4;
+/// Minimum load of each workload of a smoke test.
+const SMOKE_MIN: Duration = Duration::from_secs(5);
+/// Flags that make a replayed run of a program draw its faults anew, if they are changed.
+const OF_PLAN: [&str; 5] = ["--seed", "--faults", "--fault-time", "--nodes", "--overlap"];
+
+/// State shared by all runs of one command.
+pub(in crate::cli) struct Setting {
+    pub(super) tested: Tested,
+    pub(super) notes: Vec<String>,
+    pub(super) baseline: Option<(Vec<Results>, Tolerance)>,
+    /// The name of this program, as the user typed it.
+    pub(super) program: String,
+}
+
+/// A run that is ready to begin.
+pub(super) struct Run {
+    pub(super) store: Arc<dyn Store>,
+    pub(super) spec: RunSpec,
+}
+
+impl Setting {
+    /// The arguments of each run. A store behind the protocol is started anew for each workload.
+    pub(super) fn each(&self, args: &RunArgs) -> Result<Vec<RunArgs>, Failure> {
+        let Tested::Protocol(subject) = &self.tested else { return Ok(vec![args.clone()]) };
+        let workloads = args.protocol_workloads(subject)?;
+        let mut shared = args.clone();
+        if args.profile == Some(Profile::Smoke) && args.time_limit.is_none() {
+            shared.time_limit = Some(
+                Duration::from_secs(args.time_limit().as_secs() / workloads.len() as u64).max(SMOKE_MIN),
+            );
+        }
+        let one = |(name, mix): &(program::WorkloadName, program::Mix)| RunArgs {
+            workload: name.to_string(),
+            rate: args.rate.or(mix.rate_per_s().and_then(Rate::new)),
+            ..shared.clone()
+        };
+        Ok(workloads.iter().map(one).collect())
+    }
+
+    /// Checks the arguments of one run. Its folder `out` must exist when it begins.
+    pub(super) fn run(&self, args: &RunArgs, seed: u64, out: PathBuf) -> Result<Run, Failure> {
+        let (mut tested, mut notes, mut left_out) = (self.tested.clone(), self.notes.clone(), Vec::new());
+        let mut baseline = self.baseline.clone();
+        let store: Arc<dyn Store> = match &mut tested {
+            Tested::Etcd(target, _) => Arc::new(etcd(args, target, seed, &mut notes, &mut left_out)?),
+            Tested::Protocol(subject) => {
+                let (workload, mix) = args.protocol_workloads(subject)?.swap_remove(0);
+                // The folder of an earlier command holds a run for each workload.
+                let is_like = |run: &Results| run.workloads.iter().any(|other| other.name == workload.name());
+                if let Some((runs, _)) = baseline.as_mut().filter(|(runs, _)| runs.iter().any(is_like)) {
+                    runs.retain(is_like);
+                }
+                let level = args.level(subject, workload)?;
+                Arc::new(ProtocolStore { subject: subject.clone(), workload, mix, level })
+            }
+        };
+        let (faults, required) = args.faults(&tested, &mut notes)?;
+        let in_full = words(&args.in_full(), &tested, seed);
+        let spec = RunSpec {
+            faults,
+            required,
+            faults_named: args.names_faults(&tested),
+            overlap: args.overlap,
+            fault_time: args.fault_time,
+            replay: replay(args, &tested, &in_full)?,
+            time_limit: args.time_limit(),
+            rate: args.rate(),
+            concurrency: args.concurrency(tested.members()),
+            deadline: args.deadline,
+            impatient: args.impatient,
+            seed,
+            out,
+            command: command(&self.program, &words(args, &tested, seed)),
+            args: in_full,
+            notes,
+            left_out,
+            baseline,
+            online: !args.no_online,
+            quiet: false,
+        };
+        runner::plans(&*store, &spec).map_err(Failure::Usage)?;
+        Ok(Run { store, spec })
+    }
+
+    /// The command that repeats the run or the series.
+    pub(super) fn command(&self, args: &RunArgs, seed: u64) -> String {
+        command(&self.program, &words(args, &self.tested, seed))
+    }
+}
+
+fn etcd(
+    args: &RunArgs,
+    target: &mut Target,
+    seed: u64,
+    notes: &mut Vec<String>,
+    left_out: &mut Vec<String>,
+) -> Result<EtcdStore, Failure> {
+    if let (Target::Start { system: System::Assay { plant, .. }, .. }, Some(bug)) =
+        (&mut *target, &args.plant)
+    {
+        *plant = Some(bug.clone());
+    }
+    let (workloads, upgrade_from) = (args.workloads()?, args.upgrade_from()?);
+    notes.extend(args.without_effect(target));
+    let txn_revisions = match workloads.contains(&WorkloadName::Kv) {
+        true => args.txn_revisions(target, left_out),
+        false => TxnRevisions::Any,
+    };
+    let system = match &*target {
+        // The settings must suit the older version too.
+        Target::Start { system, .. } => Some(upgrade_from.as_ref().unwrap_or(system)),
+        Target::Running { .. } => None,
+    };
+    let mut tuning = Tuning { trace: args.trace, ..args.settings.tuning(seed, system, notes) };
+    if args.auth {
+        tuning.bcrypt_cost = Some(BCRYPT_COST);
+    }
+    let txn_rewrites = args.txn_rewrites == Some(TxnRewritesArg::Any);
+    Ok(EtcdStore {
+        target: target.clone(),
+        upgrade_from,
+        workloads,
+        txn_revisions,
+        txn_rewrites,
+        tuning,
+        auth: args.auth,
+    })
+}
+
+/// The plan to repeat; `None` if the faults follow from the flags.
+fn replay(args: &RunArgs, tested: &Tested, words: &[String]) -> Result<Option<PlanFile>, Failure> {
+    let Some(folder) = args.replay.as_deref().filter(|folder| folder.join(PlanFile::NAME).exists()) else {
+        return Ok(None);
+    };
+    let file = plan_file(folder).map_err(|error| Failure::Usage(format!("--replay: {error}")))?;
+    let value = |words: &[String], flag: &str| words.iter().skip_while(|word| *word != flag).nth(1).cloned();
+    let is_changed = OF_PLAN.iter().any(|flag| value(words, flag) != value(&file.header.args, flag));
+    Ok((matches!(tested, Tested::Etcd(..)) || !is_changed).then_some(file))
+}

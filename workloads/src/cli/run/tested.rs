@@ -1,0 +1,124 @@
+//! What the flags of a run name as its store.
+
+use super::{RunArgs, args::ClusterArg};
+use crate::{
+    cli::Failure,
+    cluster::{
+        Kind, Lack, etcd,
+        faults::{Fault, FaultSet, UnknownFault},
+        netns,
+    },
+    runner::Target,
+};
+use program::Subject;
+
+/// The store of all runs of one command.
+#[derive(Clone, Debug)]
+pub(in crate::cli) enum Tested {
+    /// A store with etcd's API, and whether it has an older version to begin with.
+    Etcd(Target, bool),
+    /// A program, or a store behind adapters.
+    Protocol(Subject),
+}
+
+/// Selects the kind of cluster. If it needs namespaces, this process moves into them.
+pub(super) fn kind(arg: ClusterArg, notes: &mut Vec<String>) -> Result<Kind, Failure> {
+    match arg {
+        ClusterArg::Local => return Ok(Kind::Local),
+        ClusterArg::Compose => return Ok(Kind::Compose),
+        ClusterArg::Auto => {
+            if let Err(why) = netns::available() {
+                notes
+                    .push(format!("the cluster is local, because network namespaces are unavailable: {why}"));
+                return Ok(Kind::Local);
+            }
+        }
+        ClusterArg::Netns => {}
+    }
+    netns::enter().map_err(|why| Failure::Usage(format!("--cluster netns: {why}")))?;
+    Ok(Kind::Netns)
+}
+
+impl Tested {
+    /// Must be called before any thread starts, since the process may move into namespaces.
+    pub(super) fn of(args: &RunArgs, notes: &mut Vec<String>) -> Result<Tested, Failure> {
+        if args.of_program.subject().is_some() {
+            args.refuse_flags_of_etcd()?;
+            return Ok(Tested::Protocol(args.of_program.open(args.cluster, args.nodes, notes)?));
+        }
+        // All argument errors must be reported before any files are created.
+        args.workloads()?;
+        let target = if args.endpoints.is_empty() {
+            let system = args.system()?;
+            Target::Start { kind: kind(args.cluster, notes)?, system, nodes: args.nodes() }
+        } else {
+            Target::Running {
+                members: args.access.members(&args.endpoints)?,
+                prefix: super::own_prefix(),
+                keep_keys: args.keep_keys,
+                may_compact: args.allow_compaction,
+            }
+        };
+        Ok(Tested::Etcd(target, args.upgrade_from()?.is_some()))
+    }
+
+    /// Number of nodes that serve clients.
+    pub(super) fn members(&self) -> usize {
+        match self {
+            Tested::Etcd(Target::Start { nodes, .. }, _) => *nodes,
+            Tested::Etcd(Target::Running { members, .. }, _) => members.len(),
+            Tested::Protocol(subject) => subject.members(),
+        }
+    }
+
+    /// The faults of a run that names none.
+    pub(super) fn default_faults(&self) -> String {
+        match self {
+            Tested::Etcd(Target::Start { .. }, _) => "kill,pause,partition".to_owned(),
+            Tested::Etcd(Target::Running { .. }, _) => "none".to_owned(),
+            Tested::Protocol(subject) => subject
+                .system_file()
+                .and_then(|(file, _)| file.default_faults())
+                .unwrap_or_else(|| "none".to_owned()),
+        }
+    }
+
+    /// The default faults of a store behind the protocol, without those for which it has too few nodes.
+    pub(super) fn defaults_in_force(&self) -> Option<String> {
+        let (Tested::Protocol(_), names) = (self, self.default_faults()) else { return None };
+        let fits = |name: &&str| {
+            self.parse_faults(name).is_ok_and(|all| all.iter().any(|fault| self.too_small(fault).is_none()))
+        };
+        let names: Vec<&str> = names.split(',').filter(fits).collect();
+        Some(if names.is_empty() { "none".to_owned() } else { names.join(",") })
+    }
+
+    pub(in crate::cli) fn parse_faults(&self, names: &str) -> Result<FaultSet, UnknownFault> {
+        match self {
+            Tested::Etcd(..) => FaultSet::parse(names, &[], etcd::fault_names),
+            Tested::Protocol(subject) => subject.faults(names),
+        }
+    }
+
+    /// Why there are too few nodes for a fault.
+    pub(in crate::cli) fn too_small(&self, fault: Fault) -> Option<Lack> {
+        match self {
+            Tested::Etcd(..) if fault.nodes_min() <= self.members() => None,
+            Tested::Etcd(..) => Lack::always(format!("it needs {} nodes or more", fault.nodes_min())),
+            Tested::Protocol(subject) => subject.too_small(fault),
+        }
+    }
+
+    /// Splits faults into those that the store can have on this machine, and the others.
+    pub(in crate::cli) fn possible(&self, faults: FaultSet) -> (FaultSet, Vec<(Fault, Lack)>) {
+        faults.possible(|need| match self {
+            Tested::Etcd(Target::Start { kind, system, .. }, upgrades) => {
+                etcd::lack(need, *kind, system, *upgrades)
+            }
+            Tested::Etcd(Target::Running { .. }, _) => {
+                Lack::always("a store that was not started here gets no faults")
+            }
+            Tested::Protocol(subject) => subject.lack(need),
+        })
+    }
+}

@@ -1,0 +1,19 @@
+//! Stores with etcd's API as the [`Store`](super::store::Store) of a run: clusters that it starts, and those that run.
+
+mod guest;
+mod handover;
+mod load;
+mod member;
+mod permissions;
+mod roles;
+mod running;
+mod settle;
+mod store;
+mod target;
+mod users;
+
+pub use guest::remove_keys;
+pub use member::Member;
+pub use settle::settle;
+pub(crate) use store::EtcdStore;
+pub use target::Target;

@@ -1,0 +1,192 @@
+//! A store with etcd's API while it serves.
+
+use super::{
+    EtcdStore, Member, Target,
+    load::EtcdLoad,
+    permissions::{self, Permissions},
+    remove_keys,
+    roles::observe_roles,
+    settle::{newest_revision, settle_with},
+    users::Users,
+};
+use crate::{
+    cluster::{Cluster, testbed::Testbed},
+    recorder::Recorder,
+    report::Progress,
+    runner::{
+        Stop,
+        crashes::members_stay_up,
+        known::{SharedKnown, lock},
+        spec::RunSpec,
+        store::{Running, Workload},
+    },
+    scenario::WorkloadName,
+    workload::{Setup, WatchPace},
+};
+use async_trait::async_trait;
+use checker::{Options, history::event::What, online::Check};
+use harness::{Clients, Driver, Flag, Job, Settings};
+use serde_json::{Value, json};
+use std::{
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+/// Timeout for a healed cluster until all members agree, and for each final read.
+const SETTLE_LIMIT: Duration = Duration::from_secs(30);
+/// Timeout for reading the store's revision before the load.
+const BASE_LIMIT: Duration = Duration::from_secs(5);
+
+pub(super) struct RunningEtcd {
+    pub store: EtcdStore,
+    pub spec: Arc<RunSpec>,
+    pub cluster: Option<Arc<Cluster>>,
+    /// The members, as the harness reaches them.
+    pub members: Vec<Member>,
+    pub users: Option<Users>,
+    pub stop: Stop,
+    pub seen: Mutex<Seen>,
+}
+
+/// What the phases have shown of users and roles.
+#[derive(Default)]
+pub(super) struct Seen {
+    /// The current phase, from 1.
+    phase: usize,
+    /// Number of changes of users and roles during the load.
+    changes: u64,
+    /// For each phase, whether the members agree on who may write.
+    permissions: Vec<Option<Permissions>>,
+}
+
+impl RunningEtcd {
+    fn seen(&self) -> MutexGuard<'_, Seen> {
+        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn name(workload: &Workload) -> WorkloadName {
+    workload.name.parse().expect("the store has listed it")
+}
+
+fn revision(base: &Value) -> i64 {
+    base["revision"].as_i64().expect("`begin` has read it")
+}
+
+#[async_trait]
+impl Driver for RunningEtcd {
+    fn testbed(&self) -> Option<&Arc<Testbed>> {
+        self.cluster.as_ref().map(|cluster| cluster.testbed())
+    }
+
+    fn final_limit(&self, _had_faults: bool) -> Duration {
+        SETTLE_LIMIT
+    }
+
+    async fn beside_load(&self, recorders: &[Arc<Recorder>], until: &Flag) {
+        let (until, seed) = (&Stop::of(until), self.spec.seed.wrapping_add(self.seen().phase as u64));
+        let administrate = async {
+            let Some(users) = &self.users else { return 0 };
+            users.administrate(seed, until).await
+        };
+        let ((), changes) = tokio::join!(observe_roles(&self.members, recorders, until), administrate);
+        self.seen().changes += changes;
+    }
+
+    async fn settle(&self, limit: Duration) -> Result<Vec<What>, String> {
+        settle_with(&self.members, &self.store.target.absent_key(), limit, &self.stop).await
+    }
+}
+
+#[async_trait]
+impl Running for RunningEtcd {
+    fn nodes(&self) -> Vec<String> {
+        self.members.iter().map(|member| member.name.clone()).collect()
+    }
+
+    fn observed_nodes(&self) -> usize {
+        self.members.len()
+    }
+
+    async fn begin(&self, phase: usize, workloads: usize) -> Result<Value, String> {
+        self.seen().phase = phase;
+        // If a workload runs alone on its own store, it creates every revision after the base.
+        let alone = workloads == 1 && self.cluster.is_some();
+        Ok(json!({ "revision": newest_revision(&self.members, BASE_LIMIT).await?, "alone": alone }))
+    }
+
+    fn online(
+        &self,
+        workload: &Workload,
+        base: &Value,
+        options: &Options,
+    ) -> Option<(&'static str, Box<dyn Check>)> {
+        name(workload)
+            .definition()
+            .online
+            .map(|check| (check.decided_by, (check.create)(options, revision(base))))
+    }
+
+    fn job(&self, workload: &Workload, base: &Value, settings: Settings) -> Arc<dyn Job> {
+        let workload = name(workload);
+        let (prefix, own_store, may_compact) = match &self.store.target {
+            Target::Start { .. } => ("", true, true),
+            Target::Running { prefix, may_compact, .. } => (prefix.as_str(), false, *may_compact),
+        };
+        let members = match &self.users {
+            // Only the role `root` may change roles.
+            Some(users) if workload != WorkloadName::Roles => users.clients.clone(),
+            Some(_) | None => self.members.clone(),
+        };
+        let operations = (workload.definition().operations)(Setup {
+            space: workload.space(prefix),
+            seed: self.spec.seed,
+            own_store,
+            may_compact,
+            txn_revisions: self.store.txn_revisions,
+            txn_rewrites: self.store.txn_rewrites,
+            base: revision(base),
+            pace: WatchPace { per_s: settings.rate_per_s, processes: settings.processes },
+        });
+        Arc::new(Clients::new(EtcdLoad { members, operations: Mutex::new(operations) }, settings))
+    }
+
+    async fn conclude(&self, phase: usize, is_settled: bool) {
+        let compared = match self.users.as_ref().filter(|_| is_settled) {
+            Some(users) => {
+                Some(permissions::compare(&users.clients, &users.operators, phase, &self.stop).await)
+            }
+            None => None,
+        };
+        self.seen().permissions.push(compared);
+    }
+
+    async fn end(mut self: Box<Self>, known: &SharedKnown, progress: &Progress) {
+        let Seen { changes, permissions, .. } = std::mem::take(&mut *self.seen());
+        if let Some(users) = self.users.take() {
+            users.end().await;
+            let mut known = lock(known);
+            known.checks.push(permissions::check(permissions.iter().map(Option::as_ref)));
+            known
+                .notes
+                .push(format!("an administrator made {changes} changes of users and roles during the load"));
+        }
+        if let Target::Running { prefix, keep_keys, .. } = &self.store.target
+            && !permissions.is_empty()
+        {
+            let note = if *keep_keys {
+                Some(format!("the run's keys are still in the store, below {prefix}"))
+            } else {
+                progress.phase("removing the run's keys", Vec::new());
+                remove_keys(&self.members, prefix).await.err()
+            };
+            lock(known).notes.extend(note);
+        }
+        let mut crashes = Vec::new();
+        if let Some(cluster) = self.cluster.take() {
+            crashes = cluster.crashes().await;
+            cluster.testbed().stop().await;
+        }
+        lock(known).checks.push(members_stay_up(&crashes, &self.spec.faults));
+    }
+}

@@ -1,0 +1,218 @@
+//! A store with etcd's API before its start: its phases, its fault plans, and its known bugs.
+
+use super::{Member, Target, handover, running::RunningEtcd, settle::refusal, users::Users};
+use crate::{
+    cluster::{
+        Cluster, Spec, System, Tuning, etcd,
+        faults::{self, Plan, Planned},
+    },
+    report::{Conclusion, Doubt, DoubtKind, FaultResult, NodeResult, Progress, Results, WorkloadResult},
+    runner::{
+        Stop,
+        known::{SharedKnown, lock},
+        spec::RunSpec,
+        store::{Running, Store, Workload},
+    },
+    scenario::{WorkloadName, phases},
+    workload::TxnRevisions,
+};
+use async_trait::async_trait;
+use checker::History;
+use harness::Flag;
+use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
+
+#[derive(Clone, Debug)]
+pub(crate) struct EtcdStore {
+    pub target: Target,
+    /// The program that the nodes run until they are upgraded; `None` for that of the target.
+    pub upgrade_from: Option<System>,
+    /// At least one.
+    pub workloads: BTreeSet<WorkloadName>,
+    /// Which transactions of `kv` may hold ranges at revisions.
+    pub txn_revisions: TxnRevisions,
+    /// Whether transactions of `kv` may delete a key and put it again.
+    pub txn_rewrites: bool,
+    pub tuning: Tuning,
+    /// Whether the cluster has users, and an administrator who changes them during the load.
+    pub auth: bool,
+}
+
+#[async_trait]
+impl Store for EtcdStore {
+    fn hosts_name(&self) -> String {
+        self.target.cluster_name()
+    }
+
+    fn phases(&self) -> Vec<Vec<Workload>> {
+        let workload = |name: WorkloadName| Workload {
+            name: name.name(),
+            judged_as: name.definition().judged_as,
+            level: None,
+            lasts: name.lasts(),
+            processes_min: name.processes_min(),
+        };
+        let of_phase =
+            |phase: crate::scenario::PhasePlan| phase.workloads.into_iter().map(workload).collect();
+        phases(&self.workloads).into_iter().map(of_phase).collect()
+    }
+
+    fn plan(
+        &self,
+        spec: &RunSpec,
+        phase: usize,
+        duration: Duration,
+        earlier: &[Planned],
+    ) -> Result<Plan, Duration> {
+        let workloads = &phases(&self.workloads)[phase - 1].workloads;
+        // Random compactions would confuse a workload that runs alone, as it accounts for every revision, and `watch`
+        // and `api`, which must know the compacted revisions.
+        let counts = workloads.len() == 1
+            || workloads.iter().any(|workload| matches!(workload, WorkloadName::Watch | WorkloadName::Api));
+        let faults = if counts { spec.faults.without_compaction() } else { spec.faults.clone() };
+        // Each phase has a plan of its own, derived from the same seed.
+        let mut options = faults::Options::new(spec.seed.wrapping_add(phase as u64), duration, faults);
+        options.overlap = spec.overlap;
+        let Some(time) = spec.fault_time else { return Ok(Plan::draw_after(&options, earlier)) };
+        options.pace = options.pace.lasting(time);
+        let plan = Plan::draw_after(&options, earlier);
+        let needed = time + Duration::from_millis(*options.pace.gap_ms.end());
+        if plan.faults.is_empty() && !options.faults.is_empty() { Err(needed) } else { Ok(plan) }
+    }
+
+    async fn start(
+        &self,
+        spec: &Arc<RunSpec>,
+        known: &SharedKnown,
+        progress: &Progress,
+        stop: &Flag,
+    ) -> Option<Box<dyn Running>> {
+        let (cluster, members) = stop.run_until_cancelled(self.reach(spec, known, progress)).await??;
+        let mut users = None;
+        if let Some(started) = cluster.as_ref().filter(|_| self.auth) {
+            match Users::create(started, &members, &self.workloads).await {
+                Ok(created) => users = Some(created),
+                Err(error) => {
+                    let sentence = format!("authentication was not enabled: {error}");
+                    lock(known).doubts.push(Doubt::new(DoubtKind::NoStore, sentence));
+                    started.testbed().stop().await;
+                    return None;
+                }
+            }
+        }
+        let members = users.as_ref().map_or(members, |users| users.operators.clone());
+        let (store, spec, stop) = (self.clone(), Arc::clone(spec), Stop::of(stop));
+        Some(Box::new(RunningEtcd { store, spec, cluster, members, users, stop, seen: Default::default() }))
+    }
+
+    fn review(
+        &self,
+        spec: &RunSpec,
+        _: &History,
+        faults: &[FaultResult],
+        workload: &mut WorkloadResult,
+        results: &mut Results,
+    ) {
+        if self.txn_rewrites && workload.name == WorkloadName::Kv.name() {
+            distrust(workload);
+        }
+        let is_etcd = matches!(self.target, Target::Start { system: System::Etcd { .. }, .. });
+        if is_etcd && !spec.faults_named && handover::leave_out(workload, faults) {
+            results.left_out.push(handover::LEFT_OUT.to_owned());
+        }
+    }
+}
+
+impl EtcdStore {
+    /// Starts the cluster, or connects to the existing store. `None` on failure; the reason is then in `known`.
+    async fn reach(
+        &self,
+        run: &RunSpec,
+        known: &SharedKnown,
+        progress: &Progress,
+    ) -> Option<(Option<Arc<Cluster>>, Vec<Member>)> {
+        let node =
+            |member: &Member, log| NodeResult { name: member.name.clone(), url: member.url.clone(), log };
+        let (kind, system, nodes) = match &self.target {
+            Target::Start { kind, system, nodes } => (*kind, system, *nodes),
+            Target::Running { members, .. } => {
+                let usage = refusal(members).await;
+                let mut known = lock(known);
+                (known.usage, known.system) = (usage, Some("a running store".into()));
+                known.nodes = members.iter().map(|member| node(member, None)).collect();
+                return known.usage.is_none().then(|| (None, members.clone()));
+            }
+        };
+        progress.phase(&format!("starting {nodes} nodes of {system} ({kind})"), Vec::new());
+        let dir = run.out.join("nodes");
+        // The paths become arguments of the nodes' programs, so they must not depend on the working directory.
+        let mut spec = Spec::new(kind, system.clone(), nodes, std::path::absolute(&dir).unwrap_or(dir));
+        spec.tuning = self.tuning;
+        etcd::prepare(&mut spec, run.faults_to_inject());
+        lock(known).system = Some(system.to_string());
+        let started = Cluster::start_from(spec, self.upgrade_from.as_ref().unwrap_or(system).clone()).await;
+        let mut known = lock(known);
+        match started {
+            Ok(cluster) => {
+                let members: Vec<Member> =
+                    cluster.nodes().iter().map(|node| Member::new(&node.name, &node.client_url)).collect();
+                known.system = Some(format!("{system} {}", cluster.version()));
+                let log = |member: &Member| Path::new("nodes").join(format!("{}.log", member.name));
+                known.nodes = members.iter().map(|member| node(member, Some(log(member)))).collect();
+                return Some((Some(Arc::new(cluster)), members));
+            }
+            Err(error) if error.is_usage() => known.usage = Some(error.to_string()),
+            Err(error) => {
+                known
+                    .doubts
+                    .push(Doubt::new(DoubtKind::NoStore, format!("the cluster did not start: {error}")));
+            }
+        }
+        None
+    }
+}
+
+/// Turns anomalies of a workload's history into doubts. The checks of `kv` assume that a created key was absent at the
+/// revision before. So if a transaction puts a key that it has just deleted, they may blame another write.
+fn distrust(workload: &mut WorkloadResult) {
+    for check in &mut workload.checks {
+        // Convergence compares members, and makes no such assumption.
+        if check.verdict == Conclusion::Anomaly && check.name != "convergence" {
+            check.verdict = Conclusion::Unknown;
+            let doubts = check.anomalies.drain(..).map(|anomaly| {
+                format!("perhaps {}, or a key that was put again: {}", anomaly.kind, anomaly.sentence)
+            });
+            check.reasons.extend(doubts);
+        }
+    }
+    if workload.verdict == Conclusion::Anomaly {
+        workload.verdict = workload.checks.iter().map(|check| check.verdict).max().unwrap_or_default();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::{Anomaly, Check};
+
+    #[test]
+    fn distrusted_checks_find_no_anomaly() {
+        let check = |name: &str| Check {
+            name: name.into(),
+            verdict: Conclusion::Anomaly,
+            anomalies: vec![Anomaly { kind: "stale-read".into(), ..Anomaly::default() }],
+            ..Check::default()
+        };
+        let result = |checks: Vec<Check>| {
+            let mut result =
+                WorkloadResult { verdict: Conclusion::Anomaly, checks, ..WorkloadResult::default() };
+            distrust(&mut result);
+            result
+        };
+        let doubted = result(vec![check("linearizable")]);
+        assert_eq!(doubted.verdict, Conclusion::Unknown);
+        assert!(
+            doubted.checks[0].anomalies.is_empty() && doubted.checks[0].reasons[0].contains("stale-read")
+        );
+        assert_eq!(result(vec![check("linearizable"), check("convergence")]).verdict, Conclusion::Anomaly);
+    }
+}

@@ -1,0 +1,235 @@
+//! Programs that speak Maelstrom's protocol, and stores behind adapters that do, as the [`Store`] of a run.
+
+use super::{
+    crashes::members_stay_up,
+    known::{SharedKnown, lock},
+    spec::RunSpec,
+    store::{Running, Store, Workload},
+};
+use crate::{
+    cluster::{
+        faults::{Fault, Plan, Planned, Target},
+        testbed::Testbed,
+    },
+    report::{Doubt, DoubtKind, FaultResult, NodeResult, Progress, Results, WorkloadResult},
+};
+use async_trait::async_trait;
+use checker::{History, Options, history::Outcome as OpOutcome, online::Check};
+use harness::{Driver, Flag, Job, Settings, duration};
+use program::{ComplaintKind, Mix, Remarks, Subject, WorkloadName};
+use serde_json::{Value, json};
+use std::{sync::Arc, time::Duration};
+
+/// Maximum length of a quoted error, in characters.
+const CRASH_CHARS_MAX: usize = 240;
+
+/// A subject with one workload.
+#[derive(Clone, Debug)]
+pub(crate) struct ProtocolStore {
+    pub subject: Subject,
+    pub workload: WorkloadName,
+    pub mix: Mix,
+    /// Consistency level to check transactions against; `None` for the strongest.
+    pub level: Option<&'static str>,
+}
+
+#[async_trait]
+impl Store for ProtocolStore {
+    fn hosts_name(&self) -> String {
+        self.subject.hosts_name()
+    }
+
+    fn fault_name(&self, fault: Fault) -> String {
+        self.subject.fault_name(fault)
+    }
+
+    fn phases(&self) -> Vec<Vec<Workload>> {
+        let (name, judged_as) = (self.workload.name(), self.workload.judged_as());
+        vec![vec![Workload { name, judged_as, level: self.level, lasts: false, processes_min: 1 }]]
+    }
+
+    fn plan(
+        &self,
+        spec: &RunSpec,
+        _phase: usize,
+        duration: Duration,
+        _: &[Planned],
+    ) -> Result<Plan, Duration> {
+        let mut turns = self.subject.turns();
+        (turns.seed, turns.time_limit, turns.fault_time) = (spec.seed, duration, spec.fault_time);
+        (turns.faults, turns.required, turns.overlap) =
+            (spec.faults.clone(), spec.required.clone(), spec.overlap);
+        turns.plan()
+    }
+
+    async fn start(
+        &self,
+        spec: &Arc<RunSpec>,
+        known: &SharedKnown,
+        progress: &Progress,
+        stop: &Flag,
+    ) -> Option<Box<dyn Running>> {
+        let (subject, folder, faults) = (&self.subject, spec.out.join("nodes"), spec.faults_to_inject());
+        let names = subject.nodes()[..subject.members()].to_vec();
+        progress.phase(&format!("starting {} nodes of {}", names.len(), subject.name()), Vec::new());
+        let url = if subject.is_program() { "its standard input" } else { "its adapter" };
+        let node = |name: &String| NodeResult {
+            name: name.clone(),
+            url: url.to_owned(),
+            log: Some(format!("nodes/{name}.log").into()),
+        };
+        lock(known).system = Some(subject.name().to_owned());
+        lock(known).nodes = names.iter().map(node).collect();
+        let refuse = |error: program::RunError| lock(known).usage = Some(error.to_string());
+        let create = program::Store::create(subject, (self.workload, &self.mix), &faults, &folder, spec.seed);
+        let store = stop.run_until_cancelled(create).await?.map_err(refuse).ok()?;
+        let is_up = stop.run_until_cancelled(store.start()).await.transpose().map_err(refuse);
+        let is_up = is_up == Ok(Some(true)) && store.is_empty(spec.deadline).await;
+        let (spec, stop) = (Arc::clone(spec), stop.clone());
+        let running = Box::new(RunningProtocol { store, workload: self.workload, names, spec, stop });
+        if is_up {
+            return Some(running);
+        }
+        running.end(known, progress).await;
+        None
+    }
+
+    fn review(
+        &self,
+        spec: &RunSpec,
+        history: &History,
+        _: &[FaultResult],
+        workload: &mut WorkloadResult,
+        results: &mut Results,
+    ) {
+        results.notes.extend(first_crash(history, self.subject.is_program()));
+        let has_writes = results.doubts.iter().all(|doubt| doubt.kind != DoubtKind::HardlyAnyWrite);
+        if let Some(missing) = never_succeeded(workload).filter(|_| has_writes) {
+            results.doubt(Doubt::new(DoubtKind::HardlyAnyWrite, format!("{}: {missing}", workload.name)));
+        }
+        results
+            .notes
+            .extend(self.level.map(|level| format!("transactions are checked against the level {level}")));
+        let kills_some = spec.faults.iter().any(|fault| self.fault_name(fault) == "kill");
+        if kills_some && !spec.faults.contains(Fault::Kill(Target::All)) && self.subject.members() > 1 {
+            let note =
+                "`kill` never hits all nodes; `--faults kill-all` tells whether the data survives that";
+            results.notes.push(note.to_owned());
+        }
+    }
+}
+
+struct RunningProtocol {
+    store: program::Store,
+    workload: WorkloadName,
+    names: Vec<String>,
+    spec: Arc<RunSpec>,
+    stop: Flag,
+}
+
+impl Driver for RunningProtocol {
+    fn testbed(&self) -> Option<&Arc<Testbed>> {
+        self.store.testbed()
+    }
+
+    fn final_limit(&self, had_faults: bool) -> Duration {
+        self.store.final_limit(had_faults)
+    }
+
+    fn event_name(&self, fault: Fault) -> String {
+        self.store.event_name(fault)
+    }
+}
+
+#[async_trait]
+impl Running for RunningProtocol {
+    fn nodes(&self) -> Vec<String> {
+        self.names.clone()
+    }
+
+    fn observed_nodes(&self) -> usize {
+        0
+    }
+
+    async fn begin(&self, _phase: usize, _workloads: usize) -> Result<Value, String> {
+        Ok(json!({ "alone": true }))
+    }
+
+    fn online(
+        &self,
+        workload: &Workload,
+        _: &Value,
+        options: &Options,
+    ) -> Option<(&'static str, Box<dyn Check>)> {
+        self.workload.online(&Options { model: workload.level, ..options.clone() })
+    }
+
+    fn job(&self, _: &Workload, _: &Value, settings: Settings) -> Arc<dyn Job> {
+        self.store.job(settings)
+    }
+
+    async fn end(self: Box<Self>, known: &SharedKnown, _: &Progress) {
+        let remarks = self.store.end(!self.stop.is_cancelled()).await;
+        let (mut known, mut complaints) = (lock(known), remarks.complaints.clone());
+        match self.store.is_crash_an_anomaly() {
+            true => known.checks.push(members_stay_up(&remarks.crashes, &self.spec.faults)),
+            false => complaints.extend(self.store.complaints_of(&remarks.crashes)),
+        }
+        known.lacks_answers = !complaints.is_empty();
+        known.is_foreign = complaints.iter().any(|complaint| complaint.kind == ComplaintKind::NotSupported);
+        known.doubts.extend(complaints.iter().map(|one| Doubt::new(doubt_kind(one.kind), one.to_string())));
+        let Remarks { requests, late_answers, messages, repeated_answers, troubles, .. } = remarks;
+        if late_answers * 2 > requests {
+            let deadline = duration::format(self.spec.deadline);
+            let sentence =
+                format!("{late_answers} of {requests} answers came after {deadline}; raise --deadline");
+            match late_answers * 4 > requests * 3 {
+                true => known.doubts.push(Doubt::new(DoubtKind::HardlyServed, sentence)),
+                false => known.notes.push(sentence),
+            }
+        }
+        known.notes.extend(troubles);
+        known.notes.extend((messages > 0).then(|| format!("the nodes sent each other {messages} messages")));
+        known.notes.extend((repeated_answers > 0).then(|| {
+            format!("answers to requests that already had one: {repeated_answers}; only the first one counts")
+        }));
+    }
+}
+
+/// Describes a function that was called often and never succeeded. The history then says nothing about it.
+fn never_succeeded(workload: &WorkloadResult) -> Option<String> {
+    const CALLS_MIN: u64 = 50;
+    let (f, counts) =
+        workload.counts.iter().find(|(_, counts)| counts.ok == 0 && counts.total() >= CALLS_MIN)?;
+    Some(format!("none of {} calls of `{f}` succeeded", counts.total()))
+}
+
+/// Quotes the first answer with the error `crash`, which is usually an exception in the program.
+fn first_crash(history: &History, is_program: bool) -> Option<String> {
+    let (operation, error) = history.operations().iter().find_map(|operation| match &operation.outcome {
+        OpOutcome::Fail { error, .. } | OpOutcome::Info { error: Some(error), .. } => {
+            (error.kind == "crash" && !error.text.is_empty()).then_some((operation, error))
+        }
+        OpOutcome::Ok { .. } | OpOutcome::Info { error: None, .. } => None,
+    })?;
+    let (node, f) = (operation.node.as_deref()?, &operation.f);
+    let text: String = error.text.chars().take(CRASH_CHARS_MAX).collect();
+    let log = if is_program { "log" } else { "adapter.log" };
+    Some(format!("the first `crash` was {node}'s answer to `{f}`: {text:?}; see nodes/{node}.{log}"))
+}
+
+fn doubt_kind(kind: ComplaintKind) -> DoubtKind {
+    match kind {
+        ComplaintKind::Silent | ComplaintKind::Ended | ComplaintKind::HasData => DoubtKind::NoStore,
+        ComplaintKind::NoMessage
+        | ComplaintKind::LongLine
+        | ComplaintKind::WrongSource
+        | ComplaintKind::UnknownDestination
+        | ComplaintKind::AnswersNothing
+        | ComplaintKind::AnsweredTwice
+        | ComplaintKind::AnsweredAnother
+        | ComplaintKind::WrongAnswer
+        | ComplaintKind::NotSupported
+        | ComplaintKind::Flood => DoubtKind::MalformedAnswers,
+    }
+}

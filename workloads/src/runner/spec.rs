@@ -1,0 +1,60 @@
+//! The settings of a run that apply to every store.
+
+use crate::{
+    cluster::faults::{Fault, FaultSet, PlanFile},
+    generator::Rate,
+    report::{Results, Tolerance},
+};
+use std::{path::PathBuf, time::Duration};
+
+/// The settings of a run. All values are validated before it is created.
+#[derive(Clone, Debug)]
+pub(crate) struct RunSpec {
+    /// Faults that may be injected during the load; empty if the run does not start the store.
+    pub faults: FaultSet,
+    /// Whether the user named faults or families. If so, each family must take effect. Otherwise a short run may skip some.
+    pub faults_named: bool,
+    /// The faults that the user named one by one.
+    pub required: FaultSet,
+    /// Maximum number of faults that are active at the same time, at least 1.
+    pub overlap: usize,
+    /// Duration of each fault; `None` for one that follows from the time limit.
+    pub fault_time: Option<Duration>,
+    /// Fault plan of an earlier run to repeat, instead of a new plan.
+    pub replay: Option<PlanFile>,
+    /// Time under load, shared by all phases. A phase lasts longer if its faults do.
+    pub time_limit: Duration,
+    /// Operations per second, shared by the workloads of a phase.
+    pub rate: Rate,
+    /// Client processes per workload, at least 1.
+    pub concurrency: usize,
+    /// Timeout of each operation.
+    pub deadline: Duration,
+    /// The same for a third of the client processes.
+    pub impatient: Option<Duration>,
+    pub seed: u64,
+    /// Output folder of the run. It exists and is empty.
+    pub out: PathBuf,
+    /// Command that repeats the run, and its arguments.
+    pub command: String,
+    pub args: Vec<String>,
+    /// Remarks for the user on how the run was set up.
+    pub notes: Vec<String>,
+    /// Operations that workloads leave out because the system is known to fail there.
+    pub left_out: Vec<String>,
+    /// Earlier runs to compare with.
+    pub baseline: Option<(Vec<Results>, Tolerance)>,
+    /// Whether workloads that support it are checked during the load. The load then ends at the first anomaly.
+    pub online: bool,
+    /// Whether progress is hidden.
+    pub quiet: bool,
+}
+
+impl RunSpec {
+    pub(crate) fn faults_to_inject(&self) -> Vec<Fault> {
+        match &self.replay {
+            Some(file) => file.lines.iter().map(|line| line.planned.fault).collect(),
+            None => self.faults.iter().collect(),
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! Formats and parses command lines with shell quoting.
+
+use std::fmt;
+
+/// The words of a command line.
+#[derive(Clone, Debug)]
+pub(crate) struct Words(Vec<String>);
+
+impl Words {
+    /// Starts with a program and its subcommand.
+    pub(crate) fn new(program: &str, subcommand: &str) -> Words {
+        Words(vec![program.to_owned(), subcommand.to_owned()])
+    }
+
+    /// Adds `--name value`.
+    pub(crate) fn flag(&mut self, name: &str, value: &str) {
+        self.0.extend([format!("--{name}"), value.to_owned()]);
+    }
+
+    /// Adds a word.
+    pub(crate) fn word(&mut self, word: &str) {
+        self.0.push(word.to_owned());
+    }
+}
+
+impl fmt::Display for Words {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let words: Vec<String> = self.0.iter().map(|word| quote(word)).collect();
+        f.write_str(&words.join(" "))
+    }
+}
+
+/// Quotes a word for a shell.
+pub(crate) fn quote(word: &str) -> String {
+    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:,=+@%".contains(c);
+    if !word.is_empty() && word.chars().all(plain) {
+        word.to_string()
+    } else {
+        format!("'{}'", word.replace('\'', "'\\''"))
+    }
+}
+
+/// Splits a line whose words were quoted by [`quote`].
+pub(crate) fn unquote(line: &str) -> Vec<String> {
+    let (mut words, mut word, mut quoted, mut escaped) = (Vec::new(), None::<String>, false, false);
+    for letter in line.chars() {
+        match letter {
+            _ if escaped => {
+                escaped = false;
+                word.get_or_insert_default().push(letter);
+            }
+            '\\' if !quoted => escaped = true,
+            '\'' => {
+                quoted = !quoted;
+                word.get_or_insert_default();
+            }
+            ' ' if !quoted => words.extend(word.take()),
+            _ => word.get_or_insert_default().push(letter),
+        }
+    }
+    words.extend(word);
+    words
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_command_survives_the_shell() {
+        assert_eq!(quote("--seed"), "--seed");
+        assert_eq!(quote("a b"), "'a b'");
+        assert_eq!(quote("it's"), "'it'\\''s'");
+        assert_eq!(quote(""), "''");
+        let words = ["assay", "a b", "it's", "", "\\", "--x=1"];
+        assert_eq!(unquote(&words.map(quote).join(" ")), words);
+    }
+}
