@@ -30,7 +30,8 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("assay-workload", &["assay-proto", "assay-checker"]),
     ("assay-cluster", &["assay-proto", "assay-checker", "assay-held-port"]),
     ("assay-load", &["assay-proto", "assay-checker", "assay-http2", "assay-tls", "assay-store"]),
-    ("assay-program", &["assay-checker", "assay-cluster"]),
+    ("assay-harness", &["assay-checker", "assay-cluster"]),
+    ("assay-program", &["assay-checker", "assay-cluster", "assay-harness"]),
     (
         "assay-sim",
         &["assay-raft", "assay-proto", "assay-server", "assay-model", "assay-checker", "assay-workload"],
@@ -45,6 +46,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "assay-checker",
             "assay-workload",
             "assay-cluster",
+            "assay-harness",
             "assay-load",
             "assay-program",
             "assay-sim",
@@ -86,6 +88,8 @@ const FORBIDDEN: &[(&str, &[&str], &str)] = &[
         &["tokio", "tonic", "Instant::now", "SystemTime", "crate::state_machine"],
         "leases are told the time",
     ),
+    ("workloads/cluster/src/faults", &["proto::", "tonic", "etcd::", "System"], "faults know no store"),
+    ("workloads/cluster/src/testbed", &["proto::", "tonic", "etcd::", "System::"], "hosts know no store"),
     ("checker/src", &["server::"], "spec and code must not share a bug"),
 ];
 

@@ -9,4 +9,5 @@ mod load;
 mod program;
 mod run;
 mod store;
+mod system_file;
 mod verdict;

@@ -88,8 +88,8 @@ fn flags_that_do_not_apply_to_programs_are_refused() {
         (&["--program", "/missing", "--workload", "echo"], "name an existing program"),
         (&["--program", "/bin/cat", "--workload", "echo", "--cluster", "local"], "--cluster does not apply"),
         (
-            &["--program", "/bin/cat", "--workload", "echo", "--faults", "disk-full"],
-            "there are kill, kill-all, pause, partition",
+            &["--program", "/bin/cat", "--workload", "echo", "--faults", "kill-leader"],
+            "describe the store in a system file",
         ),
         (
             &["--program", "/bin/cat", "--workload", "echo", "--nodes", "1", "--faults", "partition"],

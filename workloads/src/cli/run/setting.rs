@@ -22,8 +22,8 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 const BCRYPT_COST: u32 = 4;
 /// Minimum load of each workload of a smoke test.
 const SMOKE_MIN: Duration = Duration::from_secs(5);
-/// Flags that make a replayed run of a program draw its faults anew, if they are changed.
-const OF_PLAN: [&str; 5] = ["--seed", "--faults", "--fault-time", "--nodes", "--overlap"];
+/// Flags that make a replayed run draw its faults anew, if they are changed. With etcd's API only the first one does.
+const OF_PLAN: [&str; 5] = ["--faults", "--seed", "--fault-time", "--nodes", "--overlap"];
 
 /// State shared by all runs of one command.
 pub(in crate::cli) struct Setting {
@@ -156,6 +156,7 @@ fn replay(args: &RunArgs, tested: &Tested, words: &[String]) -> Result<Option<Pl
     };
     let file = plan_file(folder).map_err(|error| Failure::Usage(format!("--replay: {error}")))?;
     let value = |words: &[String], flag: &str| words.iter().skip_while(|word| *word != flag).nth(1).cloned();
-    let is_changed = OF_PLAN.iter().any(|flag| value(words, flag) != value(&file.header.args, flag));
-    Ok((matches!(tested, Tested::Etcd(..)) || !is_changed).then_some(file))
+    let flags = if matches!(tested, Tested::Etcd(..)) { &OF_PLAN[..1] } else { &OF_PLAN[..] };
+    let is_changed = flags.iter().any(|flag| value(words, flag) != value(&file.header.args, flag));
+    Ok((!is_changed).then_some(file))
 }

@@ -1,0 +1,145 @@
+//! The keys of a system file, on servers that only keep files. Their adapter echoes while the file `up` exists.
+
+use serde_json::Value;
+use std::{
+    fs,
+    path::Path,
+    process::{Command, Output},
+};
+use tempfile::TempDir;
+
+const ADAPTER: &str = r#"
+import json, os, sys
+for line in sys.stdin:
+    message = json.loads(line)
+    body = message["body"]
+    answer = {"type": body["type"] + "_ok", "echo": body.get("echo")}
+    if not os.path.exists(os.environ["DATA"] + "/up"):
+        answer = {"type": "error", "code": 11}
+    answer["in_reply_to"] = body["msg_id"]
+    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": answer}), flush=True)
+"#;
+
+const SERVER: &str = r#"
+port = 7001
+start = 'echo "$VERSION $JOINS"; touch "$DATA/up"; exec sleep 600'
+ready = 'test -e "$DATA/up"'
+adapter = "exec python3 adapter.py"
+"#;
+
+/// Runs `assay` with a system file; `None` if Python is missing.
+fn assay(file: &str, arguments: &str) -> Option<(TempDir, Output)> {
+    if Command::new("python3").arg("--version").output().is_err() {
+        eprintln!("SKIPPED: python3 is missing; on Debian: apt-get install python3");
+        return None;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("adapter.py"), ADAPTER).unwrap();
+    fs::write(dir.path().join("store.toml"), format!("{file}\n[environment]\nVERSION = 'one'\n")).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
+    command.args(arguments.split(' ')).args(["--system-file", "store.toml", "--cluster", "local"]);
+    let output = command.current_dir(dir.path()).output().unwrap();
+    Some((dir, output))
+}
+
+fn run(file: &str, arguments: &str) -> Option<(TempDir, Output)> {
+    assay(file, &format!("run --workload echo --rate 100 --seed 1 --out out {arguments}"))
+}
+
+fn text(output: &Output) -> String {
+    String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).into_owned()
+}
+
+fn log(dir: &Path, node: &str) -> String {
+    fs::read_to_string(dir.join(format!("out/nodes/{node}.log"))).unwrap()
+}
+
+#[test]
+fn every_key_gives_its_faults() {
+    let file = format!(
+        r#"{SERVER}
+        start-in-turn = true
+        setup = 'echo "routers at $ROUTER_IPS"'
+        leader = 'test "$NUMBER" = 2'
+        leave = 'echo "leaves by $PEER"'
+        join = 'test -e "$DATA/up"'
+        [groups.router]
+        nodes = 1
+        start = 'echo "I am $NODE"; exec sleep 600'
+        [custom-faults.mark]
+        target = "leader"
+        start = 'touch "$DATA/mark"'
+        prove = 'test -e "$DATA/mark"'
+        end = 'rm "$DATA/mark"'
+        [upgrade]
+        environment = {{ VERSION = "two" }}
+        "#
+    );
+    let Some((dir, output)) = run(&file, "--faults stop-leader,member-replace,mark,upgrade --time-limit 4s")
+    else {
+        return;
+    };
+    assert_eq!(output.status.code(), Some(0), "{}", text(&output));
+    let results: Value =
+        serde_json::from_slice(&fs::read(dir.path().join("out/results.json")).unwrap()).unwrap();
+    let hit = |name: &str| {
+        let faults = results["faults"].as_array().unwrap();
+        faults.iter().find(|fault| fault["value"]["fault"] == name).expect(name)["value"]["nodes"].clone()
+    };
+    assert_eq!([hit("stop-leader"), hit("custom-mark")], [["n2"], ["n2"]].map(Value::from));
+    let replaced = log(dir.path(), hit("member-replace")[0].as_str().unwrap());
+    assert!(replaced.contains("leaves by 127.") && replaced.contains(" yes\n"), "{replaced}");
+    assert!(["n1", "n2", "n3"].iter().all(|node| log(dir.path(), node).contains("\ntwo ")));
+    assert!(
+        log(dir.path(), "n1").contains("routers at 127.")
+            && log(dir.path(), "router1").contains("I am router1")
+    );
+}
+
+#[test]
+fn missing_evidence_is_never_valid() {
+    let once = r#"'test -e "$DATA/old" && rm "$DATA/up" || touch "$DATA/old" "$DATA/up"; exec sleep 600' # "#;
+    let forgetful =
+        SERVER.replace("start = ", &format!("start = {once}")).replace("/up\"'\nad", "/old\"'\nad");
+    let logs = SERVER.replace("echo ", "echo PANIC ") + "crash-patterns = '^PANIC'\n";
+    let idle = "[custom-faults.idle]\nstart = 'true'\nprove = 'true'\nend = 'true'";
+    let cases = [
+        (forgetful + "[time-limits]\nfinal-reads = 1", "kill", 3, "n1 served no request after healing"),
+        (logs.clone(), "none", 3, "matches `^PANIC`"),
+        (logs + "crash = 'anomaly'", "none", 1, "matches `^PANIC`"),
+        (format!("{SERVER}{idle}"), "idle", 3, "`prove` succeeds on n1 before the fault"),
+        (SERVER.to_owned(), "kill-leader", 2, "add `leader` to the system file"),
+        (SERVER.to_owned(), "kill --fault-time 25s", 2, "use --time-limit 50s"),
+        (
+            format!("{SERVER}setup = 'echo stuck; sleep 600'\n[time-limits]\nstart = 3"),
+            "none",
+            2,
+            "`setup` failed on n1: it did not end in 3 s; its log ends: stuck",
+        ),
+    ];
+    // The runs mostly wait, so they run side by side.
+    std::thread::scope(|scope| {
+        for (file, faults, status, say) in &cases {
+            scope.spawn(move || {
+                let Some((_dir, output)) = run(file, &format!("--nodes 1 --time-limit 2s --faults {faults}"))
+                else {
+                    return;
+                };
+                assert!(
+                    output.status.code() == Some(*status) && text(&output).contains(say),
+                    "{say}: {}",
+                    text(&output)
+                );
+            });
+        }
+    });
+}
+
+#[test]
+fn list_names_the_key_that_a_fault_needs() {
+    let Some((_dir, output)) = assay(SERVER, "list") else { return };
+    let text = text(&output);
+    let line = |fault: &str| text.lines().find(|line| line.contains(fault)).expect(fault);
+    assert!(line("kill-leader").ends_with("add `leader` to the system file"), "{text}");
+    assert!(line("kill-one").trim_start().starts_with("kill "), "{text}");
+}
