@@ -76,7 +76,7 @@ impl Definition for File {
         if scene.testbed.members() < 3 {
             return Err(FaultError::NotProved("damaged files need three nodes that hold data".to_owned()));
         }
-        let Some(node) = scene.take_in_turn() else { return Ok(None) };
+        let node = take_node_with_data(scene)?;
         let older = match damage {
             Damage::Stale => Some(OlderCopy::make(&scene.testbed, node).await?),
             Damage::Flip | Damage::Truncate | Damage::Remove => None,
@@ -90,6 +90,20 @@ impl Definition for File {
             proof,
         }))
     }
+}
+
+/// Takes the next node in turn. Nodes without data, such as arbiters, are passed over.
+fn take_node_with_data(scene: &mut Scene) -> Result<NodeIndex, FaultError> {
+    while let Some(node) = scene.take_in_turn() {
+        if data_files(&scene.testbed, &scene.testbed.node(node).data).any(|(_, file)| file.len() > 0) {
+            return Ok(node);
+        }
+        scene.named.clear();
+    }
+    let folder = scene.testbed.node(NodeIndex(0)).data.display();
+    Err(FaultError::NotProved(format!(
+        "no node has data files in its folder, such as {folder}; check that the servers write there"
+    )))
 }
 
 async fn start(
