@@ -1,7 +1,8 @@
 // A quick node for `--workload broadcast`, to measure the harness: cc -O2 -o quick quick.c
 //
 // It sends each message to all nodes at once, and neither repeats nor stores messages, so it needs a run without faults.
-// It handles the input in blocks and finds fields by their names, which suffices for the requests of this workload.
+// It also answers `lin-kv` at once, without storing anything, as an adapter for measuring `assay bench`.
+// It handles the input in blocks and finds fields by their names, which suffices for the requests of these workloads.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -50,7 +51,8 @@ static void handle(char *line) {
       printf("{\"src\":\"%s\",\"dest\":\"%s\",\"body\":{\"type\":\"new\",\"message\":%s}}\n", id, others[i], message);
   printf("{\"src\":\"%s\",\"dest\":\"%s\",\"body\":{\"type\":\"%s_ok\",\"in_reply_to\":%s", id,
          field(line, "src", client), type, request);
-  if (!strcmp(type, "read")) printf(",\"messages\":[%s]", messages ? messages : "");
+  if (!strcmp(type, "read") && strstr(line, "\"key\":")) printf(",\"value\":null");
+  else if (!strcmp(type, "read")) printf(",\"messages\":[%s]", messages ? messages : "");
   printf("}}\n");
 }
 
