@@ -9,7 +9,7 @@ use super::{
     mix::{Action, Kind, Workload},
     resources::{MachineUse, MonitoredServer, Sampler, Usage},
     store_drive,
-    summary::{BenchResults, Collected, Row},
+    summary::{ADAPTER_CLIENT, BenchResults, Collected, Row},
     tasks,
     watchers::Watchers,
 };
@@ -203,7 +203,7 @@ impl Bench {
         let (late_events, compactions, error) = background.stop(stamped);
         collected.add_late(late_events);
         let sum = collected.sum.clone();
-        let client = adapters.map_or_else(|| self.client.to_string(), |_| "JSON".to_owned());
+        let client = adapters.map_or_else(|| self.client.to_string(), |_| ADAPTER_CLIENT.to_owned());
         let mut results = collected.finish(results, &client);
         results.compactions = compactions.done;
         results.invalid.extend(error);
@@ -242,6 +242,9 @@ impl Bench {
 
     /// Writes every initial key once.
     fn preload(&self, adapters: Option<&Adapters>, stop: &AtomicBool) -> Result<(), BenchError> {
+        if let Some(adapters) = adapters {
+            adapters.wait_for_service(&self.plan, stop).map_err(BenchError::Preload)?;
+        }
         let clients = adapters.map_or(PRELOAD_CLIENTS, Adapters::sweep_clients);
         let mut plan = self.plan.sweep(Action::Put, self.plan.workload.key_count, clients);
         plan.trace = adapters.and(plan.trace);

@@ -21,6 +21,9 @@ const BUSY_MAX: f64 = 0.95;
 /// Maximum share of the machine's CPU time for the generator.
 const MACHINE_SHARE_MAX: f64 = 0.5;
 
+/// Name of the client for adapters, which has one worker.
+pub(super) const ADAPTER_CLIENT: &str = "JSON";
+
 /// Quantiles of times, in ms.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Quantiles {
@@ -421,16 +424,17 @@ fn curve(histogram: &Histogram<u64>) -> Vec<(f64, f64)> {
 fn invalid(results: &BenchResults) -> Vec<String> {
     let generator = &results.generator;
     let mut reasons = Vec::new();
+    let or_workers = if generator.client == ADAPTER_CLIENT { "" } else { " or add --workers" };
     let (lag, response) = (generator.lag.p99_ms, results.all.response.p99_ms);
     if lag > LAG_MS_FREE && lag > LAG_SHARE_MAX * response {
         reasons.push(format!(
             "the generator was late: its lag has a p99 of {lag:.2} ms, where the response time has {response:.2} ms; \
-             lower the rate, add --workers, or free the machine"
+             free the machine, or lower the rate{or_workers}"
         ));
     }
     if generator.busy_max > BUSY_MAX {
         reasons.push(format!(
-            "the generator's threads were busy {:.0} % of the time: it measured itself; add --workers or lower the rate",
+            "the generator's threads were busy {:.0} % of the time: it measured itself; lower the load{or_workers}",
             generator.busy_max * 100.0
         ));
     }

@@ -35,6 +35,8 @@ struct State {
     /// Number of answers to requests that had an answer.
     repeated: u64,
     refuses_repeats: bool,
+    /// Whether the clients are those of a benchmark, which keeps its own calls.
+    is_benchmarked: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -99,6 +101,11 @@ impl Calls {
         self.lock().refuses_repeats = true;
     }
 
+    /// From now on, only answers to the harness count. Others have come too late for a benchmark.
+    pub(crate) fn leave_to_benchmark(&self) {
+        self.lock().is_benchmarked = true;
+    }
+
     /// Registers a request, and formats its message.
     pub(crate) fn begin(&self, client: u64, node: &str, request: &Body) -> Sent {
         let (sender, response) = oneshot::channel();
@@ -142,6 +149,9 @@ impl Calls {
         let id = answer.get("in_reply_to").and_then(serde_json::Value::as_u64);
         let at = id.and_then(|id| usize::try_from(id).ok()).and_then(|id| id.checked_sub(1));
         let state = &mut *self.lock();
+        if state.is_benchmarked && message.dest != format!("c{HARNESS}") {
+            return Ok(());
+        }
         let call = at.and_then(|at| state.calls.get_mut(at)).ok_or(ComplaintKind::AnswersNothing)?;
         if message.dest != format!("c{}", call.client) {
             return Err(ComplaintKind::AnsweredAnother);

@@ -4,6 +4,7 @@ use crate::{
     calls::{Calls, Response},
     complaint::{ComplaintKind, Complaints},
     conditions::Conditions,
+    input::{Delivery, Input, WAITING_BYTES_MAX, WAITING_MAX},
     links::Links,
     message::{Body, Message, is_client, line},
     services::{Services, is_service},
@@ -13,18 +14,11 @@ use rand_chacha::ChaCha8Rng;
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BinaryHeap},
-    sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicUsize, Ordering::Relaxed},
-    },
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
 };
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::Notify;
 
-/// Maximum number of messages that wait for a node, or for their time. Further ones are dropped, as in a real network.
-const WAITING_MAX: usize = 200_000;
-/// Maximum size of the messages that wait for a node, or for their time, in bytes.
-const WAITING_BYTES_MAX: usize = 256 << 20;
 /// Random stream of the network, so that it does not disturb the operations of the same seed.
 const STREAM: u64 = 100;
 
@@ -48,23 +42,13 @@ struct State {
     links: Links,
     services: Services,
     /// Standard input of each node; `None` while its process does not run.
-    inputs: BTreeMap<String, Option<Input>>,
+    inputs: BTreeMap<String, Option<Arc<Input>>>,
     /// Messages of other nodes, and their size in bytes, for each node that has yet to answer `init`.
     held: BTreeMap<String, (Vec<Vec<u8>>, usize)>,
     delayed: BinaryHeap<Reverse<Delayed>>,
     delayed_bytes: usize,
     /// Number of messages between nodes.
     sent: u64,
-}
-
-/// Standard input of a node's process.
-#[derive(Debug)]
-struct Input {
-    lines: mpsc::Sender<Vec<u8>>,
-    /// Size of the waiting messages, in bytes.
-    bytes: Arc<AtomicUsize>,
-    /// Whether the node has answered its first requests. Before that, no client reaches it.
-    ready: bool,
 }
 
 /// A message between nodes that is on its way. The order is that of arrival.
@@ -104,22 +88,18 @@ impl Network {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Connects the standard input of a node's new process. Returns the messages for it, and their size, which the
-    /// receiver has to reduce.
-    pub(crate) fn connect(&self, node: &str) -> (mpsc::Receiver<Vec<u8>>, Arc<AtomicUsize>) {
-        let (lines, receiver) = mpsc::channel(WAITING_MAX);
-        let bytes = Arc::<AtomicUsize>::default();
+    /// Connects the standard input of a node's new process.
+    pub(crate) fn connect(&self, node: &str, input: Arc<Input>) {
         let mut state = self.lock();
         state.held.entry(node.to_owned()).or_default();
-        state.inputs.insert(node.to_owned(), Some(Input { lines, bytes: Arc::clone(&bytes), ready: false }));
-        (receiver, bytes)
+        state.inputs.insert(node.to_owned(), Some(input));
     }
 
     /// From now on, other nodes reach this node. It also gets what they sent while it started.
     pub(crate) fn release(&self, node: &str) {
         let mut state = self.lock();
         for line in state.held.remove(node).unwrap_or_default().0 {
-            state.deliver(node, line, true);
+            state.deliver(node, &line, true);
         }
     }
 
@@ -127,13 +107,13 @@ impl Network {
     pub(crate) fn set_ready(&self, node: &str) {
         self.release(node);
         if let Some(Some(input)) = self.lock().inputs.get_mut(node) {
-            input.ready = true;
+            input.set_ready();
         }
     }
 
     /// Whether a process of the node reads messages.
     pub(crate) fn is_connected(&self, node: &str) -> bool {
-        matches!(self.lock().inputs.get(node), Some(Some(input)) if !input.lines.is_closed())
+        matches!(self.lock().inputs.get(node), Some(Some(input)) if input.is_open())
     }
 
     pub(crate) fn with_links<T>(&self, change: impl FnOnce(&mut Links) -> T) -> T {
@@ -156,7 +136,7 @@ impl Network {
         let sent = self.calls.begin(client, node, request);
         let delivery = match &mut *self.lock() {
             state if client != HARNESS && state.links.unreachable.contains(node) => Delivery::Done,
-            state => state.deliver(node, sent.line, client == HARNESS),
+            state => state.deliver(node, &sent.line, client == HARNESS),
         };
         match delivery {
             Delivery::Done | Delivery::Full => {}
@@ -196,7 +176,7 @@ impl Network {
             let State { services, rng, .. } = &mut *state;
             let answer = services.answer(&message.dest, node, &request, rng);
             // A node that was killed since needs no answer.
-            let _ = state.deliver(node, line(&message.dest, node, &answer), true);
+            let _ = state.deliver(node, &line(&message.dest, node, &answer), true);
         } else {
             self.between_nodes(node, &message, text).unwrap_or_else(complain);
         }
@@ -256,20 +236,10 @@ impl Network {
     }
 }
 
-/// Result of sending a message to a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Delivery {
-    Done,
-    /// The process does not run.
-    Down,
-    /// The node reads too slowly, and the message was dropped.
-    Full,
-}
-
 impl State {
     /// Writes a message of another node to a node, or holds it until the node knows its name.
     fn pass_on(&mut self, node: &str, line: Vec<u8>) -> Delivery {
-        let Some((lines, bytes)) = self.held.get_mut(node) else { return self.deliver(node, line, true) };
+        let Some((lines, bytes)) = self.held.get_mut(node) else { return self.deliver(node, &line, true) };
         // A node that stays down makes no other node a flooder.
         if lines.len() < WAITING_MAX / 2 && *bytes < WAITING_BYTES_MAX / 2 {
             *bytes += line.len();
@@ -278,24 +248,12 @@ impl State {
         Delivery::Done
     }
 
-    /// Writes a message to a node. One that is not `ready` gets only messages that are `early`.
-    fn deliver(&mut self, node: &str, line: Vec<u8>, early: bool) -> Delivery {
-        let Some(Some(input)) = self.inputs.get(node) else { return Delivery::Down };
-        if !input.ready && !early {
-            return Delivery::Down;
-        }
-        let size = line.len();
-        if input.bytes.load(Relaxed) > WAITING_BYTES_MAX {
-            return Delivery::Full;
-        }
-        // Counted first, because the receiver may take the message at once.
-        input.bytes.fetch_add(size, Relaxed);
-        let Err(error) = input.lines.try_send(line) else { return Delivery::Done };
-        input.bytes.fetch_sub(size, Relaxed);
-        match error {
-            mpsc::error::TrySendError::Full(_) => Delivery::Full,
-            mpsc::error::TrySendError::Closed(_) => Delivery::Down,
-        }
+    /// See [`Input::deliver`].
+    fn deliver(&self, node: &str, line: &[u8], early: bool) -> Delivery {
+        self.inputs
+            .get(node)
+            .and_then(Option::as_ref)
+            .map_or(Delivery::Down, |input| input.deliver(line, early))
     }
 
     /// Delivers all messages that are due, and returns when the next one is.
@@ -323,16 +281,17 @@ mod tests {
     fn unread_messages_beyond_the_limit_are_a_flood() {
         let nodes = ["n1".to_owned(), "n2".to_owned()];
         let network = Network::new(&nodes, Conditions::default(), 1);
-        let (mut lines, _) = network.connect("n2");
+        let input = Arc::new(Input::new(tempfile::tempfile().unwrap()));
+        network.connect("n2", Arc::clone(&input));
         let text = br#"{"src":"n1","dest":"n2","body":{"type":"x"}}"#;
         network.on_line("n1", 1, text);
-        assert!(lines.try_recv().is_err(), "a node gets nothing before it knows its name");
+        assert!(input.waiting_bytes() == 0, "a node gets nothing before it knows its name");
         network.set_ready("n2");
         for number in 0..=WAITING_MAX as u64 {
             network.on_line("n1", number, text);
         }
         let complaints = network.complaints.take();
         assert_eq!((complaints.len(), complaints[0].kind, complaints[0].count), (1, ComplaintKind::Flood, 1));
-        assert_eq!(lines.try_recv().unwrap(), [&text[..], b"\n"].concat());
+        assert_eq!(input.waiting_bytes(), WAITING_MAX * (text.len() + 1));
     }
 }

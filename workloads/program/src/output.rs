@@ -2,56 +2,133 @@
 
 use crate::{complaint::ComplaintKind, network::Network};
 use std::{
-    io::BufRead,
+    fs::File,
+    io::{self, BufRead, ErrorKind, Read},
+    os::fd::{AsFd, BorrowedFd},
     sync::{
-        Arc,
+        Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
 };
-use tokio::{
-    io::{AsyncBufReadExt, BufReader},
-    process::ChildStdout,
-};
+use tokio::{net::unix::pipe::Receiver, sync::Notify, task::coop::consume_budget};
 
 /// Maximum length of a message, in bytes.
 const LINE_BYTES_MAX: usize = 16 << 20;
 /// Read buffer size in bytes.
 const BUFFER_BYTES: usize = 1 << 16;
 
-/// Gives each line of a node to the network, until the node closes its output. `lines` counts them over all starts.
-pub(crate) async fn carry_lines(
-    network: Arc<Network>,
-    node: String,
-    output: ChildStdout,
+/// Gets each line first, and returns whether it has taken it.
+pub(crate) type Take<'a> = &'a mut dyn FnMut(&[u8]) -> bool;
+
+/// The output of one process. [`Output::read_all`] gives it to the network, unless a benchmark has borrowed it.
+#[derive(Debug)]
+pub(crate) struct Output {
+    pub(crate) network: Arc<Network>,
+    pub(crate) node: String,
+    pipe: File,
+    /// Number of lines that the node has printed, over all its starts.
     lines: Arc<AtomicU64>,
-) {
-    let mut output = BufReader::with_capacity(BUFFER_BYTES, output);
-    let mut line = Vec::new();
-    let mut too_long = false;
-    loop {
-        // A pipe that fails has ended too.
-        let Ok(buffer) = output.fill_buf().await else { return };
-        if buffer.is_empty() {
-            return;
+    state: Mutex<State>,
+    /// Notified when a loan begins or ends.
+    changed_hands: Notify,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    buffer: Vec<u8>,
+    /// The start of a line whose end has not been read.
+    line: Vec<u8>,
+    is_too_long: bool,
+    is_lent: bool,
+    has_ended: bool,
+}
+
+impl Output {
+    /// Takes a pipe that does not block.
+    pub(crate) fn new(network: Arc<Network>, node: String, pipe: File, lines: Arc<AtomicU64>) -> Output {
+        let state = Mutex::new(State { buffer: vec![0; BUFFER_BYTES], ..State::default() });
+        Output { network, node, pipe, lines, state, changed_hands: Notify::new() }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn fd(&self) -> BorrowedFd<'_> {
+        self.pipe.as_fd()
+    }
+
+    /// Begins or ends a loan. Returns false if nothing has changed, or the output has ended.
+    pub(crate) fn set_lent(&self, is_lent: bool) -> bool {
+        let mut state = self.lock();
+        if state.is_lent == is_lent || (is_lent && state.has_ended) {
+            return false;
         }
-        let taken = BufRead::read_until(&mut &*buffer, b'\n', &mut line).expect("memory can be read");
-        output.consume(taken);
-        let is_whole = line.ends_with(b"\n");
-        if line.len() > LINE_BYTES_MAX && !too_long {
-            too_long = true;
-            let text = String::from_utf8_lossy(&line[..1000]).into_owned();
-            network.complaints.add(&node, ComplaintKind::LongLine, Some(lines.load(Relaxed) + 1), &text);
-        }
-        if is_whole {
-            let number = lines.fetch_add(1, Relaxed) + 1;
-            let text = &line[..line.len() - 1];
-            if !too_long && !text.iter().all(u8::is_ascii_whitespace) {
-                network.on_line(&node, number, text);
+        state.is_lent = is_lent;
+        self.changed_hands.notify_one();
+        true
+    }
+
+    /// Gives each line to the network, until the process closes its output.
+    pub(crate) async fn read_all(&self) {
+        while !self.lock().has_ended {
+            let read_on = async {
+                if self.lock().is_lent {
+                    return std::future::pending().await;
+                }
+                // Registered only here, since each answer to a benchmark would wake this thread otherwise.
+                let pipe = Receiver::from_file(self.pipe.try_clone()?)?;
+                loop {
+                    pipe.readable().await?;
+                    let read = pipe.try_io(|| match &mut *self.lock() {
+                        state if state.is_lent => Ok(false),
+                        state => self.read_with(state, &mut |_| false),
+                    });
+                    if matches!(read, Ok(false)) {
+                        return io::Result::Ok(());
+                    }
+                    // A process that prints without end must not starve the other tasks.
+                    consume_budget().await;
+                }
+            };
+            tokio::select! {
+                read = read_on => if read.is_err() { return },
+                () = self.changed_hands.notified() => {}
             }
         }
-        if is_whole || too_long {
-            line.clear();
+    }
+
+    /// Reads once on the caller's thread. Returns false at the end of the output.
+    pub(crate) fn read_now(&self, take: Take<'_>) -> bool {
+        self.read_with(&mut self.lock(), take).unwrap_or(true)
+    }
+
+    /// The only error is an empty pipe.
+    fn read_with(&self, state: &mut State, take: Take<'_>) -> io::Result<bool> {
+        let State { buffer, line, is_too_long, has_ended, .. } = state;
+        let length = match (&self.pipe).read(buffer) {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => return Err(error),
+            // A pipe that fails has ended too.
+            read => read.unwrap_or(0),
+        };
+        *has_ended = length == 0;
+        let mut rest = &buffer[..length];
+        while !rest.is_empty() {
+            rest.read_until(b'\n', line).expect("memory can be read");
+            if line.len() > LINE_BYTES_MAX && !std::mem::replace(is_too_long, true) {
+                let (number, text) = (self.lines.load(Relaxed) + 1, String::from_utf8_lossy(&line[..1000]));
+                self.network.complaints.add(&self.node, ComplaintKind::LongLine, Some(number), &text);
+            }
+            if let Some(text) = line.strip_suffix(b"\n") {
+                let number = self.lines.fetch_add(1, Relaxed) + 1;
+                if !std::mem::take(is_too_long) && !text.iter().all(u8::is_ascii_whitespace) && !take(text) {
+                    self.network.on_line(&self.node, number, text);
+                }
+                line.clear();
+            } else if *is_too_long {
+                line.clear();
+            }
         }
-        too_long &= !is_whole;
+        Ok(length > 0)
     }
 }

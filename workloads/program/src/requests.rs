@@ -29,7 +29,7 @@ pub(crate) const REFUSED: &str = "refused";
 /// Maximum number of requests for one read.
 const PARTS_MAX: usize = 10_000;
 /// Random stream of the requests.
-const STREAM: u64 = 102;
+pub(crate) const STREAM: u64 = 102;
 
 pub(crate) struct Requests {
     speakers: Arc<Speakers>,
@@ -121,12 +121,7 @@ impl Load for Requests {
 
     async fn execute(&self, request: &Request, client: &mut Client) -> Completion {
         let completion = self.ask(request, client).await;
-        let workload = &mut self.lock().workload;
-        match &completion {
-            Completion::Ok(result, _) => workload.on_ok(request, result),
-            Completion::Fail(error) => workload.on_fail(request, error),
-            Completion::Info(_) => workload.on_info(request),
-        }
+        self.lock().workload.learn(request, &completion);
         completion
     }
 
@@ -151,7 +146,7 @@ impl Load for Requests {
 }
 
 /// Decides what a response proves, and whether the node is to blame.
-fn judge(request: &Request, response: Option<&Response>) -> (Completion, Option<ComplaintKind>) {
+pub(crate) fn judge(request: &Request, response: Option<&Response>) -> (Completion, Option<ComplaintKind>) {
     let error = |kind: &str, text: &str| OpError { kind: kind.to_owned(), text: text.to_owned() };
     // A read without an answer changed nothing.
     let open = |error| if request.read_only { Completion::Fail(error) } else { Completion::Info(error) };

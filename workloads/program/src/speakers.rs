@@ -2,29 +2,28 @@
 
 use crate::{
     calls::Response,
+    input::Input,
+    loan::Loan,
     message::{Body, body},
     network::{HARNESS, Network},
-    output::carry_lines,
+    output::Output,
 };
 use cluster::testbed::Launch;
 use serde_json::{Value, json};
 use std::{
+    fs::File,
     future::pending,
+    io,
+    os::fd::AsFd,
     path::Path,
     process::Command,
-    sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed},
-    },
+    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak, atomic::AtomicU64},
     time::Duration,
 };
-use tokio::{io::AsyncWriteExt, process::ChildStdin, sync::mpsc};
 
 /// Variable with the folder in which a node may keep data. It survives a kill of the node, and is empty at the start of
 /// a run.
 const DATA_VARIABLE: &str = "ASSAY_DATA_DIR";
-/// Maximum number of messages that are written to a node at once.
-const WRITE_MAX: usize = 1024;
 
 /// Connects processes to the network, and sends them their first requests.
 #[derive(Debug)]
@@ -38,6 +37,21 @@ pub(crate) struct Speakers {
     /// Number of lines that each node has printed, over all its starts.
     lines: Vec<Arc<AtomicU64>>,
     greetings: Mutex<Vec<Option<Result<(), String>>>>,
+    /// The pipes of each node's latest process.
+    pipes: Mutex<Vec<Weak<Pipes>>>,
+}
+
+/// The network refuses requests for a process as soon as this is dropped.
+#[derive(Debug)]
+struct Pipes {
+    input: Arc<Input>,
+    output: Arc<Output>,
+}
+
+impl Drop for Pipes {
+    fn drop(&mut self) {
+        self.input.close();
+    }
 }
 
 impl Speakers {
@@ -49,7 +63,8 @@ impl Speakers {
     ) -> Speakers {
         let (lines, greetings) =
             (ids.iter().map(|_| Arc::default()).collect(), Mutex::new(vec![None; ids.len()]));
-        Speakers { network, ids, setup, limit, lines, greetings }
+        let pipes = Mutex::new(vec![Weak::new(); ids.len()]);
+        Speakers { network, ids, setup, limit, lines, greetings, pipes }
     }
 
     fn greetings(&self) -> MutexGuard<'_, Vec<Option<Result<(), String>>>> {
@@ -67,23 +82,44 @@ impl Speakers {
         command.env(DATA_VARIABLE, data);
         let (mut launch, all) = (Launch::from(command), Arc::clone(self));
         launch.talk = Some(Box::new(move |input, output| {
-            let (lines, bytes) = all.network.connect(&all.ids[at]);
+            let pipes = all.connect(at, input, output);
             Box::pin(async move {
+                let pipes = match pipes {
+                    Ok(pipes) => pipes,
+                    Err(error) => {
+                        return all.greetings()[at] = Some(Err(format!("its pipes cannot be used: {error}")));
+                    }
+                };
                 let greet = async {
                     let greeting = all.greet(&all.ids[at]).await;
                     all.greetings()[at] = Some(greeting);
                     pending::<()>().await;
                 };
-                let (network, id, count) =
-                    (Arc::clone(&all.network), all.ids[at].clone(), Arc::clone(&all.lines[at]));
-                // The network refuses requests as soon as `lines` is dropped.
                 tokio::select! {
-                    () = carry_lines(network, id, output, count) => {}
-                    _ = async { tokio::join!(write_lines(input, lines, bytes), greet) } => {}
+                    () = pipes.output.read_all() => {}
+                    _ = async { tokio::join!(pipes.input.write_all(), greet) } => {}
                 }
             })
         }));
         launch
+    }
+
+    /// Takes over the pipes of a child of tokio, which do not block.
+    fn connect(&self, at: usize, input: impl AsFd, output: impl AsFd) -> io::Result<Arc<Pipes>> {
+        let (network, id, lines) =
+            (Arc::clone(&self.network), self.ids[at].clone(), Arc::clone(&self.lines[at]));
+        let output =
+            Arc::new(Output::new(network, id, File::from(output.as_fd().try_clone_to_owned()?), lines));
+        let input = Arc::new(Input::new(File::from(input.as_fd().try_clone_to_owned()?)));
+        self.network.connect(&self.ids[at], Arc::clone(&input));
+        let pipes = Arc::new(Pipes { input, output });
+        self.pipes.lock().unwrap_or_else(PoisonError::into_inner)[at] = Arc::downgrade(&pipes);
+        Ok(pipes)
+    }
+
+    pub(crate) fn lend(&self, at: usize) -> Option<Loan> {
+        let pipes = self.pipes.lock().unwrap_or_else(PoisonError::into_inner).get(at)?.upgrade()?;
+        Loan::begin(Arc::clone(&pipes.input), Arc::clone(&pipes.output))
     }
 
     async fn greet(&self, node: &str) -> Result<(), String> {
@@ -107,18 +143,5 @@ impl Speakers {
             None => format!("there was no answer in {} s", self.limit.as_secs()),
         };
         Err(format!("{node} did not answer `{name}`: {why}"))
-    }
-}
-
-/// Writes messages to a node's standard input, until the process ends.
-async fn write_lines(mut input: ChildStdin, mut lines: mpsc::Receiver<Vec<u8>>, bytes: Arc<AtomicUsize>) {
-    let mut waiting = Vec::new();
-    while lines.recv_many(&mut waiting, WRITE_MAX).await > 0 {
-        let all = waiting.concat();
-        waiting.clear();
-        if input.write_all(&all).await.is_err() {
-            return;
-        }
-        bytes.fetch_sub(all.len(), Relaxed);
     }
 }

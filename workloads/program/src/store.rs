@@ -1,7 +1,7 @@
 //! A subject that runs: its testbed, and the processes that speak the protocol.
 
 use crate::{
-    Complaint, ComplaintKind, Conditions, Mix, RunError, Subject, WorkloadName,
+    Complaint, ComplaintKind, Conditions, Loan, Mix, RunError, Subject, WorkloadName,
     containers::{self, Services},
     crash_patterns, first_reads,
     network::Network,
@@ -187,6 +187,20 @@ impl Store {
     pub fn job(&self, settings: Settings) -> Arc<dyn Job> {
         let requests = Requests::new(Arc::clone(&self.speakers), self.workload.create(&self.mix), self.seed);
         Arc::new(Clients::new(requests, settings))
+    }
+
+    /// Lends the pipes of a node's program or adapter to a benchmark; `None` while no process runs. After the first loan,
+    /// only benchmarks get answers.
+    pub fn lend(&self, node: usize) -> Option<Loan> {
+        self.speakers.lend(node)
+    }
+
+    /// The ids of the processes of a node's adapter, the first one first.
+    pub async fn adapter_pids(&self, node: usize) -> Vec<u32> {
+        match self.adapters.get(node) {
+            Some(adapter) => adapter.process.lock().await.pids(),
+            None => Vec::new(),
+        }
     }
 
     /// Whether the system file says that a crash is an anomaly.

@@ -87,8 +87,16 @@ pub(super) fn compare_dirs(args: &CompareArgs) -> Result<u8, Failure> {
 }
 
 /// Settings that may differ between compared benchmarks: the target, the connection to it, and the duration.
-const MAY_DIFFER: [&str; 11] = [
+const MAY_DIFFER: [&str; 19] = [
     "system",
+    "system-file",
+    "program",
+    "compose-file",
+    "nodes-from",
+    "targets",
+    "adapter",
+    "env",
+    "cluster",
     "nodes",
     "endpoints",
     "cacert",
@@ -104,7 +112,9 @@ const MAY_DIFFER: [&str; 11] = [
 /// The first setting that differs between two loads.
 fn unlike(one: &BTreeMap<String, String>, other: &BTreeMap<String, String>) -> Option<String> {
     let names: BTreeSet<&String> = one.keys().chain(other.keys()).collect();
-    let mut names = names.into_iter().filter(|name| !MAY_DIFFER.contains(&name.as_str()));
+    // A repeated flag has a number after its name.
+    let mut names =
+        names.into_iter().filter(|name| !MAY_DIFFER.contains(&name.split(' ').next().unwrap_or(name)));
     let name = names.find(|name| one.get(*name) != other.get(*name))?;
     let value = |of: &BTreeMap<String, String>| {
         of.get(name).map_or("nothing".to_owned(), |value| format!("`{value}`"))

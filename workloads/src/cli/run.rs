@@ -18,7 +18,7 @@ use crate::{
     scenario::WorkloadName,
 };
 pub(super) use args::{ClusterArg, Profile, RunArgs};
-pub(super) use program_args::system;
+pub(super) use program_args::{ProgramArgs, isolate, system};
 use setting::Run;
 pub(super) use setting::Setting;
 use std::{

@@ -1,6 +1,6 @@
 //! The results of a benchmark as text.
 
-use crate::load::{BenchResults, OpSummary, Outage, Quantiles, Usage};
+use crate::load::{ADAPTER_SUFFIX, BenchResults, OpSummary, Outage, Quantiles, Usage};
 use std::{fmt::Write, path::Path};
 
 /// The summary that `assay bench` prints at the end.
@@ -63,20 +63,27 @@ fn write(
     if let Some(cpu) = results.server_cpu_us_per_op {
         writeln!(out, "servers    {cpu:.1} us CPU per operation")?;
     }
+    let adapters = results.servers.iter().filter(|(name, _)| name.ends_with(ADAPTER_SUFFIX));
+    let adapters_s: f64 = adapters.map(|(_, seen)| Usage::grown(seen, |usage| usage.cpu_s)).sum();
+    let done: u64 = results.rows.iter().map(|row| row.ok + row.failed).sum();
+    if adapters_s > 0.0 && done > 0 {
+        writeln!(out, "adapters   {:.1} us CPU per operation", adapters_s * 1e6 / done as f64)?;
+    }
     for (name, seen) in &results.servers {
         let Some(last) = seen.last() else { continue };
         let fsyncs = Usage::grown(seen, |usage| usage.fsyncs);
         let fsync_s = Usage::grown(seen, |usage| usage.fsync_s);
-        let each_ms = if fsyncs > 0.0 { fsync_s * 1000.0 / fsyncs } else { 0.0 };
-        writeln!(
-            out,
-            "  {name:<9} CPU {:.2} s, memory {:.0} MiB, written {:.0} MiB, {fsyncs:.0} fsyncs of {each_ms:.2} ms, \
-             data {:.0} MiB",
-            Usage::grown(seen, |usage| usage.cpu_s),
-            last.memory_mib,
-            Usage::grown(seen, |usage| usage.written_mib),
-            last.data_mib
-        )?;
+        let cpu_s = Usage::grown(seen, |usage| usage.cpu_s);
+        write!(out, "  {name:<10} CPU {cpu_s:.2} s, memory {:.0} MiB", last.memory_mib)?;
+        if !name.ends_with(ADAPTER_SUFFIX) {
+            write!(out, ", written {:.0} MiB", Usage::grown(seen, |usage| usage.written_mib))?;
+            // Only stores with etcd's metrics count them.
+            if fsyncs > 0.0 {
+                write!(out, ", {fsyncs:.0} fsyncs of {:.2} ms", fsync_s * 1000.0 / fsyncs)?;
+            }
+            write!(out, ", data {:.0} MiB", last.data_mib)?;
+        }
+        writeln!(out)?;
     }
     if let Some(share) = results.others_share {
         writeln!(out, "others     took {:.0} % of the machine's CPU", share * 100.0)?;

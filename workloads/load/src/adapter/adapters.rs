@@ -4,10 +4,12 @@ use super::{
     limit::{self, Waits},
     lin_kv::{self, LinKv},
     lines::{Generator, Lines, Ongoing},
+    message::NOT_SUPPORTED,
     nodes::{ADAPTER_SUFFIX, Nodes, Requests},
 };
 use crate::{
     drive::{Plan, run_workers},
+    http2::Failure,
     interval::Interval,
     mix::{Action, Workload},
     resources::FindProcess,
@@ -27,8 +29,8 @@ use std::{
 
 /// Clients for each node that write the initial keys and read the final values. A simple adapter serves few at a time.
 const SWEEP_CLIENTS: usize = 8;
-/// Time after which failed final reads are not repeated.
-const FINAL_LIMIT: Duration = Duration::from_secs(30);
+/// Time after which the first write and the final reads are not repeated.
+const SWEEP_LIMIT: Duration = Duration::from_secs(30);
 /// Delay before they are repeated.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
@@ -95,14 +97,23 @@ impl Adapters {
         run_workers(plan, vec![Lines::new(&*self.nodes, generator, ongoing, tracer)], ops, stop, each);
     }
 
-    /// Reads every key of the plan's trace, again and again until all reads succeed.
+    /// Waits until the store takes a write, since it may still elect a leader.
+    pub(crate) fn wait_for_service(&self, plan: &Plan, stop: &AtomicBool) -> Result<(), String> {
+        self.sweep(plan, Action::Put, 1, stop)
+    }
+
+    /// Reads every key of the plan's trace.
     ///
     /// # Errors
     /// A text for the user.
     pub fn read_final_values(&self, plan: &Plan, stop: &AtomicBool) -> Result<(), String> {
         let keys = plan.trace.as_ref().map_or(0, |trace| trace.keys());
-        let (plan, until) =
-            (plan.sweep(Action::Get, keys, self.sweep_clients()), Instant::now() + FINAL_LIMIT);
+        self.sweep(plan, Action::Get, keys, stop).map_err(|why| format!("the final reads failed: {why}"))
+    }
+
+    /// Does `action` on the first `keys` keys, again and again until it succeeds on all.
+    fn sweep(&self, plan: &Plan, action: Action, keys: u64, stop: &AtomicBool) -> Result<(), String> {
+        let (plan, until) = (plan.sweep(action, keys, self.sweep_clients()), Instant::now() + SWEEP_LIMIT);
         loop {
             let (mut sum, give_up) = (Interval::new(0, 1), AtomicBool::new(false));
             self.drive(&plan, &give_up, |interval| {
@@ -113,9 +124,9 @@ impl Adapters {
             if sum.ok() == keys {
                 return Ok(());
             }
-            if Instant::now() >= until || stop.load(Ordering::Relaxed) {
-                let why = sum.error.as_deref().unwrap_or("no answer in time");
-                return Err(format!("{} of {keys} final reads failed: {why}", keys - sum.ok()));
+            let is_hopeless = sum.all().errors.contains_key(&Failure::of_adapter(NOT_SUPPORTED));
+            if is_hopeless || Instant::now() >= until || stop.load(Ordering::Relaxed) {
+                return Err(sum.error.unwrap_or_else(|| "no answer in time".to_owned()));
             }
             thread::sleep(RETRY_PAUSE);
         }
@@ -130,6 +141,11 @@ impl Adapters {
             doubts.push(format!(
                 "{count} answers had the `in_reply_to` or `dest` of no request; the first is of {first}"
             ));
+        }
+        if results.all.errors.contains_key(&Failure::of_adapter(NOT_SUPPORTED).kind()) {
+            doubts.push(
+                "a request is not supported; name a --workload that the adapter or program knows".to_owned(),
+            );
         }
         // Otherwise the nodes themselves are the store.
         if results.servers.keys().any(|name| name.ends_with(ADAPTER_SUFFIX)) {

@@ -126,15 +126,15 @@ pub(super) fn reasons(nodes: &[String], waits: &Waits, results: &BenchResults) -
     for (at, name) in nodes.iter().enumerate() {
         if let Some(share) = often(&|row| waits.excess(at, row).filter(|_| !is_store_busy(row))) {
             found.push(format!(
-                "requests spent {:.0} % of their service time unread in the pipe of {name}'s adapter; let it handle more \
-                 requests at a time, or lower the load",
+                "requests spent {:.0} % of their service time unread in the pipe of {name}'s adapter, so the store did \
+                 not get the full load; let it handle more requests at a time, or lower the load",
                 share * 100.0
             ));
         }
     }
     // One reason of a kind says enough, since all nodes run the same adapter.
     found.dedup_by(|one, other| one.starts_with("requests") == other.starts_with("requests"));
-    found.into_iter().map(|why| format!("the adapter was the limit, not the store: {why}")).collect()
+    found.into_iter().map(|why| format!("the adapter was the limit: {why}")).collect()
 }
 
 /// Whether a fault lasts during the row, or the load has not yet recovered from one.

@@ -5,6 +5,7 @@ use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 
+pub(super) const NOT_SUPPORTED: u32 = 10;
 /// Error codes that describe the store's data, so that the store has served the request.
 pub(super) const KEY_DOES_NOT_EXIST: u32 = 20;
 pub(super) const PRECONDITION_FAILED: u32 = 22;

@@ -3,6 +3,7 @@
 use super::mix::Mix;
 use crate::message::{Body, body};
 use checker::history::event::OpError;
+use harness::Completion;
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
@@ -69,6 +70,15 @@ pub(crate) trait Workload: Send {
 
     /// Returns a new write that a healthy store accepts, whatever the load left behind. It follows the final reads.
     fn last_write(&mut self) -> Request;
+
+    /// Calls one of the next three methods.
+    fn learn(&mut self, request: &Request, completion: &Completion) {
+        match completion {
+            Completion::Ok(result, _) => self.on_ok(request, result),
+            Completion::Fail(error) => self.on_fail(request, error),
+            Completion::Info(_) => self.on_info(request),
+        }
+    }
 
     /// Called for each request of the load that succeeded.
     fn on_ok(&mut self, _request: &Request, _result: &Value) {}

@@ -83,6 +83,12 @@ impl WorkloadName {
         }
     }
 
+    /// The types of its requests; empty if there is only one. The weights of a transaction are those of its steps.
+    pub(crate) fn request_types(self) -> Vec<&'static str> {
+        let kinds = self.definition().weights.iter().map(|(kind, _)| *kind);
+        kinds.filter(|_| !self.has_levels()).collect()
+    }
+
     pub(crate) fn create(self, mix: &Mix) -> Box<dyn Workload> {
         (self.definition().create)(mix)
     }

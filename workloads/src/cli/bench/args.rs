@@ -2,10 +2,16 @@
 
 use super::target::Target;
 use crate::{
-    cli::{Failure, Format, access::AccessArgs, compare::share, duration},
+    cli::{
+        Failure, Format,
+        access::AccessArgs,
+        compare::share,
+        duration,
+        run::{ClusterArg, ProgramArgs},
+    },
     load::{
-        Arrivals, Bench, Client, Distribution, Endpoint, Kind, Load, Mix, Plan, Shape, Size, Slo, Watching,
-        Workload,
+        Adapters, Arrivals, Bench, Client, Distribution, Endpoint, Kind, Load, Mix, Plan, Shape, Size, Slo,
+        Watching, Workload,
     },
 };
 use clap::ValueEnum;
@@ -16,6 +22,8 @@ use std::{
 
 /// Arguments of `assay bench`.
 #[derive(Clone, Debug, PartialEq, clap::Args)]
+#[command(mut_group("subject", |group| group.conflicts_with_all(["system", "endpoints", "suite"])))]
+#[command(mut_arg("model", |arg| arg.hide(true)))]
 pub(in crate::cli) struct BenchArgs {
     /// System that the nodes run: assay, etcd (with --etcd-bin), or endpoints:URL,URL for a running store.
     #[arg(long, value_name = "SYSTEM", default_value = "assay")]
@@ -26,12 +34,18 @@ pub(in crate::cli) struct BenchArgs {
     /// Benchmark a running store: the endpoints of its members, separated by commas.
     #[arg(long, value_name = "URLS", value_delimiter = ',', conflicts_with_all = ["system", "etcd_bin", "nodes"])]
     pub(super) endpoints: Vec<String>,
-    /// Number of nodes to start.
-    #[arg(long, value_name = "N", default_value_t = 3)]
-    pub(super) nodes: usize,
-    /// Workload: a name from `assay bench --workload list`, or a TOML file.
-    #[arg(long, value_name = "NAME|FILE", default_value = "put")]
-    pub(super) workload: String,
+    #[command(flatten)]
+    pub(super) of_program: ProgramArgs,
+    /// Where the nodes of a --system-file run, as in `assay run`.
+    #[arg(long, value_enum, default_value = "auto")]
+    pub(super) cluster: ClusterArg,
+    /// Number of nodes to start [default: 3, or as in the system file].
+    #[arg(long, value_name = "N")]
+    pub(super) nodes: Option<usize>,
+    /// Workload: a name from `assay bench --workload list`, or a TOML file [default: put, or the system file's
+    /// first workload if it has none for lin-kv].
+    #[arg(long, value_name = "NAME|FILE")]
+    pub(super) workload: Option<String>,
     /// Operations and their weights for --workload mix: get=95,put=5.
     #[arg(long, value_name = "MIX")]
     pub(super) mix: Option<String>,
@@ -82,7 +96,8 @@ pub(in crate::cli) struct BenchArgs {
     /// with a prefix given here stay in the store.
     #[arg(long, value_name = "TEXT")]
     pub(super) prefix: Option<String>,
-    /// Size of values in bytes: 256, uniform:1-1000, zipfian:1-1000, histogram:FILE.
+    /// Size of values in bytes: 256, uniform:1-1000, zipfian:1-1000, histogram:FILE. Adapters get integers for
+    /// sizes up to 8, which is their default, and otherwise strings.
     #[arg(long, value_name = "SIZE")]
     pub(super) value_size: Option<Size>,
     /// Compressible share of a value, 0 to 1.
@@ -113,7 +128,8 @@ pub(in crate::cli) struct BenchArgs {
     /// Search for the highest rate that meets an objective, starting at --rate. Example: p99<10ms,errors<0.1%.
     #[arg(long, value_name = "OBJECTIVE", conflicts_with_all = ["clients", "vs", "suite"])]
     pub(super) slo: Option<Slo>,
-    /// Compare with another system in alternating runs: assay, etcd, etcd:FOLDER, assay:PROGRAM, endpoints:URLS.
+    /// Compare with another system in alternating runs: assay, etcd, etcd:FOLDER, assay:PROGRAM, endpoints:URLS,
+    /// system-file:FILE, program:FILE, compose-file:FILE, or env:NAME=VALUE for the same system file with other variables.
     #[arg(long, value_name = "SYSTEM", conflicts_with = "suite")]
     pub(super) vs: Option<String>,
     /// Number of run pairs for --vs.
@@ -176,7 +192,25 @@ pub(super) enum ClientArg {
 const CONNECTIONS_MAX: usize = 10_000;
 const WORKERS_MAX: usize = 64;
 const CLIENTS_MAX: usize = 1_000_000;
+
 impl BenchArgs {
+    pub(super) fn nodes(&self) -> usize {
+        self.nodes.unwrap_or(3)
+    }
+
+    pub(super) fn workload_name(&self) -> &str {
+        self.workload.as_deref().unwrap_or("put")
+    }
+
+    /// The system of `--vs`.
+    pub(super) fn second_target(&self) -> Result<Option<Target>, Failure> {
+        let Some(text) = &self.vs else { return Ok(None) };
+        Ok(Some(match self.second_flags()? {
+            Some(flags) => Target::Protocol(Box::new(self.protocol(&flags)?)),
+            None => Target::parse("--vs", text, self.etcd_bin.as_deref(), self.nodes())?,
+        }))
+    }
+
     pub(super) fn target(&self) -> Result<Target, Failure> {
         let etcd = |system: &str| system == "etcd" || system.starts_with("etcd:");
         let compares =
@@ -184,20 +218,28 @@ impl BenchArgs {
         if self.etcd_bin.is_some() && !etcd(&self.system) && !compares {
             return Err(Failure::Usage("--etcd-bin belongs to --system etcd; add that".into()));
         }
+        if self.of_program.subject().is_some() {
+            return Ok(Target::Protocol(Box::new(self.protocol(&self.of_program)?)));
+        }
         if !self.endpoints.is_empty() {
             return Target::running(&self.endpoints, &self.access.security());
         }
-        Target::parse("--system", &self.system, self.etcd_bin.as_deref(), self.nodes)
+        Target::parse("--system", &self.system, self.etcd_bin.as_deref(), self.nodes())
     }
 
     pub(super) fn workload(&self) -> Result<Workload, Failure> {
         let usage = |flag: &str, error: String| Failure::Usage(format!("{flag}: {error}"));
-        let named = match self.workload.to_ascii_lowercase().ends_with(".toml") {
-            true => Workload::read(Path::new(&self.workload)),
-            false => Workload::named(&self.workload),
+        let name = self.workload_name();
+        let named = match name.to_ascii_lowercase().ends_with(".toml") {
+            true => Workload::read(Path::new(name)),
+            // It draws its own requests, so only its name counts.
+            false if self.own_workload().is_some() => {
+                Workload::named("put").map(|put| Workload { name: name.to_owned(), ..put })
+            }
+            false => Workload::named(name).map(|named| self.with_integers(named)),
         };
         let mut workload = named.map_err(|error| usage("--workload", error))?;
-        match (&self.mix, self.workload.as_str()) {
+        match (&self.mix, name) {
             (Some(mix), "mix") => {
                 workload.mix = mix.parse::<Mix>().map_err(|error| usage("--mix", error))?;
             }
@@ -220,6 +262,9 @@ impl BenchArgs {
         }
         if let Some(every) = self.compact_every {
             workload.compact_every = Some(every).filter(|every| !every.is_zero());
+        }
+        if self.has_adapters() {
+            Adapters::check(&workload).map_err(|error| usage("--workload", error))?;
         }
         if !(1..=1_000_000_000).contains(&workload.key_count) {
             return Err(Failure::Usage("--keys: choose 1 to 1000000000".into()));
@@ -260,7 +305,7 @@ impl BenchArgs {
         if self.client == ClientArg::Tonic {
             return Err(Failure::Usage("--check: only --client raw records a history".into()));
         }
-        if workload.values.min() < Watching::VALUE_BYTES_MIN {
+        if workload.values.min() < Watching::VALUE_BYTES_MIN && !self.has_adapters() {
             return Err(Failure::Usage(format!(
                 "--check: values have at least {} bytes, to say which they are; see --value-size",
                 Watching::VALUE_BYTES_MIN
@@ -303,7 +348,13 @@ impl BenchArgs {
         if self.client == ClientArg::Tonic && self.workers > 1 {
             return refuse("--client tonic has one worker".into());
         }
-        Ok(())
+        let second = self.second_flags()?;
+        let has_system_file =
+            second.iter().chain([&self.of_program]).any(|flags| flags.system_file.is_some());
+        if self.cluster != ClusterArg::Auto && !has_system_file {
+            return refuse("--cluster belongs to --system-file".into());
+        }
+        self.refuse_for_adapters()
     }
 
     /// The workload for a running store: with the run's own prefix and without compaction, unless flags request

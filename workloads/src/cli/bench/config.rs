@@ -33,7 +33,7 @@ impl BenchArgs {
     ) -> BTreeMap<String, String> {
         let mut config: BTreeMap<String, String> = target.config();
         let mut set = |name: &str, value: String| drop(config.insert(name.to_owned(), value));
-        set("workload", self.workload.clone());
+        set("workload", self.workload_name().to_owned());
         if workload.name == "mix" {
             set("mix", workload.mix.to_string());
         }
@@ -74,10 +74,16 @@ impl BenchArgs {
         }
         self.access.flags().into_iter().for_each(|(name, value)| set(name, value));
         set("seed", self.seed.to_string());
+        if self.own_workload().is_some() {
+            config.retain(|name, _| !OF_MIX.contains(&name.as_str()));
+        }
         config
     }
 }
 
+/// Settings that do not apply to a workload that draws its own requests.
+const OF_MIX: [&str; 8] =
+    ["keys", "key-distribution", "key-size", "prefix", "value-size", "compressible", "txn-ops", "preload"];
 /// Settings that determine the load, and are therefore always included.
 const ALWAYS: [&str; 2] = ["workload", "mix"];
 
@@ -88,8 +94,11 @@ impl BenchArgs {
         let defaults = self.defaults().unwrap_or_default();
         let mut words = Words::new(program, "bench");
         for (name, value) in config {
-            if ALWAYS.contains(&name.as_str()) || defaults.get(name) != Some(value) {
-                words.flag(name, value);
+            // A system file has its own default number of nodes.
+            let is_needed = ALWAYS.contains(&name.as_str()) || (name == "nodes" && self.has_adapters());
+            if is_needed || defaults.get(name) != Some(value) {
+                // A repeated flag has a number after its name.
+                words.flag(name.split(' ').next().unwrap_or(name), value);
             }
         }
         for switch in self.switches() {
@@ -105,14 +114,18 @@ impl BenchArgs {
             #[command(flatten)]
             args: BenchArgs,
         }
-        let mut words = vec!["bench", "--workload", &self.workload];
+        let mut words = vec!["bench", "--workload", self.workload_name()];
+        if self.has_adapters() {
+            // Adapters have other defaults. The program is never looked at.
+            words.extend(["--program", "any"]);
+        }
         if let Some(mix) = &self.mix {
             words.extend(["--mix", mix]);
         }
         let args = Alone::try_parse_from(words).ok()?.args;
         let target = Target::Start {
             system: System::Assay { program: std::env::current_exe().ok()?, plant: None },
-            nodes: args.nodes,
+            nodes: args.nodes(),
         };
         let (workload, load) = (args.workload().ok()?, args.load().ok()?);
         Some(args.config(&target, &workload, &load))

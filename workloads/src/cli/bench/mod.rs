@@ -6,7 +6,9 @@ mod generator;
 mod large;
 mod measure;
 mod objective;
+mod protocol;
 mod session;
+mod started;
 mod strain;
 mod suite;
 mod target;
@@ -19,23 +21,26 @@ use crate::{
     load::{BenchResults, Workload},
     report,
 };
+use program::WorkloadName;
 use session::Session;
 use std::path::Path;
 
 pub(super) fn bench(args: &BenchArgs, program: &str) -> Result<u8, Failure> {
-    if args.workload == "list" {
+    if args.workload_name() == "list" {
         let lines = Workload::NAMES.map(|(name, what)| format!("{name:<20}{what}\n"));
-        print(&lines.concat())?;
+        let own = WorkloadName::ALL.map(WorkloadName::name).join(", ");
+        print(&format!("{}\nonly for programs and adapters: {own}\n", lines.concat()))?;
         return Ok(0);
     }
+    let args = &args.with_workload_of_file()?;
     args.bounds()?;
     log();
     if let Some(suite) = args.suite {
         return suite::run(suite, args);
     }
     let session = Session::new(args, program)?;
-    match (&args.vs, &args.slo) {
-        (Some(other), _) => session.versus(other),
+    match (args.vs.as_ref().zip(session.second.as_ref()), &args.slo) {
+        (Some((name, second)), _) => session.versus(name, second),
         (None, Some(slo)) => session.objective(slo),
         (None, None) => {
             let results = session.measure(&session.target, &session.dir, session.load.clone())?;
@@ -96,6 +101,12 @@ mod tests {
             (&["--system", "zookeeper"], "endpoints:URL"),
             (&["--system", "etcd"], "--etcd-bin PATH"),
             (&["--etcd-bin", "/x"], "--system etcd"),
+            (&["--program", "p", "--workload", "ycsb-e"], "`scan` needs etcd's API"),
+            (&["--program", "p", "--workers", "2"], "one pipe"),
+            (&["--program", "p", "--workload", "g-set", "--check"], "with `assay run`"),
+            (&["--program", "p", "--workload", "g-set", "--vs", "assay"], "only adapters know g-set"),
+            (&["--program", "p", "--vs", "env:A=1"], "needs --system-file"),
+            (&["--system-file", "f", "--vs", "env:A"], "env:NAME=VALUE"),
         ] {
             let args = parse(words).unwrap();
             let outcome = args

@@ -60,13 +60,16 @@ impl Session<'_> {
             }
         });
         self.leave(&place);
-        self.runtime.block_on(place.end());
+        let crashes = self.runtime.block_on(place.end());
         std::fs::write(
             self.dir.join("slo.json"),
             serde_json::to_vec_pretty(&found).map_err(std::io::Error::from)?,
         )?;
         if let Some(error) = failure {
             return Err(error);
+        }
+        for crash in &crashes {
+            let _ = writeln!(std::io::stderr(), "INVALID    {crash}");
         }
         let command = self.slo_command(slo);
         let search = report::Search {
@@ -84,7 +87,7 @@ impl Session<'_> {
                 print(&format!("{json}\n"))?;
             }
         }
-        Ok(if found.rate.is_some() && found.doubts().is_empty() { 0 } else { UNKNOWN })
+        Ok(if found.rate.is_some() && found.doubts().is_empty() && crashes.is_empty() { 0 } else { UNKNOWN })
     }
 }
 

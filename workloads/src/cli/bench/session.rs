@@ -7,9 +7,8 @@ use super::{
 };
 use crate::{
     cli::{Failure, access::access, out, run::own_prefix},
-    cluster::Kind,
+    cluster::{Kind, faults::FaultSet},
     load::{self, Bench, BenchResults, Endpoint, Load, Machine, Row, Workload},
-    nemesis::FaultSet,
     report::{self, BenchMetrics, Dashboard},
     runner::{self, Member, Stop},
 };
@@ -28,6 +27,8 @@ pub(super) struct Session<'a> {
     pub(super) args: &'a BenchArgs,
     pub(super) program: &'a str,
     pub(super) target: Target,
+    /// The target of `--vs`.
+    pub(super) second: Option<Target>,
     pub(super) workload: Workload,
     pub(super) load: Load,
     pub(super) dir: PathBuf,
@@ -41,12 +42,13 @@ pub(super) struct Session<'a> {
 
 impl<'a> Session<'a> {
     pub(super) fn new(args: &'a BenchArgs, program: &'a str) -> Result<Session<'a>, Failure> {
-        let (target, workload, load) = (args.target()?, args.workload()?, args.load()?);
+        let (workload, load) = (args.workload()?, args.load()?);
         if args.vs.is_some() && !(1..=100).contains(&args.rounds) {
             return Err(Failure::Usage("--rounds: choose 1 to 100".into()));
         }
-        // This may move the process into namespaces, so it must happen before any thread starts.
-        let strain = Strain::of(args, &target, &workload)?;
+        // These may move the process into namespaces, so they must happen before any thread starts.
+        let (target, second) = (args.target()?, args.second_target()?);
+        let strain = Strain::of(args, (&target, second.as_ref()), &workload)?;
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let stop = Arc::new(AtomicBool::new(false));
         runtime.block_on(stop_on_signals(&stop))?;
@@ -61,7 +63,20 @@ impl<'a> Session<'a> {
             let _ = writeln!(std::io::stderr(), "metrics at http://{}/metrics", metrics.address());
         }
         let own_prefix = own_prefix();
-        Ok(Session { args, program, target, workload, load, dir, runtime, stop, own_prefix, metrics, strain })
+        Ok(Session {
+            args,
+            program,
+            target,
+            second,
+            workload,
+            load,
+            dir,
+            runtime,
+            stop,
+            own_prefix,
+            metrics,
+            strain,
+        })
     }
 
     /// Starts the target, runs the load, and stops the target.
@@ -77,7 +92,10 @@ impl<'a> Session<'a> {
             self.drive(target, &place, Some(dir), self.args.bench(Vec::new(), self.workload.clone(), load));
         self.leave(&place);
         let crashes = self.runtime.block_on(place.end());
-        let mut results = outcome?;
+        let mut results = outcome.map_err(|failure| match failure {
+            Failure::Unknown(why) => Failure::Unknown([&[why], &crashes[..]].concat().join("; ")),
+            other => other,
+        })?;
         if !crashes.is_empty() {
             results.invalid.extend(crashes);
             keep(dir, &mut results, |results| load::rewrite_results(dir, results));
@@ -167,13 +185,22 @@ impl<'a> Session<'a> {
                 None => {}
             }
         };
-        if let (Some(strain), Some(dir)) = (&self.strain, dir) {
-            let mut results = strain.drive(self, place, dir, bench, results, each)?;
-            keep(dir, &mut results, |results| load::rewrite_results(dir, results));
-            return Ok(results);
+        let mut results = match (&self.strain, dir) {
+            (Some(strain), Some(dir)) => strain.drive(self, place, dir, bench, results, each)?,
+            (None, _) | (_, None) => {
+                let outcome = bench.run_through(place.adapters(), dir, results, &self.stop, each);
+                outcome.map_err(|error| Failure::Unknown(error.to_string()))?.0
+            }
+        };
+        if let Some(adapters) = place.adapters() {
+            // First, because a search tells only one reason, and an overloaded machine also makes the generator late.
+            let doubts = adapters.doubts(&results);
+            results.invalid.splice(..0, doubts);
         }
-        let outcome = bench.run(dir, results, &self.stop, each);
-        outcome.map(|(results, _)| results).map_err(|error| Failure::Unknown(error.to_string()))
+        if let Some(dir) = dir {
+            keep(dir, &mut results, |results| load::rewrite_results(dir, results));
+        }
+        Ok(results)
     }
 }
 

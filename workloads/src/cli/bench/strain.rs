@@ -7,9 +7,12 @@ use super::{
 };
 use crate::{
     cli::{Failure, run},
-    cluster::{Cluster, Kind},
+    cluster::{
+        Kind, etcd,
+        faults::{self, FaultSet, Plan, Summary, UnknownFault},
+        testbed::Testbed,
+    },
     load::{Action, Bench, BenchResults, Checked, Outage, Row, Trace, Workload},
-    nemesis::{self, FaultSet, Plan, Summary},
     recorder::Recorder,
     report::{Conclusion, WorkloadResult},
     runner::{self, Member, Stop},
@@ -18,6 +21,8 @@ use checker::{
     History,
     history::event::{Header, VERSION, What},
 };
+use program::Subject;
+use serde_json::json;
 use std::{
     io::Write,
     path::Path,
@@ -51,7 +56,7 @@ impl Strain {
     /// namespaces, this process moves into them, so this must happen before any thread starts.
     pub(super) fn of(
         args: &BenchArgs,
-        target: &Target,
+        (target, second): (&Target, Option<&Target>),
         workload: &Workload,
     ) -> Result<Option<Strain>, Failure> {
         let keys = args.check_keys(workload)?;
@@ -65,19 +70,39 @@ impl Strain {
                 kind: Kind::Local,
             }));
         };
-        let Target::Start { nodes, system } = target else {
-            return Err(Failure::Usage(
-                "--faults: a store that was not started here gets no faults; leave --endpoints out".into(),
-            ));
+        let (mut kind, mut notes) = (Kind::Local, Vec::new());
+        let faults = match (target, second) {
+            (Target::Protocol(first), None | Some(Target::Protocol(_))) => {
+                let faults = faults_of(&first.subject, names, &mut notes)?;
+                run::isolate(&first.subject, &faults)?;
+                if let Some(Target::Protocol(second)) = second
+                    && faults_of(&second.subject, names, &mut Vec::new())? != faults
+                {
+                    let text =
+                        format!("--faults {names} gives the two systems other faults; name single faults");
+                    return Err(Failure::Usage(text));
+                }
+                faults
+            }
+            (Target::Protocol(_), _) | (_, Some(Target::Protocol(_))) => {
+                let text = "--faults: stores with and without adapters get other plans; measure each alone";
+                return Err(Failure::Usage(text.into()));
+            }
+            (Target::Running(_), _) => {
+                let text =
+                    "--faults: a store that was not started here gets no faults; leave --endpoints out";
+                return Err(Failure::Usage(text.into()));
+            }
+            (Target::Start { nodes, system }, _) => {
+                let (faults, few) =
+                    FaultSet::parse(names, &[], etcd::fault_names).map_err(unknown_fault)?.for_nodes(*nodes);
+                kind = run::network(&mut notes)?;
+                notes.extend(few.iter().map(|fault| format!("{nodes} nodes are too few for {fault}")));
+                let (faults, left_out) = faults.possible(|need| etcd::lack(need, kind, system, false));
+                notes.extend(left_out.iter().map(|(fault, lack)| format!("{fault} left out: {}", lack.text)));
+                faults
+            }
         };
-        let faults = FaultSet::parse(names)
-            .map_err(|error| Failure::Usage(format!("--faults: {error}; see `assay list`")))?;
-        let mut notes = Vec::new();
-        let kind = run::network(&mut notes)?;
-        let (faults, few) = faults.for_nodes(*nodes);
-        notes.extend(few.iter().map(|fault| format!("{nodes} nodes are too few for {fault}")));
-        let (faults, left_out) = faults.for_cluster(kind, system);
-        notes.extend(left_out.iter().map(|out| format!("{} left out: {}", out.fault, out.lack.text)));
         if faults.is_empty() {
             return Err(Failure::Usage(format!(
                 "--faults {names}: nothing is left of it: {}",
@@ -102,27 +127,25 @@ impl Strain {
     ) -> Result<BenchResults, Failure> {
         let unknown = |error: String| Failure::Unknown(error);
         bench.plan.interval = INTERVAL;
-        bench.prepare(&session.stop).map_err(|error| unknown(error.to_string()))?;
-        let recorder = self.keys.map(|_| self.recorder(session, place, dir, &bench)).transpose()?;
-        let trace =
-            recorder.clone().zip(self.keys).map(|(recorder, keys)| Arc::new(Trace::new(recorder, keys)));
-        if let (Some(trace), Some(recorder)) = (&trace, &recorder) {
-            session.runtime.block_on(trace.write_initial_values(&bench.plan)).map_err(unknown)?;
-            recorder.append(What::Phase { f: "load".into() })?;
-        }
-        bench.plan.trace.clone_from(&trace);
-        let faults = self.faults(session, place, &bench, recorder.clone());
-        let outcome = bench.run(Some(dir), results, &session.stop, each);
+        let recording = self.prepare(session, place, dir, &mut bench)?;
+        let faults =
+            self.faults(session, place, &bench, recording.as_ref().map(|(_, recorder)| Arc::clone(recorder)));
+        let outcome = bench.run_through(place.adapters(), Some(dir), results, &session.stop, each);
         let faults = session.runtime.block_on(faults.end());
         let (mut results, _) = outcome.map_err(|error| unknown(error.to_string()))?;
         let began = bench.plan.began.get().copied();
         faults.tell(began, &mut results);
-        if let (Some(trace), Some(recorder)) = (trace, recorder)
+        if let Some((trace, recorder)) = recording
             && !session.stop.load(Ordering::Relaxed)
         {
             settle(session, place, &recorder, &mut results)?;
             recorder.append(What::Phase { f: "final".into() })?;
-            session.runtime.block_on(trace.read_final_values(&bench.plan)).map_err(unknown)?;
+            match place.adapters() {
+                Some(adapters) => {
+                    results.invalid.extend(adapters.read_final_values(&bench.plan, &session.stop).err())
+                }
+                None => session.runtime.block_on(trace.read_final_values(&bench.plan)).map_err(unknown)?,
+            }
             settle(session, place, &recorder, &mut results)?;
             if let Some(error) = trace.failure() {
                 return Err(unknown(format!("the history cannot be written: {error}")));
@@ -131,6 +154,40 @@ impl Strain {
             results.check = Some(check(dir, self.keys.unwrap_or_default())?);
         }
         Ok(results)
+    }
+
+    /// Writes the initial keys, and begins the history if there is one.
+    fn prepare(
+        &self,
+        session: &Session<'_>,
+        place: &Place,
+        dir: &Path,
+        bench: &mut Bench,
+    ) -> Result<Option<(Arc<Trace>, Arc<Recorder>)>, Failure> {
+        let preload = |bench: &mut Bench| {
+            bench
+                .prepare_through(place.adapters(), &session.stop)
+                .map_err(|error| Failure::Unknown(error.to_string()))
+        };
+        let Some(keys) = self.keys else { return preload(bench).map(|()| None) };
+        let recorder = self.recorder(session, place, dir, bench)?;
+        let new = if place.adapters().is_some() { Trace::without_revisions } else { Trace::new };
+        let trace = Arc::new(new(Arc::clone(&recorder), keys));
+        bench.plan.trace = Some(Arc::clone(&trace));
+        // Through adapters, the history begins with an empty store and includes the initial keys.
+        if let Place::Started(started) = place {
+            if !session.runtime.block_on(started.is_empty(bench.plan.deadline)) {
+                return Err(Failure::Unknown("--check needs an empty store".into()));
+            }
+            let (node, value) = (started.subject.nodes()[0].clone(), json!({ "alone": true }));
+            recorder.append(What::Observe { node, f: "base".into(), value })?;
+        }
+        preload(bench)?;
+        if place.adapters().is_none() {
+            session.runtime.block_on(trace.write_initial_values(&bench.plan)).map_err(Failure::Unknown)?;
+        }
+        recorder.append(What::Phase { f: "load".into() })?;
+        Ok(Some((trace, recorder)))
     }
 
     fn recorder(
@@ -161,15 +218,24 @@ impl Strain {
         recorder: Option<Arc<Recorder>>,
     ) -> Faults {
         let mut faults = Faults { over: Stop::default(), events: Arc::default(), nemesis: None };
-        let Place::Cluster(cluster) = place else { return faults };
+        let Some(testbed) = place.testbed().cloned() else { return faults };
         if self.faults.is_empty() {
             return faults;
         }
         let (warmup, duration) = (bench.warmup, bench.plan.duration.saturating_sub(bench.warmup));
-        let options = nemesis::Options::new(session.args.seed, duration, self.faults.clone());
-        let (plan, cluster) = (Plan::draw(&options), Arc::clone(cluster));
+        let plan = match place {
+            Place::Started(started) => {
+                let mut turns = started.subject.turns();
+                (turns.seed, turns.time_limit, turns.faults) =
+                    (session.args.seed, duration, self.faults.clone());
+                turns.plan().expect("faults without a fixed duration fit every time limit")
+            }
+            Place::Cluster(_) | Place::Running(_) => {
+                Plan::draw(&faults::Options::new(session.args.seed, duration, self.faults.clone()))
+            }
+        };
         let (over, events) = (faults.over.clone(), Arc::clone(&faults.events));
-        let sink: nemesis::Sink = Arc::new(move |what: What| {
+        let sink: faults::Sink = Arc::new(move |what: What| {
             if let Some(recorder) = &recorder
                 && let Err(error) = recorder.append(what.clone())
             {
@@ -183,16 +249,37 @@ impl Strain {
             while began.get().is_none() && !over.is_stopped() {
                 tokio::time::sleep(BEGUN_POLL).await;
             }
-            strike(plan, cluster, sink, over, warmup).await
+            strike(plan, testbed, sink, over, warmup).await
         }));
         faults
     }
 }
 
+fn unknown_fault(error: UnknownFault) -> Failure {
+    Failure::Usage(format!("--faults: {error}; see `assay list`"))
+}
+
+/// The named faults that a subject can have. A name that leaves none is refused.
+fn faults_of(subject: &Subject, names: &str, notes: &mut Vec<String>) -> Result<FaultSet, Failure> {
+    let mut all = Vec::new();
+    for name in names.split(',') {
+        let (possible, mut left_out) =
+            subject.faults(name).map_err(unknown_fault)?.possible(|need| subject.lack(need));
+        left_out.extend(possible.iter().filter_map(|fault| Some((fault, subject.too_small(fault)?))));
+        let possible: Vec<_> = possible.iter().filter(|fault| subject.too_small(*fault).is_none()).collect();
+        if let Some((_, lack)) = left_out.first().filter(|_| possible.is_empty()) {
+            return Err(Failure::Usage(format!("--faults {name}: {}", lack.text)));
+        }
+        notes.extend(left_out.iter().map(|(fault, lack)| format!("{fault} left out: {}", lack.text)));
+        all.extend(possible);
+    }
+    Ok(all.into_iter().collect())
+}
+
 async fn strike(
     plan: Plan,
-    cluster: Arc<Cluster>,
-    sink: nemesis::Sink,
+    testbed: Arc<Testbed>,
+    sink: faults::Sink,
     over: Stop,
     warmup: Duration,
 ) -> Summary {
@@ -200,7 +287,7 @@ async fn strike(
         () = tokio::time::sleep(warmup) => {}
         () = over.stopped() => return Summary::default(),
     }
-    let mut summary = nemesis::run(&plan, cluster, sink, over.stopped()).await;
+    let mut summary = faults::run(&plan, testbed, sink, async {}, over.stopped()).await;
     // The load's end is the regular end of the plan.
     summary.stopped = false;
     summary

@@ -1,13 +1,17 @@
-//! The target of `assay bench`: a new cluster, or a running store.
+//! The target of `assay bench`: a new cluster, a running store, or any store behind adapters.
 
+use super::{protocol::Protocol, started::Started};
 use crate::{
     cli::{
         Failure,
         access::{access, greet},
     },
-    cluster::{Cluster, Kind, ProcessState, Spec, System, etcd_dir},
-    load::{self, Endpoint, MonitoredServer, Security},
-    nemesis::{self, FaultSet},
+    cluster::{
+        Cluster, Kind, ProcessState, Spec, System, etcd, etcd_dir,
+        faults::{Fault, FaultSet},
+        testbed::Testbed,
+    },
+    load::{self, Adapters, Endpoint, MonitoredServer, Security},
 };
 use std::{
     collections::BTreeMap,
@@ -31,6 +35,7 @@ pub(super) enum Target {
     },
     /// A running store.
     Running(Vec<Endpoint>),
+    Protocol(Box<Protocol>),
 }
 
 impl Target {
@@ -64,7 +69,8 @@ impl Target {
             _ => {
                 return Err(Failure::Usage(format!(
                     "{flag}: there is no system `{text}`; write assay, etcd, etcd:FOLDER, assay:PROGRAM or \
-                     endpoints:URL,URL"
+                     endpoints:URL,URL; --vs also takes system-file:FILE, program:FILE, compose-file:FILE and \
+                     env:NAME=VALUE"
                 )));
             }
         };
@@ -85,6 +91,7 @@ impl Target {
     /// The flags that select this target.
     pub(super) fn config(&self) -> BTreeMap<String, String> {
         let pairs = match self {
+            Target::Protocol(protocol) => return protocol.config.clone(),
             Target::Start { system: System::Etcd { dir }, nodes } => {
                 vec![("system", format!("etcd:{}", dir.display())), ("nodes", nodes.to_string())]
             }
@@ -108,6 +115,7 @@ pub(super) enum Place {
     Cluster(Arc<Cluster>),
     /// A store that was already running.
     Running(Vec<Endpoint>),
+    Started(Box<Started>),
 }
 
 impl Place {
@@ -119,23 +127,30 @@ impl Place {
         faults: Option<(Kind, &FaultSet)>,
         stop: &AtomicBool,
     ) -> Result<Place, Failure> {
-        let (system, nodes) = match target {
-            Target::Running(endpoints) => return Ok(Place::Running(endpoints.clone())),
-            Target::Start { system, nodes } => (system, *nodes),
-        };
         let nodes_dir = dir.join("nodes");
         let nodes_dir = std::path::absolute(&nodes_dir).unwrap_or(nodes_dir);
-        let kind = faults.map_or(Kind::Local, |(kind, _)| kind);
-        let mut spec = Spec { direct: faults.is_none(), ..Spec::new(kind, system.clone(), nodes, nodes_dir) };
-        nemesis::prepare(&mut spec, faults.iter().flat_map(|(_, faults)| faults.iter()));
-        let told = async {
+        let all: Vec<Fault> = faults.iter().flat_map(|(_, faults)| faults.iter()).collect();
+        let stopped = async {
             while !stop.load(Ordering::Relaxed) {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
+            Failure::Unknown("told to stop before the cluster had started".into())
         };
+        let (system, nodes) = match target {
+            Target::Running(endpoints) => return Ok(Place::Running(endpoints.clone())),
+            Target::Protocol(protocol) => {
+                return Ok(Place::Started(Box::new(
+                    Started::start(protocol, &all, &nodes_dir, stopped).await?,
+                )));
+            }
+            Target::Start { system, nodes } => (system, *nodes),
+        };
+        let kind = faults.map_or(Kind::Local, |(kind, _)| kind);
+        let mut spec = Spec { direct: faults.is_none(), ..Spec::new(kind, system.clone(), nodes, nodes_dir) };
+        etcd::prepare(&mut spec, all);
         let cluster = tokio::select! {
             cluster = Cluster::start(spec) => cluster,
-            () = told => return Err(Failure::Unknown("told to stop before the cluster had started".into())),
+            failure = stopped => return Err(failure),
         };
         let cluster = cluster.map_err(|error| Failure::Unknown(error.to_string()))?;
         Ok(Place::Cluster(Arc::new(cluster)))
@@ -145,13 +160,32 @@ impl Place {
     pub(super) fn cluster(&self) -> Result<&Cluster, Failure> {
         match self {
             Place::Cluster(cluster) => Ok(cluster),
-            Place::Running(_) => Err(Failure::Unknown("this measurement needs a cluster of its own".into())),
+            Place::Running(_) | Place::Started(_) => {
+                Err(Failure::Unknown("this measurement needs a cluster of its own".into()))
+            }
+        }
+    }
+
+    /// The hosts and servers that faults hit.
+    pub(super) fn testbed(&self) -> Option<&Arc<Testbed>> {
+        match self {
+            Place::Cluster(cluster) => Some(cluster.testbed()),
+            Place::Started(started) => Some(started.testbed()),
+            Place::Running(_) => None,
+        }
+    }
+
+    pub(super) fn adapters(&self) -> Option<&Adapters> {
+        match self {
+            Place::Started(started) => Some(&started.adapters),
+            Place::Cluster(_) | Place::Running(_) => None,
         }
     }
 
     /// A description for users.
     pub(super) fn name(&self) -> String {
         match self {
+            Place::Started(started) => started.name.clone(),
             Place::Cluster(cluster) => {
                 let (system, nodes) = (&cluster.spec().system, cluster.spec().nodes);
                 format!("{system} {}, {nodes} node(s) on this machine", cluster.version())
@@ -165,6 +199,7 @@ impl Place {
     /// The endpoints for the load: all nodes, or only the leader.
     pub(super) async fn endpoints(&self, leader_only: bool) -> Result<Vec<Endpoint>, Failure> {
         let all: Vec<Endpoint> = match self {
+            Place::Started(_) => Vec::new(),
             Place::Running(endpoints) => endpoints.clone(),
             Place::Cluster(cluster) => {
                 let parsed = cluster.nodes().iter().map(|node| Endpoint::parse(&node.client_url));
@@ -188,6 +223,7 @@ impl Place {
     /// Servers whose resource usage is visible.
     pub(super) async fn watched(&self) -> Vec<MonitoredServer> {
         match self {
+            Place::Started(started) => started.watched(),
             Place::Running(endpoints) => endpoints
                 .iter()
                 .map(|endpoint| MonitoredServer {
@@ -217,10 +253,11 @@ impl Place {
         }
     }
 
-    /// Stops the cluster, if this program started it. Returns the processes that had crashed.
+    /// Stops the cluster, if this program started it. Returns its crashes and violations of the protocol.
     pub(super) async fn end(self) -> Vec<String> {
         match self {
             Place::Running(_) => Vec::new(),
+            Place::Started(started) => started.end().await,
             Place::Cluster(cluster) => {
                 let crashes = cluster.crashes().await;
                 // The faults, which also held a reference, have ended by now.

@@ -25,8 +25,7 @@ impl Session<'_> {
     }
 
     /// Runs two systems alternately, in the order ABBA, and compares them.
-    pub(super) fn versus(&self, other: &str) -> Result<u8, Failure> {
-        let second = Target::parse("--vs", other, self.args.etcd_bin.as_deref(), self.args.nodes)?;
+    pub(super) fn versus(&self, other: &str, second: &Target) -> Result<u8, Failure> {
         let (mut before, mut after, mut notes) = (Vec::new(), Vec::new(), Vec::new());
         let mut names = (String::new(), String::new());
         for turn in 0..2 * self.args.rounds {
@@ -34,7 +33,7 @@ impl Session<'_> {
             let is_first = matches!(turn % 4, 0 | 3);
             let dir = self.dir.join(format!("{}-{}", turn + 1, if is_first { "a" } else { "b" }));
             std::fs::create_dir_all(&dir)?;
-            let target = if is_first { &self.target } else { &second };
+            let target = if is_first { &self.target } else { second };
             let results = self.measure(target, &dir, self.load.clone())?;
             if results.partial {
                 return Err(Failure::Unknown("told to stop: there is nothing to compare yet".into()));

@@ -13,12 +13,7 @@ use std::collections::BTreeSet;
 impl RunArgs {
     /// The workloads to run, with their settings: those of --workload, or else all that the files have.
     pub(super) fn protocol_workloads(&self, subject: &Subject) -> Result<Vec<(WorkloadName, Mix)>, Failure> {
-        let Workloads(tables) = match &self.of_program.workload_file {
-            Some(file) => {
-                Workloads::read(file).map_err(|error| Failure::Usage(format!("--workload-file: {error}")))?
-            }
-            None => subject.system_file().map(|(file, _)| file.workloads.clone()).unwrap_or_default(),
-        };
+        let Workloads(tables) = self.of_program.tables(subject.system_file().map(|(file, _)| file))?;
         let names: Result<BTreeSet<WorkloadName>, String> = match self.workload.as_str() {
             "all" if tables.is_empty() => {
                 let names = WorkloadName::ALL.map(WorkloadName::name).join(", ");

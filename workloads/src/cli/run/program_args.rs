@@ -9,7 +9,7 @@ use crate::{
         netns,
     },
 };
-use program::{Conditions, RunError, Subject, SystemFile};
+use program::{Conditions, RunError, Subject, SystemFile, Workloads};
 use std::path::{Path, PathBuf};
 
 /// Arguments for programs and system files only.
@@ -19,35 +19,35 @@ pub(in crate::cli) struct ProgramArgs {
     /// Test a program that speaks Maelstrom's protocol: messages as lines of JSON on standard input and output. Every
     /// node runs it. --workload names some of the protocol's workloads.
     #[arg(long, alias = "bin", value_name = "FILE")]
-    pub(super) program: Option<PathBuf>,
+    pub(in crate::cli) program: Option<PathBuf>,
     /// Test a store of any kind: the TOML file says how its nodes start, and which adapter passes requests on to them.
     /// `assay init` writes such a file. --workload is that of --program [default: as in the file].
     #[arg(long, value_name = "FILE", conflicts_with = "program")]
-    pub(super) system_file: Option<PathBuf>,
+    pub(in crate::cli) system_file: Option<PathBuf>,
     /// Test a store in a compose file, which stays as it is: it is started as a project of its own, and removed at the end.
     /// --workload is that of --program.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["program", "system_file"], requires_all = ["nodes_from", "adapter"])]
-    pub(super) compose_file: Option<PathBuf>,
+    pub(in crate::cli) compose_file: Option<PathBuf>,
     /// Services of the --compose-file that faults hit, separated by commas.
     #[arg(long, value_name = "SERVICES", value_delimiter = ',', requires = "compose_file")]
-    pub(super) nodes_from: Vec<String>,
+    pub(in crate::cli) nodes_from: Vec<String>,
     /// Further services of the --compose-file that faults hit and that need no adapter, such as an application.
     #[arg(long, value_name = "SERVICES", value_delimiter = ',', requires = "compose_file")]
-    pub(super) targets: Vec<String>,
+    pub(in crate::cli) targets: Vec<String>,
     /// TOML file with a table for each workload that sets its mix of requests, keys, values and rate; for --program,
     /// --system-file and --compose-file.
     #[arg(long, value_name = "FILE", requires = "subject")]
     pub(super) workload_file: Option<PathBuf>,
     /// Program that passes requests on to the services of the --compose-file. One runs for each of --nodes-from.
     #[arg(long, value_name = "FILE", requires = "compose_file")]
-    pub(super) adapter: Option<PathBuf>,
+    pub(in crate::cli) adapter: Option<PathBuf>,
     /// Replace a variable in the [environment] of the --system-file.
     #[arg(long, value_name = "NAME=VALUE", requires = "system_file", conflicts_with_all = ["program", "compose_file"], value_parser = variable)]
-    pub(super) env: Vec<(String, String)>,
+    pub(in crate::cli) env: Vec<(String, String)>,
     /// Consistency level to check the transactions of a --program or a --system-file against; `assay check --explain`
     /// describes the levels [default: what the system file promises, or strict-serializable].
     #[arg(long, value_name = "LEVEL", value_parser = level)]
-    pub(super) model: Option<&'static str>,
+    pub(in crate::cli) model: Option<&'static str>,
     /// Time that a message between nodes of a --program takes: 10ms for all, or a distribution with its mean, as
     /// uniform:10ms or exponential:10ms.
     #[arg(long, value_name = "LATENCY", default_value = "0ms", requires = "program", conflicts_with_all = ["system_file", "compose_file"])]
@@ -123,6 +123,16 @@ impl ProgramArgs {
             }
             error => Failure::Usage(format!("{}: {error}", self.flag())),
         })
+    }
+
+    /// The settings of the workloads: those of the workload file, or else those of the system file.
+    pub(in crate::cli) fn tables(&self, system: Option<&SystemFile>) -> Result<Workloads, Failure> {
+        match &self.workload_file {
+            Some(file) => {
+                Workloads::read(file).map_err(|error| Failure::Usage(format!("--workload-file: {error}")))
+            }
+            None => Ok(system.map(|file| file.workloads.clone()).unwrap_or_default()),
+        }
     }
 
     /// The flags that name the subject again, each with its value.
