@@ -95,7 +95,7 @@ impl Definition for File {
 /// Takes the next node in turn. Nodes without data, such as arbiters, are passed over.
 fn take_node_with_data(scene: &mut Scene) -> Result<NodeIndex, FaultError> {
     while let Some(node) = scene.take_in_turn() {
-        if data_files(&scene.testbed, &scene.testbed.node(node).data).any(|(_, file)| file.len() > 0) {
+        if data_files(&scene.testbed, node, &scene.testbed.node(node).data).any(|(_, file)| file.len() > 0) {
             return Ok(node);
         }
         scene.named.clear();
@@ -147,7 +147,7 @@ fn apply(
     let (folder, database) = (&testbed.node(node).data, testbed.database());
     let mut candidates = match older {
         Some(older) => older.changed(testbed, node),
-        None => data_files(testbed, folder).map(|(file, _)| file).collect(),
+        None => data_files(testbed, node, folder).map(|(file, _)| file).collect(),
     };
     let is_whole_folder = older.is_some() && rng.random();
     if !candidates.is_empty() && !is_whole_folder {
@@ -173,8 +173,14 @@ fn apply(
     Ok((changes, flips))
 }
 
-fn data_files(testbed: &Testbed, folder: &Path) -> impl Iterator<Item = (PathBuf, fs::Metadata)> {
-    files::list(folder).into_iter().filter(|(file, _)| testbed.database().is_data(file))
+fn data_files(
+    testbed: &Testbed,
+    node: NodeIndex,
+    folder: &Path,
+) -> impl Iterator<Item = (PathBuf, fs::Metadata)> {
+    files::list(folder).into_iter().filter(move |(file, metadata)| {
+        testbed.database().is_data(file) && testbed.has_written(node, metadata)
+    })
 }
 
 /// Waits until the other nodes hold everything that the killed one has acknowledged. Otherwise it could help to elect a
@@ -225,8 +231,8 @@ impl OlderCopy {
     fn changed(&self, testbed: &Testbed, node: NodeIndex) -> Vec<PathBuf> {
         let stamp =
             |(file, metadata): (PathBuf, fs::Metadata)| (file, (metadata.len(), metadata.modified().ok()));
-        let mut then: BTreeMap<_, _> = data_files(testbed, &self.0).map(stamp).collect();
-        let now = data_files(testbed, &testbed.node(node).data).map(stamp);
+        let mut then: BTreeMap<_, _> = data_files(testbed, node, &self.0).map(stamp).collect();
+        let now = data_files(testbed, node, &testbed.node(node).data).map(stamp);
         let mut changed: Vec<PathBuf> =
             now.filter(|(file, stamp)| then.remove(file) != Some(*stamp)).map(|(file, _)| file).collect();
         changed.extend(then.into_keys());

@@ -9,7 +9,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
     sync::{Arc, Mutex as StdMutex, MutexGuard, PoisonError},
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 use tokio::sync::Mutex;
 
@@ -59,6 +59,8 @@ pub struct Testbed {
     pub(super) uptimes: StdMutex<BTreeMap<NodeIndex, Duration>>,
     cuts: Mutex<Cuts>,
     excused: StdMutex<Vec<(NodeIndex, Range<u64>)>>,
+    /// When each server first started on its present data folder.
+    first_starts: StdMutex<BTreeMap<NodeIndex, SystemTime>>,
 }
 
 impl Testbed {
@@ -66,8 +68,19 @@ impl Testbed {
     pub fn new(layout: Layout, database: Arc<dyn Database>) -> Testbed {
         let Layout { hosts, nodes, servers, members, clocks } = layout;
         let servers = servers.into_iter().map(Mutex::new).collect();
-        let (uptimes, cuts, excused) = Default::default();
-        Testbed { nodes, members, servers, database, hosts, has_clocks: clocks, uptimes, cuts, excused }
+        let (uptimes, cuts, excused, first_starts) = Default::default();
+        Testbed {
+            nodes,
+            members,
+            servers,
+            database,
+            hosts,
+            has_clocks: clocks,
+            uptimes,
+            cuts,
+            excused,
+            first_starts,
+        }
     }
 
     pub fn nodes(&self) -> &[Node] {
@@ -112,6 +125,7 @@ impl Testbed {
 
     /// The same for a server that may refuse to run: its end is no crash, however early it comes.
     pub(crate) async fn start_doubtful(&self, index: NodeIndex) -> Result<(), ClusterError> {
+        lock(&self.excused).push((index, self.log_bytes(index)..u64::MAX));
         let (node, mut server) = (self.node(index), self.servers[index.0].lock().await);
         server.start(node, &|| self.launch(node), self.hosts()).await?;
         server.expect_end();
@@ -119,6 +133,7 @@ impl Testbed {
     }
 
     fn launch(&self, node: &Node) -> Result<Launch, ClusterError> {
+        lock(&self.first_starts).entry(node.index).or_insert_with(SystemTime::now);
         let mut launch = self.database.launch(node)?;
         if self.has_clocks {
             clocks::follow_file(&mut launch.command, node)?;
@@ -149,6 +164,11 @@ impl Testbed {
     /// The parts of a node's log, in bytes, from the times when a fault was meant to end its server.
     pub fn excused(&self, index: NodeIndex) -> Vec<Range<u64>> {
         lock(&self.excused).iter().filter(|(of, _)| *of == index).map(|(_, bytes)| bytes.clone()).collect()
+    }
+
+    /// Whether a file in a node's data folder has changed since its server first started. Other files are settings.
+    pub(crate) fn has_written(&self, index: NodeIndex, file: &std::fs::Metadata) -> bool {
+        file.modified().ok() >= lock(&self.first_starts).get(&index).copied()
     }
 
     /// Every server that has ended by itself since the start, even if it was started again.
@@ -233,6 +253,7 @@ impl Testbed {
 
     /// Removes the data of a node whose server does not run, and prepares it as for its first start.
     pub(crate) async fn wipe(&self, index: NodeIndex) -> Result<(), ClusterError> {
+        lock(&self.first_starts).remove(&index);
         self.hosts.wipe(self.node(index)).await?;
         self.database.prepare(self.node(index)).await.map_err(ClusterError::Spec)?;
         self.sync_disk(index).await
