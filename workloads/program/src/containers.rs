@@ -1,16 +1,19 @@
 //! Containers as nodes: those of the user's compose files, or those made for a system file with an image.
 
-use crate::{SystemFile, compose_file, subject::Compose};
+use crate::{ComplaintKind, SystemFile, compose_file, speakers::Speakers, store::Adapter, subject::Compose};
 use async_trait::async_trait;
 use cluster::{
-    ClusterError, Node,
+    ClusterError, Node, NodeIndex,
     compose::{Containers, Setup, free_subnet},
-    testbed::{Database, Hosts, Launch, Layout, Limits},
+    testbed::{Database, Hosts, Launch, Layout, Limits, Server},
 };
 use std::{fs, path::Path, process::Command, sync::Arc, time::Duration};
+use tokio::time::sleep;
 
 /// Time limit for a container to be healthy, and for an adapter to answer `init`.
 pub(crate) const START_LIMIT: Duration = Duration::from_secs(60);
+/// Time between two looks at the addresses of the members.
+const ADDRESS_POLL: Duration = Duration::from_millis(100);
 
 async fn create(setup: Setup) -> Result<(Arc<Containers>, Layout), String> {
     let (containers, nodes, servers) = Containers::create(setup).await.map_err(|error| error.to_string())?;
@@ -27,6 +30,7 @@ pub(crate) async fn of_compose(
     let services = [&compose.served[..], &compose.targets].concat();
     let mut setup = Setup::new(compose.files.clone(), services, folder.to_owned());
     setup.disks = if disks { compose.served.clone() } else { Vec::new() };
+    setup.data.clone_from(&compose.data);
     create(setup).await
 }
 
@@ -39,32 +43,68 @@ pub(crate) async fn of_system(
 ) -> Result<(Arc<Containers>, Layout), String> {
     let (path, subnet) =
         (folder.join("compose.json"), free_subnet().await.map_err(|error| error.to_string())?);
-    let written = fs::write(&path, compose_file::render(file, members, &subnet));
+    let written = fs::create_dir_all(folder)
+        .and_then(|()| fs::write(&path, compose_file::render(file, members, &subnet)));
     written.map_err(|error| format!("{}: {error}", path.display()))?;
     let mut setup = Setup::new(vec![path], ids.to_vec(), folder.to_owned());
-    (setup.port, setup.starts, setup.data) = (Some(file.port), false, Some(compose_file::DATA.to_owned()));
+    (setup.starts, setup.data) = (false, Some(compose_file::VOLUME.to_owned()));
     setup.disks = if disks { ids[..members].to_vec() } else { Vec::new() };
     let (containers, mut layout) = create(setup).await?;
     for (node, role) in layout.nodes.iter_mut().zip(file.roles(members)) {
         let address = containers.address(node.index);
         node.client_url = role.port.map(|port| format!("tcp://{address}:{port}")).unwrap_or_default();
+        if containers.disk(node.index).is_some() {
+            node.data.extend(Path::new(compose_file::DATA).file_name());
+        }
     }
     Ok((containers, layout))
 }
 
 /// The services of compose files as a store. Their containers know how to start.
 #[derive(Debug)]
-pub(crate) struct Services(pub(crate) Arc<Containers>);
+pub(crate) struct Services {
+    pub(crate) containers: Arc<Containers>,
+    /// The nodes that have an adapter.
+    pub(crate) members: Vec<Node>,
+}
 
 impl Services {
-    /// The command of the adapter for a node, of which the first `members` have one.
-    pub(crate) fn adapter(&self, program: &Path, node: &Node, members: &[Node]) -> Command {
-        let all: Vec<String> = members.iter().map(|node| self.0.address(node.index).to_string()).collect();
-        let mut command = Command::new(program);
-        command.env("NODE", &node.name).env("NUMBER", node.index.number().to_string());
-        command.env("SERVICE", &self.0.replicas()[node.index.0].service);
-        command.env("IP", &all[node.index.0]).env("IPS", all.join(" "));
+    pub(crate) fn addresses(&self) -> Vec<String> {
+        self.members.iter().map(|node| self.containers.address(node.index).to_string()).collect()
+    }
+
+    /// The command of the adapter for a member.
+    pub(crate) fn adapter(&self, program: &Path, node: NodeIndex) -> Command {
+        let (all, mut command) = (self.addresses(), Command::new(program));
+        command.env("NODE", &self.members[node.0].name).env("NUMBER", node.number().to_string());
+        command.env("SERVICE", &self.containers.replicas()[node.0].service);
+        command.env("IP", &all[node.0]).env("IPS", all.join(" "));
         command
+    }
+
+    /// Starts the running adapters again whenever a member has got another address, as it may on an external network.
+    pub(crate) async fn follow_addresses(self: Arc<Self>, adapters: Vec<Adapter>, speakers: Arc<Speakers>) {
+        let mut known = self.addresses();
+        loop {
+            sleep(ADDRESS_POLL).await;
+            if std::mem::replace(&mut known, self.addresses()) == known {
+                continue;
+            }
+            for (at, Adapter { node, command, process }) in adapters.iter().enumerate() {
+                let (mut process, launch) =
+                    (process.lock().await, || Ok(speakers.launch(at, command(), &node.data)));
+                if let Ok(Some(_)) = process.kill(node).await
+                    && let Err(error) = process.start(node, &launch, &*self.containers).await
+                {
+                    speakers.network.complaints.add(
+                        &node.name,
+                        ComplaintKind::Ended,
+                        None,
+                        &error.to_string(),
+                    );
+                }
+            }
+        }
     }
 }
 
@@ -75,7 +115,7 @@ impl Database for Services {
     }
 
     async fn answers(&self, node: &Node) -> Result<(), String> {
-        self.0.check_health(node.index).await
+        self.containers.check_health(node.index, node.index.0 < self.members.len()).await
     }
 
     fn limits(&self) -> Limits {

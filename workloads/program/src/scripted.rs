@@ -63,6 +63,8 @@ impl Database for Scripted {
             Some(text) => self.scripts.look(node.index, "ready", text).await.map(drop),
             None => match self.scripts.hosts.knock(node).await {
                 Port::Accepts | Port::Unknown => Ok(()),
+                // The kernel of a container answers for a node without a port.
+                Port::Refuses if node.client_url.is_empty() => Ok(()),
                 _ => Err(format!("nothing listens on {}", node.client_url.trim_start_matches("tcp://"))),
             },
         }
@@ -75,8 +77,12 @@ impl Database for Scripted {
     }
 
     async fn prepare(&self, node: &Node) -> Result<(), String> {
-        if self.containers.is_some() {
-            return Ok(());
+        if let Some(containers) = &self.containers {
+            if !self.scripts.state().joining.contains(&node.index) {
+                return Ok(());
+            }
+            let joins = [("JOINS".to_owned(), "yes".to_owned())].into();
+            return containers.switch(node.index, None, &joins).await.map_err(|error| error.to_string());
         }
         self.scripts.make_data_folder(node).map_err(|error| format!("{}: {error}", node.data.display()))?;
         if let Some(text) = self.file().role(node.index, self.scripts.members).prepare {

@@ -124,6 +124,10 @@ impl Store {
             if are_ready {
                 return true;
             }
+            // An adapter would wait in vain for a server that has ended.
+            if !self.testbed.crashes().await.is_empty() {
+                return false;
+            }
             sleep(POLL).await;
         }
     }

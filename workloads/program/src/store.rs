@@ -43,16 +43,17 @@ pub struct Store {
     workload: WorkloadName,
     mix: Mix,
     seed: u64,
-    /// Delivers delayed messages.
+    /// Delivers delayed messages, and follows the addresses of containers.
     _carrier: JoinSet<()>,
 }
 
 /// The process that answers for one node. Faults do not hit it.
+#[derive(Clone)]
 pub(crate) struct Adapter {
     /// The node, with the adapter's log.
     pub(crate) node: Node,
-    pub(crate) command: Box<dyn Fn() -> Command + Send + Sync>,
-    pub(crate) process: Mutex<Process>,
+    pub(crate) command: Arc<dyn Fn() -> Command + Send + Sync>,
+    pub(crate) process: Arc<Mutex<Process>>,
 }
 
 /// What a store did besides answering.
@@ -127,9 +128,9 @@ impl Store {
         let served = layout.nodes[..members].to_vec();
         let adapter = |node: &Node, command| {
             let node = Node { log: folder.join(format!("{}.adapter.log", node.name)), ..node.clone() };
-            Adapter { node, command, process: Mutex::default() }
+            Adapter { node, command, process: Arc::default() }
         };
-        let (mut scripts, mut adapters) = (None, Vec::new());
+        let (mut scripts, mut adapters, mut carrier) = (None, Vec::new(), JoinSet::new());
         let database: Arc<dyn Database> = match (&subject.form, containers) {
             (Form::System(file, kind), containers) => {
                 let all =
@@ -138,18 +139,20 @@ impl Store {
                     let (all, index) = (Arc::clone(&all), node.index);
                     adapters.push(adapter(
                         node,
-                        Box::new(move || all.beside(index, &all.file.adapter).command()),
+                        Arc::new(move || all.beside(index, &all.file.adapter).command()),
                     ));
                 }
                 Arc::new(Scripted::new(Arc::clone(scripts.insert(all)), containers))
             }
             (Form::Compose(compose), Some(containers)) => {
-                let services = Arc::new(Services(containers));
+                let services = Arc::new(Services { containers, members: served.clone() });
                 for node in &served {
-                    let (services, program, own, all) =
-                        (Arc::clone(&services), compose.adapter.clone(), node.clone(), served.clone());
-                    adapters.push(adapter(node, Box::new(move || services.adapter(&program, &own, &all))));
+                    let (services, program, index) =
+                        (Arc::clone(&services), compose.adapter.clone(), node.index);
+                    adapters.push(adapter(node, Arc::new(move || services.adapter(&program, index))));
                 }
+                carrier
+                    .spawn(Arc::clone(&services).follow_addresses(adapters.clone(), Arc::clone(&speakers)));
                 services
             }
             (Form::Program(program, _), _) => {
@@ -161,7 +164,6 @@ impl Store {
         if !adapters.is_empty() {
             network.calls.refuse_repeats();
         }
-        let mut carrier = JoinSet::new();
         carrier.spawn(async move { network.carry().await });
         let (subject, testbed) = (subject.clone(), Arc::new(Testbed::new(layout, database)));
         Ok(Store {

@@ -4,7 +4,7 @@ use crate::{
     Conditions, RunError, SystemFile, executable, message::is_client, programs, services::is_service,
 };
 use cluster::{
-    Kind, Lack, Spec,
+    Ability, Kind, Lack, Spec,
     compose::{Containers, Replica},
     faults::{Family, Fault, FaultSet, Shape, Target, Turns, UnknownFault},
     testbed::Need,
@@ -40,6 +40,10 @@ pub(crate) struct Compose {
     pub(crate) served: Vec<String>,
     pub(crate) targets: Vec<String>,
     pub(crate) adapter: PathBuf,
+    /// The data folder in the containers of `served`, if the user has named it.
+    pub(crate) data: Option<String>,
+    /// Why one of these cannot have a disk.
+    no_disk: Option<String>,
 }
 
 fn numbered(nodes: usize) -> Vec<String> {
@@ -69,6 +73,7 @@ impl Subject {
     }
 
     /// The containers of the services `served`, each with an adapter, and those of `targets`, which only faults hit.
+    /// `data` is the data folder of the first ones; `None` for the only writable volume of each.
     ///
     /// # Errors
     /// If the adapter cannot be run, compose refuses the files, or a service cannot be a node.
@@ -77,9 +82,10 @@ impl Subject {
         served: Vec<String>,
         targets: Vec<String>,
         adapter: &Path,
+        data: Option<String>,
     ) -> Result<Subject, RunError> {
         let adapter = executable::check(adapter)?;
-        let surveyed = Containers::survey(&files, &[&served[..], &targets].concat()).await;
+        let surveyed = Containers::survey(&files, &[&served[..], &targets].concat(), data.as_deref()).await;
         let replicas = surveyed.map_err(|error| RunError::Setting(error.to_string()))?;
         let members = replicas.iter().filter(|replica| served.contains(&replica.service)).count();
         // The protocol has other uses for some names.
@@ -88,8 +94,14 @@ impl Subject {
         if !replicas[..members].iter().all(is_free) {
             ids.splice(..members, numbered(members));
         }
+        let no_disk = replicas[..members].iter().find_map(|replica| replica.no_disk.clone());
         let name = files.first().cloned().unwrap_or_default();
-        Subject::new(Form::Compose(Compose { files, served, targets, adapter }), &name, ids, members)
+        Subject::new(
+            Form::Compose(Compose { files, served, targets, adapter, data, no_disk }),
+            &name,
+            ids,
+            members,
+        )
     }
 
     fn new(form: Form, path: &Path, ids: Vec<String>, members: usize) -> Result<Subject, RunError> {
@@ -154,8 +166,11 @@ impl Subject {
                 (Need::Hosts(ability), _) => ability.lack_of_hosts(*kind),
                 _ => None,
             }),
-            Form::Compose(_) => match need {
-                Need::Hosts(_) | Need::Links | Need::DataFiles => Containers::lack(need),
+            Form::Compose(compose) => match need {
+                Need::Hosts(Ability::Disks | Ability::SlowDisks) | Need::DataFiles => {
+                    Containers::lack(need).or_else(|| Lack::always(compose.no_disk.as_deref()?))
+                }
+                Need::Hosts(_) | Need::Links => Containers::lack(need),
                 _ => Lack::always(
                     "a compose file does not tell that; describe the store in a system file with `image`",
                 ),

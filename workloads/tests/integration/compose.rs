@@ -5,6 +5,7 @@ use super::verdict::assert_no_alarm;
 use std::{
     env, fs,
     io::{BufRead, BufReader, Read},
+    os::unix::fs::PermissionsExt,
     path::Path,
     process::{Child, Command, Output, Stdio},
     time::{Duration, Instant},
@@ -272,4 +273,148 @@ fn wait_for(limit: Duration, what: &str, reached: impl Fn() -> bool) {
         assert!(begin.elapsed() < limit, "no sign of {what} within {limit:?}");
         std::thread::sleep(Duration::from_millis(100));
     }
+}
+
+/// The store of `assay init` as the service `db`, in a profile. `peer` knocks at its IPv6 address, and fails at its first
+/// start. The image is empty, and the containers take Python from this machine.
+const USERS_FILE: &str = r#"
+x-python: &python
+  image: ${IMAGE}
+  volumes: ["/usr:/usr:ro", "/lib:/lib:ro", "/lib64:/lib64:ro", ".:/app:ro"]
+  networks: [front, back]
+  restart: always
+services:
+  db:
+    <<: *python
+    profiles: [store]
+    command: [/usr/bin/python3, /app/server.py]
+    environment: {DATA: /data, IP: 0.0.0.0, PORT: 37000, SYNC: "yes"}
+  peer:
+    <<: *python
+    command:
+      - /usr/bin/python3
+      - -uc
+      - |
+        import os, socket, time
+        if not os.path.exists("/ran"):
+            open("/ran", "w"), exit(1)
+        listener = socket.create_server(("", 37001))
+        while True:
+            try:
+                with socket.socket(socket.AF_INET6) as knock:
+                    knock.settimeout(0.5), knock.connect(("db", 37002))
+            except OSError as error:
+                print(type(error).__name__), time.sleep(0.1)
+networks:
+  front: {}
+  back: {enable_ipv6: true, ipam: {config: [{subnet: "${SUBNET}"}]}}
+"#;
+
+/// A second file, as an editor on Windows saves it.
+const USERS_OVERRIDE: &str = "\u{feff}services:\r\n  db: {volumes: ['data:/data']}\r\n  peer: {deploy: {replicas: 2}}\r\nvolumes: {data: {}}\r\n";
+
+/// A folder with these files, and their image.
+struct UsersProject {
+    folder: tempfile::TempDir,
+    image: String,
+    subnet: String,
+}
+
+impl UsersProject {
+    /// `number` separates the tests. Returns `None`, with a message, if something is missing.
+    fn new(number: u32) -> Option<UsersProject> {
+        let script =
+            "[ $(id -u) = 0 ] && [ -x /usr/bin/python3 ] && [ -e /lib64 ] && [ -e /proc/net/if_inet6 ] &&
+            [ -e /dev/loop-control ] && { docker compose version || docker-compose version; } &&
+            tar c --files-from /dev/null | docker import - $0";
+        let pid = std::process::id();
+        let image = format!("assay-test-{pid}:{number}");
+        if !Command::new("sh").args(["-c", script, &image]).output().unwrap().status.success() {
+            eprintln!(
+                "SKIPPED: a user's compose file needs root, docker, compose, IPv6, loop devices and Python"
+            );
+            return None;
+        }
+        let subnet = format!("fd36:a55a:{:x}:{number}::/64", pid % 0x10000);
+        let project = UsersProject { folder: tempfile::tempdir().unwrap(), image, subnet };
+        assert!(project.assay("init").status().unwrap().success());
+        let adapter = "#!/bin/sh\nexport PORT=37000\n\
+            until python3 -c \"import socket; socket.create_connection(('$IP', $PORT))\"; do sleep 0.1; done\n\
+            exec python3 adapter.py\n";
+        for (name, text) in [("a.yml", USERS_FILE), ("b.yml", USERS_OVERRIDE), ("adapter", adapter)] {
+            fs::write(project.folder.path().join(name), text).unwrap();
+        }
+        fs::set_permissions(project.folder.path().join("adapter"), fs::Permissions::from_mode(0o755))
+            .unwrap();
+        Some(project)
+    }
+
+    fn assay(&self, arguments: &str) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
+        command.args(arguments.split_whitespace()).current_dir(&self.folder).stdout(Stdio::null());
+        command.env("IMAGE", &self.image).env("SUBNET", &self.subnet);
+        command
+    }
+
+    fn run(&self, arguments: &str) -> Run {
+        let files = "--compose-file a.yml --compose-file b.yml --nodes-from db --adapter ./adapter";
+        Run(self
+            .assay(&format!("run {files} -w lin-kv --rate 30 --seed 1 --out out {arguments}"))
+            .spawn()
+            .unwrap())
+    }
+
+    fn read(&self, file: &str) -> String {
+        fs::read_to_string(self.folder.path().join("out").join(file)).unwrap_or_default()
+    }
+}
+
+impl Drop for UsersProject {
+    fn drop(&mut self) {
+        docker(&["rmi", &self.image]);
+    }
+}
+
+/// The containers, networks, volumes, mounts, loop devices and folders of the run with this process id.
+fn parts_of(pid: u32) -> Vec<String> {
+    let script =
+        "docker ps -a; docker network ls; docker volume ls; cat /proc/mounts; losetup -a; ls /var/tmp";
+    let listed = Command::new("sh").args(["-c", script]).output().unwrap().stdout;
+    let name = format!("assay-{pid}-");
+    String::from_utf8_lossy(&listed).lines().filter(|line| line.contains(&name)).map(str::to_owned).collect()
+}
+
+#[test]
+fn partition_of_a_users_file_cuts_ipv6_between_replicas() {
+    let Some(project) = UsersProject::new(1) else { return };
+    let mut run = project.run("--targets peer --faults partition-one --fault-time 2s --time-limit 5s");
+    // A busy machine may serve too little for a verdict.
+    assert!(matches!(run.0.wait().unwrap().code(), Some(0 | 3)));
+    let history = checker::History::load(&project.folder.path().join("out/lin-kv/history.jsonl")).unwrap();
+    assert!(history.operations().iter().any(|operation| operation.is_ok()));
+    assert!(history.faults().first().is_some_and(|fault| fault.end.is_some()), "{:?}", history.faults());
+    // Whichever node is cut off, one of the peers loses `db`, and finds it again.
+    let logs = ["nodes/peer-1.log", "nodes/peer-2.log"].map(|log| project.read(log));
+    let healed =
+        |log: &String| log.rsplit_once("TimeoutError").is_some_and(|(_, rest)| rest.contains("Refused"));
+    assert!(logs.iter().any(healed), "{logs:?}");
+    assert!(project.read("results.json").contains("before the load, the service `peer` was restarted"));
+    assert_eq!(parts_of(run.0.id()), Vec::<String>::new());
+}
+
+#[test]
+fn killed_run_of_a_users_file_leaves_no_disk() {
+    let Some(project) = UsersProject::new(2) else { return };
+    let mut run = project.run("--faults disk-power-loss --fault-time 1s --time-limit 60s");
+    let history = || project.read("lin-kv/history.jsonl");
+    wait_for(Duration::from_secs(90), "a power loss and its end", || history().contains("\"nemesis_end\""));
+    assert!(
+        history().contains("Input/output error") && history().contains("serves_after_ms"),
+        "{}",
+        history()
+    );
+    let pid = run.0.id();
+    assert!(parts_of(pid).iter().any(|part| part.contains("/dev/loop")));
+    run.0.kill().unwrap();
+    wait_for(Duration::from_secs(60), "everything's end", || parts_of(pid).is_empty());
 }

@@ -127,13 +127,14 @@ impl Container {
             self.note_crash(node).await;
             return Ok(None);
         };
-        match self.engine.kill(&self.name, signal).await {
-            // The server ended by itself just before, so this counts as a crash.
-            Err(error) if error.is_conflict() => {
-                self.note_crash(node).await;
-                return Ok(None);
+        if let Err(error) = self.engine.kill(&self.name, signal).await {
+            // Docker has several errors for a container that has ended by itself just before.
+            let _ = timeout(KILL_TIMEOUT, self.engine.wait(&self.name)).await;
+            if self.inspect("ending").await?.state.running {
+                return Err(self.failed("ending")(error));
             }
-            outcome => outcome.map_err(self.failed("ending"))?,
+            self.note_crash(node).await;
+            return Ok(None);
         }
         self.killed = true;
         // The result of the wait is ignored, as the container's state shows whether it has ended.

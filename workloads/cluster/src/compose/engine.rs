@@ -319,6 +319,12 @@ impl Engine {
         self.exchange(Method::POST, &path, Some(&limit)).await.map(drop)
     }
 
+    /// Turns off the restart policy of a container.
+    pub(super) async fn never_restart(&self, container: &str) -> Result<(), EngineError> {
+        let policy = json!({"RestartPolicy": {"Name": "no"}});
+        self.exchange(Method::POST, &format!("/containers/{container}/update"), Some(&policy)).await.map(drop)
+    }
+
     /// Waits until a container has stopped.
     pub(super) async fn wait(&self, container: &str) -> Result<(), EngineError> {
         self.post(&format!("/containers/{container}/wait?condition=not-running")).await

@@ -111,6 +111,10 @@ impl Disk {
                 Err(_) => sleep(Duration::from_millis(50)).await,
             }
         }
+        // A mount namespace that was created meanwhile has a copy of the mount, which keeps the stopped file system alive.
+        // Removing the mount point removes all copies.
+        let renewed = fs::remove_dir(&self.mount).and_then(|()| fs::create_dir(&self.mount));
+        renewed.map_err(ClusterError::io(format!("releasing {}", self.mount.display())))?;
         self.mount().await
     }
 

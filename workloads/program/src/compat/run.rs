@@ -140,7 +140,7 @@ impl Config {
                 Subject::system(&self.program, system.into(), kind, self.nodes)
             }
             Config { compose: Some((file, served)), targets, .. } => {
-                Subject::compose(vec![file], served, targets, &self.program).await
+                Subject::compose(vec![file], served, targets, &self.program, None).await
             }
             _ => Subject::program(&self.program, self.nodes, self.conditions),
         }?;

@@ -36,10 +36,10 @@ impl BenchArgs {
         match kind {
             "env" if flags.system_file.is_none() => return needs("--system-file"),
             "env" => flags.env.extend(variables(rest)?),
-            "compose-file" if flags.compose_file.is_none() => return needs("--compose-file"),
-            "compose-file" => flags.compose_file = Some(file),
+            "compose-file" if flags.compose_file.is_empty() => return needs("--compose-file"),
+            "compose-file" => flags.compose_file = vec![file],
             "system-file" | "program" => {
-                (flags.program, flags.system_file, flags.adapter) = (None, None, None);
+                (flags.program, flags.system_file, flags.adapter, flags.data_folder) = Default::default();
                 (flags.compose_file, flags.nodes_from, flags.targets, flags.env) = Default::default();
                 *if kind == "program" { &mut flags.program } else { &mut flags.system_file } = Some(file);
             }
@@ -81,7 +81,7 @@ impl BenchArgs {
         for (is_given, flag, why) in [
             (self.of_program.model.is_some(), "--model", "a benchmark checks no transactions"),
             (
-                self.of_program.compose_file.is_some() && self.nodes.is_some(),
+                !self.of_program.compose_file.is_empty() && self.nodes.is_some(),
                 "--nodes",
                 "--nodes-from names the nodes",
             ),
@@ -172,7 +172,7 @@ fn system_file(flags: &ProgramArgs) -> Result<Option<SystemFile>, Failure> {
 }
 
 fn has_containers(flags: &ProgramArgs) -> Result<bool, Failure> {
-    Ok(flags.compose_file.is_some() || system_file(flags)?.is_some_and(|file| file.image.is_some()))
+    Ok(!flags.compose_file.is_empty() || system_file(flags)?.is_some_and(|file| file.image.is_some()))
 }
 
 /// Parses `NAME=VALUE,NAME=VALUE`. A value may contain commas.

@@ -25,15 +25,19 @@ pub(in crate::cli) struct ProgramArgs {
     #[arg(long, value_name = "FILE", conflicts_with = "program")]
     pub(in crate::cli) system_file: Option<PathBuf>,
     /// Test a store in a compose file, which stays as it is: it is started as a project of its own, and removed at the end.
-    /// --workload is that of --program.
+    /// Repeat the flag for several files. A folder stands for the files that compose uses in it. --workload is that of
+    /// --program.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["program", "system_file"], requires_all = ["nodes_from", "adapter"])]
-    pub(in crate::cli) compose_file: Option<PathBuf>,
-    /// Services of the --compose-file that faults hit, separated by commas.
+    pub(in crate::cli) compose_file: Vec<PathBuf>,
+    /// Services of the --compose-file that faults hit, separated by commas. Each of their containers is a node.
     #[arg(long, value_name = "SERVICES", value_delimiter = ',', requires = "compose_file")]
     pub(in crate::cli) nodes_from: Vec<String>,
     /// Further services of the --compose-file that faults hit and that need no adapter, such as an application.
     #[arg(long, value_name = "SERVICES", value_delimiter = ',', requires = "compose_file")]
     pub(in crate::cli) targets: Vec<String>,
+    /// Data folder in the containers of --nodes-from, for disk and file faults [default: the only writable volume].
+    #[arg(long, value_name = "PATH", requires = "compose_file", conflicts_with_all = ["program", "system_file"], value_parser = inner_folder)]
+    pub(in crate::cli) data_folder: Option<String>,
     /// TOML file with a table for each workload that sets its mix of requests, keys, values and rate; for --program,
     /// --system-file and --compose-file.
     #[arg(long, value_name = "FILE", requires = "subject")]
@@ -68,6 +72,14 @@ fn variable(text: &str) -> Result<(String, String), String> {
     }
 }
 
+/// Parses the path of a folder in a container.
+fn inner_folder(text: &str) -> Result<String, String> {
+    match text.trim_end_matches('/') {
+        path if path.starts_with('/') => Ok(path.to_owned()),
+        _ => Err("write the absolute path of a folder in the container, such as /var/lib/db".to_owned()),
+    }
+}
+
 impl ProgramArgs {
     /// The program, the system file or the adapter, if one is given.
     pub(in crate::cli) fn subject(&self) -> Option<&Path> {
@@ -76,7 +88,7 @@ impl ProgramArgs {
 
     /// The flag that names what is tested.
     pub(in crate::cli) fn flag(&self) -> &'static str {
-        match (&self.program, &self.compose_file) {
+        match (&self.program, self.compose_file.first()) {
             (Some(_), _) => "--program",
             (None, Some(_)) => "--compose-file",
             (None, None) => "--system-file",
@@ -91,14 +103,15 @@ impl ProgramArgs {
         nodes: Option<usize>,
         notes: &mut Vec<String>,
     ) -> Result<Subject, Failure> {
-        let subject = match (&self.system_file, &self.compose_file, &self.adapter, &self.program) {
+        let subject = match (&self.system_file, self.compose_file.first(), &self.adapter, &self.program) {
             (Some(path), ..) => return system(path, &self.env, cluster, nodes, notes),
-            (_, Some(file), Some(adapter), _) => {
+            (_, Some(_), Some(adapter), _) => {
                 let survey = Subject::compose(
-                    vec![file.clone()],
+                    self.compose_file.clone(),
                     self.nodes_from.clone(),
                     self.targets.clone(),
                     adapter,
+                    self.data_folder.clone(),
                 );
                 tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(survey)
             }
@@ -118,7 +131,7 @@ impl ProgramArgs {
             }
         };
         subject.map_err(|error| match error {
-            RunError::Program(..) if self.compose_file.is_some() => {
+            RunError::Program(..) if !self.compose_file.is_empty() => {
                 Failure::Usage(format!("--adapter: {error}"))
             }
             error => Failure::Usage(format!("{}: {error}", self.flag())),
@@ -143,12 +156,12 @@ impl ProgramArgs {
         let flags = [
             ("program", self.program.as_ref().map(path)),
             ("system-file", self.system_file.as_ref().map(path)),
-            ("compose-file", self.compose_file.as_ref().map(path)),
             ("nodes-from", list(&self.nodes_from)),
             ("adapter", self.adapter.as_ref().map(path)),
-            ("nodes", self.compose_file.is_none().then(|| subject.members().to_string())),
+            ("nodes", self.compose_file.is_empty().then(|| subject.members().to_string())),
             ("cluster", subject.system_file().map(|(_, kind)| kind.to_string())),
             ("targets", list(&self.targets)),
+            ("data-folder", self.data_folder.clone()),
             ("workload-file", self.workload_file.as_ref().map(path)),
             ("model", self.model.map(str::to_owned)),
             ("latency", (self.latency != Conditions::default().latency).then(|| self.latency.to_string())),
@@ -156,7 +169,11 @@ impl ProgramArgs {
             ("duplication", share(self.duplication)),
         ];
         let variables = self.env.iter().map(|(name, value)| ("env", format!("{name}={value}")));
-        flags.into_iter().filter_map(|(flag, value)| Some((flag, value?))).chain(variables).collect()
+        let files = self.compose_file.iter().map(|file| ("compose-file", path(file)));
+        files
+            .chain(flags.into_iter().filter_map(|(flag, value)| Some((flag, value?))))
+            .chain(variables)
+            .collect()
     }
 }
 

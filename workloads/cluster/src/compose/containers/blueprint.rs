@@ -28,6 +28,13 @@ impl Blueprint {
     pub(super) fn of(description: &Value) -> Blueprint {
         let mut settings = description["Config"].clone();
         settings["HostConfig"] = description["HostConfig"].clone();
+        let host = &description["HostConfig"];
+        // Docker fills these in, but refuses them in a request for a container that shares its network or host name.
+        if host["NetworkMode"].as_str().is_some_and(|mode| mode.starts_with("container:")) {
+            (settings["Hostname"], settings["ExposedPorts"]) = (Value::Null, Value::Null);
+        } else if host["UTSMode"] == "host" {
+            settings["Hostname"] = Value::Null;
+        }
         let endpoint = |(network, endpoint): (&String, &Value)| {
             let kept = ["Aliases", "DriverOpts", "GwPriority", "IPAMConfig", "Links", "MacAddress"];
             (network.clone(), kept.into_iter().map(|key| (key, endpoint[key].clone())).collect())
@@ -54,11 +61,16 @@ impl Blueprint {
         self.settings["HostConfig"] = serde_json::from_str(&host).expect("a name needs no escapes");
     }
 
-    /// Leaves all starts to the harness, and makes the output readable, whatever the daemon's default is.
-    pub(super) fn make_node(&mut self) {
-        let host = &mut self.settings["HostConfig"];
-        host["RestartPolicy"] = json!({ "Name": "no" });
-        host["LogConfig"] = json!({ "Type": "json-file", "Config": { "max-size": "64m", "max-file": "2" } });
+    /// Makes the output readable, whatever the daemon's default is.
+    pub(super) fn keep_log(&mut self) {
+        let sizes = json!({ "max-size": "64m", "max-file": "2" });
+        self.settings["HostConfig"]["LogConfig"] = json!({ "Type": "json-file", "Config": sizes });
+    }
+
+    /// Removes the restart policy, and returns whether there was one.
+    pub(super) fn take_restart_policy(&mut self) -> bool {
+        let policy = self.settings["HostConfig"]["RestartPolicy"].take();
+        !matches!(policy["Name"].as_str(), None | Some("" | "no"))
     }
 
     /// Mounts a folder of this machine at `target`, instead of what is there.
@@ -111,7 +123,9 @@ impl Blueprint {
             let mut aliases = endpoint["Aliases"].as_array().cloned().unwrap_or_default();
             // docker-compose connects a container anew, without our address, unless its short id is an alias. The
             // host name is the short id of the first container.
-            aliases.extend([id.get(..SHORT_ID).into(), settings["Hostname"].clone()]);
+            aliases.extend(
+                [id.get(..SHORT_ID), settings["Hostname"].as_str()].into_iter().flatten().map(Value::from),
+            );
             let mut endpoint = endpoint.clone();
             endpoint["Aliases"] = aliases.into();
             engine.connect(network, &id, &endpoint).await?;

@@ -1,9 +1,10 @@
 //! What compose reads from a user's files: services, replicas, profiles, images and networks.
 
-use super::super::host::Project;
+use super::super::host::{Project, docker};
 use crate::ClusterError;
 use serde_json::{Map, Value, json};
 use std::{
+    collections::BTreeSet,
     env, fs,
     path::{Path, PathBuf},
 };
@@ -19,6 +20,8 @@ pub struct Replica {
     pub name: String,
     /// The service.
     pub service: String,
+    /// Why its data cannot be put on a disk, as far as the files and the local images tell.
+    pub no_disk: Option<String>,
 }
 
 /// The merged files, with variables replaced and with the services of all profiles.
@@ -65,7 +68,7 @@ impl Config {
         let mut all: Vec<Replica> = Vec::new();
         for (at, name) in services.iter().enumerate() {
             let service = self.service(name);
-            let count = service["deploy"]["replicas"].as_u64().or(service["scale"].as_u64()).unwrap_or(1);
+            let count = count(service);
             if service.is_null() {
                 let known: Vec<&str> = self.services().map(|(name, _)| name.as_str()).collect();
                 return Err(
@@ -86,10 +89,36 @@ impl Config {
                 while count > 1 && !self.service(&own).is_null() {
                     own.push('_');
                 }
-                all.push(Replica { name: own, service: name.clone() });
+                all.push(Replica { name: own, service: name.clone(), no_disk: None });
             }
         }
         Ok(all)
+    }
+
+    /// What the engine will say about the mounts of each container that certainly runs if `services` are nodes.
+    pub(super) async fn foresee_mounts(&self, services: &[String]) -> Vec<Value> {
+        let mut all = Vec::new();
+        for (name, service) in
+            self.services().filter(|(name, _)| !self.has_profile(name) || services.contains(name))
+        {
+            let mut mounts: Vec<Value> =
+                service["volumes"].as_array().into_iter().flatten().map(mount).collect();
+            if let Some(image) = service["image"].as_str().filter(|_| services.contains(name)) {
+                let format = "{{range $path, $_ := .Config.Volumes}}{{println $path}}{{end}}";
+                let declared =
+                    docker(["image", "inspect", "--format", format, image]).await.unwrap_or_default();
+                mounts
+                    .extend(declared.lines().filter(|path| !path.is_empty()).map(|path| mount(&path.into())));
+            }
+            let mut places = BTreeSet::new();
+            mounts.retain(|mount| {
+                places.insert(PathBuf::from(mount["Destination"].as_str().unwrap_or_default()))
+            });
+            for number in 0..count(service) {
+                all.push(json!({ "Id": format!("{name} {number}"), "Name": name, "Mounts": mounts }));
+            }
+        }
+        all
     }
 
     /// Whether compose starts the service only if it is named, or if its profile is active.
@@ -103,6 +132,11 @@ impl Config {
         self.services().filter(|(_, service)| !service["build"].is_null()).filter_map(|(name, service)| {
             Some((name.as_str(), service["image"].as_str()?, service["pull_policy"] == "build"))
         })
+    }
+
+    /// The services that run an image.
+    pub(super) fn users(&self, image: &str) -> impl Iterator<Item = &String> {
+        self.services().filter(move |(_, service)| service["image"] == image).map(|(name, _)| name)
     }
 
     /// A further compose file that gives other names to images, in all services that use them.
@@ -141,6 +175,31 @@ impl Config {
     pub(super) fn mentions(&self, address: &str) -> bool {
         self.merged.to_string().contains(&format!("\"{address}\""))
     }
+}
+
+/// Number of containers of a service.
+fn count(service: &Value) -> u64 {
+    service["deploy"]["replicas"].as_u64().or(service["scale"].as_u64()).unwrap_or(1)
+}
+
+/// An entry of `volumes` in the short or the long syntax, as the engine describes it. An anonymous volume has no source.
+fn mount(entry: &Value) -> Value {
+    let (source, target, is_writable) =
+        match entry.as_str().map(|text| text.split(':').collect::<Vec<_>>()).as_deref() {
+            Some([target]) => (None, Some(*target), true),
+            Some([source, target, options @ ..]) => (
+                Some(*source),
+                Some(*target),
+                options.iter().flat_map(|list| list.split(',')).all(|option| option != "ro"),
+            ),
+            Some([]) | None => (
+                entry["source"].as_str(),
+                entry["target"].as_str(),
+                entry["read_only"] != true && entry["type"] != "tmpfs",
+            ),
+        };
+    let kind = if source.is_some_and(|source| source.starts_with('/')) { "bind" } else { "volume" };
+    json!({ "Type": kind, "Source": source, "Destination": target, "RW": is_writable })
 }
 
 /// The files that compose uses in a folder: those in `COMPOSE_FILE`, which `.env` may set, or else the usual file and

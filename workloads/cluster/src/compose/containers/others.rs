@@ -22,7 +22,7 @@ pub(super) async fn describe_all(engine: &Engine, project: &str) -> Result<Vec<V
 }
 
 /// Describes the containers that failed, were restarted or are unhealthy, with the end of their logs.
-pub(super) async fn troubles(containers: impl IntoIterator<Item = &Value>) -> Vec<String> {
+pub(super) async fn troubles(containers: &[Value]) -> Vec<String> {
     let mut troubles = Vec::new();
     for container in containers {
         if let Some(trouble) = trouble(container) {

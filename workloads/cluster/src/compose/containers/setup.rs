@@ -24,8 +24,6 @@ pub struct Setup {
     pub services: Vec<String>,
     /// Folder for logs. With an empty path they are not kept.
     pub folder: PathBuf,
-    /// The TCP port for clients, if it is known.
-    pub port: Option<u16>,
     /// Whether compose starts all services, in the order of their dependencies. Otherwise no container is started.
     pub starts: bool,
     /// The services whose containers have their data on disks of their own.
@@ -37,7 +35,7 @@ pub struct Setup {
 impl Setup {
     /// Starts all services, without disks.
     pub fn new(files: Vec<PathBuf>, services: Vec<String>, folder: PathBuf) -> Setup {
-        Setup { files, services, folder, port: None, starts: true, disks: Vec::new(), data: None }
+        Setup { files, services, folder, starts: true, disks: Vec::new(), data: None }
     }
 }
 
@@ -58,8 +56,10 @@ impl Builder<'_> {
             let is_new = names.iter().all(|(old, _)| *old != image);
             if is_new && (always || docker(["image", "inspect", image]).await.is_err()) {
                 names.push((image, format!("{}-image-{}", self.project.name(), names.len() + 1)));
-                if !self.config.has_profile(service)
-                    || self.setup.services.iter().any(|named| named == service)
+                if self
+                    .config
+                    .users(image)
+                    .any(|user| !self.config.has_profile(user) || self.setup.services.contains(user))
                 {
                     arguments.push(service);
                 }
@@ -113,7 +113,10 @@ impl Builder<'_> {
         for (node, &at) in places.iter().enumerate() {
             let mut blueprint = all[at].clone();
             let service = blueprint.service().to_owned();
-            blueprint.make_node();
+            blueprint.keep_log();
+            if !self.setup.starts {
+                blueprint.take_restart_policy();
+            }
             // docker-compose connects a container to its further networks only at the start.
             for (network, endpoint) in self.config.endpoints(self.project.name(), &service) {
                 blueprint.endpoints.entry(network).or_insert(endpoint);

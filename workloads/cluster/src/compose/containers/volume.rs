@@ -62,7 +62,7 @@ impl Volume {
         // The archive's top folder has the name that it has in the container. `S` leaves symbolic links as they are.
         run(tar.arg(format!("--transform=s,^[^/]*,{name},S")).arg("--directory").arg(mount), "").await?;
         // The first content must survive a power loss.
-        run(Command::new("sync").arg("--file-system").arg(mount), "").await.map(drop)
+        self.disk.sync().await
     }
 }
 
@@ -92,7 +92,9 @@ pub(super) fn choose(container: &Value, all: &[Value], named: Option<&str>) -> R
         }
         let mounts_it = |other: &&Value| {
             let mut mounts = other["Mounts"].as_array().into_iter().flatten();
-            other["Id"] != container["Id"] && mounts.any(|its| its["Source"] == mount["Source"])
+            !mount["Source"].is_null()
+                && other["Id"] != container["Id"]
+                && mounts.any(|its| its["Source"] == mount["Source"])
         };
         if let Some(other) = all.iter().find(mounts_it) {
             let other = Blueprint::of(other);

@@ -12,7 +12,7 @@ use super::{
     lack,
     links::Links,
     namespace::DISCARD_PORT,
-    others, scripts,
+    others, readiness, scripts,
     setup::{Builder, Setup},
     volume::{self, Volume},
 };
@@ -26,16 +26,12 @@ use async_trait::async_trait;
 use std::{
     collections::BTreeMap,
     fs, io,
-    net::{IpAddr, Ipv4Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr},
     path::{Path, PathBuf},
     process::Command,
     sync::{Arc, Mutex, PoisonError},
-    time::Duration,
 };
 use tokio::{net::TcpStream, process::Child};
-
-/// Time limit of a health check that names none. Source: Dockerfile reference, `HEALTHCHECK`.
-const HEALTH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The containers of a compose project. [`Hosts::remove`] removes them. The watchdog does so if this value is dropped, or
 /// this process is killed.
@@ -50,16 +46,29 @@ pub struct Containers {
     links: Arc<Links>,
     /// Starts the clients' processes.
     place: Place,
+    /// About the start.
+    remarks: Vec<String>,
     watchdog: Mutex<Option<Watchdog>>,
 }
 
 impl Containers {
-    /// The nodes that these services have. Nothing is created.
+    /// The nodes that these services have; `data` is as in [`Setup`]. Nothing is created.
     ///
     /// # Errors
     /// If docker or compose is missing, a file has a mistake, or a service cannot be a node.
-    pub async fn survey(files: &[PathBuf], services: &[String]) -> Result<Vec<Replica>, ClusterError> {
-        Config::read(&Project::new(Compose::find().await?), files).await?.replicas(services)
+    pub async fn survey(
+        files: &[PathBuf],
+        services: &[String],
+        data: Option<&str>,
+    ) -> Result<Vec<Replica>, ClusterError> {
+        let config = Config::read(&Project::new(Compose::find().await?), files).await?;
+        let (mut replicas, all) = (config.replicas(services)?, config.foresee_mounts(services).await);
+        for Replica { service, no_disk, .. } in &mut replicas {
+            let own = all.iter().find(|container| container["Name"] == *service);
+            let why = own.and_then(|own| volume::choose(own, &all, data).err());
+            *no_disk = why.map(|why| format!("the service `{service}` {why}"));
+        }
+        Ok(replicas)
     }
 
     /// Why containers on this machine cannot meet a need; `None` if they can, or if it is up to the store. Disks and data
@@ -68,7 +77,8 @@ impl Containers {
         lack::lack(need)
     }
 
-    /// Creates all containers. The nodes are those of [`Containers::survey`], with their names.
+    /// Creates all containers. The nodes are those of [`Containers::survey`], with their names and without a
+    /// URL for clients.
     ///
     /// # Errors
     /// Those of the survey, or why a container cannot be created or started. Nothing is left behind, also if the future is
@@ -90,7 +100,7 @@ impl Containers {
         let mut builder = Builder { setup: &setup, project: &project, engine: &engine, config };
         builder.build_images().await?;
         builder.up(&["--no-start"]).await?;
-        let (blueprints, volumes): (Vec<_>, Vec<_>) = builder.adapt(&replicas).await?.into_iter().unzip();
+        let (mut blueprints, volumes): (Vec<_>, Vec<_>) = builder.adapt(&replicas).await?.into_iter().unzip();
         if setup.starts
             && let Err(error) = builder.up(&["--detach"]).await
         {
@@ -98,11 +108,27 @@ impl Containers {
             let lines = [vec![error.to_string()], others::troubles(&all).await].concat();
             return Err(ClusterError::Spec(lines.join("\n")));
         }
+        let mut remarks = Vec::new();
+        for blueprint in &mut blueprints {
+            if blueprint.take_restart_policy() {
+                remarks.extend(readiness::settle(&engine, &place, blueprint).await?);
+            }
+        }
         let firewall = |blueprint: &Blueprint| Firewall::new(engine.clone(), project.name(), &blueprint.name);
         let links = Arc::new(Links::new(blueprints.iter().map(firewall)));
         let blueprints = blueprints.into_iter().map(Mutex::new).collect();
-        let containers =
-            Containers { setup, project, engine, replicas, blueprints, volumes, links, place, watchdog };
+        let containers = Containers {
+            setup,
+            project,
+            engine,
+            replicas,
+            blueprints,
+            volumes,
+            links,
+            place,
+            remarks,
+            watchdog,
+        };
         let (mut nodes, mut servers) = (Vec::new(), Vec::new());
         for index in (0..containers.replicas.len()).map(NodeIndex) {
             let (node, server) = containers.node(index).await?;
@@ -115,10 +141,9 @@ impl Containers {
     async fn node(&self, index: NodeIndex) -> Result<(Node, Container), ClusterError> {
         self.links.notice(index).await?;
         let (name, folder) = (self.replicas[index.0].name.clone(), &self.setup.folder);
-        let url = self.setup.port.map(|port| format!("tcp://{}", SocketAddr::new(self.address(index), port)));
         let node = Node {
             index,
-            client_url: url.unwrap_or_default(),
+            client_url: String::new(),
             peer_url: String::new(),
             peer_listen_url: String::new(),
             log: folder.join(format!("{name}.log")),
@@ -144,15 +169,13 @@ impl Containers {
         self.blueprints[node.0].lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Runs the health check of a node's container now. Succeeds if it passes, or if there is none.
+    /// Succeeds if a node's container runs, and passes its health check now. Without one, a node that `serves` clients
+    /// must listen on a port.
     ///
     /// # Errors
-    /// How the check ended, with its output.
-    pub async fn check_health(&self, node: NodeIndex) -> Result<(), String> {
-        let Some(command) = scripts::health_check(&self.blueprint(node)) else { return Ok(()) };
-        let script = Script { limit: HEALTH_TIMEOUT, ..Script::default() };
-        let output = script.run_as(command, |command| self.place.spawn(command)).await;
-        output.map(drop).map_err(|error| format!("its health check fails: {error}"))
+    /// What was observed instead.
+    pub async fn check_health(&self, node: NodeIndex, serves: bool) -> Result<(), String> {
+        readiness::check(&self.engine, &self.place, &self.blueprint(node), serves).await
     }
 
     /// The id of the image that a node's container has, according to docker.
@@ -292,8 +315,8 @@ impl Hosts for Containers {
         if let Ok(false) = self.links.is_up(node.index).await {
             return Port::Gone;
         }
-        Port::of(TcpStream::connect((self.address(node.index), self.setup.port.unwrap_or(DISCARD_PORT))))
-            .await
+        let port = node.client_url.rsplit(':').next().and_then(|port| port.parse().ok());
+        Port::of(TcpStream::connect((self.address(node.index), port.unwrap_or(DISCARD_PORT)))).await
     }
 
     fn disk(&self, node: NodeIndex) -> Option<&Disk> {
@@ -314,7 +337,8 @@ impl Hosts for Containers {
 
     async fn remove(&self) -> Vec<String> {
         let (nodes, folder): (_, &Path) = (&self.setup.services, &self.setup.folder);
-        let mut remarks = self.troubles(nodes).await.unwrap_or_else(|error| vec![error.to_string()]);
+        let mut remarks = self.remarks.clone();
+        remarks.extend(self.troubles(nodes).await.unwrap_or_else(|error| vec![error.to_string()]));
         let log = |service: &str| {
             nodes.iter().all(|node| node != service).then(|| folder.join(format!("{service}.log")))
         };
