@@ -110,6 +110,10 @@ impl Database for Scripted {
             || !self.file().names_files()
     }
 
+    fn can_repair(&self) -> bool {
+        self.file().repair.is_some()
+    }
+
     async fn repair(&self, node: &Node) -> Option<Result<String, String>> {
         let script = self.scripts.logged(node.index, self.file().repair.as_deref()?);
         Some(self.scripts.run(node.index, "repair", &script).await)

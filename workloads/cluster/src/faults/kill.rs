@@ -7,8 +7,8 @@
 //! answers itself again.
 
 use super::{
-    Family, Target,
-    injection::{Active, FaultError, NodeFault, Scene, Started, Undoing},
+    Family, Fault, Target,
+    injection::{Active, FaultError, NodeFault, Scene, Started, Undoing, merged},
 };
 use crate::{
     Ended, NodeIndex, ProcessState,
@@ -99,7 +99,8 @@ pub(super) async fn revive_all(scene: &Scene, nodes: &[NodeIndex]) -> Result<Val
     let mut starts = JoinSet::new();
     for &node in nodes {
         let (testbed, others_active) = (Arc::clone(&scene.testbed), Arc::clone(&scene.others_active));
-        starts.spawn(async move { (node, revive(&testbed, node, &*others_active).await) });
+        let fault = scene.fault;
+        starts.spawn(async move { (node, revive_after(fault, &testbed, node, &*others_active).await) });
     }
     let mut proof = Map::new();
     for (node, outcome) in starts.join_all().await {
@@ -120,7 +121,35 @@ pub(super) async fn revive_or_restart(scene: &Scene, node: NodeIndex) -> Result<
         }
         sleep(Duration::from_millis(50)).await;
     }
-    revive(testbed, node, &*scene.others_active).await
+    revive_after(scene.fault, testbed, node, &*scene.others_active).await
+}
+
+/// Like [`revive`]. A server that refuses what a fault of its disk has left gets the store's repair, if there is one.
+async fn revive_after(
+    fault: Fault,
+    testbed: &Testbed,
+    node: NodeIndex,
+    others_active: &(dyn Fn() -> bool + Send + Sync),
+) -> Result<Value, FaultError> {
+    let (database, start, mut proof) = (testbed.database(), Instant::now(), json!({}));
+    if fault.family() == Family::Disk && database.can_repair() {
+        testbed.start_doubtful(node).await?;
+        while testbed.answers(node).await.is_err()
+            && !others_active()
+            && start.elapsed() < database.limits().start
+        {
+            if let Some(end) = testbed.expected_end(node).await {
+                let refusal = format!("{}: {}", end.status, last_lines(&testbed.log_tail(node)));
+                let output =
+                    database.repair(testbed.node(node)).await.transpose().map_err(FaultError::NotUndone)?;
+                testbed.sync_disk(node).await?;
+                proof = json!({"refused_to_start": refusal, "repaired": output.as_deref().map(last_lines)});
+                break;
+            }
+            sleep(Duration::from_millis(20)).await;
+        }
+    }
+    Ok(merged(proof, revive(testbed, node, others_active).await?))
 }
 
 /// Restarts one process, and waits until it answers.

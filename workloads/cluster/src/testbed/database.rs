@@ -42,6 +42,11 @@ pub trait Database: Send + Sync + Debug {
         true
     }
 
+    /// Whether [`Database::repair`] does anything.
+    fn can_repair(&self) -> bool {
+        false
+    }
+
     /// Repairs the damaged files of a server that does not run, and returns the output; `None` if the store has no way.
     async fn repair(&self, _node: &Node) -> Option<Result<String, String>> {
         None
