@@ -63,7 +63,7 @@ impl Speakers {
     ) -> Speakers {
         let (lines, greetings) =
             (ids.iter().map(|_| Arc::default()).collect(), Mutex::new(vec![None; ids.len()]));
-        let pipes = Mutex::new(vec![Weak::new(); ids.len()]);
+        let pipes = Mutex::new(ids.iter().map(|_| Weak::new()).collect());
         Speakers { network, ids, setup, limit, lines, greetings, pipes }
     }
 

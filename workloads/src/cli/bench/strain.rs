@@ -31,6 +31,9 @@ use std::{
 };
 use tokio::task::JoinHandle;
 
+/// What records the requests of a benchmark that is checked.
+type Recording = (Arc<Trace>, Arc<Recorder>);
+
 /// Length of the measurement intervals during faults, short enough to show short outages.
 const INTERVAL: Duration = Duration::from_millis(250);
 /// Time limit for the check.
@@ -163,7 +166,7 @@ impl Strain {
         place: &Place,
         dir: &Path,
         bench: &mut Bench,
-    ) -> Result<Option<(Arc<Trace>, Arc<Recorder>)>, Failure> {
+    ) -> Result<Option<Recording>, Failure> {
         let preload = |bench: &mut Bench| {
             bench
                 .prepare_through(place.adapters(), &session.stop)
