@@ -45,8 +45,6 @@ const SETTLE_LIMIT: Duration = Duration::from_secs(30);
 /// Name of the history's file in the run's folder.
 const HISTORY: &str = "history.jsonl";
 
-type Recording = (Arc<Trace>, Arc<Recorder>);
-
 /// The faults and the recording during a load.
 pub(super) struct Strain {
     pub(super) faults: FaultSet,
