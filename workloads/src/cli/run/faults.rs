@@ -111,9 +111,11 @@ impl RunArgs {
             }
         };
         if is_refused {
-            return Err(Failure::Usage(format!(
-                "--faults: {text}; that needs {least} nodes: use --nodes {least}"
-            )));
+            let remedy = match self.of_program.compose_file.is_empty() {
+                true => format!("use --nodes {least}"),
+                false => "name more services in --nodes-from".to_owned(),
+            };
+            return Err(Failure::Usage(format!("--faults: {text}; that needs {least} nodes: {remedy}")));
         }
         notes.push(text);
         Ok(fitting.into_iter().collect())
