@@ -13,7 +13,9 @@ use serde_json::Value;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 /// Answers each function on each node as told: `ok`, `info`, or the kind of an error.
-struct Fake(fn(&str, usize) -> &'static str);
+type Answers = fn(&str, usize) -> &'static str;
+
+struct Fake(Answers);
 
 impl Load for Fake {
     type Client = usize;
@@ -85,7 +87,7 @@ async fn run(processes: usize, answer: fn(&str, usize) -> &'static str) -> (Outc
 #[tokio::test(start_paused = true)]
 async fn each_missing_piece_of_evidence_is_a_gap() {
     let unread = || GapKind::Unread("n3".to_owned());
-    let cases: [(fn(&str, usize) -> &'static str, Vec<GapKind>); 6] = [
+    let cases: [(Answers, Vec<GapKind>); 6] = [
         (|_, _| "ok", vec![]),
         (|f, node| if f == "write" && node > 0 { "unavailable" } else { "ok" }, vec![]),
         (|f, _| if f == "write" { "info" } else { "ok" }, vec![GapKind::NotSettled]),

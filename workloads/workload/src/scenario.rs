@@ -121,7 +121,8 @@ mod tests {
                     assert!(name.parse::<WorkloadName>().is_ok(), "{}: {name}", scenario.name);
                 }
             }
-            let faults = cluster::faults::FaultSet::parse(scenario.faults).expect(scenario.name);
+            let faults = cluster::faults::FaultSet::parse(scenario.faults, &[], cluster::etcd::fault_names)
+                .expect(scenario.name);
             assert_eq!(faults.is_empty(), scenario.faults == "none", "{}", scenario.name);
         }
         assert!("calmer".parse::<Scenario>().unwrap_err().contains("`calmer`"));
