@@ -23,6 +23,7 @@ mod memory;
 pub mod netns;
 mod netns_error;
 mod place;
+mod preflight;
 mod probe;
 mod process;
 mod shape;

@@ -1,7 +1,7 @@
 //! Types shared by all kinds of faults: the selection of nodes, and the parts of a fault.
 
 use super::{
-    Family, Fault, Target, View,
+    Family, Target, View,
     kinds::{SINGLE, Word},
     target,
 };
@@ -55,7 +55,9 @@ pub(super) struct Held(Mutex<Reservations>);
 struct Reservations {
     nodes: BTreeSet<NodeIndex>,
     /// How often each fault has hit each node in turn.
-    hits: BTreeMap<(Fault, NodeIndex), u64>,
+    hits: BTreeMap<(String, NodeIndex), u64>,
+    /// The same for all file faults together: a short run has too few to give each node each kind.
+    file_hits: BTreeMap<NodeIndex, u64>,
 }
 
 impl Held {
@@ -67,7 +69,9 @@ impl Held {
 /// The context of a fault.
 pub(super) struct Scene {
     pub(super) testbed: Arc<Testbed>,
-    pub(super) fault: Fault,
+    /// The fault's name.
+    pub(super) fault: String,
+    pub(super) family: Family,
     /// The nodes that the plan names. If it names none, those that were taken in turn, for a repetition.
     pub(super) named: Vec<NodeIndex>,
     /// Whether the store tells its leader.
@@ -142,20 +146,15 @@ impl Scene {
         let mut free: Vec<NodeIndex> =
             (0..nodes).map(NodeIndex).filter(|node| !held.nodes.contains(node)).collect();
         free.shuffle(&mut self.rng);
-        // A short run has too few file faults to give each node each kind.
-        let of_files = |node: NodeIndex| {
-            let is_file =
-                |fault: Fault| fault.family() == Family::File && self.fault.family() == Family::File;
-            held.hits
-                .iter()
-                .filter(|((fault, hit), _)| *hit == node && is_file(*fault))
-                .map(|(_, hits)| hits)
-                .sum::<u64>()
-        };
-        let node = free
-            .into_iter()
-            .min_by_key(|&node| (of_files(node), held.hits.get(&(self.fault, node)).copied()))?;
-        *held.hits.entry((self.fault, node)).or_default() += 1;
+        let is_file = self.family == Family::File;
+        let node = free.into_iter().min_by_key(|&node| {
+            let of_files = held.file_hits.get(&node).copied().filter(|_| is_file);
+            (of_files, held.hits.get(&(self.fault.clone(), node)).copied())
+        })?;
+        *held.hits.entry((self.fault.clone(), node)).or_default() += 1;
+        if is_file {
+            *held.file_hits.entry(node).or_default() += 1;
+        }
         held.nodes.insert(node);
         self.taken.push(node);
         self.named = vec![node];

@@ -7,7 +7,7 @@
 //! answers itself again.
 
 use super::{
-    Family, Fault, Target,
+    Family, Target,
     injection::{Active, FaultError, NodeFault, Scene, Started, Undoing, merged},
 };
 use crate::{
@@ -99,8 +99,8 @@ pub(super) async fn revive_all(scene: &Scene, nodes: &[NodeIndex]) -> Result<Val
     let mut starts = JoinSet::new();
     for &node in nodes {
         let (testbed, others_active) = (Arc::clone(&scene.testbed), Arc::clone(&scene.others_active));
-        let fault = scene.fault;
-        starts.spawn(async move { (node, revive_after(fault, &testbed, node, &*others_active).await) });
+        let family = scene.family;
+        starts.spawn(async move { (node, revive_after(family, &testbed, node, &*others_active).await) });
     }
     let mut proof = Map::new();
     for (node, outcome) in starts.join_all().await {
@@ -121,18 +121,18 @@ pub(super) async fn revive_or_restart(scene: &Scene, node: NodeIndex) -> Result<
         }
         sleep(Duration::from_millis(50)).await;
     }
-    revive_after(scene.fault, testbed, node, &*scene.others_active).await
+    revive_after(scene.family, testbed, node, &*scene.others_active).await
 }
 
 /// Like [`revive`]. A server that refuses what a fault of its disk has left gets the store's repair, if there is one.
 async fn revive_after(
-    fault: Fault,
+    family: Family,
     testbed: &Testbed,
     node: NodeIndex,
     others_active: &(dyn Fn() -> bool + Send + Sync),
 ) -> Result<Value, FaultError> {
     let (database, start, mut proof) = (testbed.database(), Instant::now(), json!({}));
-    if fault.family() == Family::Disk && database.can_repair() {
+    if family == Family::Disk && database.can_repair() {
         testbed.start_doubtful(node).await?;
         while testbed.answers(node).await.is_err()
             && !others_active()

@@ -3,8 +3,8 @@
 use super::super::images::Image;
 use crate::{
     Ability, Lack,
-    ability::{no_loop_devices, on_path},
     disk::Throttle,
+    preflight::{no_loop_devices, on_path},
     testbed::Need,
 };
 use nix::unistd::geteuid;
