@@ -285,9 +285,10 @@ mod tests {
         network.connect("n2", Arc::clone(&input));
         let text = br#"{"src":"n1","dest":"n2","body":{"type":"x"}}"#;
         network.on_line("n1", 1, text);
-        assert!(input.waiting_bytes() == 0, "a node gets nothing before it knows its name");
+        assert_eq!(input.waiting_bytes(), 0, "a node gets nothing before it knows its name");
         network.set_ready("n2");
-        for number in 0..=WAITING_MAX as u64 {
+        assert_eq!(input.waiting_bytes(), text.len() + 1, "the message was held for it");
+        for number in 0..WAITING_MAX as u64 {
             network.on_line("n1", number, text);
         }
         let complaints = network.complaints.take();

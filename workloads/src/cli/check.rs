@@ -3,7 +3,7 @@
 mod files;
 mod joined;
 
-use super::{Failure, colour, duration, level, levels, print};
+use super::{Failure, colour, level, levels, print};
 use crate::{
     report::{self, Conclusion, Results, WorkloadResult},
     runner,
@@ -17,6 +17,7 @@ use checker::{
     },
     workloads,
 };
+use harness::duration;
 use std::{
     fmt::Write as _,
     fs,

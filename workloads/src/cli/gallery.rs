@@ -6,7 +6,7 @@
 mod bugs;
 
 use super::{
-    Failure, Format, duration, print,
+    Failure, Format, print,
     trial::{self, Trial},
 };
 use crate::{
@@ -15,6 +15,7 @@ use crate::{
     scenario::WorkloadName,
 };
 use bugs::{BUGS, Bug, RARE_CRASHES};
+use harness::duration;
 use serde::Serialize;
 use std::{
     io::{self, Write},

@@ -31,7 +31,6 @@ mod validate;
 use crate::cluster::compose;
 use clap::{Parser, Subcommand, error::ErrorKind};
 use failure::{Failure, UNKNOWN, USAGE};
-use harness::duration;
 use levels::level;
 use output::{Format, colour, log, print};
 use std::{

@@ -1,6 +1,7 @@
 //! `assay model`: model-checks the Raft core.
 
-use super::{Failure, UNKNOWN, duration, print, validate::validate};
+use super::{Failure, UNKNOWN, print, validate::validate};
+use harness::duration;
 use model::raft::{
     Bounds, Counterexample, End, Named, Progress, RaftModel, Replayed, Report, Script, Search, Walks, shrink,
 };

@@ -3,8 +3,9 @@
 mod gallery;
 mod searches;
 
-use super::{Failure, duration, print};
+use super::{Failure, print};
 use gallery::{CI, Mutant, elsewhere, equivalent};
+use harness::duration;
 use searches::{Altitude, Cell};
 use std::{fmt::Write as _, path::PathBuf, time::Duration};
 

@@ -18,15 +18,15 @@ use crate::{
     scenario::WorkloadName,
 };
 pub(super) use args::{ClusterArg, Profile, RunArgs};
-pub(super) use program_args::{ProgramArgs, isolate, system};
+pub(super) use program_args::ProgramArgs;
 use setting::Run;
 pub(super) use setting::Setting;
 use std::{
     io::Write,
     path::{Path, PathBuf},
-    time::{SystemTime, UNIX_EPOCH},
 };
-pub(super) use tested::Tested;
+use tested::fresh_number;
+pub(super) use tested::{Tested, isolate, own_prefix, system};
 
 /// The kind of cluster for `auto`: netns if it works, and otherwise local. Must be called before any thread starts.
 pub(super) fn network(notes: &mut Vec<String>) -> Result<Kind, Failure> {
@@ -46,7 +46,7 @@ pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
     let tested = Tested::of(args, &mut notes)?;
     let (faults, _) = args.faults(&tested, &mut Vec::new())?;
     if let Tested::Protocol(subject) = &tested {
-        program_args::isolate(subject, &faults)?;
+        isolate(subject, &faults)?;
     }
     if let Tested::Etcd(Target::Start { kind: Kind::Compose, system, nodes }, _) = &tested
         && !compose::inside()
@@ -169,20 +169,6 @@ async fn carry_out(Run { store, spec }: Run, stop: Stop) -> Result<report::Resul
         }
         RunError::Report(_) => Failure::Unknown(error.to_string()),
     })
-}
-
-/// Prefix of a run's keys in a running store.
-pub(super) fn own_prefix() -> String {
-    format!("assay-{:08x}/", fresh_number() as u32)
-}
-
-/// A number that is very unlikely to be repeated by another run.
-fn fresh_number() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let ns = u64::try_from(since.as_nanos() & u128::from(u64::MAX)).unwrap_or_default();
-    // Mixes the bits, so that similar times give very different numbers. Source: Steele et al., SplitMix64.
-    let mixed = (ns ^ (ns >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    mixed ^ (mixed >> 27) ^ u64::from(std::process::id())
 }
 
 #[cfg(test)]

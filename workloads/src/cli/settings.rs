@@ -1,7 +1,7 @@
 //! `--settings`: configuration of the system under test.
 
-use super::duration;
 use crate::cluster::{System, Tuning};
+use harness::duration;
 use rand::{SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 use std::{fmt, str::FromStr, time::Duration};

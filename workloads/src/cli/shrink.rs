@@ -6,13 +6,14 @@
 //! Hildebrandt, delta debugging).
 
 use super::{
-    Failure, duration, print, replay,
+    Failure, print, replay,
     trial::{self, Trial},
 };
 use crate::{
     cluster::faults::{PlanFile, PlanLine},
     report::{self, Conclusion, Results, WorkloadResult},
 };
+use harness::duration;
 use std::{
     collections::BTreeSet,
     fs,

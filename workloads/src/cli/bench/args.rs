@@ -1,12 +1,10 @@
 //! The arguments of `assay bench`, and their validation.
 
-use super::target::Target;
 use crate::{
     cli::{
         Failure, Format,
         access::AccessArgs,
         compare::share,
-        duration,
         run::{ClusterArg, ProgramArgs},
     },
     load::{
@@ -15,6 +13,7 @@ use crate::{
     },
 };
 use clap::ValueEnum;
+use harness::duration;
 use std::{
     path::{Path, PathBuf},
     time::Duration,
@@ -200,31 +199,6 @@ impl BenchArgs {
 
     pub(super) fn workload_name(&self) -> &str {
         self.workload.as_deref().unwrap_or("put")
-    }
-
-    /// The system of `--vs`.
-    pub(super) fn second_target(&self) -> Result<Option<Target>, Failure> {
-        let Some(text) = &self.vs else { return Ok(None) };
-        Ok(Some(match self.second_flags()? {
-            Some(flags) => Target::Protocol(Box::new(self.protocol(&flags)?)),
-            None => Target::parse("--vs", text, self.etcd_bin.as_deref(), self.nodes())?,
-        }))
-    }
-
-    pub(super) fn target(&self) -> Result<Target, Failure> {
-        let etcd = |system: &str| system == "etcd" || system.starts_with("etcd:");
-        let compares =
-            matches!(self.suite, Some(Suite::Etcd | Suite::Large)) || self.vs.as_deref().is_some_and(etcd);
-        if self.etcd_bin.is_some() && !etcd(&self.system) && !compares {
-            return Err(Failure::Usage("--etcd-bin belongs to --system etcd; add that".into()));
-        }
-        if self.of_program.subject().is_some() {
-            return Ok(Target::Protocol(Box::new(self.protocol(&self.of_program)?)));
-        }
-        if !self.endpoints.is_empty() {
-            return Target::running(&self.endpoints, &self.access.security());
-        }
-        Target::parse("--system", &self.system, self.etcd_bin.as_deref(), self.nodes())
     }
 
     pub(super) fn workload(&self) -> Result<Workload, Failure> {

@@ -5,12 +5,12 @@ use super::{
     target::Target,
 };
 use crate::{
-    cli::duration,
     cluster::System,
     load::{Load, Workload},
     words::Words,
 };
 use clap::{Parser, ValueEnum};
+use harness::duration;
 use std::collections::BTreeMap;
 
 impl BenchArgs {

@@ -1,6 +1,10 @@
 //! The target of `assay bench`: a new cluster, a running store, or any store behind adapters.
 
-use super::{protocol::Protocol, started::Started};
+use super::{
+    args::{BenchArgs, Suite},
+    protocol::Protocol,
+    started::Started,
+};
 use crate::{
     cli::{
         Failure,
@@ -36,6 +40,33 @@ pub(super) enum Target {
     /// A running store.
     Running(Vec<Endpoint>),
     Protocol(Box<Protocol>),
+}
+
+impl BenchArgs {
+    /// The system of `--vs`.
+    pub(super) fn second_target(&self) -> Result<Option<Target>, Failure> {
+        let Some(text) = &self.vs else { return Ok(None) };
+        Ok(Some(match self.second_flags()? {
+            Some(flags) => Target::Protocol(Box::new(self.protocol(&flags)?)),
+            None => Target::parse("--vs", text, self.etcd_bin.as_deref(), self.nodes())?,
+        }))
+    }
+
+    pub(super) fn target(&self) -> Result<Target, Failure> {
+        let etcd = |system: &str| system == "etcd" || system.starts_with("etcd:");
+        let compares =
+            matches!(self.suite, Some(Suite::Etcd | Suite::Large)) || self.vs.as_deref().is_some_and(etcd);
+        if self.etcd_bin.is_some() && !etcd(&self.system) && !compares {
+            return Err(Failure::Usage("--etcd-bin belongs to --system etcd; add that".into()));
+        }
+        if self.of_program.subject().is_some() {
+            return Ok(Target::Protocol(Box::new(self.protocol(&self.of_program)?)));
+        }
+        if !self.endpoints.is_empty() {
+            return Target::running(&self.endpoints, &self.access.security());
+        }
+        Target::parse("--system", &self.system, self.etcd_bin.as_deref(), self.nodes())
+    }
 }
 
 impl Target {

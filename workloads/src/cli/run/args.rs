@@ -2,7 +2,7 @@
 
 use super::{baseline, program_args::ProgramArgs};
 use crate::{
-    cli::{Failure, Format, access::AccessArgs, duration, settings::Settings},
+    cli::{Failure, Format, access::AccessArgs, settings::Settings},
     cluster::{SERVER_ARGV0, Spec, System, compose, etcd_dir},
     generator::Rate,
     report,
@@ -11,6 +11,7 @@ use crate::{
     workload::TxnRevisions,
 };
 use clap::ValueEnum;
+use harness::duration;
 use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},

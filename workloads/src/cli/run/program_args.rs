@@ -1,15 +1,7 @@
 //! The flags of `assay run` for programs, system files and compose files.
 
-use super::{args::ClusterArg, tested::kind};
-use crate::{
-    cli::{Failure, level},
-    cluster::{
-        Kind,
-        faults::{Fault, FaultSet},
-        netns,
-    },
-};
-use program::{Conditions, RunError, Subject, SystemFile, Workloads};
+use crate::cli::{Failure, level};
+use program::{Conditions, Subject, SystemFile, Workloads};
 use std::path::{Path, PathBuf};
 
 /// Arguments for programs and system files only.
@@ -95,49 +87,6 @@ impl ProgramArgs {
         }
     }
 
-    /// Reads and checks what the flags name. Must be called before any thread starts, since the process may move into
-    /// namespaces.
-    pub(in crate::cli) fn open(
-        &self,
-        cluster: ClusterArg,
-        nodes: Option<usize>,
-        notes: &mut Vec<String>,
-    ) -> Result<Subject, Failure> {
-        let subject = match (&self.system_file, self.compose_file.first(), &self.adapter, &self.program) {
-            (Some(path), ..) => return system(path, &self.env, cluster, nodes, notes),
-            (_, Some(_), Some(adapter), _) => {
-                let survey = Subject::compose(
-                    self.compose_file.clone(),
-                    self.nodes_from.clone(),
-                    self.targets.clone(),
-                    adapter,
-                    self.data_folder.clone(),
-                );
-                tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(survey)
-            }
-            (.., Some(program)) => {
-                let share = |percent: u8| f64::from(percent) / 100.0;
-                let conditions = Conditions {
-                    latency: self.latency,
-                    loss: share(self.loss),
-                    duplication: share(self.duplication),
-                };
-                Subject::program(program, nodes.unwrap_or(3), conditions)
-            }
-            _ => {
-                return Err(Failure::Usage(
-                    "name a --program, a --system-file or a --compose-file".to_owned(),
-                ));
-            }
-        };
-        subject.map_err(|error| match error {
-            RunError::Program(..) if !self.compose_file.is_empty() => {
-                Failure::Usage(format!("--adapter: {error}"))
-            }
-            error => Failure::Usage(format!("{}: {error}", self.flag())),
-        })
-    }
-
     /// The settings of the workloads: those of the workload file, or else those of the system file.
     pub(in crate::cli) fn tables(&self, system: Option<&SystemFile>) -> Result<Workloads, Failure> {
         match &self.workload_file {
@@ -175,35 +124,4 @@ impl ProgramArgs {
             .chain(variables)
             .collect()
     }
-}
-
-/// The store of a system file, with other values of its variables. The process may move into namespaces.
-pub(in crate::cli) fn system(
-    path: &Path,
-    variables: &[(String, String)],
-    cluster: ClusterArg,
-    nodes: Option<usize>,
-    notes: &mut Vec<String>,
-) -> Result<Subject, Failure> {
-    let usage = |flag: &str, error: &dyn std::fmt::Display| Failure::Usage(format!("--{flag}: {error}"));
-    let mut file = SystemFile::read(path).map_err(|error| usage("system-file", &error))?;
-    for (name, value) in variables {
-        file.set(name, value).map_err(|error| usage("env", &error))?;
-    }
-    let kind = if file.image.is_some() && cluster == ClusterArg::Auto {
-        Kind::Compose
-    } else {
-        kind(cluster, notes)?
-    };
-    let nodes = nodes.unwrap_or(file.nodes);
-    Subject::system(path, file, kind, nodes).map_err(|error| usage("system-file", &error))
-}
-
-/// Moves this process into namespaces if the nodes of a program get disks, whose mounts must disappear with the run. Must be
-/// called before any thread starts.
-pub(in crate::cli) fn isolate(subject: &Subject, faults: &FaultSet) -> Result<(), Failure> {
-    if subject.is_program() && faults.iter().any(Fault::needs_disks) {
-        netns::enter().map_err(|why| Failure::Usage(format!("--faults: disks need namespaces: {why}")))?;
-    }
-    Ok(())
 }

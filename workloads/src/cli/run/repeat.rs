@@ -2,12 +2,13 @@
 
 use super::{args::RunArgs, tested::Tested};
 use crate::{
-    cli::{duration, settings::Settings},
+    cli::settings::Settings,
     cluster::{Kind, System},
     runner::Target,
     words::quote,
 };
 use clap::ValueEnum;
+use harness::duration;
 
 /// The command that repeats the run, as typed in a shell.
 pub(super) fn command(program: &str, words: &[String]) -> String {

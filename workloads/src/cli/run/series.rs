@@ -6,13 +6,14 @@
 
 use crate::{
     cli::{
-        Failure, Format, colour, duration, log, out, print,
+        Failure, Format, colour, log, out, print,
         run::{self, Profile, RunArgs, Setting},
     },
     report::{self, Anomaly, Check, Conclusion, Results},
     runner::Stop,
     scenario::Scenario,
 };
+use harness::duration;
 use serde::Serialize;
 use std::{
     fs,

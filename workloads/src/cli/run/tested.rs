@@ -1,6 +1,6 @@
 //! What the flags of a run name as its store.
 
-use super::{RunArgs, args::ClusterArg};
+use super::{RunArgs, args::ClusterArg, program_args::ProgramArgs};
 use crate::{
     cli::Failure,
     cluster::{
@@ -10,7 +10,11 @@ use crate::{
     },
     runner::Target,
 };
-use program::Subject;
+use program::{Conditions, RunError, Subject, SystemFile};
+use std::{
+    path::Path,
+    time::{SystemTime, UNIX_EPOCH},
+};
 
 /// The store of all runs of one command.
 #[derive(Clone, Debug)]
@@ -39,6 +43,96 @@ pub(super) fn kind(arg: ClusterArg, notes: &mut Vec<String>) -> Result<Kind, Fai
     Ok(Kind::Netns)
 }
 
+/// Prefix of a run's keys in a running store.
+pub(in crate::cli) fn own_prefix() -> String {
+    format!("assay-{:08x}/", fresh_number() as u32)
+}
+
+/// A number that is very unlikely to be repeated by another run.
+pub(super) fn fresh_number() -> u64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let ns = u64::try_from(since.as_nanos() & u128::from(u64::MAX)).unwrap_or_default();
+    // Mixes the bits, so that similar times give very different numbers. Source: Steele et al., SplitMix64.
+    let mixed = (ns ^ (ns >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    mixed ^ (mixed >> 27) ^ u64::from(std::process::id())
+}
+
+impl ProgramArgs {
+    /// Reads and checks what the flags name. Must be called before any thread starts, since the process may move into
+    /// namespaces.
+    pub(in crate::cli) fn open(
+        &self,
+        cluster: ClusterArg,
+        nodes: Option<usize>,
+        notes: &mut Vec<String>,
+    ) -> Result<Subject, Failure> {
+        let subject = match (&self.system_file, self.compose_file.first(), &self.adapter, &self.program) {
+            (Some(path), ..) => return system(path, &self.env, cluster, nodes, notes),
+            (_, Some(_), Some(adapter), _) => {
+                let survey = Subject::compose(
+                    self.compose_file.clone(),
+                    self.nodes_from.clone(),
+                    self.targets.clone(),
+                    adapter,
+                    self.data_folder.clone(),
+                );
+                tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(survey)
+            }
+            (.., Some(program)) => {
+                let share = |percent: u8| f64::from(percent) / 100.0;
+                let conditions = Conditions {
+                    latency: self.latency,
+                    loss: share(self.loss),
+                    duplication: share(self.duplication),
+                };
+                Subject::program(program, nodes.unwrap_or(3), conditions)
+            }
+            _ => {
+                return Err(Failure::Usage(
+                    "name a --program, a --system-file or a --compose-file".to_owned(),
+                ));
+            }
+        };
+        subject.map_err(|error| match error {
+            RunError::Program(..) if !self.compose_file.is_empty() => {
+                Failure::Usage(format!("--adapter: {error}"))
+            }
+            error => Failure::Usage(format!("{}: {error}", self.flag())),
+        })
+    }
+}
+
+/// The store of a system file, with other values of its variables. The process may move into namespaces.
+pub(in crate::cli) fn system(
+    path: &Path,
+    variables: &[(String, String)],
+    cluster: ClusterArg,
+    nodes: Option<usize>,
+    notes: &mut Vec<String>,
+) -> Result<Subject, Failure> {
+    let usage = |flag: &str, error: &dyn std::fmt::Display| Failure::Usage(format!("--{flag}: {error}"));
+    let mut file = SystemFile::read(path).map_err(|error| usage("system-file", &error))?;
+    for (name, value) in variables {
+        file.set(name, value).map_err(|error| usage("env", &error))?;
+    }
+    let kind = if file.image.is_some() && cluster == ClusterArg::Auto {
+        Kind::Compose
+    } else {
+        kind(cluster, notes)?
+    };
+    let nodes = nodes.unwrap_or(file.nodes);
+    Subject::system(path, file, kind, nodes).map_err(|error| usage("system-file", &error))
+}
+
+/// Moves this process into namespaces if the nodes of a program get disks, whose mounts must disappear with the run. Must be
+/// called before any thread starts.
+pub(in crate::cli) fn isolate(subject: &Subject, faults: &FaultSet) -> Result<(), Failure> {
+    if subject.is_program() && faults.iter().any(Fault::needs_disks) {
+        netns::enter().map_err(|why| Failure::Usage(format!("--faults: disks need namespaces: {why}")))?;
+    }
+    Ok(())
+}
+
 impl Tested {
     /// Must be called before any thread starts, since the process may move into namespaces.
     pub(super) fn of(args: &RunArgs, notes: &mut Vec<String>) -> Result<Tested, Failure> {
@@ -54,7 +148,7 @@ impl Tested {
         } else {
             Target::Running {
                 members: args.access.members(&args.endpoints)?,
-                prefix: super::own_prefix(),
+                prefix: own_prefix(),
                 keep_keys: args.keep_keys,
                 may_compact: args.allow_compaction,
             }
