@@ -93,6 +93,9 @@ const FORBIDDEN: &[(&str, &[&str], &str)] = &[
     ("checker/src", &["server::"], "spec and code must not share a bug"),
 ];
 
+/// Names through which code learns where a history came from, or reaches the guesses of the import.
+const OF_IMPORT: [&str; 5] = ["import::", "imported::", "origin()", "Origin", "is_foreign"];
+
 /// The root folder of the workspace.
 pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("tests/ lies in the workspace").to_path_buf()
@@ -179,6 +182,30 @@ fn modules_use_only_what_lies_below_them() {
         }
     }
     assert!(broken.is_empty(), "arrows broken:\n{}", broken.join("\n"));
+}
+
+#[test]
+fn only_the_import_guesses() {
+    let checker = root().join("checker/src");
+    let mut broken = Vec::new();
+    for file in sources(&checker) {
+        let name = file.strip_prefix(&checker).expect("a file of the checker");
+        let allowed: &[&str] = match name.to_str().expect("a name in UTF-8") {
+            _ if name.starts_with("history/import") => continue,
+            // The seam, and its only caller.
+            "imported.rs" => &["import::"],
+            "check.rs" => &["imported::"],
+            // The types of a history say where it came from, and know nothing of the import.
+            _ if name.starts_with("history") => &["origin()", "Origin", "is_foreign"],
+            _ => &[],
+        };
+        let text = fs::read_to_string(&file).expect("a readable source");
+        for (number, line) in product_lines(&text) {
+            let found = OF_IMPORT.iter().filter(|word| !allowed.contains(word) && names(line, word));
+            broken.extend(found.map(|word| format!("{}:{number}: `{word}`", file.display())));
+        }
+    }
+    assert!(broken.is_empty(), "checks judge a plain history; ask its `Conventions`:\n{}", broken.join("\n"));
 }
 
 #[test]

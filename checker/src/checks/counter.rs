@@ -13,7 +13,6 @@ use crate::budget::Stop;
 use crate::decode::Decoded;
 use crate::history::codes::whole;
 use crate::history::lint::{Problem, ProblemKind};
-use crate::history::origin::AdditionAnswers;
 use crate::linearizability::Call;
 use crate::render::who;
 use crate::spec::counter::Addition;
@@ -62,10 +61,6 @@ pub(super) fn check(context: Context<'_>, decoded: &Decoded<Addition>) -> Result
         Ok(unexplained) => unexplained,
         Err(stop) => return Ok(builder.end("sums", out_of_budget(stop))),
     };
-    let only_adds = !unexplained.is_empty() && unexplained.iter().all(|read| is_add(read.call));
-    if only_adds && may_count_rows(context, &decoded.calls) {
-        return Ok(builder.end("sums", not_observed(ROWS)));
-    }
     let start = start(context, &reads).filter(|_| !unexplained.is_empty());
     if let Some(start) = start.filter(|start| wrong(*start).is_ok_and(|wrong| wrong.is_empty())) {
         let what = format!(
@@ -119,17 +114,6 @@ fn losses<'a>(calls: &[Call<Addition>], last: impl Iterator<Item = &'a Read<'a>>
     losses
 }
 
-/// The doubt if [`may_count_rows`].
-pub(super) const ROWS: &str = "whether additions return the new total: they all returned 1, which is wrong for a total and \
-                               right for a number of changed rows; in the second case, leave these answers out";
-
-/// Returns whether the answers to additions may be the number of changed rows, as databases return it.
-pub(super) fn may_count_rows(context: Context<'_>, calls: &[Call<Addition>]) -> bool {
-    let mut adds = calls.iter().filter(|call| is_add(call));
-    context.history.origin().addition_answers < AdditionAnswers::Previous
-        && adds.all(|call| call.op.total.is_none_or(|total| total == 1))
-}
-
 /// Returns the initial value of counters, 0 by default.
 pub(super) fn first(context: Context<'_>) -> Result<i64, Vec<Problem>> {
     let Some(initial) = context.history.initial() else { return Ok(0) };
@@ -143,7 +127,7 @@ pub(super) fn first(context: Context<'_>) -> Result<i64, Vec<Problem>> {
 /// Infers the initial value from a read before all additions; `None` if the history tells the value, or has no such
 /// read.
 fn start(context: Context<'_>, reads: &[Read<'_>]) -> Option<i128> {
-    let known = context.history.initial().is_some() || context.history.origin().starts_empty();
+    let known = context.history.is_start_known();
     reads.iter().find(|read| read.done == 0 && read.may.is_empty()).filter(|_| !known).map(|read| read.found)
 }
 

@@ -37,9 +37,9 @@ impl Losses {
     }
 }
 
-/// Adds a doubt to the verdict on a run. Other tools decide themselves what they read at the end.
+/// Adds a doubt to the verdict, if the final reads were meant to show every write.
 pub(super) fn doubt(context: Context<'_>, verdict: Verdict, what: String) -> Verdict {
-    if context.history.origin().is_foreign() { verdict } else { verdict.merge(not_observed(what)) }
+    if context.history.conventions().reads_back { verdict.merge(not_observed(what)) } else { verdict }
 }
 
 /// One register, list, set or log.
@@ -59,8 +59,7 @@ pub(super) fn count(context: Context<'_>, results: &mut [CheckResult]) {
         "append" | "list-append" | "set" | "kafka" => false,
         _ => return,
     };
-    let is_weak =
-        final_phase(context).is_some() && context.options.model.is_some_and(|level| level != STRONGEST);
+    let is_weak = context.options.model.is_some_and(|level| level != STRONGEST) && has_final_reads(context);
     let broken = results.iter().position(|result| !result.verdict.anomalies().is_empty());
     let Some(result) = broken.or(is_weak.then_some(0)).and_then(|at| results.get_mut(at)) else { return };
     let (mut losses, mut vanished, mut latest_shown) = (Losses::default(), Vec::new(), None);
@@ -99,16 +98,15 @@ pub(super) fn count(context: Context<'_>, results: &mut [CheckResult]) {
     }
 }
 
-/// Returns the position at which the final reads begin.
-fn final_phase(context: Context<'_>) -> Option<u64> {
-    context.history.phases().iter().find(|phase| phase.f == "final").map(|phase| phase.at.i)
+fn has_final_reads(context: Context<'_>) -> bool {
+    context.history.operations().iter().rev().any(|operation| context.history.is_final(operation))
 }
 
-/// Returns the objects by key. The final reads are those of the phase `final`; without one, the last read of each object,
+/// Returns the objects by key. If the history marks no final reads, the last read of each object is its final one,
 /// and writes that ended after it began are left out.
 fn objects(context: Context<'_>) -> BTreeMap<String, Object<'_>> {
     let history = context.history;
-    let last_phase = final_phase(context);
+    let has_finals = has_final_reads(context);
     let number = |value: &Value| history.codes().number(value);
     let mut objects: BTreeMap<String, Object<'_>> = BTreeMap::new();
     let mut read_at: BTreeMap<String, u64> = BTreeMap::new();
@@ -118,7 +116,7 @@ fn objects(context: Context<'_>) -> BTreeMap<String, Object<'_>> {
             match step {
                 Step::Write(value) => object.writes.push((number(&value), operation)),
                 Step::Read(found) => {
-                    if last_phase.map_or(object.found.is_none(), |from| operation.invoked.i > from) {
+                    if history.is_final(operation) || !has_finals && object.found.is_none() {
                         object.found.get_or_insert_default().extend(found.iter().map(number));
                         read_at.entry(key).or_insert(operation.invoked.i);
                     }

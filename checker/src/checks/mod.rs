@@ -84,8 +84,7 @@ pub(crate) fn all(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>
         }
         scenario => {
             let kind = ProblemKind::UnknownScenario { scenario: scenario.to_owned() };
-            let line = (!history.origin().is_foreign()).then_some(1);
-            return Err(vec![Problem { line, kind }]);
+            return Err(vec![Problem { line: history.header_line(), kind }]);
         }
     };
     losses::count(context, &mut results);

@@ -1,8 +1,6 @@
 //! Objects that must be linearizable: queues, stacks, locks, counters, sets, logs, strings, and registers with
 //! operations on several of them.
 
-use std::collections::BTreeMap;
-
 use super::context::{Context, ResultBuilder, not_observed, not_observed_why, sound};
 use super::counter;
 use super::elements::ElementNames;
@@ -111,7 +109,7 @@ fn linearizable_counter(context: Context<'_>) -> Result<CheckResult, Vec<Problem
     named(context, &StartsAt { spec: TotalCounter, state }, decoded, &CounterNames)
 }
 
-/// Detects that a counter may have started with another value than 0, or that additions return no totals.
+/// Detects that a counter may have started with another value than 0.
 struct CounterNames;
 
 impl AnomalyNames<StartsAt<TotalCounter>> for CounterNames {
@@ -122,15 +120,7 @@ impl AnomalyNames<StartsAt<TotalCounter>> for CounterNames {
             decide_part(&spec, calls, context.budget).decision == Decision::Legal
         };
         let adds = || part.calls.iter().filter(|call| call.op.amount != 0);
-        if counter::may_count_rows(context, &part.calls) {
-            let mut calls = part.calls.clone();
-            let adds = calls.iter_mut().filter(|call| call.op.amount != 0);
-            adds.for_each(|call| call.op.total = None);
-            if is_legal(counter::first(context).unwrap_or_default(), &calls) {
-                return Some(not_observed_why(counter::ROWS));
-            }
-        }
-        if history.initial().is_some() || history.origin().starts_empty() {
+        if history.is_start_known() {
             return None;
         }
         let first_add = adds().map(|call| call.invoked).min().unwrap_or(u64::MAX);
@@ -181,28 +171,6 @@ fn queue(context: Context<'_>, discipline: Discipline) -> Result<CheckResult, Ve
 struct LockNames;
 
 impl AnomalyNames<Mutex> for LockNames {
-    /// The value of a call may name the lock, or its holder.
-    fn doubt(&self, context: Context<'_>, part: &Part<MutexOp>) -> Option<Why> {
-        let origin = context.history.origin();
-        let is_named = |call: &Call<MutexOp>| !origin.is_foreign() && !call.op.key.is_empty();
-        if origin.has_keys || part.calls.iter().any(is_named) {
-            return None;
-        }
-        let mut locks: BTreeMap<String, Vec<Call<MutexOp>>> = BTreeMap::new();
-        for call in &part.calls {
-            locks.entry(context.operation(call.id).value.to_string()).or_default().push(call.clone());
-        }
-        let is_legal = |calls: &Vec<Call<MutexOp>>| {
-            decide_part(&Mutex, calls, context.budget).decision == Decision::Legal
-        };
-        (locks.len() > 1 && locks.values().all(is_legal)).then(|| {
-            not_observed_why(
-                "whether the values of `acquire` and `release` are the names of several locks: then every answer is right, \
-                 and otherwise one lock had two holders; name the lock in the field `key`",
-            )
-        })
-    }
-
     fn broken(
         &self,
         context: Context<'_>,

@@ -48,7 +48,7 @@ struct Registers<'a> {
 impl<S: SequentialSpec<Op = RegisterOp>> AnomalyNames<S> for Registers<'_> {
     fn doubt(&self, context: Context<'_>, part: &Part<RegisterOp>) -> Option<Why> {
         let history = context.history;
-        if self.start.is_some() || history.initial().is_some() || history.origin().starts_empty() {
+        if self.start.is_some() || history.is_start_known() {
             return None;
         }
         let legal = |value: &i64| {

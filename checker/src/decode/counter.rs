@@ -6,7 +6,6 @@ use super::objects::{key, op};
 use super::{Answered, Decoded, decode, unknown, wrong};
 use crate::history::codes::whole;
 use crate::history::lint::ProblemKind;
-use crate::history::totals::Totals;
 use crate::history::{History, Operation};
 use crate::linearizability::Call;
 use crate::spec::counter::{Addition, CounterAction, CounterOp};
@@ -31,7 +30,7 @@ pub fn counter(history: &History) -> Decoded<CounterOp> {
 /// Decodes a history of counters like [`counter`], with the totals that additions returned.
 pub(crate) fn additions(history: &History) -> Decoded<Addition> {
     let Decoded { calls, serializable, failed, problems } = counter(history);
-    let totals = Totals::of(history);
+    let totals = history.conventions().totals;
     let typed = |call: Call<CounterOp>| {
         let (amount, total) = match call.op.action {
             CounterAction::Read(found) => (0, call.returned.map(|_| found)),

@@ -161,15 +161,9 @@ pub fn log(history: &History) -> Decoded<LogOp> {
         offset.ok_or_else(|| wrong(operation, format!("{value} is no offset, which counts from 0")))
     };
     let codes = history.codes();
-    let mut appends =
-        history.operations().iter().filter(|operation| operation.f == "append" && operation.is_ok());
-    // Some clients of other tools repeat the argument instead of telling the offset.
-    let repeats =
-        history.origin().is_foreign() && appends.all(|append| append.answer() == Some(&append.value));
     decode(history, |operation, asked, answered| {
         let answer = match answered {
             Answered::Ok { value: Value::Null, .. } | Answered::No => None,
-            Answered::Ok { .. } if repeats && operation.f == "append" => None,
             Answered::Ok { value, .. } => Some(value),
         };
         let action = match operation.f.as_str() {

@@ -17,7 +17,7 @@ pub fn register(history: &History) -> Decoded<RegisterOp> {
 
 /// Like [`register`], with the registers' initial value; `None` if they are initially absent.
 pub(crate) fn register_from(history: &History) -> (Decoded<RegisterOp>, Option<i64>) {
-    let foreign = history.origin().is_foreign();
+    let bare = history.conventions().bare_reads;
     Start::of(history).decode(|start| {
         let mut keys: FxHashMap<String, Arc<str>> = FxHashMap::default();
         decode(history, |operation, asked, answered| {
@@ -26,7 +26,7 @@ pub(crate) fn register_from(history: &History) -> (Decoded<RegisterOp>, Option<i
                 Some(key) => key.clone(),
                 None => keys.entry(name.to_owned()).or_insert_with(|| Arc::from(name)).clone(),
             };
-            typed(operation, asked, &answered, key, &mut Values { start, foreign })
+            typed(operation, asked, &answered, key, &mut Values { start, bare })
         })
     })
 }
@@ -41,7 +41,7 @@ pub(crate) fn register_op(
     start: &mut Start,
 ) -> Result<Option<RegisterOp>, ProblemKind> {
     let name = operation.key.as_deref().ok_or_else(|| wrong(operation, "has no key"))?;
-    let values = &mut Values { start, foreign: false };
+    let values = &mut Values { start, bare: false };
     let Typed { op, serializable } =
         read(operation, |asked, answered| typed(operation, asked, &answered, Arc::from(name), values))?;
     Ok((!serializable).then_some(op))
@@ -51,7 +51,7 @@ pub(crate) fn register_op(
 struct Values<'a> {
     start: &'a mut Start,
     /// Whether a response is the value itself, of any type.
-    foreign: bool,
+    bare: bool,
 }
 
 fn typed(
@@ -70,7 +70,7 @@ fn typed(
         "cas" => cas(operation, asked, answered, values.start)?,
         _ => return Err(unknown(operation)),
     };
-    let serializable = reads && !values.foreign && asks_serializable(operation, asked)?;
+    let serializable = reads && !values.bare && asks_serializable(operation, asked)?;
     Ok(Typed { op: RegisterOp { key, action }, serializable })
 }
 
@@ -90,7 +90,7 @@ pub(super) fn asks_serializable(operation: &Operation, asked: &Value) -> Result<
 fn found(operation: &Operation, answered: &Answered<'_>, values: &Values<'_>) -> Result<Action, ProblemKind> {
     let Answered::Ok { value, .. } = answered else { return Ok(Action::Read(None)) };
     let found = match value {
-        Value::Object(fields) if !values.foreign => {
+        Value::Object(fields) if !values.bare => {
             let field = |name| fields.get(name).map(|value| number(operation, value)).transpose();
             let value = fields.get("value").ok_or_else(|| wrong(operation, "the answer has no `value`"))?;
             let (mod_revision, version) = (field("mod_revision")?, field("version")?);

@@ -1,19 +1,23 @@
 //! Assembles events into operations, faults, observations and phases.
 
+use std::any::Any;
 use std::collections::BTreeMap;
+use std::fmt::Debug;
 use std::io::BufRead;
+use std::panic::RefUnwindSafe;
 use std::path::Path;
+use std::sync::Arc;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use super::clients::{client, process_after};
 use super::codes::Codes;
+use super::conventions::Conventions;
 use super::event::{Event, Header, OpError, ProcessId, What};
 use super::file::{ReadError, Reader, Torn};
 use super::json::Json;
 use super::lint::{Problem, ProblemKind};
-use super::normalize::normalize;
 use super::operation::{Fault, Moment, OpId, Operation, Outcome};
 use super::origin::Origin;
 
@@ -39,13 +43,16 @@ pub struct Phase {
     pub f: String,
 }
 
+/// Data that a history carries for another layer.
+pub(super) trait Opaque: Any + Debug + Send + Sync + RefUnwindSafe {}
+
 /// A complete history: the events of a run, paired into operations.
 ///
 /// Building a history never fails. Errors in the events are kept in [`History::problems`], and a history with problems
 /// is never reported as valid.
 #[derive(Clone, Debug)]
 pub struct History {
-    header: Header,
+    pub(super) header: Header,
     operations: Vec<Operation>,
     faults: Vec<Fault>,
     observations: Vec<Observation>,
@@ -54,8 +61,13 @@ pub struct History {
     torn: Option<Torn>,
     events: u64,
     origin: Origin,
-    initial: Option<Value>,
-    level: Option<String>,
+    pub(super) conventions: Conventions,
+    /// What the import keeps for its other readings. Only the import knows the type.
+    pub(super) hints: Option<Arc<dyn Opaque>>,
+    /// The operations that their recorder marked as final.
+    pub(super) finals: FxHashSet<OpId>,
+    pub(super) initial: Option<Value>,
+    pub(super) level: Option<String>,
     codes: Codes,
 }
 
@@ -94,31 +106,6 @@ impl History {
         Ok(history)
     }
 
-    /// Sets the workload, if the history names none or the wrong one.
-    #[must_use]
-    pub fn with_scenario(mut self, scenario: &str) -> History {
-        scenario.clone_into(&mut self.header.scenario);
-        "it was asked for".clone_into(&mut self.origin.workload_reason);
-        self.origin.workload_given = true;
-        if self.origin.foreign {
-            self.operations.iter_mut().for_each(|operation| normalize(operation, scenario, false));
-        }
-        self
-    }
-
-    /// Replaces the inferred workload by a more specific one; `reason` ends the sentence that explains the inference.
-    pub(crate) fn specify_scenario(&mut self, scenario: &str, reason: &str) {
-        scenario.clone_into(&mut self.header.scenario);
-        self.origin.workload_reason.push_str(reason);
-    }
-
-    /// Sets the initial `value` of every register or counter. By default, registers are absent and counters are 0.
-    #[must_use]
-    pub fn with_initial(mut self, value: Value) -> History {
-        self.initial = Some(value);
-        self
-    }
-
     /// Returns the initial value of every register or counter, as set by [`History::with_initial`].
     pub fn initial(&self) -> Option<&Value> {
         self.initial.as_ref()
@@ -140,6 +127,32 @@ impl History {
         &mut self.origin
     }
 
+    pub(crate) fn conventions(&self) -> Conventions {
+        self.conventions
+    }
+
+    /// Returns whether the store is known to have held the initial value, or else nothing, at the start.
+    pub(crate) fn is_start_known(&self) -> bool {
+        self.initial.is_some() || self.origin.starts_empty()
+    }
+
+    /// Returns whether an operation belongs to the final reads, which begin after all faults are healed and the store had
+    /// time to converge: it was invoked in the phase `final`, or has Jepsen's mark `:final? true`.
+    pub(crate) fn is_final(&self, operation: &Operation) -> bool {
+        self.phases.iter().any(|phase| phase.f == "final" && phase.at.i < operation.invoked.i)
+            || self.finals.contains(&operation.id)
+    }
+
+    /// Returns the line of the file that holds the header, if there is one.
+    pub(crate) fn header_line(&self) -> Option<u64> {
+        (!self.origin.foreign).then_some(1)
+    }
+
+    /// Returns the name that the file gives a client, if it is not its number.
+    pub(crate) fn client_name(&self, client: ProcessId) -> Option<&str> {
+        self.origin.clients.get(&client).map(String::as_str)
+    }
+
     /// Returns the codes that stand for values other than whole numbers.
     pub(crate) fn codes(&self) -> &Codes {
         &self.codes
@@ -155,7 +168,7 @@ impl History {
         &self.operations
     }
 
-    pub(crate) fn operations_mut(&mut self) -> &mut [Operation] {
+    pub(super) fn operations_mut(&mut self) -> &mut [Operation] {
         &mut self.operations
     }
 
@@ -270,6 +283,9 @@ impl Builder {
                 torn: None,
                 events: 0,
                 origin: Origin::default(),
+                conventions: Conventions::RUN,
+                hints: None,
+                finals: FxHashSet::default(),
                 initial: None,
                 level: None,
                 codes: Codes::default(),
@@ -282,9 +298,10 @@ impl Builder {
     }
 
     /// Starts a history that another tool recorded.
-    pub(crate) fn foreign(header: Header) -> Builder {
+    pub(super) fn foreign(header: Header) -> Builder {
         let mut builder = Builder::new(header);
         builder.history.origin.foreign = true;
+        builder.history.conventions = Conventions::EVENTS;
         builder
     }
 
@@ -342,12 +359,12 @@ impl Builder {
     }
 
     /// Gives importers access to the operations so far.
-    pub(crate) fn operations_mut(&mut self) -> &mut [Operation] {
+    pub(super) fn operations_mut(&mut self) -> &mut [Operation] {
         &mut self.history.operations
     }
 
     /// Gives importers access to the origin.
-    pub(crate) fn origin_mut(&mut self) -> &mut Origin {
+    pub(super) fn origin_mut(&mut self) -> &mut Origin {
         &mut self.history.origin
     }
 

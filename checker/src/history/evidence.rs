@@ -5,7 +5,6 @@ use rustc_hash::FxHashSet;
 
 use super::History;
 use super::lint::{Problem, ProblemKind};
-use super::normalize::steps;
 use super::operation::Operation;
 
 /// One in this many operations must succeed.
@@ -137,9 +136,9 @@ fn reads_what_was_written(history: &History, workload: &str) -> bool {
             }
             writes && read.contains(name) || shows && written.contains(name)
         };
-        let found = match steps(&operation.value) {
+        let found = match steps(operation) {
             Some(steps) => steps.into_iter().any(|[name, key, _]| {
-                let shows = matches!(name, "\"r\"" | "\"read\"");
+                let shows = name == "\"r\"";
                 add(key, Effect { writes: !shows, shows })
             }),
             None if workload == "members" && operation.f == "read" => {
@@ -153,6 +152,11 @@ fn reads_what_was_written(history: &History, workload: &str) -> bool {
         }
     }
     false
+}
+
+/// Returns the steps of a transaction; `None` for another operation.
+fn steps(operation: &Operation) -> Option<Vec<[&str; 3]>> {
+    operation.value.triples().filter(|_| operation.f == "txn")
 }
 
 /// Returns whether a compare-and-set did not match, so that it wrote nothing. Other tools record this as a failure.

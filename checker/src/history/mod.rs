@@ -5,21 +5,17 @@
 mod assemble;
 pub(crate) mod clients;
 pub(crate) mod codes;
+mod conventions;
 pub mod event;
 mod evidence;
 pub mod file;
 pub mod import;
 pub(crate) mod json;
-pub(crate) mod kinds;
 pub mod lint;
-mod normalize;
-pub(crate) mod objects;
 pub mod operation;
-pub(crate) mod origin;
+mod origin;
 pub mod recorder;
 pub(crate) mod text;
-pub(crate) mod totals;
-pub(crate) mod words;
 
 pub use assemble::{Builder, History, Observation, Phase};
 pub use event::Header;

@@ -32,7 +32,7 @@ pub fn witness(history: &History, ids: &[OpId], culprits: &[OpId], because: Vec<
 fn names(history: &History, operations: &[Operation]) -> Vec<String> {
     let clients: BTreeSet<u64> =
         operations.iter().filter_map(|operation| client(operation.process)).collect();
-    let named = clients.iter().filter_map(|client| Some((client, history.origin().clients().get(client)?)));
+    let named = clients.iter().filter_map(|client| Some((client, history.client_name(*client)?)));
     named.map(|(client, name)| format!("process {client} is `{name}` in the history")).collect()
 }
 
@@ -45,8 +45,7 @@ pub fn circumstances(history: &History, operation: &Operation) -> String {
     let timed = !matches!(history.header().clock.as_str(), CLOCK_POSITION | CLOCK_SESSIONS);
     let at = timed.then(|| format!("at {}", moment(to)));
     let under = match names.as_slice() {
-        // Other tools may not record their faults.
-        [] if history.origin().is_foreign() && history.faults().is_empty() => None,
+        [] if !history.conventions().records_faults && history.faults().is_empty() => None,
         [] => Some("no fault active".to_owned()),
         names => Some(format!("under {}", names.join(", "))),
     };

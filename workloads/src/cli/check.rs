@@ -324,6 +324,9 @@ fn judged_as(path: &Path, form: Form, history: &History) -> report::Check {
     let is_table = form == Form::Json && path.is_file() && file::is_table(path);
     let form = if is_table { "table".to_owned() } else { form.to_string() };
     let mut reasons = vec![format!("{form}, judged as {workload}: {}", origin.workload_reason())];
+    if !origin.assumptions().is_empty() {
+        reasons.push(format!("assumed: {}", origin.assumptions().join("; ")));
+    }
     if !origin.rest().is_empty() {
         let rest: Vec<String> =
             origin.rest().iter().map(|(what, lines)| format!("{what} ({lines})")).collect();

@@ -84,7 +84,7 @@ pub(super) fn registers(context: Context<'_>, mut registers: Registers) -> Check
     builder.count("transactions", registers.txns.len());
     let (stopped, count) = (builder.clone(), registers.txns.len());
     let history = context.history;
-    let open = history.initial().is_none() && !history.origin().starts_empty() && !registers.sessions_only;
+    let open = !history.is_start_known() && !registers.sessions_only;
     let first = if open { registers.assume_first() } else { Vec::new() };
     let judged = check_registers(context, &registers, builder);
     let mut result = judged.unwrap_or_else(|stop| unfinished(context, stopped, count, stop));

@@ -4,8 +4,8 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::super::event::OpError;
-use super::super::words::{Named, READS, is_absence, letters, named};
 use super::super::{Json, Operation, Outcome};
+use super::words::{Named, READS, is_absence, letters, named};
 use super::workload::Survey;
 
 /// Functions that do nothing if they are refused, and whose answer tells whether they were.

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
 
-use super::super::origin::{Column, Condition};
 use super::super::text::plain;
+use super::hints::{Column, Condition};
 
 /// Maximum number of fields whose values are kept.
 const KEPT_MAX: usize = 4;

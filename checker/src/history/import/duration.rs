@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::super::Json;
-use super::super::words::letters;
 use super::time::Time;
+use super::words::letters;
 
 /// Names of the field. A unit may follow.
 const NAMES: [&str; 6] = ["duration", "elapsed", "latency", "took", "dur", "rtt"];

@@ -6,13 +6,13 @@ use std::path::Path;
 use rustc_hash::FxHashMap;
 
 use super::super::file::{ReadError, ReadErrorKind};
-use super::super::words::Kind;
 use super::elements::{ElementError, Elements, Notation};
 use super::field_names::FieldNames;
 use super::jepsen::foreign;
 use super::line::{Client, Line, Parsed};
 use super::standard;
 use super::time::Time;
+use super::words::Kind;
 
 /// After so many other elements in a row, the file is not one of standard events, and they are no longer tried.
 const IRREGULAR_MAX: u32 = 1000;

@@ -5,9 +5,9 @@ use serde_json::Value;
 
 use super::super::Json;
 use super::super::text::NULL;
-use super::super::words::{is_no_error, is_status, is_type, tokens};
 use super::duration::{Duration, unit_in_name};
 use super::time::Time;
+use super::words::{is_no_error, is_status, is_type, tokens};
 
 /// The fields with a known meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,13 +4,13 @@ use std::borrow::Cow;
 
 use super::super::Json;
 use super::super::text::{NULL, fields, plain, short};
-use super::super::words::is_type;
 use super::duration::Duration;
 use super::elements::Element;
 use super::field_names::{
     Field, FieldNames, Meaning, NAMES, RESPONSE_TIME, VAGUE_NAMES, VALUE_NAMES, field, fits, is_same, is_time,
 };
 use super::time::Time;
+use super::words::is_type;
 
 /// The fields of an event as JSON text, still without a type.
 #[derive(Default)]

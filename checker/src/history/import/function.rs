@@ -5,9 +5,9 @@ use std::borrow::Cow;
 use serde_json::Value;
 
 use super::super::Json;
-use super::super::origin::AdditionAnswers;
 use super::super::text::{plain, short, string};
-use super::super::words::tokens;
+use super::hints::AdditionAnswers;
+use super::words::tokens;
 
 /// Other names of functions, without separators and in lower case.
 const SYNONYMS: [(&str, &str); 59] = [

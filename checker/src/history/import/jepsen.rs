@@ -14,23 +14,25 @@ use std::io::Read;
 use std::path::Path;
 
 use super::super::assemble::{End, Invocation};
+use super::super::conventions::Totals;
 use super::super::event::{CLOCK_POSITION, Event, Header, VERSION, What};
 use super::super::file::{ReadError, ReadErrorKind};
-use super::super::normalize::normalize;
-use super::super::totals::Totals;
-use super::super::words::{Kind, READS};
-use super::super::{Builder, History, Json, Moment, Operation};
+use super::super::{Builder, History, Json, Moment, OpId, Operation};
 use super::answers;
 use super::columns::Columns;
 use super::elements::Notation;
 use super::events::EventReader;
+use super::hints::Hints;
 use super::line::{Client, Line, tells_more};
 use super::names::Names;
 use super::nemesis;
+use super::normalize::{drop_repeated_elements, normalize};
 use super::order::{self, Sorted, Watch};
 use super::time::{Clock, NS_PER_S};
 use super::unnamed::AnonymousCalls;
+use super::words::{Kind, READS};
 use super::workload::Survey;
+use super::{objects, totals};
 
 /// Returns whether a function neither changes nor reads a store.
 fn is_idle(f: &str) -> bool {
@@ -117,8 +119,9 @@ struct JepsenReader {
     at: Option<u64>,
     /// Whether the next event has the same position.
     together: bool,
-    /// Whether an event names its object.
-    has_keys: bool,
+    hints: Hints,
+    /// The operations with the mark `final?`.
+    finals: Vec<OpId>,
     /// Fields without a known meaning.
     columns: Columns,
 }
@@ -142,7 +145,8 @@ impl JepsenReader {
             clock: Clock::default(),
             at: None,
             together: false,
-            has_keys: false,
+            hints: Hints::default(),
+            finals: Vec::new(),
             columns: Columns::default(),
         }
     }
@@ -158,8 +162,7 @@ impl JepsenReader {
             self.builder.push(number, Event { i, t, what });
             return Ok(());
         }
-        let origin = self.builder.origin_mut();
-        origin.addition_answers = origin.addition_answers.max(line.addition_answers);
+        self.hints.addition_answers = self.hints.addition_answers.max(line.addition_answers);
         let p = match self.names.number(&line.client) {
             Some(client) if line.call.is_none() => client,
             Some(client) => {
@@ -181,7 +184,11 @@ impl JepsenReader {
         let another = open
             .is_some_and(|open| open.f != f || open.key.as_deref() != key)
             .then(|| (f.to_owned(), key.map(str::to_owned)));
-        let Line { kind, value, answer, error, others, .. } = line;
+        let Line { kind, value, answer, error, mut others, .. } = line;
+        if take_final(&mut others) {
+            let next = || OpId(self.builder.operations().len() as u32);
+            self.finals.extend(if kind == Kind::Invoke { Some(next()) } else { open.map(|open| open.id) });
+        }
         // A value may repeat the argument.
         let is_repeated = || open.is_some_and(|open| open.value == value) || matches!(f, "add" | "cas");
         let writes = || matches!(f, "write" | "put" | "insert" | "add" | "append" | "enqueue" | "push");
@@ -194,7 +201,7 @@ impl JepsenReader {
             }
             Some(_) | None => value,
         };
-        self.has_keys |= key.is_some();
+        self.hints.has_keys |= key.is_some();
         let call = (kind == Kind::Invoke).then(|| self.builder.operations().len());
         self.columns.add(call, others);
         let at = Moment { i, t };
@@ -254,6 +261,7 @@ impl JepsenReader {
         for operation in self.builder.operations_mut() {
             normalize(operation, guess.workload, keyed);
         }
+        drop_repeated_elements(self.builder.operations_mut(), guess.workload);
         self.builder.name_faults(nemesis::faults);
         let calls = self.builder.operations().len();
         if calls == 0 && !self.builder.is_sound() {
@@ -277,27 +285,41 @@ impl JepsenReader {
         origin.workload_reason = guess.reason;
         origin.clients = self.names.renamed();
         origin.has_dates = self.clock.has_dates();
-        origin.has_keys = self.has_keys || keyed;
+        origin.assumptions.extend(keyed.then(|| "each value begins with its key".to_owned()));
+        let mut hints = self.hints;
+        hints.has_keys |= keyed;
         let of_answers = || self.columns.of_answers().filter(|_| is_unanswered);
-        origin.condition = self.columns.condition().or_else(of_answers);
-        origin.columns = self.columns.complete(calls);
+        hints.condition = self.columns.condition().or_else(of_answers);
+        hints.columns = self.columns.complete(calls);
         let mut history = self.builder.finish();
-        history.name_objects();
+        history.finals.extend(self.finals);
+        objects::name(&mut history, &mut hints);
+        hints.attach(&mut history);
         history.count_rest();
-        let totals = Totals::of(&history);
+        let totals = totals::infer(&history);
+        history.conventions.totals = totals;
         if history.header().scenario == "counter" && totals != Totals::Unknown {
-            history.specify_scenario("linearizable-counter", ", and additions return totals");
+            "linearizable-counter".clone_into(&mut history.header.scenario);
+            history.origin_mut().workload_reason.push_str(", and additions return totals");
         }
         let is_ignored =
             |operation: &&Operation| has_ignored_answer(operation) && totals.after(operation).is_none();
         let ignored = history.operations().iter().filter(is_ignored).count();
         history.count_others("answers to writes, which are not compared", ignored as u64);
-        let objects = history.origin().objects.as_ref().map(|column| column.name.clone());
+        let objects = Hints::of(&history).objects.as_ref().map(|column| column.name.clone());
         for (name, count) in self.columns.counts().filter(|(name, _)| objects.as_deref() != Some(name)) {
             history.count_others(&format!("fields `{name}` without a known meaning"), count);
         }
         Ok(history)
     }
+}
+
+/// Removes Jepsen's mark of final reads from the fields of an event, and returns whether it is set.
+fn take_final(others: &mut Vec<(String, String)>) -> bool {
+    let is_mark = |(name, value): &(String, String)| {
+        matches!(name.as_str(), "final?" | "final") && matches!(value.as_str(), "true" | "false" | "null")
+    };
+    others.iter().position(is_mark).is_some_and(|at| others.remove(at).1 == "true")
 }
 
 /// Returns whether a write was answered with something, such as the old or the new value, that no check looks at.
@@ -328,6 +350,7 @@ mod tests {
             (":f :cas :value [1 2]", ":f :cas :value [1 2]", "register"),
             (":f :read :value [5 nil]", ":f :read :value [5 1]", "register"),
             (":f :txn :value [[:append 1 2]]", ":f :txn :value [[:append 1 2]]", "append"),
+            (":f :txn :value [[:r 1] [:append 1 2]]", ":f :txn :value [[:r 1 []] [:append 1 2]]", "append"),
             (":value [[:append 1 2]]", ":value [[:append 1 2]]", "append"),
             (":f :txn :value [[:r :x nil]]", ":f :txn :value [[:r :x 1]]", "rw-register"),
             (":f :read :value [[:r 0 nil]]", ":f :read :value [[:r 0 1]]", "long-fork"),
@@ -426,6 +449,16 @@ mod tests {
         assert_eq!(history.operations()[1].answer(), Some(&json!([["r", "1", [2]]]).into()));
         let unclear = edn("{:type :invoke :f :read} {:type :invoke :f :read} {:type :ok :f :read :value 1}");
         assert!(unclear.is_err_and(|why| why.contains("several calls of `read` are open")));
+    }
+
+    #[test]
+    fn final_reads_are_marked_in_either_event() {
+        let text = "{:process 1 :type :invoke :f :read :final? false} {:process 2 :type :invoke :f :read :final? true}
+            {:process 3 :type :invoke :f :read} {:process 3 :type :ok :f :read :value [] :final true}";
+        let history = edn(text).expect("reads");
+        let finals: Vec<bool> = history.operations().iter().map(|read| history.is_final(read)).collect();
+        assert_eq!(finals, [false, true, true]);
+        assert!(history.origin().rest().is_empty());
     }
 
     #[test]

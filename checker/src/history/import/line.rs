@@ -7,15 +7,15 @@ use serde_json::Value;
 use super::super::Json;
 use super::super::codes::whole;
 use super::super::event::OpError;
-use super::super::origin::AdditionAnswers;
 use super::super::text::{NULL, fields, parts, plain, short, string};
-use super::super::words::{Kind, Named, named};
 use super::elements::Element;
 use super::field_names::{Field, FieldNames, is_same};
 use super::fields::Fields;
 use super::function;
+use super::hints::AdditionAnswers;
 use super::outcome::{ended, kind, returned};
 use super::time::Time;
+use super::words::{Kind, Named, named};
 
 pub(super) const NO_TYPE: &str = "the event has no `type`, which is invoke, ok, fail or info; a line that describes a \
                                   whole call needs its times `start` and `end`";

@@ -5,10 +5,10 @@ use std::io::{self, BufRead};
 
 use serde_json::{Map, Value};
 
-use super::super::words::is_type;
 use super::field_names::{Field, field, is_event_header};
 use super::table::JsonLines;
 use super::time::Time;
+use super::words::is_type;
 use super::{logfmt, record};
 
 /// Number of lines of which one must describe an event.

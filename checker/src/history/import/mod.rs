@@ -1,9 +1,12 @@
 //! Imports histories of other tools.
 //!
-//! [`mod@file`] detects the format of a file and reads it; each of the other modules reads one format.
+//! [`mod@file`] detects the format of a file and reads it. All guessing about a file happens here. The result is a plain
+//! [`History`](super::History), whose [`Origin`](super::Origin) lists what was assumed.
 mod ahead;
 mod answers;
+mod choices;
 mod columns;
+pub(crate) mod conditions;
 mod duration;
 mod elements;
 mod events;
@@ -11,24 +14,31 @@ mod field_names;
 mod fields;
 pub mod file;
 mod function;
+mod hints;
 pub mod jepsen;
+pub(crate) mod kinds;
 mod line;
 mod log;
 mod logfmt;
 mod names;
 mod nemesis;
+mod normalize;
+mod objects;
 mod order;
 mod outcome;
 mod output;
 mod parse;
 pub mod porcupine;
 mod printed;
+pub(crate) mod readings;
 mod record;
 pub mod sessions;
 mod standard;
 mod table;
 mod time;
+mod totals;
 mod unnamed;
+mod words;
 mod workload;
 
 pub use elements::{ElementError, Elements, Notation};

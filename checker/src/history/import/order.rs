@@ -6,9 +6,9 @@
 
 use rustc_hash::FxHashMap;
 
-use super::super::words::Kind;
 use super::line::{Client, Line};
 use super::time::Time;
+use super::words::Kind;
 
 /// Checks whether lines are in order.
 #[derive(Debug, Default)]

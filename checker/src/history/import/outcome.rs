@@ -1,14 +1,12 @@
 //! Determines the type of an event, and how a call ended. Recorders say that with a type, an error, a status, or a field
 //! such as `success`.
 
-use super::super::origin::UNKNOWN_STATUS;
 use super::super::text::{fields as map_fields, plain, short, string};
-use super::super::words::{
-    Kind, Named, READS, is_absence, is_no_error, is_refusal, letters, named, named_type,
-};
 use super::field_names::Field;
 use super::fields::Fields;
 use super::function;
+use super::hints::UNKNOWN_STATUS;
+use super::words::{Kind, Named, READS, is_absence, is_no_error, is_refusal, letters, named, named_type};
 
 /// Functions that do nothing if they are refused, and say so.
 const CONDITIONAL: [&str; 4] = ["cas", "acquire", "release", "transfer"];

@@ -3,13 +3,13 @@
 //! gives the same result for these events and takes three times as long.
 
 use super::super::Json;
-use super::super::origin::AdditionAnswers;
 use super::super::text::{NULL, plain};
-use super::super::words::{Kind, is_no_error};
 use super::elements::Notation;
+use super::hints::AdditionAnswers;
 use super::line::{self, Client, Line};
 use super::parse::{Parser, is_token};
 use super::time;
+use super::words::{Kind, is_no_error};
 
 /// Parses the element at the parser's position; `None` if it is no standard event, or incomplete.
 #[inline]

@@ -8,8 +8,8 @@ use serde_json::Value;
 
 use super::super::clients::unnamed;
 use super::super::event::ProcessId;
-use super::super::words::Kind;
 use super::line::Line;
+use super::words::Kind;
 
 /// Open calls without a client, or of clients that have several at once.
 #[derive(Debug, Default)]

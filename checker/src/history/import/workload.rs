@@ -6,8 +6,8 @@ use rustc_hash::FxHashSet;
 
 use super::super::Json;
 use super::super::json::JsonKind;
-use super::super::normalize::{Arguments, steps};
 use super::super::text::{self, Parts};
+use super::normalize::{Arguments, steps};
 
 /// Maximum number of added elements remembered to distinguish a set from a counter.
 const ADDED_MAX: usize = 1_000;

@@ -4,11 +4,11 @@
 
 use serde_json::{Value, json};
 
-use super::event::OpError;
-use super::json::JsonKind;
-use super::text::{fields, plain, string, triple};
+use super::super::event::OpError;
+use super::super::json::JsonKind;
+use super::super::text::{NULL, fields, parts, plain, string, triple};
+use super::super::{Json, Operation, Outcome};
 use super::words::{Named, named};
-use super::{Json, Operation, Outcome};
 
 /// The key of the register in histories with only one.
 const ONLY_REGISTER: &str = "r";
@@ -50,6 +50,20 @@ pub(super) fn normalize(operation: &mut Operation, workload: &str, keyed: bool) 
         "append" | "list-append" => make_txn(operation),
         "members" => answer_yes_or_no(operation),
         _ => {}
+    }
+}
+
+/// Removes the answers to appends on a log if they all repeat the element instead of telling its offset.
+pub(super) fn drop_repeated_elements(operations: &mut [Operation], workload: &str) {
+    let is_append = |operation: &Operation| operation.f == "append" && operation.is_ok();
+    let mut appends = operations.iter().filter(|operation| is_append(operation));
+    if workload != "log" || !appends.all(|append| append.answer() == Some(&append.value)) {
+        return;
+    }
+    for append in operations.iter_mut().filter(|operation| is_append(operation)) {
+        if let Outcome::Ok { value, .. } = &mut append.outcome {
+            *value = Json::default();
+        }
     }
 }
 
@@ -297,7 +311,7 @@ pub(super) fn steps(value: &Json) -> Option<Vec<[&str; 3]>> {
         Some(triples) => triples,
         None => value
             .parts()?
-            .map(|part| triple(part).or_else(|| named_step(part)))
+            .map(|part| triple(part).or_else(|| named_step(part)).or_else(|| bare_read(part)))
             .collect::<Option<Vec<_>>>()?,
     };
     for [name, ..] in &mut steps {
@@ -315,6 +329,13 @@ fn step_name(name: &str) -> Option<&'static str> {
         "put" | "set" => Some("\"w\""),
         name => known(&format!("\"{name}\"")),
     })
+}
+
+/// Completes a read that has no placeholder for its result: `[:r key]`.
+fn bare_read(part: &str) -> Option<[&str; 3]> {
+    let mut parts = parts(part)?;
+    let (name, key) = (parts.next()?, parts.next()?);
+    (matches!(step_name(name)?, "\"r\"" | "\"read\"") && parts.next().is_none()).then_some([name, key, NULL])
 }
 
 /// Returns the name, key and argument of a step that is an object.

@@ -2,9 +2,9 @@
 
 use rustc_hash::FxHashMap;
 
+use super::super::hints::UNKNOWN_STATUS;
 use super::reading::Reading;
 use crate::history::event::OpError;
-use crate::history::origin::UNKNOWN_STATUS;
 use crate::history::{History, Json, Operation, Outcome};
 
 /// Other outcomes.

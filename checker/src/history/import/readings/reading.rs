@@ -3,10 +3,10 @@
 use crate::history::History;
 
 /// Another reading of a history.
-pub(super) struct Reading {
-    pub(super) history: History,
+pub(crate) struct Reading {
+    pub(crate) history: History,
     /// The assumption, as a clause after "whether".
-    pub(super) assumes: String,
+    pub(crate) assumes: String,
     /// How the user can make it the usual one.
-    pub(super) remedy: String,
+    pub(crate) remedy: String,
 }

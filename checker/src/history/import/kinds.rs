@@ -6,10 +6,10 @@ use std::fmt;
 
 use serde_json::Value;
 
-use super::codes::whole;
-use super::lint::{Problem, ProblemKind};
-use super::text::triple;
-use super::{History, Json, Operation};
+use super::super::codes::whole;
+use super::super::lint::{Problem, ProblemKind};
+use super::super::text::triple;
+use super::super::{History, Json, Operation};
 
 /// A kind of value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

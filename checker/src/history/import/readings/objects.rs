@@ -1,8 +1,9 @@
 //! Readings of what each call is about.
 
+use super::super::hints::{Column, Hints};
+use super::super::objects;
 use super::reading::Reading;
 use crate::history::History;
-use crate::history::origin::Column;
 
 /// Other objects, or another workload.
 pub(super) fn all(history: &History) -> impl Iterator<Item = Reading> {
@@ -11,24 +12,25 @@ pub(super) fn all(history: &History) -> impl Iterator<Item = Reading> {
 
 /// A field of unknown meaning names the object of each call.
 fn by_field(history: &History) -> impl Iterator<Item = Reading> {
-    let origin = history.origin();
-    let columns = origin.columns.iter().filter(|column| history.may_name_objects(column));
+    let columns = Hints::of(history).columns.iter().filter(|column| objects::may_name(history, column));
     columns.map(|column| by_column(history, column))
 }
 
 /// The keys of the file belong to several containers, such as buckets, which another field names.
 pub(super) fn by_container(history: &History) -> impl Iterator<Item = Reading> {
-    let columns = history.origin().columns.iter().filter(|column| history.names_container(column));
+    let hints = Hints::of(history);
+    let columns = hints.columns.iter().filter(|column| hints.has_keys && objects::names_container(column));
     columns.map(|column| by_column(history, column))
 }
 
 fn by_column(history: &History, column: &Column) -> Reading {
     let mut other = history.clone();
-    other.take_objects(column);
+    let has_keys = Hints::of(history).has_keys;
+    objects::take(&mut other, column, has_keys);
     Reading {
         history: other,
         assumes: format!("the field `{}` names what each call is about", column.name),
-        remedy: match history.origin().has_keys {
+        remedy: match has_keys {
             true => "make it a part of the `key`, or leave it out".to_owned(),
             false => "call the field `key`".to_owned(),
         },
@@ -37,11 +39,14 @@ fn by_column(history: &History, column: &Column) -> Reading {
 
 /// The field that usually names the object of each call means something else.
 fn without_field(history: &History) -> impl Iterator<Item = Reading> {
-    let other = history.without_objects().into_iter();
-    other.map(|(history, field)| Reading {
-        history,
-        assumes: format!("the field `{field}` means something else than the object of each call"),
-        remedy: "leave it out".to_owned(),
+    Hints::of(history).objects.iter().map(|column| {
+        let mut other = history.clone();
+        other.operations_mut().iter_mut().for_each(|operation| operation.key = Some("r".to_owned()));
+        Reading {
+            history: other,
+            assumes: format!("the field `{}` means something else than the object of each call", column.name),
+            remedy: "leave it out".to_owned(),
+        }
     })
 }
 
@@ -50,9 +55,9 @@ fn as_workload(history: &History) -> impl Iterator<Item = Reading> {
     let functions =
         |names: &[&str]| history.operations().iter().all(|operation| names.contains(&operation.f.as_str()));
     let others: &[&str] = match history.header().scenario.as_str() {
-        _ if history.origin().workload_given => &[],
+        _ if Hints::of(history).workload_given => &[],
         "stack" => &["fifo-queue", "unordered-queue"],
-        "register" | "strings" if !history.origin().has_keys && functions(&["put", "get"]) => {
+        "register" | "strings" if !Hints::of(history).has_keys && functions(&["put", "get"]) => {
             &["fifo-queue", "unordered-queue", "stack"]
         }
         // Reads may find several registers.
@@ -63,5 +68,23 @@ fn as_workload(history: &History) -> impl Iterator<Item = Reading> {
         history: history.clone().with_scenario(workload),
         assumes: format!("the functions are those of the workload {workload}"),
         remedy: format!("choose it with --spec {workload}"),
+    })
+}
+
+/// The values of calls on locks name the locks, and not their holders.
+pub(super) fn as_lock_names(history: &History) -> Option<Reading> {
+    let mut operations = history.operations().iter();
+    let first = history.operations().first().filter(|_| history.header().scenario == "mutex")?;
+    if operations.clone().any(|operation| operation.key.as_ref().is_some_and(|key| !key.is_empty()))
+        || operations.all(|operation| operation.value == first.value)
+    {
+        return None;
+    }
+    let mut other = history.clone();
+    other.operations_mut().iter_mut().for_each(|operation| operation.key = Some(operation.value.to_string()));
+    Some(Reading {
+        history: other,
+        assumes: "the values of `acquire` and `release` are the names of several locks".to_owned(),
+        remedy: "name the lock in the field `key`".to_owned(),
     })
 }

@@ -1,6 +1,6 @@
 //! The words with which clients and stores say how a call ended.
 
-use super::text::{plain, string};
+use super::super::text::{plain, string};
 
 /// The type of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,7 +13,7 @@ pub(super) enum Kind {
 
 /// The outcome that a word describes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Named {
+pub(super) enum Named {
     Ok,
     /// It had no effect.
     Fail,
@@ -157,7 +157,7 @@ pub(super) fn is_status(value: &str) -> bool {
 }
 
 /// Returns the outcome that a word or a short sentence describes; `None` if it is unknown.
-pub(crate) fn named(text: &str) -> Option<Named> {
+pub(super) fn named(text: &str) -> Option<Named> {
     let letters = letters(text);
     let is = |words: &[&str]| words.contains(&letters.as_str());
     let tokens = tokens(text);

@@ -2,11 +2,12 @@
 
 use serde_json::Value;
 
+use super::super::hints::{AdditionAnswers, Hints};
+use super::super::words::{Named, named};
 use super::reading::Reading;
+use crate::history::conventions::Totals;
 use crate::history::event::OpError;
 use crate::history::json::JsonKind;
-use crate::history::origin::AdditionAnswers;
-use crate::history::words::{Named, named};
 use crate::history::{History, Json, Operation, Outcome};
 
 /// Maximum number of answers that are each taken for a refusal.
@@ -170,7 +171,7 @@ fn decoded(value: &Json, has_fractions: bool) -> Option<Json> {
 /// The values of additions are the new totals, and not what was added.
 fn as_totals(history: &History) -> impl Iterator<Item = Reading> {
     let is_affected = history.header().scenario == "counter"
-        && history.origin().addition_answers == AdditionAnswers::MayReplace;
+        && Hints::of(history).addition_answers == AdditionAnswers::MayReplace;
     let reading = is_affected.then(|| {
         let mut other = history.clone();
         for operation in other.operations_mut().iter_mut().filter(|operation| operation.f == "add") {
@@ -188,4 +189,24 @@ fn as_totals(history: &History) -> impl Iterator<Item = Reading> {
         }
     });
     reading.into_iter()
+}
+
+/// Additions that all returned 1 tell the number of changed rows, as databases do, and not the new total.
+pub(super) fn as_row_counts(history: &History) -> Option<Reading> {
+    let mut totals =
+        history.operations().iter().filter_map(|addition| history.conventions.totals.after(addition));
+    let is_affected = Hints::of(history).addition_answers < AdditionAnswers::Previous
+        && totals.next() == Some(1)
+        && totals.all(|total| total == 1);
+    is_affected.then(|| {
+        let mut other = history.clone();
+        other.conventions.totals = Totals::Unknown;
+        Reading {
+            history: other,
+            assumes:
+                "additions, which all returned 1, return the number of changed rows and not the new total"
+                    .to_owned(),
+            remedy: "leave these answers out".to_owned(),
+        }
+    })
 }

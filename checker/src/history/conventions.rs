@@ -1,0 +1,54 @@
+//! What the operations of a history mean, where recorders differ. The checks ask this, and never which tool wrote the
+//! file.
+
+use super::codes::whole;
+use super::operation::Operation;
+
+/// What a recorder promises about its history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Conventions {
+    /// Whether the answer to a read of a register is the value itself, and not an object that also has its revisions.
+    pub(crate) bare_reads: bool,
+    /// Whether the load ends with reads that are meant to show every acknowledged write.
+    pub(crate) reads_back: bool,
+    /// Whether a history without faults proves that none was active.
+    pub(crate) records_faults: bool,
+    pub(crate) totals: Totals,
+}
+
+impl Conventions {
+    /// Those of `history.jsonl`.
+    pub(super) const RUN: Conventions =
+        Conventions { bare_reads: false, reads_back: true, records_faults: true, totals: Totals::Unknown };
+    /// Those of Jepsen's events.
+    pub(super) const EVENTS: Conventions =
+        Conventions { bare_reads: true, reads_back: false, records_faults: false, totals: Totals::Unknown };
+}
+
+/// Which total the additions of a history return.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Totals {
+    Unknown,
+    /// The total before the addition, as `fetch-and-add` does.
+    Previous,
+    /// The total after it, as Redis's `INCR` does.
+    New,
+}
+
+impl Totals {
+    /// Returns the total after an addition, if it returned one.
+    pub(crate) fn after(self, addition: &Operation) -> Option<i64> {
+        let (amount, answer) = answered(addition)?;
+        match self {
+            Totals::Unknown => None,
+            Totals::Previous => answer.checked_add(amount),
+            Totals::New => Some(answer),
+        }
+    }
+}
+
+/// Returns the amount and the answer of an addition that was answered with a number.
+pub(super) fn answered(operation: &Operation) -> Option<(i64, i64)> {
+    let answer = operation.answer().filter(|_| operation.f == "add")?;
+    Some((whole(&operation.value.read())?, whole(&answer.read())?))
+}
