@@ -27,7 +27,7 @@ pub fn seeds(rounds: u64) -> std::ops::Range<u64> {
     first..first + rounds
 }
 
-fn variable(name: &str) -> Option<u64> {
+pub fn variable(name: &str) -> Option<u64> {
     let value = std::env::var(name).ok()?;
     Some(value.parse().unwrap_or_else(|_| panic!("{name} is a number, not `{value}`")))
 }

@@ -1,0 +1,108 @@
+//! Changes one thing in a recorded history.
+
+use serde_json::Value;
+
+use super::draw::Draw;
+use super::execution::UNAVAILABLE;
+use super::operation::{Op, Outcome, integer, number};
+use super::reference::Reference;
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Change {
+    /// Any part of an answer.
+    Field,
+    Revision,
+    /// An operation gets the answer to another one of its function.
+    Answer,
+    /// An operation fails, with or without a reason.
+    Refusal,
+    /// An operation is recorded with another key.
+    Key,
+}
+
+impl Change {
+    /// Answers have many fields, so that change is the most frequent.
+    pub const ALL: [Change; 9] = [
+        Change::Field,
+        Change::Field,
+        Change::Field,
+        Change::Field,
+        Change::Revision,
+        Change::Answer,
+        Change::Refusal,
+        Change::Refusal,
+        Change::Key,
+    ];
+
+    /// Returns `None` if the history gave no occasion for the change.
+    pub fn apply(self, reference: &impl Reference, mut ops: Vec<Op>, draw: &mut Draw) -> Option<Vec<Op>> {
+        let fits = |op: &Op| match self {
+            Change::Field => op.is_ok() && !reference.acknowledged().contains(&op.request.f),
+            Change::Revision => matches!(op.outcome, Outcome::Ok(_, Some(_))),
+            Change::Answer | Change::Refusal | Change::Key => op.outcome != Outcome::Info,
+        };
+        let index = draw.any((0..ops.len()).filter(|index| fits(&ops[*index])))?;
+        let mut op = ops[index].clone();
+        match (self, &mut op.outcome) {
+            (Change::Field, Outcome::Ok(answer, _)) => change_part(answer, draw),
+            (Change::Revision, Outcome::Ok(_, Some(revision))) => *revision += draw.pick(&[-2, -1, 1, 2]),
+            (Change::Answer, outcome) => {
+                let others = ops.iter().filter(|other| other.is_ok() && other.request.f == op.request.f);
+                *outcome = draw.any(others)?.outcome.clone();
+            }
+            (Change::Refusal, outcome) => {
+                let refusals = reference.refusals(op.request.f);
+                *outcome = Outcome::Fail(draw.any(refusals.iter().chain(refusals).chain([&UNAVAILABLE]))?);
+            }
+            _ => op.key = draw.any(ops.iter().filter(|other| other.key != op.key))?.key.clone(),
+        }
+        (op != ops[index]).then(|| {
+            ops[index] = op;
+            ops
+        })
+    }
+}
+
+fn change_part(value: &mut Value, draw: &mut Draw) {
+    if draw.chance(4) {
+        *value = Value::Null;
+        return;
+    }
+    match value {
+        Value::Array(parts) => change_list(parts, draw),
+        Value::Object(fields) => {
+            let Some(name) = draw.any(fields.keys().cloned()) else { return };
+            match draw.chance(10) {
+                true => _ = fields.remove(&name),
+                false => change_part(&mut fields[&name], draw),
+            }
+        }
+        Value::Bool(flag) => *flag = !*flag,
+        _ => {
+            *value = match (integer(value), draw.below(20)) {
+                // The same in the lower 64 bits, and the same as a floating-point number if it is large.
+                (Some(old), 0) => number(old + (1 << 64)),
+                (Some(old), 1..12) => number(old + draw.pick(&[-2, -1, 1, 2])),
+                _ => draw.similar(),
+            }
+        }
+    }
+}
+
+fn change_list(parts: &mut Vec<Value>, draw: &mut Draw) {
+    if parts.is_empty() {
+        return parts.push(draw.similar());
+    }
+    let (one, other) = (draw.below(parts.len()), draw.below(parts.len()));
+    // The parts of a step or pair have different meanings, so their number and order rarely change.
+    let is_tuple = parts.iter().any(Value::is_array) && !parts.iter().all(Value::is_array)
+        || matches!(parts[0].as_str(), Some("r" | "w" | "append"));
+    match draw.below(if parts[one].is_array() { 20 } else { 5 }) {
+        _ if is_tuple && draw.chance(90) => change_part(parts.last_mut().expect("a part"), draw),
+        0 => _ = parts.remove(one),
+        1 => parts.insert(other, parts[one].clone()),
+        2 => parts.swap(one, other),
+        3 if !parts[one].is_array() => parts.insert(one, draw.similar()),
+        _ => change_part(&mut parts[one], draw),
+    }
+}

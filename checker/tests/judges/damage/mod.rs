@@ -1,0 +1,110 @@
+//! Damages histories of every spec, and compares the checker's verdict on their files with that of a brute-force judge.
+//!
+//! A [`reference`] serves concurrent clients ([`execution`]). Either it mistreats one effect, or one thing in the record is
+//! changed ([`changes`]). The history is written in all [`formats`], and the checker must agree with the judge or say
+//! `unknown`.
+//!
+//! `ASSAY_DAMAGED=N` sets the number of histories for each spec, `ASSAY_SPEC=NAME,NAME` selects specs, and `ASSAY_SEED=N`
+//! sets the first seed. With `ASSAY_SHOW_UNKNOWN=1`, the undecided files are printed.
+mod changes;
+mod draw;
+mod execution;
+mod formats;
+mod operation;
+mod orders;
+mod reference;
+mod specs;
+mod trial;
+
+use std::env;
+
+use trial::Trial;
+
+use crate::random_histories::variable;
+
+/// Number of histories for each spec in the ordinary tests.
+const HISTORIES: u64 = 40;
+const UNKNOWN_PERCENT_MAX: f64 = 5.0;
+/// Number of wrong verdicts that are printed for each spec.
+const SHOWN_MAX: u64 = 3;
+
+#[derive(Clone, Copy, Default)]
+struct Tally {
+    histories: u64,
+    /// Histories that break the guarantee.
+    illegal: u64,
+    files: u64,
+    unknown: u64,
+    /// Histories with a wrong verdict in any format.
+    wrong: u64,
+}
+
+impl Tally {
+    fn count(&mut self, trial: &Trial, is_wrong: bool) {
+        self.histories += 1;
+        self.illegal += u64::from(!trial.is_allowed);
+        self.files += trial.files.len() as u64;
+        self.unknown += trial.files.iter().filter(|file| file.verdict == "unknown").count() as u64;
+        self.wrong += u64::from(is_wrong);
+    }
+
+    fn unknown_percent(&self) -> f64 {
+        100.0 * self.unknown as f64 / self.files as f64
+    }
+
+    fn row(&self, name: &str) -> String {
+        let Tally { histories, illegal, files, wrong, .. } = self;
+        format!(
+            "{name:<22}{histories:>10}{illegal:>10}{files:>10}{:>8.1} %{wrong:>10}",
+            self.unknown_percent()
+        )
+    }
+}
+
+#[test]
+fn every_spec_has_a_damage_test() {
+    let mut untested = checker::workloads::ALL.map(|workload| workload.name).to_vec();
+    untested.retain(|name| specs::ALL.iter().all(|(spec, _)| spec != name));
+    untested.retain(|name| !specs::PENDING.contains(name));
+    assert_eq!(untested, [""; 0], "add a reference for each of these to damage/specs");
+}
+
+#[test]
+fn verdicts_on_damaged_histories_are_right() {
+    let histories = variable("ASSAY_DAMAGED").unwrap_or(HISTORIES);
+    let (selected, shows_unknown) = (env::var("ASSAY_SPEC").ok(), variable("ASSAY_SHOW_UNKNOWN").is_some());
+    let is_selected =
+        |spec: &str| selected.as_ref().is_none_or(|names| names.split(',').any(|name| name == spec));
+    let (mut all, mut rows, mut harmless) = (Tally::default(), Vec::new(), Vec::<&str>::new());
+    for (spec, trial) in specs::ALL.iter().filter(|(spec, _)| is_selected(spec)) {
+        let mut tally = Tally::default();
+        let seeds = variable("ASSAY_SEED").unwrap_or(0)..;
+        for (seed, trial) in
+            seeds.filter_map(|seed| Some((seed, trial(spec, seed)?))).take(histories as usize)
+        {
+            let (right, wrong) = if trial.is_allowed { ("valid", "anomaly") } else { ("anomaly", "valid") };
+            let with = |verdict: &str| trial.files.iter().find(|file| file.verdict == verdict);
+            let shown = with(wrong).filter(|_| tally.wrong < SHOWN_MAX);
+            if let Some(file) = shown.or(with("unknown").filter(|_| shows_unknown)) {
+                let (damage, format, verdict) = (&trial.damage, file.format, file.verdict);
+                println!("{spec}, seed {seed}, {damage}, {format:?}: {verdict} instead of {right}");
+                println!("{}{}", file.text, file.report);
+            }
+            tally.count(&trial, with(wrong).is_some());
+            all.count(&trial, with(wrong).is_some());
+        }
+        rows.push(tally.row(spec));
+        harmless.extend((tally.illegal == 0).then_some(*spec));
+    }
+    println!(
+        "{:<22}{:>10}{:>10}{:>10}{:>10}{:>10}",
+        "spec", "histories", "illegal", "files", "unknown", "wrong"
+    );
+    println!("{}\n{}", rows.join("\n"), all.row("all"));
+    assert_eq!(all.wrong, 0, "the checker contradicts the judge");
+    assert!(harmless.is_empty(), "no damage broke the guarantee of {harmless:?}");
+    assert!(
+        selected.is_some() || all.unknown_percent() <= UNKNOWN_PERCENT_MAX,
+        "too many files are undecided"
+    );
+}

@@ -1,0 +1,84 @@
+//! The operations of a generated history. They share no type with the checker.
+
+use serde_json::Value;
+
+/// Marks the digits of an integer beyond 64 bits, which a [`Value`] cannot hold. Files have the bare digits.
+const HUGE: char = '#';
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Request {
+    pub f: &'static str,
+    pub value: Value,
+}
+
+pub fn request(f: &'static str, value: impl Into<Value>) -> Request {
+    Request { f, value: value.into() }
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Outcome {
+    /// The answer, and the store's revision.
+    Ok(Value, Option<i64>),
+    /// The kind of error.
+    Fail(&'static str),
+    Info,
+}
+
+pub fn ok(answer: impl Into<Value>) -> Outcome {
+    Outcome::Ok(answer.into(), None)
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Op {
+    pub process: usize,
+    pub key: Option<String>,
+    pub request: Request,
+    pub outcome: Outcome,
+    /// Positions of the invocation and the completion. No two events of a history share one.
+    pub invoked: usize,
+    pub ended: usize,
+    /// Whether it belongs to the phase `final`.
+    pub is_final: bool,
+}
+
+impl Op {
+    pub fn answer(&self) -> Option<&Value> {
+        match &self.outcome {
+            Outcome::Ok(answer, _) => Some(answer),
+            Outcome::Fail(_) | Outcome::Info => None,
+        }
+    }
+
+    pub fn is_ok(&self) -> bool {
+        self.answer().is_some()
+    }
+
+    pub fn is_fail(&self) -> bool {
+        matches!(self.outcome, Outcome::Fail(_))
+    }
+
+    /// Returns whether the operation was certainly over when the other one began.
+    pub fn precedes(&self, other: &Op) -> bool {
+        self.outcome != Outcome::Info && self.ended < other.invoked
+    }
+
+    /// Returns whether the other operation may have seen an effect of this one.
+    pub fn may_affect(&self, other: &Op) -> bool {
+        !self.is_fail() && self.invoked < other.ended
+    }
+}
+
+/// Returns the operations of each object.
+pub fn by_key(ops: &[Op]) -> Vec<Vec<Op>> {
+    let keys: std::collections::BTreeSet<&Option<String>> = ops.iter().map(|op| &op.key).collect();
+    keys.into_iter().map(|key| ops.iter().filter(|op| op.key == *key).cloned().collect()).collect()
+}
+
+pub fn number(number: i128) -> Value {
+    i64::try_from(number).map_or_else(|_| format!("{HUGE}{number}").into(), Value::from)
+}
+
+/// The inverse of [`number`].
+pub fn integer(value: &Value) -> Option<i128> {
+    value.as_i64().map(i128::from).or_else(|| value.as_str()?.strip_prefix(HUGE)?.parse().ok())
+}

@@ -1,0 +1,71 @@
+//! What the test needs to know of a spec.
+
+use std::hash::Hash;
+
+use checker::Options;
+use serde_json::Value;
+
+use super::draw::Draw;
+use super::operation::{Op, Outcome, Request};
+
+/// A plain implementation of one object that serves one request at a time.
+pub trait Reference: Sized {
+    /// Each key has its own.
+    type State: Clone + Default + Eq + Hash;
+
+    /// Chooses the variant of the spec for one history.
+    fn new(spec: &'static str, draw: &mut Draw) -> Self;
+
+    fn request(&self, state: &Self::State, draw: &mut Draw) -> Request;
+
+    /// Returns each right outcome of a request, with the state after it.
+    fn outcomes(&self, state: &Self::State, request: &Request) -> Vec<(Outcome, Self::State)>;
+
+    /// The requests to each object after all others have ended.
+    fn final_requests(&self) -> Vec<Request> {
+        Vec::new()
+    }
+
+    /// The keys of the operations.
+    fn keys(&self, draw: &mut Draw) -> Vec<Option<String>> {
+        match draw.below(3) {
+            0 => vec![None],
+            _ => draw.keys.map(|key| Some(key.to_owned())).into(),
+        }
+    }
+
+    /// The errors that say something about the state. Any other `fail` says only that there was no effect.
+    fn refusals(&self, _f: &str) -> &'static [&'static str] {
+        &[]
+    }
+
+    /// The functions that answer nothing. Jepsen repeats their argument instead.
+    fn acknowledged(&self) -> &'static [&'static str] {
+        &[]
+    }
+
+    /// Returns whether a recorded outcome says the same as a right one.
+    fn agrees(&self, op: &Op, right: &Outcome) -> bool {
+        op.outcome == *right
+    }
+
+    /// Whether only Assay's own format can hold the history.
+    fn needs_own_format(&self) -> bool {
+        false
+    }
+
+    /// Events of Assay's own format that precede the operations, without `i` and `t`.
+    fn preamble(&self) -> Vec<Value> {
+        Vec::new()
+    }
+
+    fn options(&self, options: Options) -> Options {
+        options
+    }
+}
+
+/// A reference with the guarantee that the manual states for its spec.
+pub trait Guarantee: Reference {
+    /// Decides by brute force whether a history keeps the guarantee.
+    fn allows(&self, ops: &[Op]) -> bool;
+}

@@ -1,0 +1,112 @@
+//! Transfers between accounts.
+
+use checker::Options;
+use serde_json::{Value, json};
+
+use crate::damage::draw::Draw;
+use crate::damage::operation::{Op, Outcome, Request, by_key, integer, number, ok, request};
+use crate::damage::orders::sums;
+use crate::damage::reference::{Guarantee, Reference};
+
+const ACCOUNTS: usize = 3;
+
+type Amounts = [i128; ACCOUNTS];
+
+pub struct Bank {
+    level: Option<&'static str>,
+    initial: i128,
+    accounts: [Value; ACCOUNTS],
+}
+
+impl Bank {
+    fn name(&self, account: usize) -> String {
+        self.accounts[account].as_str().map_or_else(|| self.accounts[account].to_string(), str::to_owned)
+    }
+
+    fn change(&self, transfer: &Request) -> Amounts {
+        let amount = integer(&transfer.value["amount"]).expect("an amount");
+        let is = |side: &str, account: usize| i128::from(transfer.value[side] == self.accounts[account]);
+        std::array::from_fn(|account| amount * (is("to", account) - is("from", account)))
+    }
+
+    /// Returns the balances of a read. An account without a balance holds nothing.
+    fn balances(&self, read: &Op) -> Option<Amounts> {
+        let found = read.answer()?.as_object()?;
+        let balance =
+            |account| found.get(&self.name(account)).filter(|it| !it.is_null()).map_or(Some(0), integer);
+        (0..ACCOUNTS).map(balance).collect::<Option<Vec<i128>>>()?.try_into().ok()
+    }
+
+    /// Returns the initial balances that would explain a read.
+    fn starts(&self, ops: &[Op], read: &Op) -> Vec<Amounts> {
+        let Some(found) = self.balances(read).filter(|found| found.iter().all(|balance| *balance >= 0))
+        else {
+            return Vec::new();
+        };
+        let subtract = |from: &Amounts, change: &Amounts| std::array::from_fn(|at| from[at] - change[at]);
+        let transfers = ops.iter().filter(|op| op.request.f == "transfer" && op.may_affect(read));
+        let (finished, open): (Vec<&Op>, Vec<&Op>) =
+            transfers.partition(|transfer| self.level != Some("serializable") && transfer.precedes(read));
+        let rest =
+            finished.iter().fold(found, |rest, transfer| subtract(&rest, &self.change(&transfer.request)));
+        sums(rest, open.iter().map(|transfer| self.change(&transfer.request)), subtract)
+    }
+}
+
+impl Reference for Bank {
+    /// The change of each balance.
+    type State = Amounts;
+
+    fn new(_: &str, draw: &mut Draw) -> Bank {
+        let strict = Some("strict-serializable");
+        let level = draw.pick(&[None, Some("serializable"), strict, strict, strict]);
+        let accounts = draw.pick(&[[json!(0), json!(1), json!(2)], [json!("a"), json!("ab"), json!("b")]]);
+        Bank { level, initial: draw.pick(&[6, 10, 1 << 53]), accounts }
+    }
+
+    fn request(&self, _: &Amounts, draw: &mut Draw) -> Request {
+        let from = draw.below(ACCOUNTS);
+        let (from, to) =
+            (&self.accounts[from], &self.accounts[(from + 1 + draw.below(ACCOUNTS - 1)) % ACCOUNTS]);
+        match draw.chance(55) {
+            true => request("transfer", json!({"from": from, "to": to, "amount": 1 + draw.below(5)})),
+            false => request("read", ()),
+        }
+    }
+
+    fn outcomes(&self, changes: &Amounts, request: &Request) -> Vec<(Outcome, Amounts)> {
+        if request.f == "read" {
+            let balance = |account| (self.name(account), number(self.initial + changes[account]));
+            return vec![(ok((0..ACCOUNTS).map(balance).collect::<Value>()), *changes)];
+        }
+        let change = self.change(request);
+        let next: Amounts = std::array::from_fn(|account| changes[account] + change[account]);
+        vec![match next.iter().all(|change| self.initial + change >= 0) {
+            true => (ok(()), next),
+            false => (Outcome::Fail("precondition_failed"), *changes),
+        }]
+    }
+
+    fn final_requests(&self) -> Vec<Request> {
+        vec![request("read", ())]
+    }
+
+    fn acknowledged(&self) -> &'static [&'static str] {
+        &["transfer"]
+    }
+
+    fn options(&self, options: Options) -> Options {
+        Options { model: self.level, ..options }
+    }
+}
+
+impl Guarantee for Bank {
+    fn allows(&self, ops: &[Op]) -> bool {
+        by_key(ops).iter().all(|ops| {
+            let reads = ops.iter().filter(|op| op.request.f == "read" && op.is_ok());
+            let starts: Vec<Vec<Amounts>> = reads.map(|read| self.starts(ops, read)).collect();
+            let Some(first) = starts.first() else { return true };
+            first.iter().any(|start| starts.iter().all(|others| others.contains(start)))
+        })
+    }
+}

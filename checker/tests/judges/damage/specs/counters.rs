@@ -1,0 +1,66 @@
+//! Counters whose reads are sums of additions, and linearizable ones.
+
+use crate::damage::draw::Draw;
+use crate::damage::operation::{Op, Outcome, Request, by_key, integer, number, ok, request};
+use crate::damage::orders::{linearizable, sums};
+use crate::damage::reference::{Guarantee, Reference};
+
+pub struct Counter {
+    is_linearizable: bool,
+    /// Whether an addition answers the new total.
+    tells_totals: bool,
+    amounts: &'static [i64],
+}
+
+impl Reference for Counter {
+    type State = i128;
+
+    fn new(spec: &str, draw: &mut Draw) -> Counter {
+        let is_linearizable = spec == "linearizable-counter";
+        let amounts = draw.pick(&[&[1, 2, 5][..], &[-3, -1, 2, 4], &[0, 1, 3], &[1 << 53, 1, 1 << 40]]);
+        Counter { is_linearizable, tells_totals: is_linearizable && draw.chance(50), amounts }
+    }
+
+    fn request(&self, _: &i128, draw: &mut Draw) -> Request {
+        if draw.chance(60) { request("add", draw.pick(self.amounts)) } else { request("read", ()) }
+    }
+
+    fn outcomes(&self, total: &i128, request: &Request) -> Vec<(Outcome, i128)> {
+        let total = total + integer(&request.value).unwrap_or(0);
+        vec![(if request.f == "read" || self.tells_totals { ok(number(total)) } else { ok(()) }, total)]
+    }
+
+    fn final_requests(&self) -> Vec<Request> {
+        vec![request("read", ())]
+    }
+
+    fn acknowledged(&self) -> &'static [&'static str] {
+        if self.tells_totals { &[] } else { &["add"] }
+    }
+
+    fn agrees(&self, op: &Op, right: &Outcome) -> bool {
+        op.outcome == *right || op.request.f == "add" && op.outcome == ok(())
+    }
+}
+
+impl Guarantee for Counter {
+    fn allows(&self, ops: &[Op]) -> bool {
+        if self.is_linearizable {
+            return linearizable(self, ops);
+        }
+        let is_explained = |ops: &Vec<Op>| {
+            ops.iter().filter(|op| op.request.f == "read" && op.is_ok()).all(|read| is_sum(ops, read, true))
+        };
+        by_key(ops).iter().all(is_explained)
+    }
+}
+
+/// Returns whether a read is the sum of some additions; if it `is_current`, among them all that had finished.
+pub fn is_sum(ops: &[Op], read: &Op, is_current: bool) -> bool {
+    let adds = ops.iter().filter(|op| op.request.f == "add" && op.may_affect(read));
+    let (finished, open): (Vec<&Op>, Vec<&Op>) = adds.partition(|add| is_current && add.precedes(read));
+    let amount = |add: &Op| integer(&add.request.value).expect("an amount");
+    let finished: i128 = finished.into_iter().map(amount).sum();
+    let sums = sums(0, open.into_iter().map(amount), |sum, amount| sum + amount);
+    read.answer().and_then(integer).is_some_and(|found| sums.contains(&(found - finished)))
+}

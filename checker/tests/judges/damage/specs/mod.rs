@@ -1,0 +1,58 @@
+//! The reference and the guarantee of each spec.
+mod bank;
+mod counters;
+mod ids;
+mod locks;
+mod logs;
+mod queues;
+mod registers;
+mod sets;
+
+use super::trial::{Trial, trial};
+
+/// Makes and judges the damaged history of a spec and a seed.
+type Test = fn(&'static str, u64) -> Option<Trial>;
+
+pub const ALL: &[(&str, Test)] = &[
+    ("register", trial::<registers::Register>),
+    ("multi-register", trial::<registers::MultiRegister>),
+    ("long-fork", trial::<registers::LongFork>),
+    ("set", trial::<sets::Set>),
+    ("comments", trial::<sets::Set>),
+    ("members", trial::<sets::Set>),
+    ("counter", trial::<counters::Counter>),
+    ("linearizable-counter", trial::<counters::Counter>),
+    ("queue", trial::<queues::Queue>),
+    ("total-queue", trial::<queues::Queue>),
+    ("fifo-queue", trial::<queues::Queue>),
+    ("unordered-queue", trial::<queues::Queue>),
+    ("stack", trial::<queues::Queue>),
+    ("mutex", trial::<locks::Mutex>),
+    ("try-lock", trial::<locks::TryLock>),
+    ("log", trial::<logs::Log>),
+    ("strings", trial::<logs::Strings>),
+    ("bank", trial::<bank::Bank>),
+    ("unique-ids", trial::<ids::UniqueIds>),
+    ("g2", trial::<ids::ExclusiveRows>),
+];
+
+/// Specs that have no reference yet.
+pub const PENDING: &[&str] = &[
+    "append",
+    "list-append",
+    "rw-register",
+    "txn",
+    "kv",
+    "watch",
+    "lease",
+    "lock",
+    "lock-unfenced",
+    "election",
+    "api",
+    "kafka",
+    "g-set",
+    "broadcast",
+    "g-counter",
+    "pn-counter",
+    "echo",
+];

@@ -1,0 +1,215 @@
+//! Registers: single ones, several at once, and those that are written once.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+
+use crate::damage::draw::Draw;
+use crate::damage::operation::{Op, Outcome, Request, ok, request};
+use crate::damage::orders::linearizable;
+use crate::damage::reference::{Guarantee, Reference};
+
+const MISMATCH: &str = "precondition_failed";
+const ABSENT: &str = "key_does_not_exist";
+
+pub struct Register {
+    functions: Vec<&'static str>,
+    has_unique_values: bool,
+    /// Whether a `cas` that does not swap fails, instead of answering `false`.
+    refuses: bool,
+    /// Whether a `delete` tells if there was a value.
+    tells_deletions: bool,
+}
+
+impl Reference for Register {
+    /// Null if the register is absent.
+    type State = Value;
+
+    fn new(_: &str, draw: &mut Draw) -> Register {
+        let mut functions = vec!["read", "read", "write"];
+        functions.extend(["cas", "cas", "delete", "getset"].into_iter().filter(|_| draw.chance(50)));
+        let [has_unique_values, refuses, tells_deletions] = [(); 3].map(|()| draw.chance(60));
+        Register { functions, has_unique_values, refuses, tells_deletions }
+    }
+
+    fn keys(&self, draw: &mut Draw) -> Vec<Option<String>> {
+        let count = 1 + draw.below(2);
+        draw.keys[..count].iter().map(|key| Some((*key).to_owned())).collect()
+    }
+
+    fn request(&self, held: &Value, draw: &mut Draw) -> Request {
+        let new = if self.has_unique_values { draw.fresh() } else { draw.value() };
+        match draw.pick(&self.functions) {
+            "cas" => {
+                request("cas", json!([if draw.chance(60) { held.clone() } else { draw.similar() }, new]))
+            }
+            f @ ("read" | "delete") => request(f, ()),
+            f => request(f, new),
+        }
+    }
+
+    fn outcomes(&self, held: &Value, request: &Request) -> Vec<(Outcome, Value)> {
+        let (value, same) = (request.value.clone(), held.clone());
+        let mut outcomes = vec![match request.f {
+            "read" => (ok(held.clone()), same),
+            "getset" => (ok(held.clone()), value),
+            "delete" if self.tells_deletions => (ok(!held.is_null()), Value::Null),
+            "cas" if value[0] == *held => (ok(true), value[1].clone()),
+            "cas" if self.refuses => (Outcome::Fail(MISMATCH), same),
+            "cas" => (ok(false), same),
+            _ => (ok(()), value),
+        }];
+        if held.is_null() && self.refusals(request.f).contains(&ABSENT) {
+            outcomes.push((Outcome::Fail(ABSENT), Value::Null));
+        }
+        outcomes
+    }
+
+    fn final_requests(&self) -> Vec<Request> {
+        vec![request("read", ())]
+    }
+
+    fn refusals(&self, f: &str) -> &'static [&'static str] {
+        match f {
+            "cas" if self.refuses => &[MISMATCH, ABSENT],
+            "read" if self.refuses => &[ABSENT],
+            _ => &[],
+        }
+    }
+
+    fn acknowledged(&self) -> &'static [&'static str] {
+        if self.tells_deletions { &["write"] } else { &["write", "delete"] }
+    }
+
+    fn agrees(&self, op: &Op, right: &Outcome) -> bool {
+        match (op.request.f, op.answer()) {
+            ("cas", Some(Value::Null)) => *right == ok(true),
+            ("cas", Some(Value::Bool(false))) => *right == ok(false) || *right == Outcome::Fail(MISMATCH),
+            ("delete", Some(Value::Null)) => true,
+            _ => op.outcome == *right,
+        }
+    }
+}
+
+impl Guarantee for Register {
+    fn allows(&self, ops: &[Op]) -> bool {
+        linearizable(self, ops)
+    }
+}
+
+type Registers = BTreeMap<String, Value>;
+
+/// Executes steps that read and write.
+fn transact(registers: &Registers, steps: &Value) -> Vec<(Outcome, Registers)> {
+    let (mut registers, mut steps) = (registers.clone(), steps.clone());
+    for step in steps.as_array_mut().expect("a list of steps") {
+        let key = step[1].as_str().expect("a key").to_owned();
+        match step[0] == "w" {
+            true => _ = registers.insert(key, step[2].clone()),
+            false => step[2] = registers.get(&key).cloned().unwrap_or_default(),
+        }
+    }
+    vec![(ok(steps), registers)]
+}
+
+pub struct MultiRegister;
+
+impl Reference for MultiRegister {
+    type State = Registers;
+
+    fn new(_: &str, _: &mut Draw) -> MultiRegister {
+        MultiRegister
+    }
+
+    fn keys(&self, _: &mut Draw) -> Vec<Option<String>> {
+        vec![None]
+    }
+
+    fn request(&self, _: &Registers, draw: &mut Draw) -> Request {
+        let (keys, count) = (draw.keys, 1 + draw.below(3));
+        let step = |_| match draw.chance(50) {
+            true => json!(["w", draw.pick(&keys), draw.value()]),
+            false => json!(["r", draw.pick(&keys), null]),
+        };
+        request("txn", (0..count).map(step).collect::<Value>())
+    }
+
+    fn outcomes(&self, registers: &Registers, request: &Request) -> Vec<(Outcome, Registers)> {
+        transact(registers, &request.value)
+    }
+}
+
+impl Guarantee for MultiRegister {
+    fn allows(&self, ops: &[Op]) -> bool {
+        linearizable(self, ops)
+    }
+}
+
+/// Registers that are written once. Readers may lag, but all see the writes in one order.
+pub struct LongFork {
+    unwritten: std::cell::RefCell<Vec<&'static str>>,
+    keys: Vec<&'static str>,
+}
+
+impl Reference for LongFork {
+    type State = Registers;
+
+    fn new(_: &str, draw: &mut Draw) -> LongFork {
+        let keys = vec![draw.keys[0], draw.keys[1], "z"];
+        LongFork { unwritten: keys.clone().into(), keys }
+    }
+
+    fn keys(&self, _: &mut Draw) -> Vec<Option<String>> {
+        vec![None]
+    }
+
+    fn request(&self, _: &Registers, draw: &mut Draw) -> Request {
+        if draw.chance(35)
+            && let Some(key) = self.unwritten.borrow_mut().pop()
+        {
+            return request("write", json!([["w", key, 1]]));
+        }
+        let left_out = draw.below(self.keys.len() + 2);
+        let keys = self.keys.iter().enumerate().filter(|(place, _)| *place != left_out);
+        request("read", keys.map(|(_, key)| json!(["r", key, null])).collect::<Value>())
+    }
+
+    fn outcomes(&self, registers: &Registers, request: &Request) -> Vec<(Outcome, Registers)> {
+        transact(registers, &request.value)
+    }
+}
+
+impl Guarantee for LongFork {
+    fn allows(&self, ops: &[Op]) -> bool {
+        let (writes, reads): (Vec<&Op>, Vec<&Op>) = ops.iter().partition(|op| op.request.f == "write");
+        let is_repeated = |write: &&Op| write.answer().is_none_or(|answer| *answer == write.request.value);
+        let reads: Vec<&Op> = reads.into_iter().filter(|read| read.is_ok()).collect();
+        writes.iter().all(is_repeated) && self.explains(&Registers::new(), &[], &writes, &reads)
+    }
+}
+
+impl LongFork {
+    /// Returns whether each read finds `registers`, which are the result of `done`, or a state after further writes.
+    fn explains(&self, registers: &Registers, done: &[&Op], writes: &[&Op], reads: &[&Op]) -> bool {
+        let finds = |read: &&Op| {
+            let keys: BTreeSet<&str> = read
+                .request
+                .value
+                .as_array()
+                .into_iter()
+                .flatten()
+                .filter_map(|step| step[1].as_str())
+                .collect();
+            let mut shown =
+                done.iter().filter(|write| keys.iter().any(|key| write.request.value[0][1] == *key));
+            shown.all(|write| write.may_affect(read))
+                && self.outcomes(registers, &read.request)[0].0 == read.outcome
+        };
+        let others: Vec<&Op> = reads.iter().copied().filter(|read| !finds(read)).collect();
+        others.is_empty()
+            || writes.iter().filter(|write| !done.contains(write)).any(|write| {
+                let (_, next) = self.outcomes(registers, &write.request).remove(0);
+                self.explains(&next, &[done, &[write]].concat(), writes, &others)
+            })
+    }
+}

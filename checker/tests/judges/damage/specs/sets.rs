@@ -1,0 +1,87 @@
+//! Sets that only grow, and sets whose elements are also removed.
+
+use serde_json::Value;
+
+use crate::damage::draw::Draw;
+use crate::damage::operation::{Op, Outcome, Request, ok, request};
+use crate::damage::orders::linearizable;
+use crate::damage::reference::{Guarantee, Reference};
+
+pub struct Set {
+    functions: Vec<&'static str>,
+    has_unique_elements: bool,
+    /// Whether `add` and `remove` tell if they changed the set.
+    tells_changes: bool,
+}
+
+/// Returns the elements in one order, with their duplicates. Null is a set that does not exist yet.
+pub fn sorted(elements: &Value) -> Option<Vec<Value>> {
+    let mut elements = if elements.is_null() { Vec::new() } else { elements.as_array()?.clone() };
+    elements.sort_by_key(Value::to_string);
+    Some(elements)
+}
+
+impl Reference for Set {
+    type State = Vec<Value>;
+
+    fn new(spec: &str, draw: &mut Draw) -> Set {
+        let functions = match spec {
+            "members" if draw.chance(50) => vec!["add", "add", "remove", "contains", "read"],
+            "members" => vec!["add", "add", "remove", "contains", "contains"],
+            "comments" => vec!["write", "read"],
+            _ => vec!["add", "read"],
+        };
+        let removes = spec == "members";
+        Set {
+            functions,
+            has_unique_elements: !removes && draw.chance(60),
+            tells_changes: removes && draw.chance(60),
+        }
+    }
+
+    fn request(&self, _: &Vec<Value>, draw: &mut Draw) -> Request {
+        match draw.pick(&self.functions) {
+            "read" => request("read", ()),
+            f => request(f, if self.has_unique_elements { draw.fresh() } else { draw.value() }),
+        }
+    }
+
+    fn outcomes(&self, elements: &Vec<Value>, request: &Request) -> Vec<(Outcome, Vec<Value>)> {
+        let was_there = elements.contains(&request.value);
+        let told = |changed: bool| if self.tells_changes { ok(changed) } else { ok(()) };
+        let mut others: Vec<Value> =
+            elements.iter().filter(|other| **other != request.value).cloned().collect();
+        vec![match request.f {
+            "read" => (ok(elements.clone()), elements.clone()),
+            "contains" => (ok(was_there), elements.clone()),
+            "remove" => (told(was_there), others),
+            _ => {
+                others.push(request.value.clone());
+                others.sort_by_key(Value::to_string);
+                (told(!was_there), others)
+            }
+        }]
+    }
+
+    fn final_requests(&self) -> Vec<Request> {
+        self.functions.iter().filter(|f| **f == "read").map(|f| request(f, ())).collect()
+    }
+
+    fn acknowledged(&self) -> &'static [&'static str] {
+        if self.tells_changes { &[] } else { &["add", "write", "remove"] }
+    }
+
+    fn agrees(&self, op: &Op, right: &Outcome) -> bool {
+        match (op.request.f, op.answer()) {
+            ("read", Some(found)) => sorted(found).is_some_and(|found| ok(found) == *right),
+            ("add" | "remove", Some(Value::Null)) => true,
+            _ => op.outcome == *right,
+        }
+    }
+}
+
+impl Guarantee for Set {
+    fn allows(&self, ops: &[Op]) -> bool {
+        linearizable(self, ops)
+    }
+}

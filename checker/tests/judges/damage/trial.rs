@@ -1,0 +1,62 @@
+//! One damaged history, from its seed to the checker's verdict on each of its files.
+
+use std::path::Path;
+
+use checker::history::import::file::read_plain;
+use checker::{Options, check, render};
+
+use super::changes::Change;
+use super::draw::Draw;
+use super::execution::{Mistake, execute};
+use super::formats::Format;
+use super::reference::Guarantee;
+
+pub struct Trial {
+    pub damage: String,
+    /// The verdict of the brute-force judge.
+    pub is_allowed: bool,
+    pub files: Vec<Judged>,
+}
+
+pub struct Judged {
+    pub format: Format,
+    pub text: String,
+    /// A file that the import refuses counts as `unknown`.
+    pub verdict: &'static str,
+    pub report: String,
+}
+
+/// Returns `None` if the history of this seed gave no occasion for its damage.
+pub fn trial<R: Guarantee>(spec: &'static str, seed: u64) -> Option<Trial> {
+    let mut draw = Draw::new(seed);
+    let reference = R::new(spec, &mut draw);
+    let (damage, ops) = if draw.chance(45) {
+        let mistake = draw.pick(&Mistake::ALL);
+        (format!("{mistake:?}"), execute(&reference, &mut draw, Some(mistake))?)
+    } else {
+        let (change, sound) = (draw.pick(&Change::ALL), execute(&reference, &mut draw, None)?);
+        assert!(reference.allows(&sound), "{spec}, seed {seed}: the judge rejects its reference: {sound:#?}");
+        (format!("{change:?}"), change.apply(&reference, sound, &mut draw)?)
+    };
+    // The usual minimum of successful operations would leave such short histories undecided.
+    let options = reference.options(Options { ok_min: 0, threads: 1, ..Options::default() });
+    let names_spec = draw.chance(50);
+    let judged = |format: Format| {
+        let text = format.write(spec, &reference, &ops);
+        let (verdict, report) = judge(&text, spec, names_spec, &options);
+        Judged { format, text, verdict, report }
+    };
+    let files = Format::all_for(&reference, &ops).into_iter().map(judged).collect();
+    Some(Trial { damage, is_allowed: reference.allows(&ops), files })
+}
+
+/// Reads and checks a file as `assay check` does. It gets `--spec` if asked, or if it would assume another spec.
+fn judge(text: &str, spec: &str, names_spec: bool, options: &Options) -> (&'static str, String) {
+    let history = match read_plain(text.as_bytes(), Path::new("damaged")) {
+        Ok((_, history)) if names_spec || history.header().scenario != spec => history.with_scenario(spec),
+        Ok((_, history)) => history,
+        Err(error) => return ("unknown", error.to_string()),
+    };
+    let report = check(&history, options);
+    (report.verdict.name(), render::report(&report))
+}
