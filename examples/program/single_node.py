@@ -1,160 +1,142 @@
 #!/usr/bin/env python3
 """Answers the requests of every workload from its own memory. Correct as long as it is the only node."""
 
-from maelstrom import Node
+from collections import defaultdict
+from collections.abc import Callable
+from typing import Any
 
-node = Node()
-elements, registers, logs, committed = [], {}, {}, {}
-total, last_id = 0, 0
-
-
-@node.on("echo")
-def echo(request):
-    node.reply(request, {"type": "echo_ok", "echo": request["body"]["echo"]})
+from maelstrom import Json, Node
 
 
-@node.on("generate")
-def generate(request):
-    global last_id
-    last_id += 1
-    node.reply(request, {"type": "generate_ok", "id": last_id})
+class Refusal(Exception):
+    """Has the code and the text of an error as its arguments."""
 
 
-@node.on("topology")
-def topology(request):
-    node.reply(request, {"type": "topology_ok"})
+class Store:
+    """Has a method for each type of request, which returns the fields of the answer."""
 
+    def __init__(self) -> None:
+        self.last_id = 0
+        # The set or the counter. Their reads look the same, so only the first addition tells which one it is.
+        self.value: Any = None
+        self.read_field = "value"
+        # Values, lists, balances or holders.
+        self.registers: dict[int, Any] = {}
+        # Pairs of offset and message.
+        self.logs: dict[str, list[list[Any]]] = defaultdict(list)
+        self.committed: dict[str, int] = {}
+        self.queues: dict[int, list[Any]] = defaultdict(list)
 
-@node.on("broadcast")
-def broadcast(request):
-    elements.append(request["body"]["message"])
-    node.reply(request, {"type": "broadcast_ok"})
+    def answer(self, request: Json) -> Json:
+        return getattr(self, request["type"])(request) or {}
 
+    def echo(self, request: Json) -> Json:
+        return {"echo": request["echo"]}
 
-@node.on("add")
-def add(request):
-    """Adds an element to the set, or a number to the counter."""
-    global total
-    if "element" in request["body"]:
-        elements.append(request["body"]["element"])
-    else:
-        total += request["body"]["delta"]
-    node.reply(request, {"type": "add_ok"})
+    def generate(self, request: Json) -> Json:
+        self.last_id += 1
+        return {"id": self.last_id}
 
+    def topology(self, request: Json) -> None:
+        self.value, self.read_field = self.value or [], "messages"
 
-@node.on("read")
-def read(request):
-    """Reads a register, or the set and the counter, whose answers have the same type."""
-    key = request["body"].get("key")
-    if key is None:
-        node.reply(request, {"type": "read_ok", "messages": elements, "value": elements or total})
-    elif key in registers:
-        node.reply(request, {"type": "read_ok", "value": registers[key]})
-    else:
-        node.error(request, 20, "the key does not exist")
+    def broadcast(self, request: Json) -> None:
+        self.value = self.value + [request["message"]]
 
-
-@node.on("write")
-def write(request):
-    registers[request["body"]["key"]] = request["body"]["value"]
-    node.reply(request, {"type": "write_ok"})
-
-
-@node.on("cas")
-def cas(request):
-    body = request["body"]
-    if registers.get(body["key"]) != body["from"]:
-        node.error(request, 22, "the value is another one")
-    else:
-        registers[body["key"]] = body["to"]
-        node.reply(request, {"type": "cas_ok"})
-
-
-@node.on("txn")
-def txn(request):
-    answer = []
-    for step, key, value in request["body"]["txn"]:
-        if step == "r":
-            value = registers.get(key)
-        elif step == "append":
-            registers[key] = registers.get(key, []) + [value]
+    def add(self, request: Json) -> None:
+        if "element" in request:
+            self.value = (self.value or []) + [request["element"]]
         else:
-            registers[key] = value
-        answer.append([step, key, value])
-    node.reply(request, {"type": "txn_ok", "txn": answer})
+            self.value = (self.value or 0) + request["delta"]
+
+    def read(self, request: Json) -> Json:
+        if "key" not in request:
+            if self.value is None:
+                raise Refusal(11, "nothing has been added yet")
+            return {self.read_field: self.value}
+        if request["key"] not in self.registers:
+            raise Refusal(20, "the key does not exist")
+        return {"value": self.registers[request["key"]]}
+
+    def write(self, request: Json) -> None:
+        self.registers[request["key"]] = request["value"]
+
+    def cas(self, request: Json) -> None:
+        if self.read(request)["value"] != request["from"]:
+            raise Refusal(22, "the value is another one")
+        self.registers[request["key"]] = request["to"]
+
+    def txn(self, request: Json) -> Json:
+        steps = []
+        for step, key, value in request["txn"]:
+            if step == "r":
+                value = self.registers.get(key)
+            elif step == "append":
+                self.registers[key] = self.registers.get(key, []) + [value]
+            else:
+                self.registers[key] = value
+            steps.append([step, key, value])
+        return {"txn": steps}
+
+    def send(self, request: Json) -> Json:
+        log = self.logs[request["key"]]
+        log.append([log[-1][0] + 1 if log else 0, request["msg"]])
+        return {"offset": log[-1][0]}
+
+    def poll(self, request: Json) -> Json:
+        """Returns at most ten messages of each log."""
+        starts = request["offsets"].items()
+        return {"msgs": {key: [pair for pair in self.logs[key] if pair[0] >= start][:10] for key, start in starts}}
+
+    def commit_offsets(self, request: Json) -> None:
+        for key, offset in request["offsets"].items():
+            self.committed[key] = max(offset, self.committed.get(key, offset))
+
+    def list_committed_offsets(self, request: Json) -> Json:
+        return {"offsets": {key: self.committed[key] for key in request["keys"] if key in self.committed}}
+
+    def enqueue(self, request: Json) -> None:
+        self.queues[request["key"]].append(request["element"])
+
+    def dequeue(self, request: Json) -> Json:
+        queue = self.queues[request["key"]]
+        return {"element": queue.pop(0) if queue else None}
+
+    def transfer(self, request: Json) -> None:
+        source, target = (self.registers.get(request[side], request["initial"]) for side in ("from", "to"))
+        if source < request["amount"]:
+            raise Refusal(22, "the balance is too low")
+        self.registers[request["from"]] = source - request["amount"]
+        self.registers[request["to"]] = target + request["amount"]
+
+    def balances(self, request: Json) -> Json:
+        return {"balances": [self.registers.get(account, request["initial"]) for account in request["accounts"]]}
+
+    def acquire(self, request: Json) -> None:
+        if request["key"] in self.registers:
+            raise Refusal(22, "the lock is held")
+        self.registers[request["key"]] = request["holder"]
+
+    def release(self, request: Json) -> None:
+        if self.registers.get(request["key"]) != request["holder"]:
+            raise Refusal(22, "the lock has another holder")
+        del self.registers[request["key"]]
 
 
-@node.on("send")
-def send(request):
-    log = logs.setdefault(request["body"]["key"], [])
-    log.append(request["body"]["msg"])
-    node.reply(request, {"type": "send_ok", "offset": len(log) - 1})
+def serve(answer: Callable[[Json], Json]) -> None:
+    """Runs a node that passes the body of each request to `answer`."""
+    node = Node()
+
+    def handle(request: Json) -> None:
+        try:
+            node.reply(request, {"type": request["body"]["type"] + "_ok", **answer(request["body"])})
+        except Refusal as refusal:
+            node.error(request, *refusal.args)
+
+    for kind in vars(Store):
+        node.on(kind)(handle)
+    node.run()
 
 
-@node.on("poll")
-def poll(request):
-    """Returns at most ten messages of each log."""
-    answer = {}
-    for key, offset in request["body"]["offsets"].items():
-        messages = logs.get(key, [])[offset:offset + 10]
-        answer[key] = [[offset + n, message] for n, message in enumerate(messages)]
-    node.reply(request, {"type": "poll_ok", "msgs": answer})
-
-
-@node.on("commit_offsets")
-def commit_offsets(request):
-    committed.update(request["body"]["offsets"])
-    node.reply(request, {"type": "commit_offsets_ok"})
-
-
-@node.on("list_committed_offsets")
-def list_committed_offsets(request):
-    offsets = {key: committed[key] for key in request["body"]["keys"] if key in committed}
-    node.reply(request, {"type": "list_committed_offsets_ok", "offsets": offsets})
-
-
-@node.on("enqueue")
-def enqueue(request):
-    logs.setdefault(request["body"]["key"], []).append(request["body"]["element"])
-    node.reply(request, {"type": "enqueue_ok"})
-
-
-@node.on("dequeue")
-def dequeue(request):
-    queue = logs.get(request["body"]["key"])
-    node.reply(request, {"type": "dequeue_ok", "element": queue.pop(0) if queue else None})
-
-
-@node.on("transfer")
-def transfer(request):
-    body = request["body"]
-    source, target = (registers.get(body[side], body["initial"]) for side in ("from", "to"))
-    if source < body["amount"]:
-        return node.error(request, 22, "the balance is too low")
-    registers[body["from"]], registers[body["to"]] = source - body["amount"], target + body["amount"]
-    node.reply(request, {"type": "transfer_ok"})
-
-
-@node.on("balances")
-def balances(request):
-    found = [registers.get(account, request["body"]["initial"]) for account in request["body"]["accounts"]]
-    node.reply(request, {"type": "balances_ok", "balances": found})
-
-
-@node.on("acquire")
-def acquire(request):
-    if request["body"]["key"] in registers:
-        return node.error(request, 22, "the lock is held")
-    registers[request["body"]["key"]] = request["body"]["holder"]
-    node.reply(request, {"type": "acquire_ok"})
-
-
-@node.on("release")
-def release(request):
-    if registers.get(request["body"]["key"]) != request["body"]["holder"]:
-        return node.error(request, 22, "the lock has another holder")
-    del registers[request["body"]["key"]]
-    node.reply(request, {"type": "release_ok"})
-
-
-node.run()
+if __name__ == "__main__":
+    serve(Store().answer)

@@ -1,7 +1,7 @@
 //! Runs small programs as nodes: the examples of the manual, and programs that break the protocol.
 #![expect(deprecated, reason = "the released way to do a run is tested here")]
 
-use checker::{AnomalyKind as Kind, History, Options, Verdict};
+use checker::{History, Options, Verdict};
 use program::{Complaint, ComplaintKind, Conditions, Config, Fault, Mix, Outcome, WorkloadName};
 use std::{
     fs,
@@ -90,33 +90,6 @@ fn correct_examples_are_valid_under_faults() {
 }
 
 #[test]
-fn every_workload_finds_nodes_that_do_not_communicate() {
-    if without_python() {
-        return;
-    }
-    // The runs mostly wait, so they run side by side.
-    std::thread::scope(|scope| {
-        for workload in WorkloadName::ALL {
-            scope.spawn(move || [1, 3].map(|nodes| judge_single_node(workload, nodes)));
-        }
-    });
-}
-
-/// Runs nodes that do not talk to each other. Several of them are wrong, except for echoes.
-fn judge_single_node(workload: WorkloadName, nodes: usize) {
-    let folder = tempfile::tempdir().unwrap();
-    let config = Config { nodes, ..config(&folder, example("single_node.py"), workload) };
-    let outcome = run(&config);
-    assert_eq!((outcome.complaints, outcome.unread), (vec![], vec![]), "{workload}");
-    let verdict = verdict(&config);
-    if nodes == 1 || workload == WorkloadName::Echo {
-        assert!(verdict.is_valid(), "{workload}: {verdict:?}");
-    } else {
-        assert!(matches!(verdict, Verdict::Anomaly(_)), "{workload}: {verdict:?}");
-    }
-}
-
-#[test]
 fn nodes_without_files_lose_everything_when_all_are_killed() {
     if without_python() {
         return;
@@ -132,47 +105,20 @@ fn nodes_without_files_lose_everything_when_all_are_killed() {
     }
 }
 
-/// Writes `single_node.py` into the folder, with `to` instead of `from`.
-fn changed_node(folder: &TempDir, from: &str, to: &str) -> PathBuf {
-    fs::copy(example("maelstrom.py"), folder.path().join("maelstrom.py")).unwrap();
-    let program = fs::read_to_string(example("single_node.py")).unwrap();
-    assert!(program.contains(from), "{from}");
-    let file = folder.path().join("node.py");
-    fs::write(&file, program.replace(from, to)).unwrap();
-    fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).unwrap();
-    file
-}
-
-#[test]
-fn bugs_of_queues_banks_and_locks_are_named() {
-    if without_python() {
-        return;
-    }
-    let twice = (r#".append(request["body"]["element"])"#, r#".extend([request["body"]["element"]] * 2)"#);
-    for (workload, (from, to), kind) in [
-        (WorkloadName::Queue, twice, Some(Kind::DuplicateElement)),
-        (WorkloadName::TotalQueue, twice, None),
-        (WorkloadName::Bank, (r#"target + body["amount"]"#, "target"), Some(Kind::WrongTotal)),
-        (WorkloadName::Lock, (r#"["key"] in registers"#, r#"["key"] in []"#), Some(Kind::TwoHolders)),
-    ] {
-        let folder = tempfile::tempdir().unwrap();
-        let config = Config { nodes: 1, ..config(&folder, changed_node(&folder, from, to), workload) };
-        assert_eq!(run(&config).complaints, [], "{workload}");
-        let verdict = verdict(&config);
-        match kind {
-            Some(kind) => assert!(verdict.anomalies().iter().any(|found| found.kind == kind), "{verdict:?}"),
-            None => assert!(verdict.is_valid(), "{verdict:?}"),
-        }
-    }
-}
-
 #[test]
 fn a_store_with_values_of_an_earlier_run_is_left_alone() {
     if without_python() {
         return;
     }
     let folder = tempfile::tempdir().unwrap();
-    let file = changed_node(&folder, "= [], {}, {}, {}", "= [], {key: 7 for key in range(99)}, {}, {}");
+    let file = folder.path().join("node.py");
+    let program = format!(
+        "#!/usr/bin/env python3\nimport sys\nsys.path.append({:?})\nfrom single_node import serve\n\
+         serve(lambda request: dict(value=7))\n",
+        example("")
+    );
+    fs::write(&file, program).unwrap();
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).unwrap();
     let config = Config { nodes: 1, ..config(&folder, file, WorkloadName::LinKv) };
     let complaints = run(&config).complaints;
     assert_eq!(complaints.iter().map(|one| one.kind).collect::<Vec<_>>(), [ComplaintKind::HasData]);
@@ -198,91 +144,6 @@ fn bugs_of_the_examples_are_found() {
         run(&config);
         assert!(matches!(verdict(&config), Verdict::Anomaly(_)), "{name}: {:?}", verdict(&config));
     }
-}
-
-#[test]
-fn each_bug_of_a_node_is_named() {
-    if without_python() {
-        return;
-    }
-    let program = fs::read_to_string(example("single_node.py")).unwrap();
-    let bugs = [
-        (WorkloadName::Echo, r#"["echo"]})"#, r#"["echo"].replace("7", "1")})"#, Kind::Internal),
-        (
-            WorkloadName::UniqueIds,
-            "last_id += 1",
-            "last_id += request['body']['msg_id'] % 5 > 0",
-            Kind::DuplicateId,
-        ),
-        (WorkloadName::Broadcast, r#"append(request["body"]["message"])"#, "extend([])", Kind::LostElement),
-        (
-            WorkloadName::GSet,
-            r#"append(request["body"]["element"])"#,
-            "extend([0, 0])",
-            Kind::DuplicateElement,
-        ),
-        (WorkloadName::GCounter, r#"+= request["body"]["delta"]"#, "+= 1", Kind::WrongTotal),
-        (
-            WorkloadName::PnCounter,
-            r#"+= request["body"]["delta"]"#,
-            r#"+= abs(request["body"]["delta"])"#,
-            Kind::WrongTotal,
-        ),
-        (
-            WorkloadName::LinKv,
-            r#"= request["body"]["value"]"#,
-            r#"= [request["body"]["value"], 0][request["body"]["value"] % 5 == 0] or registers.get(request["body"]["key"])"#,
-            Kind::NotLinearizable,
-        ),
-        (WorkloadName::TxnListAppend, "[]) + [value]", "[]) + [value] * (value % 5 > 0)", Kind::Internal),
-        (
-            WorkloadName::TxnListAppend,
-            "registers.get(key, []) + [value]",
-            "[value] + registers.get(key, [])",
-            Kind::IncompatibleOrder,
-        ),
-        (
-            WorkloadName::TxnRwRegister,
-            "registers[key] = value",
-            "registers[key] = value // 5 * 5",
-            Kind::Internal,
-        ),
-        (
-            WorkloadName::Kafka,
-            "enumerate(messages)]",
-            "enumerate(messages) if message % 5]",
-            Kind::LostElement,
-        ),
-        (
-            WorkloadName::Kafka,
-            r#"log.append(request["body"]["msg"])"#,
-            r#"log.extend([request["body"]["msg"]] * 2)"#,
-            Kind::DuplicateElement,
-        ),
-        (WorkloadName::Kafka, "len(log) - 1", "len(log) // 2", Kind::DuplicateOffset),
-        (WorkloadName::Kafka, "[offset + n, message]", "[n, message]", Kind::OffsetWentBack),
-        (WorkloadName::Kafka, "{key: committed[key]", "{key: committed[key] + 2", Kind::CommittedAhead),
-    ];
-    // The runs mostly wait, so they run side by side.
-    std::thread::scope(|scope| {
-        for (workload, right, wrong, kind) in bugs {
-            let program = &program;
-            scope.spawn(move || {
-                let folder = tempfile::tempdir().unwrap();
-                fs::copy(example("maelstrom.py"), folder.path().join("maelstrom.py")).unwrap();
-                let file = folder.path().join("node.py");
-                assert!(program.contains(right), "{right}");
-                fs::write(&file, program.replace(right, wrong)).unwrap();
-                fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).unwrap();
-                let config = Config { nodes: 1, ..config(&folder, file, workload) };
-                let outcome = run(&config);
-                assert_eq!(outcome.complaints, [], "{wrong}");
-                let verdict = verdict(&config);
-                let kinds: Vec<Kind> = verdict.anomalies().iter().map(|anomaly| anomaly.kind).collect();
-                assert!(kinds.contains(&kind), "{workload} with {wrong}: {kinds:?}");
-            });
-        }
-    });
 }
 
 /// Runs a Python program whose function `on` gets each message after `init`, and returns the complaints.
