@@ -14,7 +14,7 @@ const fn workload(name: &'static str, meaning: &'static str) -> Workload {
 }
 
 /// All workloads, those of other tools first.
-pub const ALL: [Workload; 32] = [
+pub const ALL: [Workload; 37] = [
     workload("register", "read, write, cas and delete of registers, or get and put: linearizable"),
     workload("append", "transactions of reads and appends on lists: the level of --model"),
     workload("list-append", "the same as append"),
@@ -47,6 +47,11 @@ pub const ALL: [Workload; 32] = [
     workload("election", "elections, as assay run records them"),
     workload("api", "sessions on keys and leases of their own, as assay run records them"),
     workload("comments", "write of elements and read of all: as set"),
+    workload("g-set", "add and read of whole sets: reads may lag, and the final ones lack nothing"),
+    workload("broadcast", "the same as g-set"),
+    workload("g-counter", "add and read: reads may lag, and the final ones are the sum"),
+    workload("pn-counter", "the same as g-counter"),
+    workload("echo", "echo: each answer repeats its request"),
 ];
 
 /// Returns the names of all workloads, for a message.

@@ -1,17 +1,20 @@
 //! Logs of messages with offsets, as `jepsen.tests.kafka` judges them: an offset holds one message, a message has one
-//! offset, offsets grow, and no reader passes over a message. A log may show a message late, but not behind later ones.
-//! Committed offsets may be too old, which repeats messages, but not too new, which skips them.
+//! offset for each time it was sent, offsets grow, and no reader passes over a message. A log may show a message late, but not behind later ones.
+//! Committed offsets may be too old, which repeats messages, but a client must have committed them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::context::{Context, REPORTED_MAX, ResultBuilder, not_observed};
 use super::linearizable::NamedAnomaly;
-use crate::decode::kafka::{Consumers, Log, Message, logs};
+use crate::decode::kafka::{Consumers, Log, Logs, Message, Poll, logs};
 use crate::history::OpId;
 use crate::history::lint::Problem;
 use crate::render::{invocation, who};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 use crate::witness::{aside, witness};
+
+/// Number of answers without a committed offset, after commits, from which on the commits count as unproved.
+const EMPTY_LISTS_MIN: usize = 20;
 
 pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let mut builder = ResultBuilder::new("offsets");
@@ -26,7 +29,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
         found.extend(log.went_back(context));
         found.extend(log.phantoms(context));
         found.extend(log.missing(context));
-        found.extend(log.committed_ahead(context));
+        found.extend(log.never_committed(context));
     }
     builder.count("wrong", found.len());
     let mut reported: BTreeMap<AnomalyKind, usize> = BTreeMap::new();
@@ -42,19 +45,44 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     };
     let verdict = Verdict::of(found.into_iter().map(anomaly).collect());
     let unread = logs.values().any(|log| !log.is_read());
-    let verdict = if verdict.is_valid() && (logs.is_empty() || unread) {
-        not_observed("a read of each log to its end")
-    } else {
-        verdict
+    let has_nothing = polls().all(|poll| poll.found.is_empty());
+    let verdict = match verdict {
+        Verdict::Valid if has_nothing || unread => not_observed("a read of each log to its end"),
+        Verdict::Valid if forgets_commits(context, &logs) => not_observed(
+            "that commits are kept: `list_committed_offsets` never returned an offset that was committed",
+        ),
+        verdict => verdict,
     };
     Ok(builder.end("comparison of offsets", verdict))
 }
 
+/// Whether no answer shows a commit, although many could have.
+fn forgets_commits(context: Context<'_>, logs: &Logs) -> bool {
+    let late_lists = |log: &Log| {
+        let commits = log.commits.iter().filter(|(_, offset)| *offset > 0);
+        let first = commits.filter_map(|(id, _)| context.operation(*id).returned()).min();
+        let is_late = |id: OpId| first.is_some_and(|first| first < context.operation(id).invoked);
+        log.committed.iter().filter(|(id, _)| is_late(*id)).count()
+    };
+    logs.values().flat_map(|log| &log.committed).all(|(_, offset)| *offset <= Some(0))
+        && logs.values().map(late_lists).sum::<usize>() >= EMPTY_LISTS_MIN
+}
+
 impl Log {
-    /// Offsets with several messages, and messages with several offsets.
+    /// The `send`s of a message that did not fail.
+    fn sends(&self, context: Context<'_>, message: &Message) -> impl Iterator<Item = OpId> {
+        self.sent
+            .get(message)
+            .into_iter()
+            .flatten()
+            .copied()
+            .filter(move |id| !context.operation(*id).is_fail())
+    }
+
+    /// Offsets with several messages, and messages with more offsets than `send`s.
     fn misplaced(&self, context: Context<'_>, name: &str) -> Vec<NamedAnomaly> {
         let mut by_offset: BTreeMap<i64, (&Message, OpId)> = BTreeMap::new();
-        let mut by_message: BTreeMap<&Message, (i64, OpId)> = BTreeMap::new();
+        let mut by_message: BTreeMap<&Message, BTreeMap<i64, OpId>> = BTreeMap::new();
         let mut found = BTreeMap::new();
         for (offset, message, id) in self.places() {
             let (other, first) = *by_offset.entry(offset).or_insert((message, id));
@@ -69,22 +97,22 @@ impl Log {
                     NamedAnomaly { kind: AnomalyKind::DuplicateOffset, sentence, ids: vec![first, id] }
                 });
             }
-            let (other, first) = *by_message.entry(message).or_insert((offset, id));
-            if other != offset {
-                found.entry((AnomalyKind::DuplicateElement, message.clone())).or_insert_with(|| {
-                    let sentence = format!(
-                        "a message that was sent once is in its log once, but {message} is at offset {other} of {name} \
-                         according to {}, and at offset {offset} according to {}",
-                        by(context, first),
-                        by(context, id)
-                    );
-                    let mut ids = vec![first, id];
-                    ids.dedup();
-                    NamedAnomaly { kind: AnomalyKind::DuplicateElement, sentence, ids }
-                });
-            }
+            by_message.entry(message).or_default().entry(offset).or_insert(id);
         }
-        found.into_values().collect()
+        let doubled = by_message.into_iter().filter_map(|(message, places)| {
+            let sends = self.sends(context, message).count().max(1);
+            let ((other, first), (offset, id)) = (places.first_key_value()?, places.iter().nth(sends)?);
+            let times = if sends == 1 { "once".to_owned() } else { format!("{sends} times") };
+            let sentence = format!(
+                "duplicate message: {message} was sent {times}, but has {} offsets in {name}, such as {other} according to \
+                 {}, and {offset} according to {}",
+                places.len(),
+                by(context, *first),
+                by(context, *id)
+            );
+            Some(NamedAnomaly { kind: AnomalyKind::DuplicateElement, sentence, ids: vec![*first, *id] })
+        });
+        found.into_values().chain(doubled).collect()
     }
 
     /// Polls whose offsets do not grow, or begin before the requested one, and later sends of a process that got a lower
@@ -100,10 +128,14 @@ impl Log {
                         "offsets grow, but {} got offset {offset} where it had to be {least} or more",
                         by(context, poll.id)
                     );
-                    found.push(NamedAnomaly { kind, sentence, ids: vec![poll.id] });
+                    found.push(NamedAnomaly {
+                        kind,
+                        sentence,
+                        ids: poll.after.into_iter().chain([poll.id]).collect(),
+                    });
                     break;
                 }
-                least = offset + 1;
+                least = offset.saturating_add(1);
             }
         }
         let mut last = BTreeMap::new();
@@ -120,23 +152,41 @@ impl Log {
         found
     }
 
-    /// Messages in polls that no operation sent, or only failed ones.
+    /// Messages in polls that no operation had sent, or only failed ones.
     fn phantoms(&self, context: Context<'_>) -> Vec<NamedAnomaly> {
-        let mut seen = BTreeSet::new();
-        let mut found = Vec::new();
-        for (poll, message) in self.polled() {
-            let send = self.sent.get(message);
-            if send.is_some_and(|(_, failed)| !failed) || !seen.insert(message) {
+        let mut polled: Vec<_> = self.polled().collect();
+        polled.sort_by_key(|(poll, ..)| context.operation(poll.id).returned());
+        let (mut offsets, mut found) = (BTreeMap::<&Message, BTreeSet<i64>>::new(), Vec::new());
+        for (poll, offset, message) in polled {
+            let seen = offsets.entry(message).or_default();
+            if !seen.insert(offset) {
                 continue;
             }
-            let (kind, why, by_send) = match send {
-                Some((send, _)) => {
-                    let why =
-                        format!("whose only `{}` failed for certain", invocation(context.operation(*send)));
-                    (AnomalyKind::FailedOpObserved, why, Some(*send))
-                }
-                None => (AnomalyKind::PhantomElement, "which no operation ever sent".to_owned(), None),
-            };
+            // Each further offset of a message needs a further `send`.
+            let (kind, why, by_send) =
+                match (self.sends(context, message).nth(seen.len() - 1), self.sent.get(message)) {
+                    (Some(send), _)
+                        if Some(context.operation(send).invoked) < context.operation(poll.id).returned() =>
+                    {
+                        continue;
+                    }
+                    (Some(send), _) => (
+                        AnomalyKind::PhantomElement,
+                        format!("before {} began", by(context, send)),
+                        Some(send),
+                    ),
+                    (None, _) if seen.len() > 1 => continue,
+                    (None, Some(failed)) => {
+                        let why = format!(
+                            "whose only `{}` failed for certain",
+                            invocation(context.operation(failed[0]))
+                        );
+                        (AnomalyKind::FailedOpObserved, why, Some(failed[0]))
+                    }
+                    (None, None) => {
+                        (AnomalyKind::PhantomElement, "which no operation ever sent".to_owned(), None)
+                    }
+                };
             let sentence =
                 format!("a log holds what was sent, but {} got {message}, {why}", by(context, poll.id));
             found.push(NamedAnomaly { kind, sentence, ids: by_send.into_iter().chain([poll.id]).collect() });
@@ -146,32 +196,30 @@ impl Log {
 
     /// Acknowledged messages that no poll has, and messages that a poll passed over.
     fn missing(&self, context: Context<'_>) -> Vec<NamedAnomaly> {
-        let polled: BTreeSet<&Message> = self.polled().map(|(_, message)| message).collect();
+        let polled: BTreeSet<i64> = self.polled().map(|(_, offset, _)| offset).collect();
         let furthest = self
             .polls
             .iter()
             .filter_map(|poll| Some((poll.found.last()?.0, poll)))
             .max_by_key(|(last, _)| *last);
         let mut found = Vec::new();
-        // A message that was polled once must still be there when the log is read to its end.
-        let end = self.polls.iter().find(|poll| poll.whole && poll.from == 0).map(|poll| poll.id);
-        let late = self.polled().filter(|(poll, _)| Some(poll.id) >= end);
-        let kept: BTreeSet<&Message> = late.map(|(_, message)| message).collect();
-        let kept = if matches!(self.consumers, Consumers::Independent) { &kept } else { &polled };
-        for (id, offset, message) in
-            self.acknowledged.iter().filter(|(_, _, message)| !kept.contains(message))
-        {
+        let places = |poll: &Poll| BTreeSet::from_iter(poll.found.iter().map(|(offset, _)| *offset));
+        let wholes: Vec<_> =
+            self.polls.iter().filter(|poll| poll.whole).map(|poll| (poll, places(poll))).collect();
+        for (id, offset, _) in &self.acknowledged {
             let returned = context.operation(*id).returned();
             let read = match self.consumers {
+                Consumers::Group if polled.contains(offset) => None,
                 Consumers::Group => furthest.filter(|(last, _)| last > offset).map(|(_, poll)| poll),
-                Consumers::Independent => self.polls.iter().find(|poll| {
-                    poll.whole && poll.from <= *offset && returned < Some(context.operation(poll.id).invoked)
+                Consumers::Independent => wholes.iter().find_map(|(poll, found)| {
+                    let is_due = poll.from <= *offset && returned < Some(context.operation(poll.id).invoked);
+                    (is_due && !found.contains(offset)).then_some(*poll)
                 }),
             };
             let Some(read) = read else { continue };
-            let none = if polled.contains(message) { "no poll at the end" } else { "no poll ever" };
+            let others = if polled.contains(offset) { "another poll has it" } else { "no poll has it" };
             let sentence = format!(
-                "an acknowledged message stays in its log, but {none} got that of {}, at offset {offset}, not even {}",
+                "lost message: {} got offset {offset}, but {} lacks it; {others}",
                 by(context, *id),
                 by(context, read.id)
             );
@@ -179,11 +227,11 @@ impl Log {
         }
         let known: BTreeMap<i64, OpId> = self
             .places()
-            .filter(|(_, message, _)| polled.contains(message))
+            .filter(|(offset, ..)| polled.contains(offset))
             .map(|(offset, _, id)| (offset, id))
             .collect();
         for poll in &self.polls {
-            let offsets: BTreeSet<i64> = poll.found.iter().map(|(offset, _)| *offset).collect();
+            let offsets = places(poll);
             let Some(last) = offsets.last().filter(|last| **last >= poll.from) else { continue };
             let Some((offset, id)) =
                 known.range(poll.from..*last).find(|(offset, _)| !offsets.contains(offset))
@@ -195,34 +243,43 @@ impl Log {
                 by(context, poll.id),
                 by(context, *id)
             );
-            found.push(NamedAnomaly { kind: AnomalyKind::SkippedOffset, sentence, ids: vec![*id, poll.id] });
+            let ids = poll.after.into_iter().chain([*id, poll.id]).collect();
+            found.push(NamedAnomaly { kind: AnomalyKind::SkippedOffset, sentence, ids });
         }
         found
     }
 
-    /// Committed offsets beyond those that clients committed. A client that begins there misses messages.
-    fn committed_ahead(&self, context: Context<'_>) -> Vec<NamedAnomaly> {
-        let mut found = Vec::new();
-        for (id, offset) in &self.committed {
+    /// Committed offsets that no client committed. A client that begins at one that is too high misses messages.
+    fn never_committed(&self, context: Context<'_>) -> Vec<NamedAnomaly> {
+        let mut committed: Vec<_> =
+            self.committed.iter().filter_map(|(id, offset)| Some((*id, (*offset)?))).collect();
+        committed.sort_by_key(|(id, _)| context.operation(*id).returned());
+        let (mut commits, mut begun, mut found) =
+            (self.commits.iter().peekable(), BTreeMap::new(), Vec::new());
+        for (id, offset) in &committed {
             let returned = context.operation(*id).returned();
-            let before =
-                self.commits.iter().filter(|(id, _)| Some(context.operation(*id).invoked) < returned);
-            let highest = before.max_by_key(|(_, offset)| *offset);
-            // Both the last processed offset and the next one are in use.
-            let most = highest.map_or(0, |(_, offset)| offset + 1);
-            if *offset <= most {
+            while let Some((id, offset)) =
+                commits.next_if(|(id, _)| Some(context.operation(*id).invoked) < returned)
+            {
+                begun.insert(*offset, *id);
+            }
+            // Stores return the last processed offset or the next one, and 0 or -1 for none.
+            if *offset <= 0 || begun.contains_key(offset) || begun.contains_key(&(offset - 1)) {
                 continue;
             }
+            let highest = begun.last_key_value().map(|(offset, commit)| (commit, offset));
+            let is_ahead = highest.is_none_or(|(_, highest)| highest < offset);
+            let kind = if is_ahead { AnomalyKind::CommittedAhead } else { AnomalyKind::PhantomValue };
             let sentence = format!(
-                "a committed offset is one that a client committed, but {} got {offset}, and {}",
+                "a committed offset is one that a client committed, but {} got {offset}, which none had; {}",
                 by(context, *id),
                 highest.map_or_else(
                     || "none was committed".to_owned(),
                     |(commit, offset)| format!("the highest was {offset}, of {}", by(context, *commit))
                 )
             );
-            let ids = highest.iter().map(|(commit, _)| *commit).chain([*id]).collect();
-            found.push(NamedAnomaly { kind: AnomalyKind::CommittedAhead, sentence, ids });
+            let ids = highest.iter().map(|(commit, _)| **commit).chain([*id]).collect();
+            found.push(NamedAnomaly { kind, sentence, ids });
         }
         found
     }

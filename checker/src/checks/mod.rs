@@ -4,8 +4,10 @@ mod bank;
 mod context;
 mod convergence;
 mod counter;
+mod echo;
 mod election;
 mod elements;
+mod eventual;
 mod g2;
 mod isolation;
 mod kafka;
@@ -66,6 +68,9 @@ pub(crate) fn all(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>
         "append" | "list-append" => append_checks(context)?,
         "txn" | "rw-register" => txn_checks(context)?,
         "set" | "comments" => set_checks(context)?,
+        "g-set" | "broadcast" => vec![eventual::set(context)?],
+        "g-counter" | "pn-counter" => vec![eventual::counter(context)?],
+        "echo" => vec![echo::check(context)?],
         "bank" => vec![bank::check(context)?],
         "long-fork" => vec![long_fork::check(context)?],
         "counter" => vec![counter::check(context, &sound(decode::additions(history))?)?],
@@ -110,8 +115,8 @@ fn cannot(context: Context<'_>) -> Option<String> {
             "the header names the level {level}, which this build does not know; choose one with --model"
         ));
     }
-    let starts = ["register", "rw-register", "txn", "multi-register", "counter", "linearizable-counter"];
-    if context.history.initial().is_some() && !starts.contains(&scenario) {
+    let has_initial = scenario == "txn" || scenario.ends_with("register") || scenario.ends_with("counter");
+    if context.history.initial().is_some() && !has_initial {
         return Some(format!(
             "an initial value is for registers and counters, not for {scenario}; leave it out"
         ));

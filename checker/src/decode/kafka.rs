@@ -1,8 +1,8 @@
 //! Decodes `send`, `poll` and commits on logs of messages.
 //!
-//! `assay run` records an operation for each log, with the log as its key. `jepsen.tests.kafka` records lists of steps on
-//! several logs: `[:send log message]`, which is answered with `[:send log [offset message]]`, and `[:poll]`, which is
-//! answered with `[:poll {log [[offset message] ...]}]`.
+//! `assay run` records an operation on one log with the log as its key, and one on several logs with objects by log.
+//! `jepsen.tests.kafka` records lists of steps: `[:send log message]`, which is answered with `[:send log [offset message]]`,
+//! and `[:poll]`, which is answered with `[:poll {log [[offset message] ...]}]`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,25 +10,29 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::{unknown, wrong};
+use crate::history::event::ProcessId;
 use crate::history::lint::ProblemKind;
 use crate::history::text::{Parts, parts, plain};
 use crate::history::{History, Json, OpId, Operation};
 
 /// A message as JSON text.
 pub type Message = String;
+pub type Logs = BTreeMap<String, Log>;
+/// Offsets with their messages, as an answer has them. A client may not know an offset.
+type Pairs = Option<Vec<(Option<i64>, Value)>>;
 
 /// The operations on one log.
 #[derive(Debug, Default)]
 pub struct Log {
-    /// All messages that were sent, with the first `send` that did not fail, or else a failed one.
-    pub sent: BTreeMap<Message, (OpId, bool)>,
+    /// All messages that were sent, with their `send`s in the order of invocation.
+    pub sent: BTreeMap<Message, Vec<OpId>>,
     /// Acknowledged messages in the order of their invocation.
     pub acknowledged: Vec<(OpId, i64, Message)>,
     pub polls: Vec<Poll>,
-    /// Offsets that clients asked to commit.
+    /// Offsets that clients committed, or may have.
     pub commits: Vec<(OpId, i64)>,
-    /// Offsets that the log reported as committed.
-    pub committed: Vec<(OpId, i64)>,
+    /// Offsets that the log reported as committed; `None` if it had none.
+    pub committed: Vec<(OpId, Option<i64>)>,
     pub consumers: Consumers,
 }
 
@@ -45,30 +49,81 @@ pub enum Consumers {
 #[derive(Debug)]
 pub struct Poll {
     pub id: OpId,
+    /// The offset at which it had to begin.
     pub from: i64,
+    /// The consumer's poll before, if that decides `from`.
+    pub after: Option<OpId>,
     pub found: Vec<(i64, Message)>,
     /// Whether the log was read to its end, after it had time to show everything.
     pub whole: bool,
 }
 
-/// Functions of `jepsen.tests.kafka` that touch no message.
-const ASIDE: [&str; 4] = ["assign", "subscribe", "crash", "debug-topic-partitions"];
+/// Where a consumer of `jepsen.tests.kafka` goes on in each log.
+#[derive(Default)]
+struct Consumer {
+    positions: BTreeMap<String, Position>,
+    /// After `subscribe`, the store may move logs between consumers at any time.
+    is_subscribed: bool,
+}
+
+struct Position {
+    /// The highest offset of the last poll, and that poll.
+    offset: i64,
+    poll: OpId,
+    /// Whether an `assign` came since, which may seek to the beginning.
+    may_go_back: bool,
+}
 
 /// Returns the operations of a history by log.
 ///
 /// # Errors
 /// If an operation has an unknown function, or a value that does not fit it.
-pub fn logs(history: &History) -> Result<BTreeMap<String, Log>, ProblemKind> {
-    let mut logs = BTreeMap::new();
+pub fn logs(history: &History) -> Result<Logs, ProblemKind> {
+    let (mut logs, mut consumers) = (Logs::new(), BTreeMap::<ProcessId, Consumer>::new());
     for operation in history.operations() {
-        if operation.key.is_none() && ASIDE.contains(&operation.f.as_str()) {
-            continue;
-        }
-        match operation.value.parts() {
-            Some(steps) if operation.key.is_none() => {
-                add_steps(&mut logs, operation, operation.answer().and_then(Json::parts).unwrap_or(steps))?;
+        let (id, answer) = (operation.id, operation.answer());
+        let consumer = consumers.entry(operation.process).or_default();
+        match (operation.f.as_str(), &operation.key, operation.value.parts()) {
+            ("crash" | "debug-topic-partitions", None, _) => consumer.positions.clear(),
+            ("subscribe", None, _) => consumer.is_subscribed = true,
+            ("assign", None, kept) => {
+                let kept: Vec<_> =
+                    kept.filter(|_| operation.is_ok()).into_iter().flatten().map(plain).collect();
+                consumer.positions.retain(|name, _| kept.iter().any(|kept| kept == name));
+                consumer.positions.values_mut().for_each(|position| position.may_go_back = true);
             }
-            _ => add(logs.entry(operation.key.clone().unwrap_or_default()).or_default(), operation)?,
+            ("list_committed_offsets", None, Some(names)) => {
+                let Some(answer) = answer else { continue };
+                let mut found: BTreeMap<String, Option<i64>> = parse(operation, answer)?;
+                names.for_each(|name| _ = found.entry(plain(name).into_owned()).or_default());
+                found
+                    .into_iter()
+                    .for_each(|(name, at)| logs.entry(name).or_default().committed.push((id, at)));
+            }
+            (_, None, Some(steps)) => {
+                add_steps(&mut logs, consumer, operation, answer.and_then(Json::parts).unwrap_or(steps))?;
+            }
+            ("commit_offsets", None, _) if operation.value.fields().is_some() => {
+                let offsets: BTreeMap<String, i64> = parse(operation, &operation.value)?;
+                offsets
+                    .into_iter()
+                    .for_each(|(name, at)| logs.entry(name).or_default().commit(operation, at));
+            }
+            ("poll", None, _) if operation.value.fields().is_some() => {
+                let Some(answer) = answer else { continue };
+                let from: BTreeMap<String, i64> = parse(operation, &operation.value)?;
+                for (name, found) in polled(operation, answer)? {
+                    let from = from.get(&name).copied().unwrap_or(found[0].0);
+                    logs.entry(name).or_default().polls.push(Poll {
+                        id,
+                        from,
+                        after: None,
+                        found,
+                        whole: false,
+                    });
+                }
+            }
+            (_, key, _) => add(logs.entry(key.clone().unwrap_or_default()).or_default(), operation)?,
         }
     }
     Ok(logs)
@@ -80,19 +135,14 @@ fn add(log: &mut Log, operation: &Operation) -> Result<(), ProblemKind> {
     match (operation.f.as_str(), operation.answer()) {
         ("send", answer) => {
             let message = operation.value.read().to_string();
-            log.send(operation, message, answer.map(|answer| parse(operation, answer)).transpose()?);
+            log.send(id, message, answer.map(|answer| parse(operation, answer)).transpose()?);
         }
         (f @ ("poll" | "poll_to_end"), Some(answer)) => {
-            let found: Vec<(i64, Value)> = parse(operation, answer)?;
-            let found = found.into_iter().map(|(offset, message)| (offset, message.to_string()));
-            let from = parse(operation, &operation.value)?;
-            log.polls.push(Poll { id, from, found: found.collect(), whole: f == "poll_to_end" });
+            let (from, found) = (parse(operation, &operation.value)?, messages(parse(operation, answer)?));
+            log.polls.push(Poll { id, from, after: None, found, whole: f == "poll_to_end" });
         }
-        ("commit_offsets", _) => log.commits.push((id, parse(operation, &operation.value)?)),
-        ("list_committed_offsets", Some(answer)) => {
-            let offset: Option<i64> = parse(operation, answer)?;
-            log.committed.extend(offset.map(|offset| (id, offset)));
-        }
+        ("commit_offsets", _) => log.commit(operation, parse(operation, &operation.value)?),
+        ("list_committed_offsets", Some(answer)) => log.committed.push((id, parse(operation, answer)?)),
         ("poll" | "poll_to_end" | "list_committed_offsets", None) => {}
         (_, _) => return Err(unknown(operation)),
     }
@@ -101,7 +151,8 @@ fn add(log: &mut Log, operation: &Operation) -> Result<(), ProblemKind> {
 
 /// Adds an operation that consists of steps on several logs.
 fn add_steps(
-    logs: &mut BTreeMap<String, Log>,
+    logs: &mut Logs,
+    consumer: &mut Consumer,
     operation: &Operation,
     steps: Parts<'_>,
 ) -> Result<(), ProblemKind> {
@@ -116,27 +167,48 @@ fn add_steps(
                 };
                 let log: &mut Log = logs.entry(plain(log).into_owned()).or_default();
                 log.consumers = Consumers::Group;
-                log.send(operation, message.to_owned(), offset);
+                log.send(operation.id, Json::from_text(message).read().to_string(), offset);
             }
-            ["\"poll\"", found] => {
-                let found: BTreeMap<String, Vec<(Option<i64>, Value)>> =
-                    parse(operation, &Json::from_text(found))?;
-                for (name, found) in found {
-                    let known = found
-                        .into_iter()
-                        .filter_map(|(offset, message)| Some((offset?, message.to_string())));
-                    let found = Vec::from_iter(known);
-                    let Some((from, _)) = found.first() else { continue };
+            ["\"poll\"", found] if operation.is_ok() => {
+                for (name, found) in polled(operation, &Json::from_text(found))? {
+                    let (from, after) = consumer.advance(&name, operation.id, &found);
                     let log = logs.entry(name).or_default();
                     log.consumers = Consumers::Group;
-                    log.polls.push(Poll { id: operation.id, from: *from, found, whole: false });
+                    log.polls.push(Poll { id: operation.id, from, after, found, whole: false });
                 }
             }
-            ["\"poll\""] => {}
+            // A poll without an answer may have moved the consumer.
+            ["\"poll\""] | ["\"poll\"", _] => consumer.positions.clear(),
             _ => return Err(wrong(operation, "a step is [:send log message] or [:poll]")),
         }
     }
     Ok(())
+}
+
+impl Consumer {
+    /// Notes a poll with at least one message. Returns where it had to begin, and the poll that decides this.
+    fn advance(&mut self, log: &str, poll: OpId, found: &[(i64, Message)]) -> (i64, Option<OpId>) {
+        let (first, offset) = (found[0].0, found[found.len() - 1].0);
+        let before = self.positions.insert(log.to_owned(), Position { offset, poll, may_go_back: false });
+        match before.filter(|before| !self.is_subscribed && (first > before.offset || !before.may_go_back)) {
+            Some(before) => (before.offset.saturating_add(1), Some(before.poll)),
+            None => (first, None),
+        }
+    }
+}
+
+/// The messages of a poll by log, for the logs that have some.
+fn polled(
+    operation: &Operation,
+    answer: &Json,
+) -> Result<BTreeMap<String, Vec<(i64, Message)>>, ProblemKind> {
+    let logs: Option<BTreeMap<String, Pairs>> = parse(operation, answer)?;
+    let found = logs.into_iter().flatten().map(|(name, pairs)| (name, messages(pairs)));
+    Ok(found.filter(|(_, found)| !found.is_empty()).collect())
+}
+
+fn messages(pairs: Pairs) -> Vec<(i64, Message)> {
+    pairs.into_iter().flatten().filter_map(|(offset, message)| Some((offset?, message.to_string()))).collect()
 }
 
 fn parse<T: DeserializeOwned>(operation: &Operation, value: &Json) -> Result<T, ProblemKind> {
@@ -144,32 +216,31 @@ fn parse<T: DeserializeOwned>(operation: &Operation, value: &Json) -> Result<T, 
 }
 
 impl Log {
-    fn send(&mut self, operation: &Operation, message: Message, offset: Option<i64>) {
-        let first = self.sent.entry(message.clone()).or_insert((operation.id, operation.is_fail()));
-        if first.1 && !operation.is_fail() {
-            *first = (operation.id, false);
-        }
-        self.acknowledged.extend(offset.map(|offset| (operation.id, offset, message)));
+    fn send(&mut self, id: OpId, message: Message, offset: Option<i64>) {
+        self.sent.entry(message.clone()).or_default().push(id);
+        self.acknowledged.extend(offset.map(|offset| (id, offset, message)));
+    }
+
+    fn commit(&mut self, operation: &Operation, offset: i64) {
+        self.commits.extend((!operation.is_fail()).then_some((operation.id, offset)));
     }
 
     /// Whether polls would have shown a loss: one has read the log to its end, or they have all acknowledged messages.
     pub fn is_read(&self) -> bool {
-        let polled: BTreeSet<&Message> = self.polled().map(|(_, message)| message).collect();
+        let polled: BTreeSet<i64> = self.polled().map(|(_, offset, _)| offset).collect();
         self.polls.iter().any(|poll| poll.whole)
-            || !polled.is_empty() && self.acknowledged.iter().all(|(.., message)| polled.contains(message))
+            || self.acknowledged.iter().all(|(_, offset, _)| polled.contains(offset))
     }
 
     /// Where operations saw messages: the offset, the message and the operation.
     pub fn places(&self) -> impl Iterator<Item = (i64, &Message, OpId)> {
         let sent = self.acknowledged.iter().map(|(id, offset, message)| (*offset, message, *id));
-        let polled = self
-            .polls
-            .iter()
-            .flat_map(|poll| poll.found.iter().map(|(offset, message)| (*offset, message, poll.id)));
-        sent.chain(polled)
+        sent.chain(self.polled().map(|(poll, offset, message)| (offset, message, poll.id)))
     }
 
-    pub fn polled(&self) -> impl Iterator<Item = (&Poll, &Message)> {
-        self.polls.iter().flat_map(|poll| poll.found.iter().map(move |(_, message)| (poll, message)))
+    pub fn polled(&self) -> impl Iterator<Item = (&Poll, i64, &Message)> {
+        self.polls
+            .iter()
+            .flat_map(|poll| poll.found.iter().map(move |(offset, message)| (poll, *offset, message)))
     }
 }

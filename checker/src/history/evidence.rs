@@ -181,7 +181,7 @@ fn effect(workload: &str, operation: &Operation) -> Effect {
             let mentions = |step| operation.value.mentions(step);
             Effect { writes: mentions("[\"send\""), shows: mentions("[\"poll\"") }
         }
-        ("g2" | "api", _) => both,
+        ("g2" | "api" | "echo", _) => both,
         (_, "txn") => Effect { writes: txn_writes(operation), shows: true },
         // The responses may also tell whether the operation changed something, or where.
         ("members" | "log" | "counter" | "linearizable-counter", "add" | "remove" | "append") => {

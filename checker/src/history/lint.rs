@@ -21,6 +21,10 @@ pub fn check(history: &History, shared: bool) -> Vec<Problem> {
     {
         return Vec::new();
     }
+    // An empty counter shows 0, and the check finds every other early answer.
+    if matches!(history.header().scenario.as_str(), "g-counter" | "pn-counter") {
+        return Vec::new();
+    }
     let operations = history.operations();
     let writes = |operation: &&Operation| !matches!(operation.f.as_str(), "read" | "range");
     // An operation that certainly failed wrote nothing.

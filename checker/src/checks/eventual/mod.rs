@@ -1,0 +1,63 @@
+//! Eventually consistent objects: a read may lag, but shows only what was added, and the final reads show everything.
+
+mod counter;
+mod set;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::context::{Context, not_observed};
+use crate::history::lint::Problem;
+use crate::history::{History, OpId, Operation};
+use crate::verdict::CheckResult;
+
+type Checked = Result<CheckResult, Vec<Problem>>;
+
+pub(super) fn set(context: Context<'_>) -> Checked {
+    with_final_reads(context, set::check)
+}
+
+pub(super) fn counter(context: Context<'_>) -> Checked {
+    with_final_reads(context, counter::check)
+}
+
+/// If a history marks no final reads, the last read of each object decides, as in Jepsen's `set-full`. The last reads of other
+/// processes may have been meant as final too, so they leave a doubt.
+fn with_final_reads(context: Context<'_>, check: fn(Context<'_>, &BTreeSet<OpId>) -> Checked) -> Checked {
+    let history = context.history;
+    let marked: BTreeSet<OpId> = history
+        .operations()
+        .iter()
+        .filter(|operation| operation.f == "read" && history.is_final(operation))
+        .map(|read| read.id)
+        .collect();
+    if !marked.is_empty() || !history.phases().is_empty() {
+        return check(context, &marked);
+    }
+    let last = last_reads(history);
+    let deciding: BTreeMap<_, OpId> = last.iter().map(|id| (&history.operation(*id).key, *id)).collect();
+    let mut result = check(context, &deciding.into_values().collect())?;
+    if result.verdict.is_valid()
+        && let Some(anomaly) = check(context, &last)?.verdict.anomalies().first()
+    {
+        result.verdict = not_observed(format!(
+            "which reads are final; mark them with `final? true`. If the last read of each process is, {}",
+            anomaly.sentence
+        ));
+    }
+    Ok(result)
+}
+
+/// The last answered read of each process and object, if it began after all additions to that object had ended.
+fn last_reads(history: &History) -> BTreeSet<OpId> {
+    let (mut added_until, mut last) = (BTreeMap::new(), BTreeMap::new());
+    for operation in history.operations() {
+        if operation.f != "read" {
+            let until = added_until.entry(&operation.key).or_insert(0);
+            *until = operation.ended().unwrap_or(operation.invoked).i.max(*until);
+        } else if operation.is_ok() {
+            last.insert((&operation.key, operation.process), operation);
+        }
+    }
+    let is_late = |read: &&Operation| added_until.get(&read.key).is_none_or(|until| *until < read.invoked.i);
+    last.into_values().filter(is_late).map(|read| read.id).collect()
+}

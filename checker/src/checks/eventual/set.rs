@@ -1,0 +1,232 @@
+//! A set that only grows, and whose nodes agree in the end. The time until an element is in all reads is measured as in
+//! Jepsen's `set-full`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rustc_hash::FxHashMap;
+
+use super::Checked;
+use crate::checks::context::{Context, REPORTED_MAX, ResultBuilder, not_observed, sound};
+use crate::checks::losses::Losses;
+use crate::decode;
+use crate::history::{Moment, OpId, Operation};
+use crate::render::{invocation, who};
+use crate::spec::set::SetAction;
+use crate::verdict::{Anomaly, AnomalyKind, Progress, Verdict};
+use crate::witness::{aside, witness};
+
+/// The counts of the time until an element is stable, with their quantiles in percent.
+const QUANTILES: [(&str, usize); 4] =
+    [("stable_median_ms", 50), ("stable_p95_ms", 95), ("stable_p99_ms", 99), ("stable_max_ms", 100)];
+
+#[derive(Default)]
+struct Set<'a> {
+    elements: FxHashMap<i64, Element<'a>>,
+    /// The answered reads, in the order of their invocation.
+    reads: Vec<(&'a Operation, &'a [i64])>,
+}
+
+struct Element<'a> {
+    /// The first addition that did not fail, or else a failed one.
+    add: &'a Operation,
+    /// The first acknowledgement, and the first return of a read that has the element.
+    acknowledged: Option<(Moment, OpId)>,
+    shown: Option<(Moment, OpId)>,
+    /// The latest read that has it, of those examined so far.
+    marked_by: Option<OpId>,
+    is_in_final_read: bool,
+}
+
+impl Element<'_> {
+    fn known(&self) -> Option<(Moment, OpId)> {
+        self.acknowledged.into_iter().chain(self.shown).min()
+    }
+}
+
+/// The anomalies so far, at most [`REPORTED_MAX`] of a kind.
+struct Findings<'a> {
+    context: Context<'a>,
+    anomalies: Vec<Anomaly>,
+}
+
+pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>) -> Checked {
+    let mut builder = ResultBuilder::new("set");
+    let decoded = sound(decode::set(context.history))?;
+    let mut sets: BTreeMap<&str, Set<'_>> = BTreeMap::new();
+    for call in decoded.calls.iter().chain(&decoded.failed) {
+        sets.entry(&call.op.key).or_default().note(context.operation(call.id), &call.op.action);
+    }
+    let mut findings = Findings { context, anomalies: Vec::new() };
+    let (mut losses, mut latencies, mut is_unread) = (Losses::default(), Vec::new(), sets.is_empty());
+    for set in sets.values_mut() {
+        for at in 0..set.reads.len() {
+            if let Err(stop) = context.budget.go_on() {
+                let progress = Progress { part: String::new(), done: at as u64, of: set.reads.len() as u64 };
+                let undecided = Verdict::unknown(context.budget.why(stop, progress));
+                return Ok(builder.end("final reads", undecided.merge(Verdict::of(findings.anomalies))));
+            }
+            set.examine(at, finals.contains(&set.reads[at].0.id), &mut findings);
+        }
+        let acknowledged = || set.elements.values().filter_map(|element| element.acknowledged);
+        losses.acknowledged += acknowledged().count() as u64;
+        let last_final = set.reads.iter().rfind(|(read, _)| finals.contains(&read.id));
+        is_unread |=
+            acknowledged().min().is_some_and(|(at, _)| last_final.is_none_or(|(read, _)| read.invoked < at));
+        losses.lost += set.lost(finals, &mut findings);
+        latencies.extend(set.stable_latencies());
+    }
+    builder.count("sets", sets.len());
+    builder.count("reads", sets.values().map(|set| set.reads.len()).sum());
+    latencies.sort_unstable();
+    let is_timed = context.history.header().clock == "monotonic_ns";
+    for (name, percent) in QUANTILES.into_iter().filter(|_| is_timed && !latencies.is_empty()) {
+        let at = (latencies.len() * percent / 100).min(latencies.len() - 1);
+        builder.count(name, (latencies[at] / 1_000_000) as usize);
+    }
+    let verdict = if is_unread { not_observed("a final read of each set") } else { Verdict::Valid };
+    Ok(losses.add_to(context, builder.end("final reads", verdict.merge(Verdict::of(findings.anomalies)))))
+}
+
+impl<'a> Set<'a> {
+    /// Failed operations must come last.
+    fn note(&mut self, operation: &'a Operation, action: &'a SetAction) {
+        match action {
+            SetAction::Read(found) => self.reads.extend(operation.is_ok().then_some((operation, &found[..]))),
+            SetAction::Add(value) => {
+                let new = Element {
+                    add: operation,
+                    acknowledged: None,
+                    shown: None,
+                    marked_by: None,
+                    is_in_final_read: false,
+                };
+                let element = self.elements.entry(*value).or_insert(new);
+                let now = operation.returned().filter(|_| operation.is_ok()).map(|at| (at, operation.id));
+                element.acknowledged = element.acknowledged.into_iter().chain(now).min();
+            }
+        }
+    }
+
+    /// Finds the elements that a read must not have.
+    fn examine(&mut self, at: usize, is_final: bool, findings: &mut Findings<'_>) {
+        let (read, found) = self.reads[at];
+        let Some(returned) = read.returned() else { return };
+        for value in found {
+            let mut report = |kind, finding: &str, why: &str, add: Option<&Operation>| {
+                findings.add(kind, read, add.map(|add| add.id), |reader| {
+                    format!("{finding}: {reader} has {value}{why}")
+                });
+            };
+            match self.elements.get_mut(value) {
+                None => {
+                    report(AnomalyKind::PhantomElement, "phantom element", ", which no operation added", None)
+                }
+                Some(Element { add, .. }) if add.is_fail() => {
+                    report(
+                        AnomalyKind::FailedOpObserved,
+                        "aborted read",
+                        ", but its addition failed",
+                        Some(add),
+                    );
+                }
+                Some(Element { add, .. }) if returned < add.invoked => {
+                    report(
+                        AnomalyKind::PhantomElement,
+                        "phantom element",
+                        " before its addition began",
+                        Some(add),
+                    );
+                }
+                Some(element) if element.marked_by == Some(read.id) => {
+                    report(AnomalyKind::DuplicateElement, "duplicate element", " twice", None);
+                }
+                Some(element) => {
+                    element.marked_by = Some(read.id);
+                    element.is_in_final_read |= is_final;
+                    element.shown = element.shown.into_iter().chain([(returned, read.id)]).min();
+                }
+            }
+        }
+    }
+
+    /// Finds the elements that a final read lacks. Returns how many of them were acknowledged.
+    fn lost(&self, finals: &BTreeSet<OpId>, findings: &mut Findings<'_>) -> u64 {
+        // A node may show an element that it has not yet acknowledged or passed on, and lose it in a crash.
+        let may_crash = findings.context.history.faults().iter().any(|fault| !fault.f.contains("partition"));
+        let is_due =
+            |element: &Element<'_>| element.acknowledged.is_some() || element.is_in_final_read || !may_crash;
+        let due = self.elements.iter().filter(|(_, element)| is_due(element));
+        let mut due: Vec<_> =
+            due.filter_map(|(value, element)| Some((element.known()?, *value, element))).collect();
+        due.sort_unstable_by_key(|(known, value, _)| (*known, *value));
+        let mut lost = BTreeSet::new();
+        for (read, found) in self.reads.iter().filter(|(read, _)| finals.contains(&read.id)) {
+            let found: BTreeSet<i64> = found.iter().copied().collect();
+            let before = due.iter().take_while(|((at, _), ..)| *at < read.invoked);
+            let missing: Vec<_> = before.filter(|(_, value, _)| !found.contains(value)).collect();
+            let Some(((_, by), value, element)) = missing.first() else { continue };
+            let (kind, finding) = match element.is_in_final_read {
+                true => (AnomalyKind::StaleElement, "nodes do not converge"),
+                false => (AnomalyKind::LostElement, "lost element"),
+            };
+            let more =
+                if missing.len() > 1 { format!(" and {} more", missing.len() - 1) } else { String::new() };
+            let by = findings.context.operation(*by);
+            let proof = if by.f == "read" { "had returned it" } else { "had been acknowledged" };
+            findings.add(kind, read, Some(by.id), |reader| {
+                format!(
+                    "{finding}: {reader} is final, and lacks {value}{more}; `{}` of {} {proof}",
+                    invocation(by),
+                    who(by)
+                )
+            });
+            let acknowledged = missing.iter().filter(|(.., element)| element.acknowledged.is_some());
+            lost.extend(acknowledged.map(|(_, value, _)| *value));
+        }
+        lost.len() as u64
+    }
+
+    /// For each element of the last read, the time in ns from when it was first known to the start of the last read that
+    /// lacks it.
+    fn stable_latencies(&mut self) -> Vec<u64> {
+        self.elements.values_mut().for_each(|element| element.marked_by = None);
+        let mut stable =
+            Vec::from_iter(self.reads.last().map_or(&[][..], |(_, found)| found).iter().copied());
+        stable.retain(|value| self.elements.contains_key(value));
+        let mut latencies = Vec::new();
+        for (read, found) in self.reads.iter().rev() {
+            for value in *found {
+                self.elements.entry(*value).and_modify(|element| element.marked_by = Some(read.id));
+            }
+            stable.retain(|value| {
+                let element = &self.elements[value];
+                let known = element.known().filter(|_| element.marked_by != Some(read.id));
+                latencies.extend(known.map(|(at, _)| read.invoked.t.saturating_sub(at.t)));
+                known.is_none()
+            });
+        }
+        latencies.resize(latencies.len() + stable.len(), 0);
+        latencies
+    }
+}
+
+impl Findings<'_> {
+    /// `sentence` gets the description of the read.
+    fn add(
+        &mut self,
+        kind: AnomalyKind,
+        read: &Operation,
+        other: Option<OpId>,
+        sentence: impl FnOnce(String) -> String,
+    ) {
+        let of_kind = || self.anomalies.iter().filter(|anomaly| anomaly.kind == kind);
+        if of_kind().count() >= REPORTED_MAX || of_kind().any(|anomaly| anomaly.witness.culprits == [read.id])
+        {
+            return;
+        }
+        let history = self.context.history;
+        let sentence = sentence(format!("the read of {}{}", who(read), aside(history, read)));
+        let witness = witness(history, other.as_slice(), &[read.id], Vec::new());
+        self.anomalies.push(Anomaly { kind, sentence, witness });
+    }
+}
