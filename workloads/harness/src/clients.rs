@@ -35,13 +35,25 @@ pub struct Settings {
     pub deadline: Duration,
     /// The same for a third of the processes.
     pub impatient: Option<Duration>,
+    /// Whether some operations begin early, together with the one before, so that they overlap even at a low rate.
+    pub has_bursts: bool,
 }
 
 impl Settings {
     /// One process that sends one operation per second.
     pub fn new(nodes: Vec<String>, recorder: Arc<Recorder>, show: Show, stop: Flag) -> Settings {
-        let deadline = Duration::from_secs(1);
-        Settings { nodes, recorder, show, stop, rate_per_s: 1, processes: 1, deadline, impatient: None }
+        let (deadline, has_bursts) = (Duration::from_secs(1), false);
+        Settings {
+            nodes,
+            recorder,
+            show,
+            stop,
+            rate_per_s: 1,
+            processes: 1,
+            deadline,
+            impatient: None,
+            has_bursts,
+        }
     }
 }
 

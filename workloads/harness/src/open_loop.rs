@@ -22,6 +22,8 @@ const RETURN_AFTER: Duration = Duration::from_secs(3);
 const ROTATE_AFTER: Duration = Duration::from_millis(300);
 /// One of this many processes is impatient, if any are.
 const IMPATIENT_ONE_IN: usize = 3;
+/// By how many places operations are early, in turn, if the load has bursts: of one, two and four operations.
+const BURSTS: [u64; 7] = [0, 0, 1, 0, 1, 2, 3];
 
 /// Counters of the load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,7 +63,8 @@ impl<L: Load> Clients<L> {
         }));
         let (mut invoked, rate) = (0, u128::from(settings.rate_per_s.max(1)));
         'load: loop {
-            let ns = u64::try_from(u128::from(invoked) * 1_000_000_000 / rate).unwrap_or(u64::MAX);
+            let early = if settings.has_bursts { BURSTS[invoked as usize % BURSTS.len()] } else { 0 };
+            let ns = u64::try_from(u128::from(invoked - early) * 1_000_000_000 / rate).unwrap_or(u64::MAX);
             let mut due = std::pin::pin!(sleep_until(start + Duration::from_nanos(ns)));
             // The process that has been free for the longest time takes the operation.
             let slot = loop {

@@ -2,7 +2,7 @@
 
 use crate::{
     complaint::ComplaintKind,
-    message::{Body, Message, body, line},
+    message::{Body, Message, body, line, parse},
     network::HARNESS,
 };
 use serde_json::json;
@@ -145,7 +145,7 @@ impl Calls {
     /// # Errors
     /// If the message answers no open request, and the reason is the node.
     pub(crate) fn answer(&self, message: &Message<'_>) -> Result<(), ComplaintKind> {
-        let answer: Body = serde_json::from_str(message.body.get()).map_err(|_| ComplaintKind::NoMessage)?;
+        let answer = parse(message.body.get()).ok_or(ComplaintKind::NoMessage)?;
         let id = answer.get("in_reply_to").and_then(serde_json::Value::as_u64);
         let at = id.and_then(|id| usize::try_from(id).ok()).and_then(|id| id.checked_sub(1));
         let state = &mut *self.lock();

@@ -43,10 +43,10 @@ impl fmt::Display for Latency {
 impl FromStr for Latency {
     type Err = String;
 
-    /// Parses `10ms`, `constant:10ms`, `uniform:10ms` or `exponential:10ms`.
+    /// Parses `10ms`, `constant:10ms`, `uniform:10ms` or `exponential:10ms`. The unit may be left out.
     fn from_str(text: &str) -> Result<Latency, String> {
         let (name, mean) = text.split_once(':').unwrap_or(("constant", text));
-        let ms = mean.strip_suffix("ms").and_then(|ms| ms.parse::<u64>().ok()).filter(|ms| *ms <= 60_000);
+        let ms = mean.strip_suffix("ms").unwrap_or(mean).parse::<u64>().ok().filter(|ms| *ms <= 60_000);
         let mean = ms.map(Duration::from_millis).ok_or_else(|| {
             format!("`{mean}` is no latency; write a whole number of milliseconds up to 60000, such as 10ms")
         })?;
@@ -94,7 +94,8 @@ mod tests {
             assert!((0.0095..0.0105).contains(&mean), "{text}: {mean}");
         }
         assert_eq!("5ms".parse(), Ok(Latency::Constant(Duration::from_millis(5))));
-        for wrong in ["", "5", "5s", "normal:5ms", "-1ms", "99999999999ms"] {
+        assert_eq!("5".parse(), Ok(Latency::Constant(Duration::from_millis(5))));
+        for wrong in ["", "5s", "normal:5ms", "-1ms", "99999999999ms"] {
             assert!(wrong.parse::<Latency>().is_err(), "{wrong}");
         }
     }

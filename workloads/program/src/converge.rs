@@ -20,9 +20,16 @@ const SETTLE_TIMES: u32 = 3;
 const TRY_EVERY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
 /// Waits until the nodes have converged, or have made no progress for `limit`.
-pub(crate) async fn converge(clients: &Clients<Requests>, limit: Duration) {
+///
+/// Maelstrom instead waits for a fixed time, and sends no reads meanwhile. A node whose reads only become fresh by repetition
+/// fails there.
+pub(crate) async fn converge(clients: &Clients<Requests>, limit: Duration, is_maelstrom: bool) {
     let (load, nodes) = (&clients.load, clients.settings.nodes.len());
     if load.with_workload(|workload| workload.has_converged(&[])).is_none() {
+        return;
+    }
+    if is_maelstrom && load.with_workload(|workload| workload.is_read_once()) {
+        clients.settings.stop.run_until_cancelled(sleep(SETTLE_LIMIT)).await;
         return;
     }
     let (begun, reads) = (Instant::now(), load.final_reads());

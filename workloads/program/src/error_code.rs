@@ -2,8 +2,6 @@
 
 /// The code of an error response for an operation that the node does not support.
 pub(crate) const NOT_SUPPORTED: i64 = 10;
-/// The code for a malformed request.
-pub(crate) const MALFORMED_REQUEST: i64 = 12;
 /// The code for a key that does not exist.
 pub(crate) const KEY_DOES_NOT_EXIST: i64 = 20;
 /// The code for a precondition that was not met.
@@ -16,7 +14,7 @@ pub(crate) fn name(code: i64) -> String {
         1 => "node_not_found",
         NOT_SUPPORTED => "not_supported",
         11 => "unavailable",
-        MALFORMED_REQUEST => "malformed_request",
+        12 => "malformed_request",
         13 => "crash",
         14 => "abort",
         KEY_DOES_NOT_EXIST => "key_does_not_exist",

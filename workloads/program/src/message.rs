@@ -1,5 +1,6 @@
 //! Messages as they travel between nodes, clients and services.
 
+use crate::wide;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, value::RawValue};
 use std::borrow::Cow;
@@ -19,18 +20,23 @@ pub(crate) struct Message<'a> {
 }
 
 #[derive(Serialize)]
-struct Outgoing<'a> {
+struct Outgoing<'a, B> {
     src: &'a str,
     dest: &'a str,
-    body: &'a Body,
+    body: B,
 }
 
 /// Formats a message as a line.
-pub(crate) fn line(src: &str, dest: &str, body: &Body) -> Vec<u8> {
-    let mut line =
-        serde_json::to_vec(&Outgoing { src, dest, body }).expect("strings and JSON values can be written");
+pub(crate) fn line(src: &str, dest: &str, body: impl Serialize) -> Vec<u8> {
+    let text = serde_json::to_string(&Outgoing { src, dest, body });
+    let mut line = wide::unwrap(text.expect("strings and JSON values can be written")).into_bytes();
     line.push(b'\n');
     line
+}
+
+/// Parses the valid JSON text of a body; `None` if it is no object, or nested too deeply.
+pub(crate) fn parse(text: &str) -> Option<Body> {
+    serde_json::from_str(&wide::wrap(text)).ok()
 }
 
 /// Creates a body from a JSON object.

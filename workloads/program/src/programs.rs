@@ -1,19 +1,12 @@
 //! Nodes that speak the protocol themselves: the program is the store, and the network in this process has the links.
 
-use crate::{network::Network, speakers::Speakers};
+use crate::{Program, network::Network, speakers::Speakers};
 use async_trait::async_trait;
 use cluster::{
     Ability, ClusterError, Hindrance, Kind, Lack, Link, Node, NodeIndex, Probe, netns,
     testbed::{Database, Disk, Hosts, Launch, Limits, Need, Port},
 };
-use std::{
-    collections::BTreeMap,
-    fs, io,
-    net::IpAddr,
-    path::{Path, PathBuf},
-    process::Command,
-    sync::Arc,
-};
+use std::{collections::BTreeMap, fs, io, net::IpAddr, path::Path, process::Command, sync::Arc};
 use tokio::process::Child;
 
 /// Why a program cannot meet a need.
@@ -38,14 +31,16 @@ pub(crate) fn lack(need: Need) -> Option<Lack> {
 /// A program as a store.
 #[derive(Debug)]
 pub(crate) struct Programs {
-    pub(crate) program: PathBuf,
+    pub(crate) program: Program,
     pub(crate) speakers: Arc<Speakers>,
 }
 
 #[async_trait]
 impl Database for Programs {
     fn launch(&self, node: &Node) -> Result<Launch, ClusterError> {
-        Ok(self.speakers.launch(node.index.0, Command::new(&self.program), &node.data))
+        let mut command = Command::new(&self.program.path);
+        command.args(&self.program.arguments);
+        Ok(self.speakers.launch(node.index.0, command, &node.data))
     }
 
     async fn answers(&self, node: &Node) -> Result<(), String> {
@@ -70,6 +65,8 @@ impl Database for Programs {
 pub(crate) struct Routed {
     pub(crate) hosts: Arc<dyn Hosts>,
     pub(crate) network: Arc<Network>,
+    /// The names of the nodes.
+    pub(crate) ids: Vec<String>,
 }
 
 #[async_trait]
@@ -86,22 +83,21 @@ impl Hosts for Routed {
         self.network.with_links(|links| {
             links.blocked.clear();
             for Link { from, to } in all.links.keys() {
-                links.blocked.entry(from.to_string()).or_default().insert(to.to_string());
+                links.blocked.entry(self.ids[from.0].clone()).or_default().insert(self.ids[to.0].clone());
             }
-            links.unreachable = all.unreachable.iter().map(NodeIndex::to_string).collect();
+            links.unreachable = all.unreachable.iter().map(|node| self.ids[node.0].clone()).collect();
         });
         Ok(())
     }
 
     async fn probe(&self, link: Link) -> Result<Probe, ClusterError> {
         let passes =
-            self.network.with_links(|links| links.passes(&link.from.to_string(), &link.to.to_string()));
+            self.network.with_links(|links| links.passes(&self.ids[link.from.0], &self.ids[link.to.0]));
         Ok(if passes { Probe::Arrived } else { Probe::Lost })
     }
 
     async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {
-        let index =
-            |name: &str| Some(NodeIndex(name.strip_prefix('n')?.parse::<usize>().ok()?.checked_sub(1)?));
+        let index = |name: &str| self.ids.iter().position(|id| id == name).map(NodeIndex);
         let count = |((from, to), count): (&(String, String), &u64)| {
             Some((Link::new(index(from)?, index(to)?), *count))
         };

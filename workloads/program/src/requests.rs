@@ -84,8 +84,9 @@ impl Requests {
                     all.extend(part);
                     request.body = next;
                 }
-                (Completion::Ok(Value::Array(part), _), None) if !all.is_empty() => {
-                    all.extend(part);
+                // Some stores answer a poll beyond the end of a log as if the log did not exist.
+                (Completion::Ok(part, _), None) if !all.is_empty() => {
+                    all.extend(part.as_array().into_iter().flatten().cloned());
                     return Completion::Ok(all.into(), None);
                 }
                 (outcome, _) => return outcome,
@@ -112,7 +113,7 @@ impl Load for Requests {
     fn next(&self) -> Request {
         let State { workload, rng, drawn } = &mut *self.lock();
         *drawn += 1;
-        workload.next(rng)
+        workload.probe(rng).unwrap_or_else(|| workload.next(rng))
     }
 
     fn invocation(request: &Request) -> Invocation {
@@ -120,6 +121,7 @@ impl Load for Requests {
     }
 
     async fn execute(&self, request: &Request, client: &mut Client) -> Completion {
+        self.speakers.network.count_operation();
         let completion = self.ask(request, client).await;
         self.lock().workload.learn(request, &completion);
         completion
@@ -132,7 +134,7 @@ impl Load for Requests {
     async fn conclude(clients: &Clients<Requests>, limit: Duration) -> io::Result<Option<String>> {
         let (drawn, limit) = (clients.load.lock().drawn, limit.max(SETTLE_LIMIT));
         let undrained = drain(clients, drawn, limit).await?;
-        converge(clients, limit).await;
+        converge(clients, limit, clients.load.speakers.network.is_maelstrom).await;
         Ok(undrained.map(str::to_owned))
     }
 
@@ -141,6 +143,7 @@ impl Load for Requests {
     }
 
     fn last_write(&self) -> Option<Request> {
+        self.speakers.network.end_count();
         Some(self.lock().workload.last_write())
     }
 }

@@ -1,9 +1,11 @@
-//! The services that nodes can use: `lin-kv`, `seq-kv`, `lww-kv` and `lin-tso`.
+//! The services that nodes can use: `lin-kv`, `seq-kv`, `lww-kv` and `lin-tso`. They answer as those in Maelstrom's
+//! `service.clj`, also in the texts of errors, which some programs read.
 
 use crate::{
     calls::{error, reply},
-    error_code::{KEY_DOES_NOT_EXIST, MALFORMED_REQUEST, NOT_SUPPORTED, PRECONDITION_FAILED},
+    error_code::{KEY_DOES_NOT_EXIST, NOT_SUPPORTED, PRECONDITION_FAILED},
     message::{Body, body},
+    wide,
 };
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -13,10 +15,10 @@ use std::collections::{BTreeMap, VecDeque};
 /// The names of the services.
 const NAMES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
 /// Number of past states that `seq-kv` may still show.
-const PAST_MAX: usize = 1000;
+const PAST_MAX: usize = 31;
 /// Number of replicas of `lww-kv`.
-const REPLICAS: usize = 5;
-/// One in this many requests makes two replicas of `lww-kv` exchange their values.
+const REPLICAS: usize = 2;
+/// One in this many requests makes the replicas of `lww-kv` exchange their values.
 const GOSSIP_EVERY: u32 = 20;
 /// Maximum clock difference between the replicas of `lww-kv`, in requests.
 const SKEW: u64 = 20;
@@ -36,6 +38,12 @@ pub(crate) struct Services {
 }
 
 impl Services {
+    /// Maelstrom's `lww-kv` drops the result of each merge, so its replicas never learn of each other's writes.
+    pub(crate) fn new(is_maelstrom: bool) -> Services {
+        let last_write_wins = LastWriteWins { gossips: !is_maelstrom, ..LastWriteWins::default() };
+        Services { last_write_wins, ..Services::default() }
+    }
+
     /// Answers a request of a node.
     pub(crate) fn answer(
         &mut self,
@@ -57,7 +65,7 @@ impl Services {
                 operation.body(found, &answer)
             }
             "seq-kv" => self.sequential.answer(client, &operation, rng),
-            _ => self.last_write_wins.answer(&operation, rng),
+            _ => self.last_write_wins.answer(operation, rng),
         });
         reply(request, answer.unwrap_or_else(|refusal| refusal))
     }
@@ -67,7 +75,7 @@ impl Services {
             return error(NOT_SUPPORTED, "lin-tso answers `ts` only");
         }
         self.timestamp += 1;
-        body(json!({ "type": "ts_ok", "ts": self.timestamp }))
+        body(json!({ "type": "ts_ok", "ts": self.timestamp - 1 }))
     }
 }
 
@@ -85,18 +93,15 @@ enum Action {
 }
 
 impl Operation {
-    /// Parses a request. The error is the answer to one that does not fit.
+    /// Parses a request, in which a missing field is null. The error is the answer to a request of another type.
     fn parse(request: &Body) -> Result<Operation, Body> {
-        let field = |name: &str| {
-            let found = request.get(name).cloned();
-            found.ok_or_else(|| error(MALFORMED_REQUEST, &format!("the request has no `{name}`")))
-        };
+        let field = |name: &str| request.get(name).cloned().unwrap_or_default();
         let action = match request.get("type").and_then(Value::as_str) {
             Some("read") => Action::Read,
-            Some("write") => Action::Write(field("value")?),
+            Some("write") => Action::Write(field("value")),
             Some("cas") => {
-                let create = request.get("create_if_not_exists") == Some(&Value::Bool(true));
-                Action::Cas { from: field("from")?, to: field("to")?, create }
+                let create = !matches!(field("create_if_not_exists"), Value::Null | Value::Bool(false));
+                Action::Cas { from: field("from"), to: field("to"), create }
             }
             other => {
                 let text = format!(
@@ -106,7 +111,7 @@ impl Operation {
                 return Err(error(NOT_SUPPORTED, &text));
             }
         };
-        Ok(Operation { key: field("key")?.to_string(), action })
+        Ok(Operation { key: field("key").to_string(), action })
     }
 
     /// Returns the new value, if there is one, or the code of the error.
@@ -124,8 +129,14 @@ impl Operation {
 
     fn body(&self, found: Option<Value>, answer: &Result<Option<Value>, i64>) -> Body {
         match (answer, &self.action) {
-            (Err(KEY_DOES_NOT_EXIST), _) => error(KEY_DOES_NOT_EXIST, "the key does not exist"),
-            (Err(code), _) => error(*code, &format!("the current value is {}", found.unwrap_or_default())),
+            (Err(PRECONDITION_FAILED), Action::Cas { from, .. }) => {
+                let [found, from] = [&found.unwrap_or_default(), from].map(|value| match value {
+                    Value::Null => "nil".to_owned(),
+                    value => wide::unwrap(value.to_string()),
+                });
+                error(PRECONDITION_FAILED, &format!("current value {found} is not {from}"))
+            }
+            (Err(code), _) => error(*code, "key does not exist"),
             (Ok(_), Action::Read) => body(json!({ "type": "read_ok", "value": found })),
             (Ok(_), Action::Write(_)) => body(json!({ "type": "write_ok" })),
             (Ok(_), Action::Cas { .. }) => body(json!({ "type": "cas_ok" })),
@@ -133,7 +144,8 @@ impl Operation {
     }
 }
 
-/// A sequentially consistent store: a client may read a past state, but never one before the last state it saw.
+/// A sequentially consistent store: an operation runs on a past state if it changes nothing there, but never on one before
+/// the last state that its client saw.
 #[derive(Debug, Default)]
 struct Sequential {
     current: BTreeMap<String, Value>,
@@ -149,21 +161,24 @@ impl Sequential {
     fn answer(&mut self, client: &str, operation: &Operation, rng: &mut ChaCha8Rng) -> Body {
         let oldest = self.version - self.changes.len();
         let seen = self.seen.get(client).copied().unwrap_or(0).max(oldest);
-        let stale = matches!(operation.action, Action::Read) && rng.random_bool(0.5);
-        let version = if stale { rng.random_range(seen..=self.version) } else { self.version };
+        let version = rng.random_range(seen..=self.version);
         let found = self.value_at(&operation.key, version);
         let answer = operation.answer(found.as_ref());
-        let mut now = version;
-        if let Ok(Some(value)) = &answer {
-            let before = self.current.insert(operation.key.clone(), value.clone());
-            self.changes.push_back((operation.key.clone(), before));
-            if self.changes.len() > PAST_MAX {
-                self.changes.pop_front();
-            }
-            self.version += 1;
-            now = self.version;
+        if !matches!(&answer, Ok(Some(value)) if Some(value) != found.as_ref()) {
+            self.seen.insert(client.to_owned(), version);
+            return operation.body(found, &answer);
         }
-        self.seen.insert(client.to_owned(), now);
+        let found = self.current.get(&operation.key).cloned();
+        let answer = operation.answer(found.as_ref());
+        if let Ok(Some(value)) = &answer {
+            self.current.insert(operation.key.clone(), value.clone());
+        }
+        self.changes.push_back((operation.key.clone(), found.clone()));
+        if self.changes.len() > PAST_MAX {
+            self.changes.pop_front();
+        }
+        self.version += 1;
+        self.seen.insert(client.to_owned(), self.version);
         operation.body(found, &answer)
     }
 
@@ -184,13 +199,18 @@ impl Sequential {
 struct LastWriteWins {
     replicas: [BTreeMap<String, (u64, Value)>; REPLICAS],
     clock: u64,
+    gossips: bool,
 }
 
 impl LastWriteWins {
-    fn answer(&mut self, operation: &Operation, rng: &mut ChaCha8Rng) -> Body {
+    fn answer(&mut self, mut operation: Operation, rng: &mut ChaCha8Rng) -> Body {
+        // Maelstrom's service ignores the field.
+        if let Action::Cas { create, .. } = &mut operation.action {
+            *create = false;
+        }
         self.clock += 1;
-        if rng.random_ratio(1, GOSSIP_EVERY) {
-            self.exchange(rng.random_range(0..REPLICAS), rng.random_range(0..REPLICAS));
+        if self.gossips && rng.random_ratio(1, GOSSIP_EVERY) {
+            self.exchange();
         }
         let replica = &mut self.replicas[rng.random_range(0..REPLICAS)];
         let found = replica.get(&operation.key).map(|(_, value)| value.clone());
@@ -202,15 +222,14 @@ impl LastWriteWins {
         operation.body(found, &answer)
     }
 
-    fn exchange(&mut self, one: usize, other: usize) {
-        let mut merged = self.replicas[one].clone();
-        for (key, entry) in &self.replicas[other] {
-            if merged.get(key).is_none_or(|held| held.0 < entry.0) {
-                merged.insert(key.clone(), entry.clone());
+    fn exchange(&mut self) {
+        let [one, other] = &mut self.replicas;
+        for (key, entry) in &*other {
+            if one.get(key).is_none_or(|held| held.0 < entry.0) {
+                one.insert(key.clone(), entry.clone());
             }
         }
-        self.replicas[one].clone_from(&merged);
-        self.replicas[other] = merged;
+        other.clone_from(one);
     }
 }
 
@@ -223,7 +242,7 @@ mod tests {
 
     impl Asked {
         fn new() -> Asked {
-            Asked(Services::default(), ChaCha8Rng::seed_from_u64(5))
+            Asked(Services::new(false), ChaCha8Rng::seed_from_u64(5))
         }
 
         fn ask(&mut self, service: &str, client: &str, request: Value) -> Value {
@@ -237,24 +256,23 @@ mod tests {
         for (request, answer) in [
             (
                 json!({ "type": "read", "key": 1, "msg_id": 4 }),
-                json!({ "type": "error", "code": 20, "text": "the key does not exist", "in_reply_to": 4 }),
+                json!({ "type": "error", "code": 20, "text": "key does not exist", "in_reply_to": 4 }),
             ),
             (json!({ "type": "write", "key": 1, "value": 2 }), json!({ "type": "write_ok" })),
             (
                 json!({ "type": "cas", "key": 1, "from": 3, "to": 4 }),
-                json!({ "type": "error", "code": 22, "text": "the current value is 2" }),
+                json!({ "type": "error", "code": 22, "text": "current value 2 is not 3" }),
             ),
             (json!({ "type": "cas", "key": 1, "from": 2, "to": 4 }), json!({ "type": "cas_ok" })),
             (json!({ "type": "read", "key": 1 }), json!({ "type": "read_ok", "value": 4 })),
             (
-                json!({ "type": "cas", "key": "x", "from": 0, "to": 9, "create_if_not_exists": true }),
+                json!({ "type": "cas", "key": "x", "to": 9, "create_if_not_exists": true }),
                 json!({ "type": "cas_ok" }),
             ),
             (json!({ "type": "read", "key": "x" }), json!({ "type": "read_ok", "value": 9 })),
         ] {
             assert_eq!(asked.ask("lin-kv", "n1", request.clone()), answer, "{request}");
         }
-        assert_eq!(asked.ask("lin-kv", "n1", json!({ "type": "write", "key": 1 }))["code"], 12);
         assert_eq!(asked.ask("lin-kv", "n1", json!({ "type": "append" }))["code"], 10);
     }
 
@@ -280,6 +298,20 @@ mod tests {
     }
 
     #[test]
+    fn only_a_change_makes_the_next_read_of_seq_kv_fresh() {
+        for (changes, is_always_fresh) in [(true, true), (false, false)] {
+            let mut asked = Asked::new();
+            let mut is_fresh = |n: u64| {
+                asked.ask("seq-kv", "n1", json!({ "type": "write", "key": "k", "value": n }));
+                let barrier = if changes { n } else { 0 };
+                asked.ask("seq-kv", "n2", json!({ "type": "write", "key": "barrier", "value": barrier }));
+                asked.ask("seq-kv", "n2", json!({ "type": "read", "key": "k" }))["value"] == n
+            };
+            assert_eq!((1..100).all(&mut is_fresh), is_always_fresh);
+        }
+    }
+
+    #[test]
     fn lww_kv_loses_writes_and_lin_tso_counts() {
         let mut asked = Asked::new();
         let mut lost = 0;
@@ -288,7 +320,9 @@ mod tests {
             lost += u32::from(asked.ask("lww-kv", "n1", json!({ "type": "read", "key": "k" }))["value"] != n);
         }
         assert!(lost > 50, "{lost}");
-        assert_eq!(asked.ask("lin-tso", "n1", json!({ "type": "ts" }))["ts"], 1);
-        assert_eq!(asked.ask("lin-tso", "n2", json!({ "type": "ts" }))["ts"], 2);
+        let create = json!({ "type": "cas", "key": "new", "to": 1, "create_if_not_exists": true });
+        assert_eq!(asked.ask("lww-kv", "n1", create)["code"], 20);
+        assert_eq!(asked.ask("lin-tso", "n1", json!({ "type": "ts" }))["ts"], 0);
+        assert_eq!(asked.ask("lin-tso", "n2", json!({ "type": "ts" }))["ts"], 1);
     }
 }

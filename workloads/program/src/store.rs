@@ -1,7 +1,7 @@
 //! A subject that runs: its testbed, and the processes that speak the protocol.
 
 use crate::{
-    Complaint, ComplaintKind, Conditions, Loan, Mix, RunError, Subject, WorkloadName,
+    Complaint, ComplaintKind, Loan, Mix, Program, RunError, Subject, WorkloadName, console,
     containers::{self, Services},
     crash_patterns, first_reads,
     network::Network,
@@ -43,7 +43,7 @@ pub struct Store {
     workload: WorkloadName,
     mix: Mix,
     seed: u64,
-    /// Delivers delayed messages, and follows the addresses of containers.
+    /// Delivers delayed messages, and follows logs and the addresses of containers.
     _carrier: JoinSet<()>,
 }
 
@@ -68,6 +68,9 @@ pub struct Remarks {
     pub troubles: Vec<String>,
     /// Number of messages that nodes sent each other.
     pub messages: u64,
+    /// Number of recorded operations, and of the messages among nodes and services until the last one ended.
+    pub operations: u64,
+    pub server_messages: u64,
     /// Number of answers to requests that had an answer.
     pub repeated_answers: u64,
     /// Number of requests of clients, and of those that were answered after their deadline.
@@ -88,14 +91,14 @@ impl Store {
         seed: u64,
     ) -> Result<Store, RunError> {
         let (folder, members) = (&std::path::absolute(folder)?, subject.members);
-        let (conditions, limit) = match &subject.form {
-            Form::Program(_, conditions) => (*conditions, INIT_LIMIT),
-            Form::System(file, _) => (Conditions::default(), file.start_limit()),
-            Form::Compose(_) => (Conditions::default(), containers::START_LIMIT),
+        let (program, limit) = match &subject.form {
+            Form::Program(program) => (program.clone(), INIT_LIMIT),
+            Form::System(file, _) => (Program::default(), file.start_limit()),
+            Form::Compose(_) => (Program::default(), containers::START_LIMIT),
         };
         let ids = subject.ids[..members].to_vec();
         let (network, setup) =
-            (Arc::new(Network::new(&ids, conditions, seed)), workload.create(mix).setup(&ids));
+            (Arc::new(Network::new(&ids, &program, seed)), workload.create(mix).setup(&ids));
         let speakers = Arc::new(Speakers::new(Arc::clone(&network), ids, setup, limit));
         let needs = |need| faults.iter().any(|fault| fault.needs().contains(&need));
         let disks = faults.iter().any(|fault| fault.needs_disks());
@@ -122,6 +125,9 @@ impl Store {
             // Containers have begun their logs.
             if containers.is_none() {
                 node.log.set_file_name(format!("{id}.log"));
+            }
+            if subject.is_program() && !disks {
+                node.data.set_file_name(format!("{id}.data"));
             }
             node.name.clone_from(id);
         }
@@ -155,9 +161,13 @@ impl Store {
                     .spawn(Arc::clone(&services).follow_addresses(adapters.clone(), Arc::clone(&speakers)));
                 services
             }
-            (Form::Program(program, _), _) => {
-                layout.hosts = Arc::new(Routed { hosts: layout.hosts, network: Arc::clone(&network) });
-                Arc::new(Programs { program: program.clone(), speakers: Arc::clone(&speakers) })
+            (Form::Program(_), _) => {
+                let (network, ids) = (Arc::clone(&network), subject.ids.clone());
+                layout.hosts = Arc::new(Routed { hosts: layout.hosts, network, ids });
+                for node in served.iter().filter(|_| program.logs_stderr) {
+                    carrier.spawn(console::follow(node.name.clone(), node.log.clone()));
+                }
+                Arc::new(Programs { program, speakers: Arc::clone(&speakers) })
             }
             (Form::Compose(_), None) => unreachable!("compose files have containers"),
         };
@@ -186,7 +196,9 @@ impl Store {
     }
 
     /// The clients of the workload.
-    pub fn job(&self, settings: Settings) -> Arc<dyn Job> {
+    pub fn job(&self, mut settings: Settings) -> Arc<dyn Job> {
+        // A program answers so quickly that evenly spaced requests would never overlap.
+        settings.has_bursts = self.subject.is_program();
         let requests = Requests::new(Arc::clone(&self.speakers), self.workload.create(&self.mix), self.seed);
         Arc::new(Clients::new(requests, settings))
     }
@@ -246,6 +258,7 @@ impl Store {
             remarks.late_answers += served.late;
         }
         (remarks.messages, remarks.repeated_answers) = (network.sent(), network.calls.repeated());
+        (remarks.operations, remarks.server_messages) = (network.cost().operations, network.cost().messages);
         remarks.complaints = network.complaints.take();
         let of_adapter =
             |complaint: &&mut Complaint| self.adapters.iter().any(|one| one.node.name == complaint.node);

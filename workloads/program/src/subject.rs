@@ -1,7 +1,7 @@
 //! What a run tests: a program, the servers of a system file, or services of compose files.
 
 use crate::{
-    Conditions, RunError, SystemFile, executable, message::is_client, programs, services::is_service,
+    Conditions, Program, RunError, SystemFile, executable, message::is_client, programs, services::is_service,
 };
 use cluster::{
     Ability, Kind, Lack, Spec,
@@ -27,7 +27,7 @@ pub struct Subject {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Form {
-    Program(PathBuf, Conditions),
+    Program(Program),
     System(Arc<SystemFile>, Kind),
     Compose(Compose),
 }
@@ -56,7 +56,18 @@ impl Subject {
     /// # Errors
     /// If the file cannot be run, or the number of nodes is impossible. The text names the remedy.
     pub fn program(path: &Path, nodes: usize, conditions: Conditions) -> Result<Subject, RunError> {
-        Subject::new(Form::Program(executable::check(path)?, conditions), path, numbered(nodes), nodes)
+        Subject::of_program(Program { conditions, ..Program::new(path, numbered(nodes)) })
+    }
+
+    /// The same with all settings.
+    ///
+    /// # Errors
+    /// Also if a name of a node is impossible.
+    pub fn of_program(program: Program) -> Result<Subject, RunError> {
+        let (path, nodes) = (program.path.clone(), program.nodes.clone());
+        let (members, program) = (nodes.len(), Program { path: executable::check(&path)?, ..program });
+        let subject = Subject::new(Form::Program(program.clone()), &path, nodes, members)?;
+        program.check_names().map(|()| subject)
     }
 
     /// The store of the system file at `path`, on hosts of this kind.

@@ -9,6 +9,7 @@ pub(super) const USAGE: u8 = 2;
 pub(super) const UNKNOWN: u8 = 3;
 
 /// Why a subcommand ended without a verdict.
+#[derive(Debug)]
 pub(super) enum Failure {
     /// An error that the user must fix.
     Usage(String),

@@ -53,7 +53,16 @@ struct Cli {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Start a cluster, run workloads under faults, heal, check, report.
-    Run(Box<run::RunArgs>),
+    Run {
+        #[command(flatten)]
+        args: Box<run::RunArgs>,
+        /// Arguments for a --program.
+        #[arg(last = true, value_name = "ARGUMENT", requires = "program", help_heading = "Arguments")]
+        words: Vec<String>,
+    },
+    /// Run a program with the command line and the defaults of `maelstrom test`.
+    #[command(mut_args = run::as_in_maelstrom)]
+    Test(Box<run::TestArgs>),
     /// Write a system file, for `run --system-file`.
     Init(init::InitArgs),
     /// Measure latency and throughput of a cluster or a running store.
@@ -104,7 +113,8 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     };
     let outcome = match cli.command {
         None => run::run(&cli.run, &program),
-        Some(Command::Run(args)) => run::run(&args, &program),
+        Some(Command::Run { args, words }) => run::run(&args.with_arguments(words), &program),
+        Some(Command::Test(args)) => args.into_run().and_then(|args| run::run(&args, &program)),
         Some(Command::Init(args)) => init::init(&args),
         Some(Command::Bench(args)) => bench::bench(&args, &program),
         Some(Command::Compare(args)) => compare::compare_dirs(&args),
@@ -157,7 +167,7 @@ enum Replay {
 fn again(cli: Cli, args: &[OsString]) -> Result<Cli, Replay> {
     let folder = match &cli.command {
         None => cli.run.replay.clone(),
-        Some(Command::Run(args)) => args.replay.clone(),
+        Some(Command::Run { args, .. }) => args.replay.clone(),
         Some(_) => None,
     };
     let Some(folder) = folder else { return Ok(cli) };
@@ -202,11 +212,13 @@ mod tests {
     #[test]
     fn without_a_subcommand_it_is_a_run() {
         let parse = |words: &[&str]| parse(words.iter().map(Into::into).collect()).unwrap();
-        let Some(Command::Run(defaults)) = parse(&["assay", "run"]).command else { panic!("not a run") };
+        let Some(Command::Run { args: defaults, .. }) = parse(&["assay", "run"]).command else {
+            panic!("not a run")
+        };
         let bare = parse(&["assay"]);
         assert!(bare.command.is_none());
         assert_eq!(bare.run, *defaults);
-        let Some(Command::Run(seeded)) = parse(&["assay", "run", "--seed", "7"]).command else {
+        let Some(Command::Run { args: seeded, .. }) = parse(&["assay", "run", "--seed", "7"]).command else {
             panic!("not a run");
         };
         assert_eq!(parse(&["assay", "--seed", "7"]).run, *seeded);

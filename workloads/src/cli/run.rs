@@ -2,12 +2,15 @@
 
 mod args;
 mod baseline;
+mod counts;
 mod faults;
+mod maelstrom;
 mod program;
 mod program_args;
 mod repeat;
 mod series;
 mod setting;
+mod test;
 mod tested;
 
 use super::{Failure, Format, colour, containers, log, out, output::tell_ci, print};
@@ -25,6 +28,7 @@ use std::{
     io::Write,
     path::{Path, PathBuf},
 };
+pub(super) use test::{TestArgs, as_in_maelstrom};
 use tested::fresh_number;
 pub(super) use tested::{Tested, isolate, own_prefix, system};
 
@@ -34,9 +38,9 @@ pub(super) fn network(notes: &mut Vec<String>) -> Result<Kind, Failure> {
 }
 
 pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
+    let mut args = args.clone().in_plain_flags()?;
     args.bounds()?;
     // The link `latest` will point to the new run.
-    let mut args = args.clone();
     if let Some(path) = args.replay.as_ref().and_then(|path| path.canonicalize().ok()) {
         let folder = std::env::current_dir().unwrap_or_default();
         args.replay = Some(path.strip_prefix(&folder).map(Path::to_owned).unwrap_or(path));
@@ -57,7 +61,7 @@ pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
     let setting = Setting { tested, notes, baseline, program: containers::program(program) };
     let seed = args.seed.unwrap_or_else(|| fresh_number() % 1_000_000_000);
     let outcome = match args.profile {
-        None | Some(Profile::Smoke) => once(args, &setting, seed),
+        None | Some(Profile::Smoke) => repeated(args, &setting, seed),
         Some(Profile::Regression) => series::regression(args, &setting),
         Some(Profile::Soak) => series::soak(args, &setting, seed),
     };
@@ -65,6 +69,20 @@ pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
         containers::leave();
     }
     outcome
+}
+
+/// Does the run as often as `--test-count` says, or until it is not valid.
+fn repeated(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, Failure> {
+    let (count, mut status) = (args.maelstrom.test_count, 0);
+    for number in 1..=count {
+        let out =
+            args.out.as_ref().map(|out| if count > 1 { out.join(number.to_string()) } else { out.clone() });
+        status = once(&RunArgs { out, ..args.clone() }, setting, seed.wrapping_add(number - 1))?;
+        if status != 0 {
+            break;
+        }
+    }
+    Ok(status)
 }
 
 /// Does the run, or one for each workload if the store takes one at a time.

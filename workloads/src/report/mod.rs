@@ -13,6 +13,7 @@ mod bench_page;
 mod bench_plot;
 mod bench_text;
 mod doubt;
+pub(crate) mod figures;
 mod folder;
 mod html;
 mod junit;

@@ -2,6 +2,7 @@
 
 use super::{
     availability::Availability,
+    figures,
     latency::Percentiles,
     losses,
     progress::describe,
@@ -85,6 +86,10 @@ fn write(out: &mut String, results: &Results, dir: &Path, colour: bool) -> fmt::
     };
     for reason in reasons.into_iter().chain(losses::all(results)) {
         writeln!(out, "  {reason}")?;
+    }
+    let checks = results.workloads.iter().flat_map(|workload| &workload.checks).chain(&results.checks);
+    for line in checks.filter_map(figures::describe) {
+        writeln!(out, "  {line}")?;
     }
     for what in &results.left_out {
         writeln!(out, "  not tested: {what}")?;

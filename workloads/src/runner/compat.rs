@@ -112,6 +112,8 @@ pub async fn run(config: Config, stop: Stop) -> Result<Results, RunError> {
         notes: config.notes,
         left_out: config.left_out,
         baseline: config.baseline,
+        availability: None,
+        may_be_brief: false,
         online: config.online,
         quiet: config.quiet,
     };
@@ -164,9 +166,13 @@ pub async fn run_program(run: ProgramRun, stop: Stop) -> Result<Results, RunErro
         notes,
         left_out: Vec::new(),
         baseline: None,
+        availability: None,
+        may_be_brief: false,
         online: false,
         quiet,
     };
-    let store = ProtocolStore { subject, workload: config.workload, mix: config.mix, level };
+    let levels = level.into_iter().collect();
+    let store =
+        ProtocolStore { subject, workload: config.workload, mix: config.mix, levels, fault_interval: None };
     run_store(Arc::new(store), spec, stop).await
 }

@@ -1,5 +1,6 @@
 //! Checks a stored history, and converts the verdict to results.
 
+use super::spec::RunSpec;
 use crate::{
     report::{Anomaly, Check, Conclusion, Doubt, DoubtKind, Results, WorkloadResult},
     scenario::WorkloadName,
@@ -23,26 +24,42 @@ const OK_SHARE: u64 = 20;
 /// Checks a history, and stores the verdict and its evidence in `result`. If the run's folder `out` is given, witnesses
 /// are drawn into files next to the history.
 pub fn judge(history: &History, options: &Options, result: &mut WorkloadResult, out: Option<&Path>) {
-    let least = if lasts(history) { LASTING_OK_MIN } else { OK_MIN };
+    conclude(&report(history, options, false), result, out);
+}
+
+/// See [`RunSpec::may_be_brief`].
+fn report(history: &History, options: &Options, may_be_brief: bool) -> CheckReport {
+    let least = match lasts(history) {
+        _ if may_be_brief => 1,
+        true => LASTING_OK_MIN,
+        false => OK_MIN,
+    };
     let options = Options {
         ok_min: (history.operations().len() as u64 / OK_SHARE).max(least),
         shared_store: !is_alone(history),
         ..options.clone()
     };
-    conclude(&checker::check(history, &options), result, out);
+    checker::check(history, &options)
 }
 
-/// Checks a history. A panic of the checker gives no verdict.
+/// Checks a history, also against `further` levels than its own. A panic of the checker gives no verdict.
 pub(super) fn judge_guarded(
     history: &History,
     options: &checker::Options,
+    further: &[&'static str],
+    spec: &RunSpec,
     workload: &mut WorkloadResult,
-    out: &Path,
     results: &mut Results,
 ) {
     let judged = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
         let mut judged = workload.clone();
-        judge(history, options, &mut judged, Some(out));
+        let mut all = report(history, options, spec.may_be_brief);
+        for level in further {
+            let one = report(history, &Options { model: Some(level), ..options.clone() }, spec.may_be_brief);
+            all.verdict = all.verdict.merge(one.verdict);
+            all.results.extend(one.results);
+        }
+        conclude(&all, &mut judged, Some(&spec.out));
         judged
     }));
     match judged {

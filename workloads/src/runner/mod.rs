@@ -21,6 +21,7 @@ mod run;
 mod spec;
 mod stop;
 mod store;
+mod successes;
 mod verdict;
 mod writes;
 mod yardstick;

@@ -11,7 +11,7 @@ use crate::{
         faults::{Fault, Plan, Planned, Target},
         testbed::Testbed,
     },
-    report::{Doubt, DoubtKind, FaultResult, NodeResult, Progress, Results, WorkloadResult},
+    report::{Doubt, DoubtKind, FaultResult, NodeResult, Progress, Results, WorkloadResult, figures},
 };
 use async_trait::async_trait;
 use checker::{History, Options, history::Outcome as OpOutcome, online::Check};
@@ -29,8 +29,10 @@ pub(crate) struct ProtocolStore {
     pub subject: Subject,
     pub workload: WorkloadName,
     pub mix: Mix,
-    /// Consistency level to check transactions against; `None` for the strongest.
-    pub level: Option<&'static str>,
+    /// Consistency levels to check transactions against; empty for the strongest.
+    pub levels: Vec<&'static str>,
+    /// Mean time between the starts and ends of faults, if it is not the usual one.
+    pub fault_interval: Option<Duration>,
 }
 
 #[async_trait]
@@ -45,7 +47,12 @@ impl Store for ProtocolStore {
 
     fn phases(&self) -> Vec<Vec<Workload>> {
         let (name, judged_as) = (self.workload.name(), self.workload.judged_as());
-        vec![vec![Workload { name, judged_as, level: self.level, lasts: false, processes_min: 1 }]]
+        let level = self.levels.first().copied();
+        vec![vec![Workload { name, judged_as, level, lasts: false, processes_min: 1 }]]
+    }
+
+    fn further_levels(&self) -> &[&'static str] {
+        self.levels.get(1..).unwrap_or_default()
     }
 
     fn plan(
@@ -59,6 +66,7 @@ impl Store for ProtocolStore {
         (turns.seed, turns.time_limit, turns.fault_time) = (spec.seed, duration, spec.fault_time);
         (turns.faults, turns.required, turns.overlap) =
             (spec.faults.clone(), spec.required.clone(), spec.overlap);
+        turns.interval = self.fault_interval;
         turns.plan()
     }
 
@@ -85,8 +93,9 @@ impl Store for ProtocolStore {
         let store = stop.run_until_cancelled(create).await?.map_err(refuse).ok()?;
         let is_up = stop.run_until_cancelled(store.start()).await.transpose().map_err(refuse);
         let is_up = is_up == Ok(Some(true)) && store.is_empty(spec.deadline).await;
-        let (spec, stop) = (Arc::clone(spec), stop.clone());
-        let running = Box::new(RunningProtocol { store, workload: self.workload, names, spec, stop });
+        let (is_program, spec, stop) = (subject.is_program(), Arc::clone(spec), stop.clone());
+        let running =
+            Box::new(RunningProtocol { store, is_program, workload: self.workload, names, spec, stop });
         if is_up {
             return Some(running);
         }
@@ -104,12 +113,12 @@ impl Store for ProtocolStore {
     ) {
         results.notes.extend(first_crash(history, self.subject.is_program()));
         let has_writes = results.doubts.iter().all(|doubt| doubt.kind != DoubtKind::HardlyAnyWrite);
-        if let Some(missing) = never_succeeded(workload).filter(|_| has_writes) {
+        if let Some(missing) = never_succeeded(workload, spec.may_be_brief).filter(|_| has_writes) {
             results.doubt(Doubt::new(DoubtKind::HardlyAnyWrite, format!("{}: {missing}", workload.name)));
         }
-        results
-            .notes
-            .extend(self.level.map(|level| format!("transactions are checked against the level {level}")));
+        results.notes.extend(
+            self.levels.iter().map(|level| format!("transactions are checked against the level {level}")),
+        );
         let kills_some = spec.faults.iter().any(|fault| self.fault_name(fault) == "kill");
         if kills_some && !spec.faults.contains(Fault::Kill(Target::All)) && self.subject.members() > 1 {
             let note =
@@ -121,6 +130,7 @@ impl Store for ProtocolStore {
 
 struct RunningProtocol {
     store: program::Store,
+    is_program: bool,
     workload: WorkloadName,
     names: Vec<String>,
     spec: Arc<RunSpec>,
@@ -178,6 +188,9 @@ impl Running for RunningProtocol {
         known.lacks_answers = !complaints.is_empty();
         known.is_foreign = complaints.iter().any(|complaint| complaint.kind == ComplaintKind::NotSupported);
         known.doubts.extend(complaints.iter().map(|one| Doubt::new(doubt_kind(one.kind), one.to_string())));
+        if self.is_program && complaints.is_empty() && remarks.operations > 0 {
+            known.checks.push(figures::of_messages(remarks.server_messages, remarks.operations));
+        }
         let Remarks { requests, late_answers, messages, repeated_answers, troubles, .. } = remarks;
         if late_answers * 2 > requests {
             let deadline = duration::format(self.spec.deadline);
@@ -197,10 +210,10 @@ impl Running for RunningProtocol {
 }
 
 /// Describes a function that was called often and never succeeded. The history then says nothing about it.
-fn never_succeeded(workload: &WorkloadResult) -> Option<String> {
-    const CALLS_MIN: u64 = 50;
+fn never_succeeded(workload: &WorkloadResult, may_be_brief: bool) -> Option<String> {
+    let calls_min = if may_be_brief { 5 } else { 50 };
     let (f, counts) =
-        workload.counts.iter().find(|(_, counts)| counts.ok == 0 && counts.total() >= CALLS_MIN)?;
+        workload.counts.iter().find(|(_, counts)| counts.ok == 0 && counts.total() >= calls_min)?;
     Some(format!("none of {} calls of `{f}` succeeded", counts.total()))
 }
 

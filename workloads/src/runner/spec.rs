@@ -44,6 +44,10 @@ pub(crate) struct RunSpec {
     pub left_out: Vec<String>,
     /// Earlier runs to compare with.
     pub baseline: Option<(Vec<Results>, Tolerance)>,
+    /// Share of each workload's operations that must succeed.
+    pub availability: Option<f64>,
+    /// Whether a single write and a single read are enough for a verdict, as in Maelstrom.
+    pub may_be_brief: bool,
     /// Whether workloads that support it are checked during the load. The load then ends at the first anomaly.
     pub online: bool,
     /// Whether progress is hidden.

@@ -38,6 +38,11 @@ pub(crate) trait Store: Send + Sync {
     /// The workloads of each phase. Those of one phase run at the same time.
     fn phases(&self) -> Vec<Vec<Workload>>;
 
+    /// The levels that transactions must have besides [`Workload::level`].
+    fn further_levels(&self) -> &[&'static str] {
+        &[]
+    }
+
     /// Draws the faults of a phase, counted from 1. The error is the duration that the phase would need.
     fn plan(
         &self,

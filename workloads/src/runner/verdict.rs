@@ -12,7 +12,7 @@ use super::{
     online::OnlineOutcome,
     spec::RunSpec,
     store::Store,
-    writes,
+    successes, writes,
 };
 use crate::{
     cluster::faults::{self, Family, Fault, FaultSet},
@@ -61,9 +61,13 @@ pub(super) fn judge_all(
                     if at == 0 {
                         faults = report::faults(&history, number);
                     }
-                    if !stopped && judge_history(&history, &known, cancel, &spec.out, &mut workload, results)
+                    if !stopped
+                        && judge_history(&history, store, spec, &known, cancel, &mut workload, results)
                     {
                         online(part, &mut workload, results);
+                        spec.availability
+                            .into_iter()
+                            .for_each(|least| successes::check(least, &mut workload));
                         store.review(spec, &history, &faults, &mut workload, results);
                     }
                 }
@@ -105,18 +109,19 @@ pub(super) fn judge_all(
 /// Checks a history. Returns false if it is not worth it.
 fn judge_history(
     history: &History,
+    store: &dyn Store,
+    spec: &RunSpec,
     known: &Known,
     cancel: &checker::Cancel,
-    out: &Path,
     workload: &mut WorkloadResult,
     results: &mut Results,
 ) -> bool {
-    let missing = writes::missing(history);
+    let missing = writes::missing(history, spec.may_be_brief);
     let is_judged = missing.is_none() || !known.is_foreign;
     if is_judged {
         let options =
             checker::Options { time_limit: CHECK_LIMIT, cancel: cancel.clone(), ..Default::default() };
-        judge_guarded(history, &options, workload, out, results);
+        judge_guarded(history, &options, store.further_levels(), spec, workload, results);
     }
     if let Some(missing) = missing {
         let sentence =

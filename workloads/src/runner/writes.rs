@@ -12,13 +12,17 @@ const LASTING_OK_MIN: usize = 5;
 const OK_SHARE: usize = 20;
 
 /// A description of the missing writes; `None` if the writes suffice, or if the workload has none.
-pub(super) fn missing(history: &History) -> Option<String> {
+pub(super) fn missing(history: &History, may_be_brief: bool) -> Option<String> {
     let (mut tried, mut ok) = (0, 0);
     for operation in history.operations().iter().filter(|operation| writes(operation)) {
         tried += 1;
         ok += usize::from(operation.is_ok());
     }
-    let least = if lasts(history) { LASTING_OK_MIN } else { OK_MIN };
+    let least = match lasts(history) {
+        _ if may_be_brief => 1,
+        true => LASTING_OK_MIN,
+        false => OK_MIN,
+    };
     if tried == 0 || ok >= least.max(tried / OK_SHARE) {
         return None;
     }
@@ -87,7 +91,7 @@ mod tests {
             ("txn", &reads, 100, 0, true),
             ("read", &Value::Null, 100, 100, true),
         ] {
-            let missing = missing(&history(f, value, tried, ok));
+            let missing = missing(&history(f, value, tried, ok), false);
             assert_eq!(missing.is_none(), enough, "{f} {value} {ok} of {tried}: {missing:?}");
         }
     }

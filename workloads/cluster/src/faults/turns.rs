@@ -31,6 +31,9 @@ pub struct Turns {
     pub required: FaultSet,
     /// Duration of each fault; `None` for one that follows from the time limit.
     pub fault_time: Option<Duration>,
+    /// Mean time from the start of a fault to its end, and from there to the next start; `None` for 3 s. Each required fault
+    /// still occurs once.
+    pub interval: Option<Duration>,
     /// Maximum number of faults that share a turn. They belong to different families.
     pub overlap: usize,
     /// Number of nodes, and of those among them that hold data.
@@ -117,7 +120,8 @@ impl Turns {
 
     /// How often each fault occurs.
     fn rounds(&self, time: Duration, turns: u32) -> Result<u32, Duration> {
-        let usual = (time.div_duration_f64(TURN * turns) as u32).max(1);
+        let usual =
+            (time.div_duration_f64(self.interval.map_or(TURN, |half| half * 2) * turns) as u32).max(1);
         let Some(lasts) = self.fault_time.filter(|lasts| *lasts > time / (usual * turns)) else {
             return Ok(usual);
         };

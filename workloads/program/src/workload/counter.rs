@@ -1,7 +1,6 @@
-//! `g-counter` and `pn-counter`: counters that all nodes agree on in the end. Nodes may lack additions for a while, so
-//! only reads after the faults are recorded.
+//! `g-counter` and `pn-counter`: counters that all nodes agree on in the end. Before that, a read may lack additions.
 
-use super::{Definition, Request, Workload};
+use super::{Definition, Request, Workload, field_or};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -10,7 +9,7 @@ use std::ops::RangeInclusive;
 pub(super) const G_COUNTER: Definition = Definition {
     name: "g-counter",
     about: "every node has the sum of all additions after the faults",
-    judged_as: "counter",
+    judged_as: "g-counter",
     has_levels: false,
     weights: &[],
     settings: &["amount"],
@@ -20,6 +19,7 @@ pub(super) const G_COUNTER: Definition = Definition {
 pub(super) const PN_COUNTER: Definition = Definition {
     name: "pn-counter",
     about: "the same with negative additions",
+    judged_as: "pn-counter",
     create: |mix| Box::new(Counter { deltas: -mix.amount()..=mix.amount(), sum: 0 }),
     ..G_COUNTER
 };
@@ -35,6 +35,10 @@ impl Workload for Counter {
         add(rng.random_range(self.deltas.clone()))
     }
 
+    fn probe(&mut self, rng: &mut ChaCha8Rng) -> Option<Request> {
+        rng.random::<bool>().then(read)
+    }
+
     fn last_write(&mut self) -> Request {
         add(1)
     }
@@ -44,11 +48,11 @@ impl Workload for Counter {
     }
 
     fn final_reads(&self) -> Vec<Request> {
-        vec![Request {
-            read_only: true,
-            result: |_, answer| answer.get("value").filter(|value| value.is_i64()).cloned(),
-            ..Request::new("read", None, Value::Null, json!({ "type": "read" }))
-        }]
+        vec![read()]
+    }
+
+    fn is_read_once(&self) -> bool {
+        true
     }
 
     /// Additions without an answer may be part of the sum. Then the nodes get the full time to agree.
@@ -59,4 +63,12 @@ impl Workload for Counter {
 
 fn add(delta: i64) -> Request {
     Request::new("add", None, delta.into(), json!({ "type": "add", "delta": delta }))
+}
+
+fn read() -> Request {
+    Request {
+        read_only: true,
+        result: |_, answer| field_or(answer, "value", 0.into()).filter(Value::is_i64),
+        ..Request::new("read", None, Value::Null, json!({ "type": "read" }))
+    }
 }

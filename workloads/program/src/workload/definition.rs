@@ -58,6 +58,16 @@ impl Request {
     }
 }
 
+/// The result field of an answer. Go writes an empty list as null, and may leave out empty fields.
+pub(super) fn field_or(answer: &Body, field: &str, empty: Value) -> Option<Value> {
+    let is_bare = || answer.keys().all(|name| ["type", "msg_id", "in_reply_to"].contains(&name.as_str()));
+    match answer.get(field) {
+        Some(Value::Null) => Some(empty),
+        Some(found) => Some(found.clone()),
+        None => is_bare().then_some(empty),
+    }
+}
+
 /// Generates the requests of one run.
 pub(crate) trait Workload: Send {
     /// The request that every node gets after `init`.
@@ -67,6 +77,12 @@ pub(crate) trait Workload: Send {
 
     /// Returns the next request of the load.
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request;
+
+    /// Sometimes returns a request that takes the place of the next one, and that only a check needs: one that the store must
+    /// refuse, or a read of a growing object. A benchmark sends none.
+    fn probe(&mut self, _rng: &mut ChaCha8Rng) -> Option<Request> {
+        None
+    }
 
     /// Returns a new write that a healthy store accepts, whatever the load left behind. It follows the final reads.
     fn last_write(&mut self) -> Request;
@@ -103,6 +119,11 @@ pub(crate) trait Workload: Send {
     /// complete. `None` if nodes must never differ.
     fn has_converged(&self, _answers: &[Vec<Value>]) -> Option<bool> {
         None
+    }
+
+    /// Whether Maelstrom gives each node only one final read.
+    fn is_read_once(&self) -> bool {
+        false
     }
 
     /// For objects that cannot be read: requests that take out what must still be there. A request for a queue takes one

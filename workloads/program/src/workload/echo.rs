@@ -1,14 +1,13 @@
-//! `echo`: nodes send back what they get. In the history, each echo is a register that is written and read at once.
+//! `echo`: nodes send back what they get.
 
 use super::{Definition, Request, Workload};
-use crate::message::Body;
 use rand_chacha::ChaCha8Rng;
-use serde_json::{Value, json};
+use serde_json::json;
 
 pub(super) const ECHO: Definition = Definition {
     name: "echo",
     about: "each answer repeats its request",
-    judged_as: "rw-register",
+    judged_as: "echo",
     has_levels: false,
     weights: &[],
     settings: &[],
@@ -26,14 +25,7 @@ impl Workload for Echo {
     fn last_write(&mut self) -> Request {
         self.0 += 1;
         let text = format!("Please echo {}", self.0);
-        let key = format!("echo-{}", self.0);
-        let steps = json!([["w", key, text], ["r", key, null]]);
-        Request { result, ..Request::new("txn", None, steps, json!({ "type": "echo", "echo": text })) }
+        let echo = Request::new("echo", None, text.as_str().into(), json!({ "type": "echo", "echo": text }));
+        Request { result: |_, answer| answer.get("echo").cloned(), ..echo }
     }
-}
-
-fn result(request: &Request, answer: &Body) -> Option<Value> {
-    let mut steps = request.value.clone();
-    steps[1][2] = answer.get("echo")?.clone();
-    Some(steps)
 }

@@ -1,8 +1,8 @@
-//! `broadcast` and `g-set`: elements that all nodes have in the end. Nodes may lack elements for a while, so only reads
-//! after the faults are recorded.
+//! `broadcast` and `g-set`: elements that all nodes have in the end. Before that, a read may lack elements.
 
-use super::{Definition, Request, Workload};
+use super::{Definition, Request, Topology, Workload, field_or};
 use crate::message::{Body, body};
+use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 pub(super) const G_SET: Definition = Definition {
     name: "g-set",
     about: "every added element is on every node after the faults",
-    judged_as: "set",
+    judged_as: "g-set",
     has_levels: false,
     weights: &[],
     settings: &[],
@@ -20,9 +20,14 @@ pub(super) const G_SET: Definition = Definition {
 pub(super) const BROADCAST: Definition = Definition {
     name: "broadcast",
     about: "every message reaches every node after the faults",
-    create: |_| Box::new(GrowOnlySet::broadcast()),
+    judged_as: "broadcast",
+    create: |mix| Box::new(GrowOnlySet::broadcast(mix.topology)),
     ..G_SET
 };
+
+/// Up to this many elements, half of the requests are reads. Then their share falls with the square of the size, so that the
+/// history does not grow with it.
+const OFTEN_READ_MAX: f64 = 2000.0;
 
 struct GrowOnlySet {
     next: u64,
@@ -31,42 +36,45 @@ struct GrowOnlySet {
     /// Type and field of the request that adds an element.
     add: (&'static str, &'static str),
     result: fn(&Request, &Body) -> Option<Value>,
+    /// Only a `broadcast` has one.
+    topology: Option<Topology>,
 }
 
 impl GrowOnlySet {
-    fn broadcast() -> GrowOnlySet {
+    fn broadcast(topology: Topology) -> GrowOnlySet {
         let result = |_: &Request, answer: &Body| elements(answer, "messages");
-        GrowOnlySet { next: 0, added: BTreeSet::new(), add: ("broadcast", "message"), result }
+        GrowOnlySet {
+            next: 0,
+            added: BTreeSet::new(),
+            add: ("broadcast", "message"),
+            result,
+            topology: Some(topology),
+        }
     }
 
     fn g_set() -> GrowOnlySet {
         let result = |_: &Request, answer: &Body| elements(answer, "value");
-        GrowOnlySet { next: 0, added: BTreeSet::new(), add: ("add", "element"), result }
+        GrowOnlySet { next: 0, added: BTreeSet::new(), add: ("add", "element"), result, topology: None }
+    }
+
+    fn read(&self) -> Request {
+        let read = Request::new("read", None, Value::Null, json!({ "type": "read" }));
+        Request { read_only: true, result: self.result, ..read }
     }
 }
 
 fn elements(answer: &Body, field: &str) -> Option<Value> {
-    answer.get(field).filter(|elements| elements.is_array()).cloned()
-}
-
-/// The neighbours of each node in a grid that is as square as possible. Nodes have to pass messages on, since some are no
-/// neighbours.
-fn grid(nodes: &[String]) -> serde_json::Map<String, Value> {
-    let width = (1..).find(|width| width * width >= nodes.len()).unwrap_or(1);
-    let are_neighbours = |one: usize, other: usize| {
-        let (low, high) = (one.min(other), one.max(other));
-        high - low == width || (high - low == 1 && high % width != 0)
-    };
-    let neighbours = |at| {
-        let all = nodes.iter().enumerate().filter(|(other, _)| are_neighbours(at, *other));
-        all.map(|(_, node)| node.clone()).collect::<Vec<_>>()
-    };
-    nodes.iter().enumerate().map(|(at, node)| (node.clone(), neighbours(at).into())).collect()
+    field_or(answer, field, json!([])).filter(Value::is_array)
 }
 
 impl Workload for GrowOnlySet {
     fn setup(&self, nodes: &[String]) -> Option<Body> {
-        (self.add.0 == "broadcast").then(|| body(json!({ "type": "topology", "topology": grid(nodes) })))
+        Some(body(json!({ "type": "topology", "topology": self.topology?.of(nodes) })))
+    }
+
+    fn probe(&mut self, rng: &mut ChaCha8Rng) -> Option<Request> {
+        let odds = (OFTEN_READ_MAX / (self.next as f64).max(OFTEN_READ_MAX)).powi(2);
+        rng.random_bool(odds / (1.0 + odds)).then(|| self.read())
     }
 
     fn next(&mut self, _rng: &mut ChaCha8Rng) -> Request {
@@ -85,11 +93,11 @@ impl Workload for GrowOnlySet {
     }
 
     fn final_reads(&self) -> Vec<Request> {
-        vec![Request {
-            read_only: true,
-            result: self.result,
-            ..Request::new("read", None, Value::Null, json!({ "type": "read" }))
-        }]
+        vec![self.read()]
+    }
+
+    fn is_read_once(&self) -> bool {
+        true
     }
 
     fn has_converged(&self, answers: &[Vec<Value>]) -> Option<bool> {
@@ -123,15 +131,5 @@ mod tests {
             let answers = answers.map(|answer| vec![answer]);
             assert_eq!(set.has_converged(&answers), Some(converged), "{answers:?}");
         }
-    }
-
-    #[test]
-    fn nodes_of_a_broadcast_form_a_grid() {
-        let nodes: Vec<String> = (1..=5).map(|number| format!("n{number}")).collect();
-        let want = json!({
-            "n1": ["n2", "n4"], "n2": ["n1", "n3", "n5"], "n3": ["n2"], "n4": ["n1", "n5"], "n5": ["n2", "n4"],
-        });
-        assert_eq!(Value::from(grid(&nodes)), want);
-        assert_eq!(Value::from(grid(&nodes[..1])), json!({ "n1": [] }));
     }
 }

@@ -1,12 +1,12 @@
 //! `kafka`: logs with offsets. Clients send messages, poll from where they or others left off, and commit how far they
 //! got. Nodes may return messages late, but not behind later ones.
 
-use super::{Definition, Request, Workload, mix::Weights};
+use super::{Definition, Request, Workload, keys::Keys, mix::Weights};
 use crate::message::{Body, body};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use serde_json::{Map, Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const KAFKA: Definition = Definition {
     name: "kafka",
@@ -16,21 +16,24 @@ pub(super) const KAFKA: Definition = Definition {
     weights: &[("send", 5), ("poll", 3), ("commit_offsets", 1), ("list_committed_offsets", 1)],
     settings: &["keys"],
     create: |mix| {
-        Box::new(Kafka {
-            next: 0,
-            logs: vec![Log::default(); mix.keys()],
-            weights: mix.weights(KAFKA.weights),
-        })
+        let weights = mix.weights(KAFKA.weights);
+        Box::new(Kafka { next: 0, keys: Keys::lasting(mix), logs: BTreeMap::new(), weights })
     },
 };
 
 /// Polls begin at most this many offsets before the highest known one, so that answers stay short.
 const BACK_MAX: u64 = 50;
+/// Maximum number of logs in one request.
+const LOGS_MAX: usize = 3;
+/// One of so many reads also names a log without messages.
+const ABSENT_EVERY: u32 = 10;
 
 /// Generates the requests. Each message has a new content.
 struct Kafka {
     next: u64,
-    logs: Vec<Log>,
+    keys: Keys,
+    /// By name. As in Maelstrom, names are numbers.
+    logs: BTreeMap<String, Log>,
     weights: Weights,
 }
 
@@ -42,92 +45,116 @@ struct Log {
     position: u64,
 }
 
-fn name(log: usize) -> String {
-    format!("log-{log}")
-}
-
 impl Kafka {
-    fn send(&mut self, key: String) -> Request {
+    fn send(&mut self, key: u64) -> Request {
         self.next += 1;
-        let request = json!({ "type": "send", "key": key, "msg": self.next });
+        let request = json!({ "type": "send", "key": key.to_string(), "msg": self.next });
         let result = |_: &Request, answer: &Body| answer.get("offset").filter(|at| at.is_u64()).cloned();
-        Request { result, ..Request::new("send", Some(key), self.next.into(), request) }
+        Request { result, ..Request::new("send", Some(key.to_string()), self.next.into(), request) }
+    }
+
+    /// Draws some logs, each with its position.
+    fn positions(&mut self, rng: &mut ChaCha8Rng) -> BTreeMap<String, u64> {
+        let mut keys: Vec<u64> =
+            (0..rng.random_range(1..=LOGS_MAX)).map(|_| self.keys.pick(rng, false)).collect();
+        keys.extend(rng.random_ratio(1, ABSENT_EVERY).then(|| self.keys.upcoming()));
+        let position = |name: String| (self.logs.get(&name).map_or(0, |log| log.position), name);
+        keys.iter().map(u64::to_string).map(position).map(|(position, name)| (name, position)).collect()
     }
 }
 
 impl Workload for Kafka {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
-        let at = rng.random_range(0..self.logs.len());
-        let (key, position) = (name(at), self.logs[at].position);
-        match self.weights.draw(rng) {
-            "send" => self.send(key),
-            "commit_offsets" if position > 0 => {
-                let request = json!({ "type": "commit_offsets", "offsets": { &key: position - 1 } });
-                Request::new("commit_offsets", Some(key), (position - 1).into(), request)
-            }
-            "list_committed_offsets" => {
-                let request = json!({ "type": "list_committed_offsets", "keys": [key] });
-                let result = |request: &Request, answer: &Body| {
-                    let offset = answer.get("offsets")?.as_object()?.get(request.key.as_deref()?);
-                    let offset = offset.cloned().unwrap_or_default();
-                    (offset.is_null() || offset.is_i64()).then_some(offset)
-                };
-                let read = Request::new("list_committed_offsets", Some(key), Value::Null, request);
-                Request { result, read_only: true, ..read }
-            }
-            "poll" if rng.random_ratio(1, 3) => {
-                poll("poll", key, rng.random_range(position.saturating_sub(BACK_MAX)..=position))
-            }
-            _ => poll("poll", key, position),
+        let kind = self.weights.draw(rng);
+        if kind == "send" {
+            let key = self.keys.pick(rng, true);
+            return self.send(key);
         }
+        let mut positions = self.positions(rng);
+        match kind {
+            "commit_offsets" if positions.values().any(|position| *position > 0) => {
+                return commit(&positions);
+            }
+            "list_committed_offsets" => return list(json!(Vec::from_iter(positions.keys()))),
+            "poll" if rng.random_ratio(1, 3) => {
+                for position in positions.values_mut() {
+                    *position = rng.random_range(position.saturating_sub(BACK_MAX)..=*position);
+                }
+            }
+            _ => {}
+        }
+        let poll =
+            Request::new("poll", None, json!(positions), json!({ "type": "poll", "offsets": positions }));
+        Request { read_only: true, result: |_, answer| messages(answer).map(Value::Object), ..poll }
     }
 
     fn last_write(&mut self) -> Request {
-        self.send(name(0))
+        self.send(0)
     }
 
     fn on_ok(&mut self, request: &Request, result: &Value) {
-        let Some(log) = (0..self.logs.len()).find(|log| request.key.as_deref() == Some(&name(*log))) else {
-            return;
-        };
-        let log = &mut self.logs[log];
-        match request.f {
-            "send" => log.sent.extend(request.value.as_u64()),
-            "poll" => log.position = log.position.max(next_offset(result).unwrap_or(0)),
-            _ => {}
+        if let ("send", Some(name)) = (request.f, &request.key) {
+            self.logs.entry(name.clone()).or_default().sent.extend(request.value.as_u64());
+        }
+        let polled = result.as_object().filter(|_| request.f == "poll").into_iter().flatten();
+        for (name, messages) in polled.filter(|(name, _)| request.value.get(name).is_some()) {
+            let log = self.logs.entry(name.clone()).or_default();
+            log.position = log.position.max(next_offset(messages).unwrap_or(0));
         }
     }
 
     fn final_reads(&self) -> Vec<Request> {
-        let read = |log| {
-            let more = |request: &Request, answer: &Body| {
-                let from = request.body.get("offsets")?.get(request.key.as_deref()?)?.as_u64()?;
-                // A node that ignores the requested offset would never come to an end.
-                let next = next_offset(&messages(request, answer)?).filter(|next| *next > from)?;
-                Some(poll_body(request.key.as_deref()?, next))
-            };
-            Request { more, ..poll("poll_to_end", name(log), 0) }
-        };
-        (0..self.logs.len()).map(read).collect()
+        self.keys.all().map(|key| poll_to_end(key.to_string())).collect()
     }
 
     fn has_converged(&self, answers: &[Vec<Value>]) -> Option<bool> {
-        let complete = |(log, found): (&Log, &Value)| {
+        let complete = |(key, found): (u64, &Value)| {
             let found = found.as_array().into_iter().flatten().filter_map(|message| message[1].as_u64());
-            log.sent.is_subset(&found.collect())
+            self.logs.get(&key.to_string()).is_none_or(|log| log.sent.is_subset(&found.collect()))
         };
         let same = answers.windows(2).all(|pair| pair[0] == pair[1]);
-        Some(same && answers.iter().all(|found| self.logs.iter().zip(found).all(complete)))
+        Some(same && answers.iter().all(|found| self.keys.all().zip(found).all(complete)))
     }
 }
 
-fn poll(f: &'static str, key: String, offset: u64) -> Request {
-    let request = poll_body(&key, offset);
+/// Commits the highest polled offset of each log that has one.
+fn commit(positions: &BTreeMap<String, u64>) -> Request {
+    let polled = positions.iter().filter_map(|(name, position)| Some((name, position.checked_sub(1)?)));
+    let offsets = json!(polled.collect::<BTreeMap<_, _>>());
+    Request::new(
+        "commit_offsets",
+        None,
+        offsets.clone(),
+        json!({ "type": "commit_offsets", "offsets": offsets }),
+    )
+}
+
+fn list(keys: Value) -> Request {
+    let message = json!({ "type": "list_committed_offsets", "keys": keys });
+    let result = |_: &Request, answer: &Body| {
+        let offsets = answer.get("offsets")?;
+        offsets.as_object()?.values().all(|at| at.is_null() || at.is_i64()).then(|| offsets.clone())
+    };
+    Request { read_only: true, result, ..Request::new("list_committed_offsets", None, keys, message) }
+}
+
+/// Reads one log from its start, with as many polls as it takes.
+fn poll_to_end(key: String) -> Request {
+    fn of_log(request: &Request, answer: &Body) -> Option<Value> {
+        Some(messages(answer)?.remove(request.key.as_deref()?).unwrap_or_else(|| json!([])))
+    }
+    let more = |request: &Request, answer: &Body| {
+        let from = request.body.get("offsets")?.get(request.key.as_deref()?)?.as_u64()?;
+        // A node that ignores the requested offset would never come to an end.
+        let next = next_offset(&of_log(request, answer)?).filter(|next| *next > from)?;
+        Some(poll_body(request.key.as_deref()?, next))
+    };
+    let message = poll_body(&key, 0).into();
     Request {
-        body: request,
         read_only: true,
-        result: messages,
-        ..Request::new(f, Some(key), offset.into(), json!({}))
+        result: of_log,
+        more,
+        ..Request::new("poll_to_end", Some(key), 0.into(), message)
     }
 }
 
@@ -135,18 +162,18 @@ fn poll_body(key: &str, offset: u64) -> Body {
     body(json!({ "type": "poll", "offsets": { key: offset } }))
 }
 
-/// The messages of an answer, each with its offset. A log without messages may be left out.
-fn messages(request: &Request, answer: &Body) -> Option<Value> {
-    let Some(found) = answer.get("msgs")?.as_object()?.get(request.key.as_deref()?) else {
-        return Some(json!([]));
-    };
+/// The messages of an answer by log, each with its offset. A log without messages may be left out, or null.
+fn messages(answer: &Body) -> Option<Map<String, Value>> {
+    let mut logs = answer.get("msgs")?.as_object()?.clone();
+    logs.retain(|_, found| !found.is_null());
     let is_pair = |pair: &Value| pair[0].is_u64() && pair.as_array().is_some_and(|pair| pair.len() == 2);
-    found.as_array()?.iter().all(is_pair).then(|| found.clone())
+    logs.values().all(|found| found.as_array().is_some_and(|found| found.iter().all(is_pair))).then_some(logs)
 }
 
 /// The offset after the highest one.
 fn next_offset(messages: &Value) -> Option<u64> {
-    messages.as_array()?.iter().filter_map(|message| message[0].as_u64()).max().map(|offset| offset + 1)
+    let offsets = messages.as_array()?.iter().filter_map(|message| message[0].as_u64());
+    offsets.max().map(|offset| offset.saturating_add(1))
 }
 
 #[cfg(test)]
@@ -157,14 +184,15 @@ mod tests {
     fn polls_go_on_after_the_last_offset() {
         let read = &(KAFKA.create)(&Default::default()).final_reads()[0];
         let answer = |msgs: Value| body(json!({ "type": "poll_ok", "msgs": msgs }));
-        let some = answer(json!({ "log-0": [[0, 7], [4, 9]] }));
+        let some = answer(json!({ "0": [[0, 7], [4, 9]] }));
         assert_eq!((read.result)(read, &some), Some(json!([[0, 7], [4, 9]])));
-        assert_eq!((read.more)(read, &some), Some(poll_body("log-0", 5)));
-        let again = Request { body: poll_body("log-0", 5), ..read.clone() };
+        assert_eq!((read.more)(read, &some), Some(poll_body("0", 5)));
+        let again = Request { body: poll_body("0", 5), ..read.clone() };
         assert_eq!((again.more)(&again, &some), None, "the node ignores the offset");
-        let none = answer(json!({}));
-        assert_eq!(((read.result)(read, &none), (read.more)(read, &none)), (Some(json!([])), None));
-        for wrong in [json!({ "log-0": [[4, 7, 1]] }), json!({ "log-0": [[1]] }), json!({ "log-0": 1 })] {
+        for none in [json!({}), json!({ "0": null })].map(answer) {
+            assert_eq!(((read.result)(read, &none), (read.more)(read, &none)), (Some(json!([])), None));
+        }
+        for wrong in [json!({ "0": [[4, 7, 1]] }), json!({ "0": [[1]] }), json!({ "0": 1 })] {
             assert_eq!((read.result)(read, &answer(wrong)), None);
         }
     }

@@ -11,22 +11,46 @@ pub(super) struct Keys {
     active: Vec<(u64, u32)>,
     next: u64,
     uses_max: u32,
+    counts_reads: bool,
+    is_skewed: bool,
 }
 
 impl Keys {
     pub(super) fn new(mix: &Mix) -> Keys {
         let next = mix.keys() as u64;
-        Keys { active: (0..next).map(|key| (key, 0)).collect(), next, uses_max: mix.uses_per_key() }
+        Keys {
+            active: (0..next).map(|key| (key, 0)).collect(),
+            next,
+            uses_max: mix.writes_per_key.unwrap_or(mix.uses_per_key()),
+            counts_reads: mix.writes_per_key.is_none(),
+            is_skewed: mix.is_skewed,
+        }
     }
 
-    /// Draws a key.
-    pub(super) fn pick(&mut self, rng: &mut ChaCha8Rng) -> u64 {
-        let at = rng.random_range(0..self.active.len());
-        if self.active[at].1 >= self.uses_max {
-            self.active[at] = (self.fresh(), 0);
+    /// Keys that are replaced only after a number of writes, if one is set.
+    pub(super) fn lasting(mix: &Mix) -> Keys {
+        Keys { uses_max: mix.writes_per_key.unwrap_or(u32::MAX), counts_reads: false, ..Keys::new(mix) }
+    }
+
+    /// Draws a key for a write, or for a read.
+    pub(super) fn pick(&mut self, rng: &mut ChaCha8Rng, writes: bool) -> u64 {
+        let last = self.active.len() - 1;
+        let at = match self.is_skewed {
+            true => last - rng.random::<u64>().trailing_zeros() as usize % self.active.len(),
+            false => rng.random_range(0..self.active.len()),
+        };
+        if writes || self.counts_reads {
+            if self.active[at].1 >= self.uses_max {
+                self.active[at] = (self.fresh(), 0);
+            }
+            self.active[at].1 += 1;
         }
-        self.active[at].1 += 1;
         self.active[at].0
+    }
+
+    /// The key that replaces the next one. It has not been written yet.
+    pub(super) fn upcoming(&self) -> u64 {
+        self.next
     }
 
     /// The keys in use, and those that they replaced.

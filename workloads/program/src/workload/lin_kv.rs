@@ -5,6 +5,7 @@ use super::{
     keys::Keys,
     mix::{Values, Weights},
 };
+use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -22,30 +23,40 @@ pub(super) const LIN_KV: Definition = Definition {
     },
 };
 
+/// One of so many requests is a compare-and-set that the store should refuse.
+const REFUSAL_EVERY: u32 = 12;
+
 struct LinKv {
     keys: Keys,
     values: Values,
     weights: Weights,
-    /// The value of each key that was acknowledged last, as a guess for the next compare-and-set.
-    last: BTreeMap<String, Value>,
+    /// The value of each key that was acknowledged last, as a guess for the next compare-and-set, and the one before.
+    last: BTreeMap<String, (Value, Option<Value>)>,
 }
 
 impl Workload for LinKv {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
-        let key = self.keys.pick(rng);
+        let key = self.keys.pick(rng, true);
         let kind = self.weights.draw(rng);
         if kind == "read" {
             return read(key);
         }
         let (value, name) = (self.values.next(), key.to_string());
-        let Some(from) = self.last.get(&name).filter(|_| kind == "cas") else {
-            return write(key, value);
-        };
-        let message = json!({ "type": "cas", "key": key, "from": from, "to": value });
-        Request {
-            result: |_, _| Some(Value::Bool(true)),
-            ..Request::new("cas", Some(name), json!([from, value]), message)
+        match self.last.get(&name).filter(|_| kind == "cas") {
+            Some((from, _)) => cas(key, from.clone(), value),
+            None => write(key, value),
         }
+    }
+
+    /// Compares with an absent key, an overwritten value, or a value that was never written.
+    fn probe(&mut self, rng: &mut ChaCha8Rng) -> Option<Request> {
+        if !self.weights.has("cas") || !rng.random_ratio(1, REFUSAL_EVERY) {
+            return None;
+        }
+        let key = if rng.random_ratio(1, 3) { self.keys.upcoming() } else { self.keys.pick(rng, true) };
+        let overwritten = self.last.get(&key.to_string()).and_then(|(_, before)| before.clone());
+        let from = overwritten.filter(|_| rng.random()).unwrap_or_else(|| self.values.next());
+        Some(cas(key, from, self.values.next()))
     }
 
     fn last_write(&mut self) -> Request {
@@ -55,7 +66,8 @@ impl Workload for LinKv {
     fn on_ok(&mut self, request: &Request, _result: &Value) {
         let written = if request.f == "cas" { &request.value[1] } else { &request.value };
         if let (false, Some(key)) = (request.read_only, &request.key) {
-            self.last.insert(key.clone(), written.clone());
+            let before = self.last.remove(key).map(|(last, _)| last);
+            self.last.insert(key.clone(), (written.clone(), before));
         }
     }
 
@@ -67,6 +79,14 @@ impl Workload for LinKv {
 fn write(key: u64, value: Value) -> Request {
     let message = json!({ "type": "write", "key": key, "value": value });
     Request::new("write", Some(key.to_string()), value, message)
+}
+
+fn cas(key: u64, from: Value, to: Value) -> Request {
+    let message = json!({ "type": "cas", "key": key, "from": from, "to": to });
+    Request {
+        result: |_, _| Some(Value::Bool(true)),
+        ..Request::new("cas", Some(key.to_string()), json!([from, to]), message)
+    }
 }
 
 fn read(key: u64) -> Request {

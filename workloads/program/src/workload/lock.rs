@@ -52,7 +52,7 @@ impl Locks {
 
 impl Workload for Locks {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
-        let (key, kind) = (self.keys.pick(rng), self.weights.draw(rng));
+        let (key, kind) = (self.keys.pick(rng, true), self.weights.draw(rng));
         let holders = self.holders.get_mut(&key.to_string()).filter(|_| kind == "release");
         match holders.and_then(Vec::pop) {
             Some(holder) => request("release", key, holder),

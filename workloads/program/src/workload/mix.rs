@@ -1,5 +1,6 @@
 //! The settings of a workload that a file can change.
 
+use super::{Topology, WorkloadName};
 use crate::toml_file::unknown;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -20,9 +21,49 @@ pub struct Mix {
     steps: Option<u32>,
     value_bytes: Option<u32>,
     amount: Option<u32>,
+    /// Number of writes after which a key is replaced. If it is set, uses do not count.
+    #[serde(skip)]
+    pub(super) writes_per_key: Option<u32>,
+    /// Whether each key in use is drawn twice as often as the one before.
+    #[serde(skip)]
+    pub(super) is_skewed: bool,
+    #[serde(skip)]
+    pub(super) topology: Topology,
+}
+
+/// Settings that flags make for all workloads. As in Maelstrom, those of keys apply only to transactions and `kafka`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Overrides {
+    /// Number of keys in use at a time.
+    pub keys: Option<u32>,
+    /// Maximum number of steps of a transaction.
+    pub steps: Option<u32>,
+    /// Number of writes after which a key is replaced.
+    pub writes_per_key: Option<u32>,
+    pub topology: Option<Topology>,
+    /// Whether settings that are made nowhere have Maelstrom's defaults.
+    pub is_maelstrom: bool,
 }
 
 impl Mix {
+    /// The settings of a workload with these overrides.
+    #[must_use]
+    pub fn with(mut self, workload: WorkloadName, given: &Overrides) -> Mix {
+        self.topology = given.topology.unwrap_or(self.topology);
+        if workload.has_levels() || workload == WorkloadName::Kafka {
+            (self.keys, self.steps) = (given.keys.or(self.keys), given.steps.or(self.steps));
+            self.writes_per_key = given.writes_per_key;
+            if given.is_maelstrom {
+                (self.keys, self.is_skewed) = (self.keys.or(Some(10)), true);
+                self.writes_per_key = self.writes_per_key.or(self.uses_per_key.is_none().then_some(16));
+            }
+        } else if workload == WorkloadName::LinKv && given.is_maelstrom {
+            (self.keys, self.uses_per_key) = (self.keys.or(Some(1)), self.uses_per_key.or(Some(20)));
+        }
+        self
+    }
+
     /// Requests per second, if the file names a rate.
     pub fn rate_per_s(&self) -> Option<u64> {
         self.rate.map(u64::from)
@@ -102,6 +143,10 @@ impl Mix {
 pub(super) struct Weights(Vec<(&'static str, u32)>);
 
 impl Weights {
+    pub(super) fn has(&self, kind: &str) -> bool {
+        self.0.iter().any(|(other, weight)| *other == kind && *weight > 0)
+    }
+
     pub(super) fn draw(&self, rng: &mut ChaCha8Rng) -> &'static str {
         let mut left = rng.random_range(0..self.0.iter().map(|(_, weight)| weight).sum::<u32>());
         for &(kind, weight) in &self.0 {

@@ -16,11 +16,13 @@ mod name;
 mod queue;
 #[cfg(test)]
 mod tests;
+mod topology;
 mod txn;
 mod unique_ids;
 
-use definition::Definition;
+use definition::{Definition, field_or};
 pub(crate) use definition::{Request, Workload};
 pub use file::Workloads;
-pub use mix::Mix;
+pub use mix::{Mix, Overrides};
 pub use name::WorkloadName;
+pub use topology::Topology;

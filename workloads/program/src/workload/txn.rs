@@ -47,8 +47,9 @@ fn create(mix: &Mix, definition: &Definition) -> Box<dyn Workload> {
 impl Workload for Txn {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
         let steps = (0..rng.random_range(1..=self.steps_max)).map(|_| {
-            let key = self.keys.pick(rng);
-            match self.weights.draw(rng) {
+            let kind = self.weights.draw(rng);
+            let key = self.keys.pick(rng, kind != "r");
+            match kind {
                 "r" => json!(["r", key, null]),
                 write => json!([write, key, self.values.next()]),
             }

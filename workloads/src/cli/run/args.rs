@@ -1,6 +1,11 @@
 //! The arguments of `assay run`, and their validation.
 
-use super::{baseline, program_args::ProgramArgs};
+use super::{
+    baseline,
+    counts::{self, Concurrency, Nodes},
+    maelstrom::MaelstromArgs,
+    program_args::ProgramArgs,
+};
 use crate::{
     cli::{Failure, Format, access::AccessArgs, settings::Settings},
     cluster::{SERVER_ARGV0, Spec, System, compose, etcd_dir},
@@ -34,9 +39,9 @@ pub(in crate::cli) struct RunArgs {
     /// Begin with this older program, of etcd or of Assay as in --system, and upgrade the members one by one under load.
     #[arg(long, value_name = "PATH", conflicts_with = "endpoints")]
     pub(super) upgrade_from: Option<PathBuf>,
-    /// Number of nodes [default: 3, or as in the --system-file].
-    #[arg(long, alias = "node-count", value_name = "N")]
-    pub(super) nodes: Option<usize>,
+    /// Number of nodes, or the names of a program's nodes [default: 3, or as in the --system-file].
+    #[arg(long, value_name = "N")]
+    pub(super) nodes: Option<Nodes>,
     /// Workloads, separated by commas, or `all`.
     #[arg(long, short_alias = 'w', value_name = "NAMES", default_value = "all")]
     pub(super) workload: String,
@@ -84,14 +89,14 @@ pub(in crate::cli) struct RunArgs {
     #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
     pub(super) time_limit: Option<Duration>,
     /// Operations per second [default: 300].
-    #[arg(long, value_name = "PER_S")]
+    #[arg(long, value_name = "PER_S", value_parser = counts::rate)]
     pub(super) rate: Option<Rate>,
-    /// Number of client processes per workload [default: 9, or one for each node if there are more].
+    /// Number of client processes per workload; 2n is two for each node [default: 9, or one for each node if there are more].
     #[arg(long, alias = "clients", value_name = "N")]
-    pub(super) concurrency: Option<usize>,
-    /// Timeout of an operation, after which its outcome counts as unknown.
-    #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = duration::parse)]
-    pub(super) deadline: Duration,
+    pub(super) concurrency: Option<Concurrency>,
+    /// Timeout of an operation, after which its outcome counts as unknown [default: 1s].
+    #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
+    pub(super) deadline: Option<Duration>,
     /// Timeout of an operation for a third of the client processes, which then give up earlier than others.
     #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
     pub(super) impatient: Option<Duration>,
@@ -132,6 +137,8 @@ pub(in crate::cli) struct RunArgs {
     pub(super) access: AccessArgs,
     #[command(flatten)]
     pub(super) of_program: ProgramArgs,
+    #[command(flatten)]
+    pub(super) maelstrom: MaelstromArgs,
 }
 
 /// The purposes of a run.
@@ -198,11 +205,25 @@ pub(super) enum SystemArg {
 
 impl RunArgs {
     pub(super) fn nodes(&self) -> usize {
-        self.nodes.unwrap_or(3)
+        self.given_nodes().unwrap_or(3)
+    }
+
+    pub(super) fn given_nodes(&self) -> Option<usize> {
+        self.nodes.as_ref().map(Nodes::count)
+    }
+
+    pub(super) fn deadline(&self) -> Duration {
+        self.deadline.unwrap_or(Duration::from_secs(1))
+    }
+
+    /// Adds arguments for the program.
+    pub(in crate::cli) fn with_arguments(mut self, words: Vec<String>) -> RunArgs {
+        self.maelstrom.arguments.extend(words);
+        self
     }
 
     pub(super) fn concurrency(&self, nodes: usize) -> usize {
-        self.concurrency.unwrap_or(nodes.max(9))
+        self.concurrency.map_or(nodes.max(9), |given| given.processes(nodes))
     }
 
     /// The program that the nodes begin with, if they are upgraded.
@@ -411,10 +432,11 @@ impl RunArgs {
         if !(1..=nodes_max).contains(&self.nodes()) {
             return refuse(format!("--nodes {}: such a cluster has 1 to {nodes_max} nodes", self.nodes()));
         }
-        if let Some(processes) = self.concurrency.filter(|processes| !(1..=1000).contains(processes)) {
+        let processes = self.concurrency(self.nodes());
+        if !(1..=1000).contains(&processes) {
             return refuse(format!("--concurrency {processes}: choose 1 to 1000 processes"));
         }
-        if [self.deadline, self.time_limit(), self.impatient.unwrap_or(Duration::MAX)]
+        if [self.deadline(), self.time_limit(), self.impatient.unwrap_or(Duration::MAX)]
             .contains(&Duration::ZERO)
         {
             return refuse("--time-limit, --deadline and --impatient must be longer than 0".into());
@@ -471,8 +493,8 @@ pub(super) mod tests {
             (RunArgs { workload: ",".into(), ..defaults() }, "names none"),
             (RunArgs { system: SystemArg::Etcd, ..defaults() }, "--etcd-bin PATH"),
             (RunArgs { etcd_bin: Some("/x".into()), ..defaults() }, "--system etcd"),
-            (RunArgs { nodes: Some(0), ..defaults() }, "1 to 99"),
-            (RunArgs { concurrency: Some(0), ..defaults() }, "1 to 1000"),
+            (RunArgs { nodes: Some(Nodes::Count(0)), ..defaults() }, "1 to 99"),
+            (RunArgs { concurrency: Some(Concurrency::InAll(0)), ..defaults() }, "1 to 1000"),
             (RunArgs { time_limit: Some(Duration::ZERO), ..defaults() }, "longer than 0"),
         ] {
             let text = usage(args);

@@ -6,7 +6,7 @@ use super::{
     program_args::ProgramArgs,
 };
 use crate::cli::{Failure, settings::Settings};
-use checker::isolation::levels::STRONGEST;
+use checker::isolation::levels::{STRONGEST, implies};
 use program::{Mix, Subject, WorkloadName, Workloads};
 use std::collections::BTreeSet;
 
@@ -26,22 +26,34 @@ impl RunArgs {
                 .collect(),
         };
         let names = names.map_err(Failure::Usage)?.into_iter();
-        Ok(names.map(|name| (name, tables.get(&name).cloned().unwrap_or_default())).collect())
+        let mix =
+            |name| tables.get(&name).cloned().unwrap_or_default().with(name, &self.maelstrom.overrides());
+        Ok(names.map(|name| (name, mix(name))).collect())
     }
 
-    /// The level to check the transactions of a workload against; `None` for the strongest.
-    pub(super) fn level(
+    /// The levels to check the transactions of a workload against, of which none implies another; empty for the strongest.
+    pub(super) fn levels(
         &self,
         subject: &Subject,
         workload: WorkloadName,
-    ) -> Result<Option<&'static str>, Failure> {
+    ) -> Result<Vec<&'static str>, Failure> {
+        let mut levels: Vec<&str> = Vec::new();
+        for level in self.maelstrom.consistency_models.iter().filter(|_| workload.has_levels()) {
+            if !levels.iter().any(|other| implies(other, level)) {
+                levels.retain(|other| !implies(level, other));
+                levels.push(level);
+            }
+        }
+        if !levels.is_empty() {
+            return Ok(levels);
+        }
         let promised = subject.system_file().and_then(|(file, _)| file.promises.get(&workload));
         let level = self.of_program.model.or(promised.map(|level| level.0));
         if let Some(level) = level.filter(|level| *level != STRONGEST && !workload.has_levels()) {
             let text = format!("the level {level} is for transactions; {workload} has one guarantee only");
             return Err(Failure::Usage(text));
         }
-        Ok(level.filter(|_| workload.has_levels()))
+        Ok(level.filter(|_| workload.has_levels()).into_iter().collect())
     }
 
     /// Refuses flags that do not apply to programs.

@@ -78,6 +78,11 @@ impl ProgramArgs {
         self.program.as_deref().or(self.system_file.as_deref()).or(self.adapter.as_deref())
     }
 
+    pub(super) fn conditions(&self) -> Conditions {
+        let share = |percent: u8| f64::from(percent) / 100.0;
+        Conditions { latency: self.latency, loss: share(self.loss), duplication: share(self.duplication) }
+    }
+
     /// The flag that names what is tested.
     pub(in crate::cli) fn flag(&self) -> &'static str {
         match (&self.program, self.compose_file.first()) {

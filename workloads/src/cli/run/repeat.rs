@@ -22,7 +22,10 @@ pub(super) fn words(args: &RunArgs, tested: &Tested, seed: u64) -> Vec<String> {
     let mut flag = |name: &str, value: &str| words.extend([format!("--{name}"), value.to_string()]);
     match tested {
         Tested::Protocol(subject) => {
-            args.of_program.words(subject).iter().for_each(|(name, value)| flag(name, value))
+            for word in args.of_program.words(subject) {
+                let (name, value) = args.nodes_flag().filter(|_| word.0 == "nodes").unwrap_or(word);
+                flag(name, &value);
+            }
         }
         Tested::Etcd(Target::Start { kind, system, nodes }, _) => {
             flag("cluster", &kind.to_string());
@@ -86,7 +89,7 @@ pub(super) fn words(args: &RunArgs, tested: &Tested, seed: u64) -> Vec<String> {
     flag("time-limit", &duration::format(args.time_limit()));
     flag("rate", &args.rate().to_string());
     flag("concurrency", &args.concurrency(tested.members()).to_string());
-    flag("deadline", &duration::format(args.deadline));
+    flag("deadline", &duration::format(args.deadline()));
     if let Some(deadline) = args.impatient {
         flag("impatient", &duration::format(deadline));
     }
@@ -95,6 +98,7 @@ pub(super) fn words(args: &RunArgs, tested: &Tested, seed: u64) -> Vec<String> {
         flag("baseline-tolerance", &args.baseline_tolerance.to_string());
     }
     flag("seed", &seed.to_string());
+    words.extend(args.maelstrom.words());
     if args.no_online {
         words.push("--no-online".into());
     }

@@ -23,7 +23,8 @@ const BCRYPT_COST: u32 = 4;
 /// Minimum load of each workload of a smoke test.
 const SMOKE_MIN: Duration = Duration::from_secs(5);
 /// Flags that make a replayed run draw its faults anew, if they are changed. With etcd's API only the first one does.
-const OF_PLAN: [&str; 5] = ["--faults", "--seed", "--fault-time", "--nodes", "--overlap"];
+const OF_PLAN: [&str; 7] =
+    ["--faults", "--seed", "--fault-time", "--nodes", "--node-count", "--nemesis-interval", "--overlap"];
 
 /// State shared by all runs of one command.
 pub(in crate::cli) struct Setting {
@@ -72,8 +73,9 @@ impl Setting {
                 if let Some((runs, _)) = baseline.as_mut().filter(|(runs, _)| runs.iter().any(is_like)) {
                     runs.retain(is_like);
                 }
-                let level = args.level(subject, workload)?;
-                Arc::new(ProtocolStore { subject: subject.clone(), workload, mix, level })
+                let (levels, fault_interval) =
+                    (args.levels(subject, workload)?, args.maelstrom.nemesis_interval);
+                Arc::new(ProtocolStore { subject: subject.clone(), workload, mix, levels, fault_interval })
             }
         };
         let (faults, required) = args.faults(&tested, &mut notes)?;
@@ -88,7 +90,7 @@ impl Setting {
             time_limit: args.time_limit(),
             rate: args.rate(),
             concurrency: args.concurrency(tested.members()),
-            deadline: args.deadline,
+            deadline: args.deadline(),
             impatient: args.impatient,
             seed,
             out,
@@ -97,6 +99,8 @@ impl Setting {
             notes,
             left_out,
             baseline,
+            availability: args.maelstrom.availability,
+            may_be_brief: args.maelstrom.is_strict,
             online: !args.no_online,
             quiet: false,
         };

@@ -10,7 +10,7 @@ use crate::{
     },
     runner::Target,
 };
-use program::{Conditions, RunError, Subject, SystemFile};
+use program::{RunError, Subject, SystemFile};
 use std::{
     path::Path,
     time::{SystemTime, UNIX_EPOCH},
@@ -78,15 +78,7 @@ impl ProgramArgs {
                 );
                 tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(survey)
             }
-            (.., Some(program)) => {
-                let share = |percent: u8| f64::from(percent) / 100.0;
-                let conditions = Conditions {
-                    latency: self.latency,
-                    loss: share(self.loss),
-                    duplication: share(self.duplication),
-                };
-                Subject::program(program, nodes.unwrap_or(3), conditions)
-            }
+            (.., Some(program)) => Subject::program(program, nodes.unwrap_or(3), self.conditions()),
             _ => {
                 return Err(Failure::Usage(
                     "name a --program, a --system-file or a --compose-file".to_owned(),
@@ -138,7 +130,11 @@ impl Tested {
     pub(super) fn of(args: &RunArgs, notes: &mut Vec<String>) -> Result<Tested, Failure> {
         if args.of_program.subject().is_some() {
             args.refuse_flags_of_etcd()?;
-            return Ok(Tested::Protocol(args.of_program.open(args.cluster, args.nodes, notes)?));
+            let refuse = |error| Failure::Usage(format!("--program: {error}"));
+            return Ok(Tested::Protocol(match args.program() {
+                Some(program) => Subject::of_program(program).map_err(refuse)?,
+                None => args.of_program.open(args.cluster, args.given_nodes(), notes)?,
+            }));
         }
         // All argument errors must be reported before any files are created.
         args.workloads()?;

@@ -1,0 +1,29 @@
+//! The figures by which Maelstrom's challenges are graded. They are counts of checks, so `results.json` has them too.
+
+use super::results::Check;
+
+const MESSAGES: &str = "server_messages";
+const OPERATIONS: &str = "operations";
+/// The counts that the check of a broadcast or a set reports.
+const STABLE: [&str; 4] = ["stable_median_ms", "stable_p95_ms", "stable_p99_ms", "stable_max_ms"];
+
+/// The check that all messages followed the protocol, with the number of those among nodes and services.
+pub(crate) fn of_messages(messages: u64, operations: u64) -> Check {
+    let counts = [(MESSAGES.to_owned(), messages), (OPERATIONS.to_owned(), operations)].into();
+    Check { name: "protocol".into(), decided_by: "reading each message".into(), counts, ..Check::default() }
+}
+
+/// Describes the figures of a check, if it has any.
+pub(super) fn describe(check: &Check) -> Option<String> {
+    let count = |name: &str| check.counts.get(name).copied();
+    if let [Some(median), Some(p95), Some(p99), Some(max)] = STABLE.map(count) {
+        return Some(format!(
+            "stable latencies, until every read has an element: median {median} ms, p95 {p95} ms, p99 {p99} ms, max {max} ms"
+        ));
+    }
+    let (messages, operations) = (count(MESSAGES)?, count(OPERATIONS)?);
+    Some(format!(
+        "messages per operation (msgs-per-op): {:.2} between servers",
+        messages as f64 / operations.max(1) as f64
+    ))
+}
