@@ -227,8 +227,8 @@ impl fmt::Display for ProblemKind {
             Self::UnknownScenario { scenario } if scenario == "unknown" => {
                 write!(
                     f,
-                    "no workload has these functions; rename those that are called read, write, enqueue, dequeue, acquire or \
-                     release there, leave out calls that change and read nothing, or choose a workload with --spec: {}",
+                    "no workload has these functions; say what they mean, as in --map function.read=NAME, or \
+                     --map function.ignore=NAME for calls that change and read nothing, or choose a workload with --spec: {}",
                     workloads::names()
                 )
             }

@@ -15,8 +15,8 @@ pub struct Origin {
     pub(crate) rest: BTreeMap<String, u64>,
     pub(crate) clients: BTreeMap<ProcessId, String>,
     pub(crate) has_dates: bool,
-    /// What the import took for granted, each as a clause.
     pub(crate) assumptions: Vec<String>,
+    pub(crate) unjudged: Vec<String>,
 }
 
 impl Origin {
@@ -41,9 +41,14 @@ impl Origin {
         self.has_dates
     }
 
-    /// Returns what the import assumed about the file beside its workload, each as a clause.
+    /// Returns what the import assumed about the file beside its workload: settings of a mapping, and clauses.
     pub fn assumptions(&self) -> &[String] {
         &self.assumptions
+    }
+
+    /// Returns the parts of the file that have no effect on the verdict, beside those that [`Origin::rest`] counts.
+    pub fn unjudged(&self) -> &[String] {
+        &self.unjudged
     }
 
     /// Returns the number of lines that are neither operations nor faults, by kind.

@@ -17,6 +17,7 @@ mod extremes;
 mod imported_calls;
 mod imported_histories;
 mod imported_logs;
+mod imported_mappings;
 mod imported_names;
 mod imported_objects;
 mod imported_recorders;

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::super::Json;
+use super::digits::Digits;
 use super::time::Time;
 use super::words::letters;
 
@@ -42,6 +43,11 @@ pub(super) fn unit_in_name(name: &str) -> Option<usize> {
     })
 }
 
+/// Returns the nanoseconds in a unit with this name.
+pub(super) fn unit_ns(name: &str) -> Option<f64> {
+    Some(UNITS[unit(name)?.checked_sub(1)?].1)
+}
+
 fn unit(name: &str) -> Option<usize> {
     if name.is_empty() {
         return Some(0);
@@ -57,7 +63,10 @@ impl Duration {
         let value = Value::from(Json::from_text(text));
         let number = match &value {
             Value::Number(number) => number.as_f64(),
-            Value::String(text) => text.trim().replacen(',', ".", 1).parse().ok(),
+            Value::String(text) => {
+                let plain = Digits::new(text.trim()).map(|digits| digits.plain(digits.decimal_mark()));
+                plain.as_deref().unwrap_or(text.trim()).parse().ok()
+            }
             _ => None,
         };
         let duration = match (number, value) {
@@ -72,7 +81,7 @@ impl Duration {
 
 fn ns_of_text(text: &str) -> Option<f64> {
     if text.contains(':') {
-        return Time::new(&text.into()).ok()?.map(|time| time.ns() as f64);
+        return Time::new(&text.into()).map(|time| time.ns() as f64);
     }
     let text = text.to_lowercase();
     let (mut rest, mut ns) = (text.strip_prefix("pt").unwrap_or(&text), 0.0);
@@ -81,7 +90,7 @@ fn ns_of_text(text: &str) -> Option<f64> {
         let (number, tail) = rest.split_at(end);
         let end = tail.find(|letter: char| letter.is_ascii_digit()).unwrap_or(tail.len());
         let (name, tail) = tail.split_at(end);
-        ns += number.parse::<f64>().ok()? * UNITS[unit(name.trim())?.checked_sub(1)?].1;
+        ns += number.parse::<f64>().ok()? * unit_ns(name.trim())?;
         rest = tail;
     }
     Some(ns)

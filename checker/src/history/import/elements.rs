@@ -83,7 +83,25 @@ pub(super) struct Element<'a> {
     fields: &'a [Field],
 }
 
+/// An element that outlives the reading of the next one.
+#[derive(Debug)]
+pub(super) struct KeptElement {
+    line: u64,
+    text: String,
+    fields: Vec<Field>,
+}
+
+impl KeptElement {
+    pub(super) fn element(&self) -> Element<'_> {
+        Element { line: self.line, text: &self.text, fields: &self.fields }
+    }
+}
+
 impl<'a> Element<'a> {
+    pub(super) fn keep(&self) -> KeptElement {
+        KeptElement { line: self.line, text: self.text.to_owned(), fields: self.fields.to_vec() }
+    }
+
     /// Returns names and values of the fields in the order of the file; `None` if the element is not a map.
     pub(super) fn fields(&self) -> Option<impl Iterator<Item = (&'a str, &'a str)> + use<'a>> {
         let text = self.text;

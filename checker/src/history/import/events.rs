@@ -1,17 +1,20 @@
 //! Reads the events of a file in Jepsen's format, one after the other.
 
+use std::collections::VecDeque;
 use std::io::Read;
 use std::path::Path;
 
 use rustc_hash::FxHashMap;
 
 use super::super::file::{ReadError, ReadErrorKind};
-use super::elements::{ElementError, Elements, Notation};
-use super::field_names::FieldNames;
+use super::dialect::Dialect;
+use super::digits::Marks;
+use super::elements::{Element, ElementError, Elements, KeptElement, Notation};
 use super::jepsen::foreign;
 use super::line::{Client, Line, Parsed};
+use super::mapping::Mapping;
 use super::standard;
-use super::time::Time;
+use super::time::{self, Time};
 use super::words::Kind;
 
 /// After so many other elements in a row, the file is not one of standard events, and they are no longer tried.
@@ -19,7 +22,11 @@ const IRREGULAR_MAX: u32 = 1000;
 
 pub(super) struct EventReader<'a, R> {
     elements: Elements<R>,
-    names: FieldNames,
+    /// `None` if it is empty.
+    mapping: Option<&'a Mapping>,
+    dialect: Dialect,
+    /// Elements that were read to learn how the times are meant, each with the index of its list.
+    ahead: VecDeque<(u32, KeptElement)>,
     path: &'a Path,
     /// The answer of the call that was read last, if one element held both.
     answer: Option<(u64, Line)>,
@@ -32,10 +39,17 @@ pub(super) struct EventReader<'a, R> {
 }
 
 impl<'a, R: Read> EventReader<'a, R> {
-    pub(super) fn new(input: R, path: &'a Path, notation: Notation) -> EventReader<'a, R> {
+    pub(super) fn new(
+        input: R,
+        path: &'a Path,
+        notation: Notation,
+        mapping: &'a Mapping,
+    ) -> EventReader<'a, R> {
         EventReader {
             elements: Elements::new(input, notation),
-            names: FieldNames::default(),
+            mapping: Some(mapping).filter(|mapping| !mapping.is_empty()),
+            dialect: Dialect::new(mapping),
+            ahead: VecDeque::new(),
             path,
             answer: None,
             ends: FxHashMap::default(),
@@ -55,10 +69,13 @@ impl<'a, R: Read> EventReader<'a, R> {
         if let Some(answer) = self.answer.take() {
             return Ok(Some(answer));
         }
-        if self.irregular < IRREGULAR_MAX {
+        if self.irregular < IRREGULAR_MAX && self.mapping.is_none() && self.ahead.is_empty() {
             if let Some((number, mut line)) = self.elements.try_next(standard::event) {
                 self.irregular = 0;
-                self.names.has_invocations |= line.kind == Kind::Invoke;
+                self.dialect.names.has_invocations |= line.kind == Kind::Invoke;
+                if line.time > Some(time::whole(0)) {
+                    self.dialect.timeline.note_marks(Marks::None);
+                }
                 line.list = self.elements.lists();
                 return Ok(Some((number, line)));
             }
@@ -67,20 +84,68 @@ impl<'a, R: Read> EventReader<'a, R> {
         self.next_of_any_form()
     }
 
+    /// Returns what was learned about the file, once it has been read.
+    pub(super) fn into_dialect(self) -> Dialect {
+        self.dialect
+    }
+
+    /// Reads this file as the continuation of another one.
+    pub(super) fn after(mut self, mut dialect: Dialect) -> EventReader<'a, R> {
+        dialect.timeline.next_file();
+        dialect.names.has_invocations = false;
+        self.dialect = dialect;
+        self
+    }
+
+    /// Reads ahead until an element tells how the times are meant, or to the end.
+    fn survey(&mut self) -> Result<(), ReadError> {
+        let mut at = 0;
+        while self.dialect.timeline.needs_survey() {
+            if at == self.ahead.len() {
+                let kept = self.elements.next_text().map(|element| element.as_ref().map(Element::keep));
+                let Some(kept) = kept.map_err(|broken| self.unreadable(broken))? else { break };
+                self.ahead.push_back((self.elements.lists(), kept));
+            }
+            let element = self.ahead[at].1.element();
+            Parsed::survey(element, self.mapping, &mut self.dialect)
+                .map_err(|why| foreign(self.path, element.line, why))?;
+            at += 1;
+        }
+        self.dialect.timeline.end_survey();
+        Ok(())
+    }
+
+    fn unreadable(&self, broken: ElementError) -> ReadError {
+        match broken {
+            ElementError::Io(error) => {
+                ReadError::new(self.path, self.elements.line(), ReadErrorKind::Io(error))
+            }
+            ElementError::Torn | ElementError::Syntax(_) => {
+                foreign(self.path, self.elements.line(), broken.to_string())
+            }
+        }
+    }
+
     fn next_of_any_form(&mut self) -> Result<Option<(u64, Line)>, ReadError> {
-        let element = match self.elements.next_text() {
-            Ok(Some(element)) => element,
-            Ok(None) => return Ok(None),
-            Err(ElementError::Io(error)) => {
-                return Err(ReadError::new(self.path, self.elements.line(), ReadErrorKind::Io(error)));
-            }
-            Err(broken @ (ElementError::Torn | ElementError::Syntax(_))) => {
-                return Err(foreign(self.path, self.elements.line(), broken.to_string()));
-            }
+        let kept = self.ahead.pop_front();
+        let element = match &kept {
+            Some((_, kept)) => kept.element(),
+            None => match self.elements.next_text() {
+                Ok(Some(element)) => element,
+                Ok(None) => return Ok(None),
+                Err(broken) => return Err(self.unreadable(broken)),
+            },
         };
         let number = element.line;
-        let mut parsed =
-            Parsed::new(element, &mut self.names).map_err(|why| foreign(self.path, number, why))?;
+        let parsed = Parsed::new(element, self.mapping, &mut self.dialect);
+        let again = (parsed.is_err() && self.dialect.timeline.needs_survey()).then(|| element.keep());
+        let list = kept.map_or(self.elements.lists(), |(list, _)| list);
+        if let Some(element) = again {
+            self.ahead.push_front((list, element));
+            self.survey()?;
+            return self.next_of_any_form();
+        }
+        let mut parsed = parsed.map_err(|why| foreign(self.path, number, why))?;
         if let Some(Parsed { line, answer }) = &mut parsed
             && line.client == Client::Unnamed
             && (answer.is_some() || line.call.is_none())
@@ -88,7 +153,6 @@ impl<'a, R: Read> EventReader<'a, R> {
             line.client.clone_from(&self.client);
             answer.iter_mut().for_each(|answer| answer.client.clone_from(&self.client));
         }
-        let list = self.elements.lists();
         let mut line = match parsed {
             Some(Parsed { line, answer: None }) => line,
             Some(Parsed { mut line, answer: Some(mut answer) }) => {

@@ -1,11 +1,13 @@
 //! The names of an event's fields.
 
+use std::sync::LazyLock;
+
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::super::Json;
 use super::super::text::NULL;
-use super::duration::{Duration, unit_in_name};
+use super::duration::{Duration, unit_in_name, unit_ns};
 use super::time::Time;
 use super::words::{is_no_error, is_status, is_type, tokens};
 
@@ -237,6 +239,8 @@ pub(super) const NAMES: [&[&str]; 15] = [
 ];
 /// The place of `responsetime`.
 pub(super) const RESPONSE_TIME: usize = 7;
+/// No known name is longer.
+const NAME_BYTES_MAX: usize = 48;
 /// Maximum number of names whose meaning is kept.
 const NAMES_MAX: usize = 1_000;
 /// Number of the first names of a value that may hold the answer too. The others name only arguments.
@@ -336,6 +340,10 @@ pub(super) struct FieldNames {
     last: usize,
     /// Whether the begin of a call had an event of its own.
     pub(super) has_invocations: bool,
+    /// For each [`Field`], a bit for each place of a name that was used.
+    used: [u32; NAMES.len()],
+    /// The nanoseconds in the units of times, as their names tell them.
+    units: Vec<(Field, f64)>,
 }
 
 #[derive(Debug)]
@@ -377,12 +385,48 @@ impl FieldNames {
             None if WRAPPERS.iter().any(|known| is_same(name, known)) => Meaning::Wrapper,
             None => Meaning::Unknown,
         };
+        if let Meaning::Field(field, _) = meaning {
+            self.note_unit(field, name);
+        }
         // Keys of data may be field names too, without end.
         if self.known.len() < NAMES_MAX {
             self.places.insert(name.to_owned(), self.known.len());
             self.known.push(KnownName { name: name.to_owned(), meaning, next: 0 });
         }
         meaning
+    }
+
+    /// Notes the unit at the end of the name of a time: `start_ms`, `End (s)`.
+    pub(super) fn note_unit(&mut self, field: Field, name: &str) {
+        if matches!(field, Field::Time | Field::Start | Field::End)
+            && self.units.iter().all(|(known, _)| *known != field)
+        {
+            let unit = tokens(name).pop().and_then(|last| unit_ns(&last)).filter(|ns| *ns <= 1e9);
+            self.units.extend(unit.map(|ns| (field, ns)));
+        }
+    }
+
+    /// Returns the nanoseconds in the unit of a time. Start and end share it if only one of them names it.
+    pub(super) fn unit_ns(&self, field: Field) -> Option<f64> {
+        let is_related = |(known, _): &&(Field, f64)| (*known == Field::Time) == (field == Field::Time);
+        let own = self.units.iter().find(|(known, _)| *known == field);
+        own.or_else(|| self.units.iter().find(is_related)).map(|(_, ns)| *ns)
+    }
+
+    /// Notes that an event was read with the name at this place.
+    pub(super) fn note_use(&mut self, field: usize, place: usize) {
+        self.used[field] |= 1 << place;
+    }
+
+    /// Returns the names in the file that were taken for a field.
+    pub(super) fn used(&self, field: Field) -> Vec<&str> {
+        self.spelled(field, self.used[field as usize]).collect()
+    }
+
+    /// Returns how the file spells the names of a field at the places with a bit.
+    pub(super) fn spelled(&self, field: Field, places: u32) -> impl Iterator<Item = &str> {
+        let is_it = move |known: &&KnownName| matches!(known.meaning, Meaning::Field(of, place) if of == field && places & (1 << place) != 0);
+        self.known.iter().filter(is_it).map(|known| known.name.as_str())
     }
 }
 
@@ -414,7 +458,7 @@ pub(super) fn fits(field: Field, place: usize, value: &str) -> bool {
 }
 
 pub(super) fn is_time(text: &str) -> bool {
-    Time::new(&Value::from(Json::from_text(text))).is_ok()
+    Time::new(&Value::from(Json::from_text(text))).is_some()
 }
 
 /// Returns the field with this name, and the place of the name among the names of that field.
@@ -440,49 +484,46 @@ pub(super) fn field(name: &str) -> Option<(Field, usize)> {
     if let Some(field) = ALL.into_iter().find(|field| NAMES[*field as usize][0] == name) {
         return Some((field, 0));
     }
-    let place = |field: Field| NAMES[field as usize].iter().position(|known| is_same(name, known));
-    ALL.into_iter()
-        .find_map(|field| Some((field, place(field)?)))
-        .or_else(|| Some((time_of_call(name)?, 0)))
-        .or_else(|| Some((Field::Duration, unit_in_name(name)?)))
+    static BY_LETTERS: LazyLock<FxHashMap<Vec<u8>, (Field, usize)>> = LazyLock::new(|| {
+        let places = |field: Field| {
+            (0..).zip(NAMES[field as usize]).map(move |(place, name)| (name.to_string(), (field, place)))
+        };
+        let with_units = |(stems, field): ([&'static str; 14], Field)| {
+            stems.into_iter().flat_map(move |stem| UNITS.map(|unit| (format!("{stem}{unit}"), (field, 0))))
+        };
+        let times = [(STARTS, Field::Start), (ENDS, Field::End)].into_iter().flat_map(with_units);
+        let mut known = FxHashMap::default();
+        for (name, meaning) in ALL.into_iter().flat_map(places).chain(times) {
+            known.entry(name.into_bytes()).or_insert(meaning);
+        }
+        known
+    });
+    // Parts of lines are tried as names too, while the format of a file is unknown.
+    if name.len() > NAME_BYTES_MAX || name.contains(['{', '"']) {
+        return None;
+    }
+    let known = BY_LETTERS.get(&letters(name).collect::<Vec<u8>>()).copied();
+    known.or_else(|| Some((time_of_call(name)?, 0))).or_else(|| Some((Field::Duration, unit_in_name(name)?)))
 }
 
-/// Returns whether a name is that of a call's start or end: `startedAt`, `ts_end`, `Start Time`, `end (ms)`.
+/// Returns whether the words of a name are those of a call's start or end: `ts_end`, `Start Time`, `end (ms)`.
 fn time_of_call(name: &str) -> Option<Field> {
     // Python prints such quotes, which are reported.
     if name.starts_with('\'') {
         return None;
     }
-    let joined = |stems: &[&str]| {
-        stems.iter().any(|stem| UNITS.iter().any(|unit| letters(name).eq(stem.bytes().chain(unit.bytes()))))
-    };
     let mut words = tokens(name);
     words.retain(|word| !UNITS.contains(&word.as_str()));
-    let is =
-        |stems: &[&str]| joined(stems) || matches!(words.as_slice(), [one] if stems.contains(&one.as_str()));
-    match () {
-        () if is(&STARTS) => Some(Field::Start),
-        () if is(&ENDS) => Some(Field::End),
-        () => None,
+    match words.as_slice() {
+        [one] if STARTS.contains(&one.as_str()) => Some(Field::Start),
+        [one] if ENDS.contains(&one.as_str()) => Some(Field::End),
+        _ => None,
     }
-}
-
-/// Returns whether the names of a table's columns are those of events.
-pub(super) fn is_event_header<'a>(names: impl Iterator<Item = &'a str>) -> bool {
-    /// Of a table whose events lack their type or times, so that the reason of its refusal is told.
-    const FIELDS_MIN: usize = 3;
-    let known: Vec<Field> = names.filter_map(|name| Some(field(name)?.0)).collect();
-    known.contains(&Field::Function) && known.len() >= FIELDS_MIN
 }
 
 /// Returns whether a field with this name holds a key or a value, in which every word may be data.
 pub(super) fn holds_data(name: &str) -> bool {
     matches!(field(name), Some((Field::Key | Field::Value | Field::Answer, _)))
-}
-
-/// Returns whether a name is that of the end of a whole call.
-pub(super) fn is_end(name: &str) -> bool {
-    matches!(field(name), Some((Field::End, _)))
 }
 
 /// Compares a name with a known one, regardless of separators and letter case.

@@ -4,13 +4,17 @@ use std::borrow::Cow;
 
 use super::super::Json;
 use super::super::text::{NULL, fields, plain, short};
-use super::duration::Duration;
+use super::dialect::Dialect;
+use super::duration::unit_in_name;
 use super::elements::Element;
 use super::field_names::{
-    Field, FieldNames, Meaning, NAMES, RESPONSE_TIME, VAGUE_NAMES, VALUE_NAMES, field, fits, is_same, is_time,
+    Field, Meaning, NAMES, RESPONSE_TIME, VAGUE_NAMES, VALUE_NAMES, field, fits, is_same, is_time,
 };
+use super::function;
+use super::mapping::{Mapping, Stated, meaning};
+use super::picked::Picked;
 use super::time::Time;
-use super::words::is_type;
+use super::words::{Kind, READS, is_no_error, is_type};
 
 /// The fields of an event as JSON text, still without a type.
 #[derive(Default)]
@@ -21,11 +25,15 @@ pub(super) struct Fields<'a> {
     other_type: Option<&'a str>,
     /// Names and values of the fields without a known meaning.
     pub(super) others: Vec<(String, String)>,
+    mapping: Option<&'a Mapping>,
+    /// How the call ended, if a word of the mapping says it.
+    pub(super) stated: Option<Kind>,
 }
 
 impl<'a> Fields<'a> {
-    pub(super) fn new(element: Element<'a>, names: &mut FieldNames) -> Result<Fields<'a>, String> {
-        let all = element.fields().ok_or_else(|| match element.text.starts_with("[{") {
+    /// Returns the names and values in an element.
+    pub(super) fn of(element: Element<'a>) -> Result<impl Iterator<Item = (&'a str, &'a str)>, String> {
+        element.fields().ok_or_else(|| match element.text.starts_with("[{") {
             true => "the events are in several lists; `jq -c '.[][]'` joins them".to_owned(),
             false if field(&plain(element.text)).is_some() => {
                 "a table of events has a column `f` for what was called, and `type`, or `start` and `end`"
@@ -35,11 +43,96 @@ impl<'a> Fields<'a> {
                 let found = short(element.text);
                 format!("an event is a map with `type`, `process`, `f` and `value`, not {found}")
             }
-        })?;
-        let mut found = Fields::default();
-        all.for_each(|(name, value)| found.add(name, value, names));
+        })
+    }
+
+    /// Takes the fields that a mapping names, and guesses the others.
+    pub(super) fn mapped(picked: &'a Picked<'a>, mapping: &'a Mapping, dialect: &mut Dialect) -> Fields<'a> {
+        let mut found = Fields { mapping: Some(mapping), others: picked.others.clone(), ..Fields::default() };
+        picked.found.iter().for_each(|(path, _)| dialect.notes.found(path));
+        for (field, path, value) in &picked.named {
+            dialect.names.note_unit(*field, path);
+            let place = match field {
+                Field::Error if is_no_error(value) => continue,
+                Field::Duration => path.rsplit('.').next().and_then(unit_in_name).unwrap_or(0),
+                _ => 0,
+            };
+            found.known[*field as usize] = Some((place, value));
+        }
+        let mut found = found.guess(picked.rest.iter().copied(), dialect);
+        found.translate(mapping);
+        found
+    }
+
+    /// Replaces the words that a mapping names.
+    fn translate(&mut self, mapping: &'a Mapping) {
+        let word = |fields: &Fields<'a>, field| fields.get(field).map(plain);
+        if let Some(f) = word(self, Field::Function).and_then(|word| meaning(&mapping.functions, &word)) {
+            self.known[Field::Function as usize] = Some((0, f));
+        }
+        for field in [Field::Answer, Field::Value] {
+            let is_read =
+                || word(self, Field::Function).is_some_and(|f| READS.contains(&&*function::known(&f)));
+            if word(self, field).is_some_and(|word| meaning(&mapping.absent, &word).is_some())
+                && (field == Field::Answer || is_read())
+                && let Some((_, value)) = &mut self.known[field as usize]
+            {
+                *value = NULL;
+            }
+        }
+        // A word of success does not outweigh an error in another field.
+        for field in [Field::Type, Field::Success, Field::Status, Field::Error] {
+            let is_outcome = field == Field::Status && mapping.names(field);
+            let Some(word) = word(self, field).or(is_outcome.then_some("".into())) else { continue };
+            let any = || meaning(&mapping.outcomes, "*").filter(|_| is_outcome);
+            let Some(stated) = meaning(&mapping.outcomes, &word).or_else(any) else { continue };
+            if field == Field::Type || matches!(stated, Stated::Invoke | Stated::Return) {
+                let kind = if *stated == Stated::Invoke { "\"invoke\"" } else { "\"return\"" };
+                self.known[field as usize] = None;
+                self.known[Field::Type as usize] = Some((0, kind));
+            }
+            self.stated = match stated {
+                Stated::Invoke | Stated::Return => self.stated,
+                Stated::Ok if field != Field::Error && self.error().is_some() => None,
+                Stated::Ok | Stated::Absent => Some(Kind::Ok),
+                Stated::Fail => Some(Kind::Fail),
+                Stated::Info => Some(Kind::Info),
+            };
+            if *stated == Stated::Absent {
+                self.known[Field::Answer as usize] = Some((0, NULL));
+            }
+        }
+        // One field may mark both the begin of a call and its outcome.
+        let is_whole = self.has(Field::Start) || self.has(Field::Duration);
+        if !self.has(Field::Type) && !is_whole {
+            let kind = self.get(Field::Status).filter(|word| is_type(word) && self.stated.is_none());
+            if kind.is_some() {
+                self.take(Field::Status);
+            }
+            let has_ended = self.stated.is_some() || self.get(Field::Status).is_some();
+            let kind = kind.or((has_ended && !self.has(Field::End)).then_some("\"return\""));
+            self.known[Field::Type as usize] = kind.map(|kind| (0, kind));
+        }
+    }
+
+    /// Returns whether a mapping says which field this is.
+    pub(super) fn is_named(&self, field: Field) -> bool {
+        self.mapping.is_some_and(|mapping| mapping.names(field))
+    }
+
+    /// Adds fields by their usual names.
+    pub(super) fn guess(
+        self,
+        all: impl Iterator<Item = (&'a str, &'a str)>,
+        dialect: &mut Dialect,
+    ) -> Fields<'a> {
+        let mut found = self;
+        all.for_each(|(name, value)| found.add(name, value, dialect));
+        found.note_uses(dialect);
         // The argument may name key and value in its own way.
         if !found.has(Field::Key)
+            && !found.is_named(Field::Key)
+            && !found.is_named(Field::Value)
             && let Some(inner) = found.get(Field::Value).and_then(fields)
         {
             let inner: Vec<_> = inner.map(|(name, value)| (plain(name), value)).collect();
@@ -48,14 +141,18 @@ impl<'a> Fields<'a> {
             if inner.iter().all(|part| is_key(part) || is(Field::Value, &part.0)) && inner.iter().any(is_key)
             {
                 found.known[Field::Value as usize] = None;
-                inner.iter().for_each(|(name, value)| found.add(name, value, names));
+                inner.iter().for_each(|(name, value)| found.add(name, value, dialect));
             }
         }
         found.read_response_time();
+        if found.is_named(Field::Function) {
+            return found;
+        }
         // `type` may say what was called, if something else tells that the call began or ended.
         if found.get(Field::Function).is_none()
             && let Some((_, name)) = found.known[Field::Type as usize]
             && !is_type(name)
+            && !found.is_named(Field::Type)
             && (found.other_type.is_some()
                 || [Field::Start, Field::End, Field::Duration].into_iter().any(|field| found.has(field)))
         {
@@ -64,24 +161,35 @@ impl<'a> Fields<'a> {
         }
         // The function, key and value may all be in the argument.
         if found.get(Field::Function).is_none()
+            && !found.is_named(Field::Value)
             && let Some(inner) = found.get(Field::Value).and_then(fields)
         {
             let inner: Vec<_> = inner.map(|(name, value)| (plain(name), value)).collect();
             if inner.iter().any(|(name, _)| matches!(field(name), Some((Field::Function, _)))) {
                 found.known[Field::Value as usize] = None;
-                inner.iter().for_each(|(name, value)| found.add(name, value, names));
+                inner.iter().for_each(|(name, value)| found.add(name, value, dialect));
             }
         }
-        Ok(found)
+        found
     }
 
-    fn add(&mut self, name: &str, value: &'a str, names: &mut FieldNames) {
-        let (field, place) = match names.meaning(name) {
+    fn note_uses(&self, dialect: &mut Dialect) {
+        for (field, known) in self.known.iter().enumerate() {
+            known.iter().for_each(|(place, _)| dialect.names.note_use(field, *place));
+        }
+    }
+
+    fn add(&mut self, name: &str, value: &'a str, dialect: &mut Dialect) {
+        let (field, place) = match dialect.names.meaning(name) {
+            Meaning::Field(field, _) if self.is_named(field) => {
+                return self.others.push((name.to_owned(), value.to_owned()));
+            }
             Meaning::Field(field, place) => (field, place),
-            Meaning::Aside => return,
+            Meaning::Aside if name == "node" => return,
+            Meaning::Aside => return dialect.notes.unread(name),
             Meaning::Wrapper if value.starts_with('{') => {
                 let inner = fields(value).into_iter().flatten();
-                return inner.for_each(|(name, value)| self.add(&plain(name), value, names));
+                return inner.for_each(|(name, value)| self.add(&plain(name), value, dialect));
             }
             Meaning::Wrapper | Meaning::Unknown => {
                 return self.others.push((name.to_owned(), value.to_owned()));
@@ -96,8 +204,10 @@ impl<'a> Fields<'a> {
                 // `returned` holds the answer.
                 Field::End => self.add_unless_known(Field::Answer, value),
                 Field::Duration if is_time(value) => self.add_unless_known(Field::End, value),
-                Field::Function => self.add_call(value, names),
-                _ => {}
+                Field::Function => self.add_call(value, dialect),
+                Field::Error => {}
+                _ if value == NULL => {}
+                _ => dialect.notes.unread(name),
             }
             return;
         }
@@ -119,6 +229,9 @@ impl<'a> Fields<'a> {
             Some((place, value)) if matches!(field, Field::Key | Field::Value) && value != NULL => {
                 self.others.push((NAMES[field as usize][place].to_owned(), value.to_owned()));
             }
+            Some((place, value)) if value != NULL => {
+                dialect.names.spelled(field, 1 << place).for_each(|name| dialect.notes.unread(name));
+            }
             Some(_) | None => {}
         }
     }
@@ -126,7 +239,7 @@ impl<'a> Fields<'a> {
     /// Finds out whether a `response_time` is the time of the end or the duration.
     fn read_response_time(&mut self) {
         let Some((RESPONSE_TIME, value)) = self.known[Field::Duration as usize] else { return };
-        let time = |text| Time::new(&Json::from_text(text).into()).ok().flatten();
+        let time = |text| Time::new(&Json::from_text(text).into());
         if time(value) > self.get(Field::Start).and_then(time) && !self.has(Field::End) {
             self.known[Field::End as usize] = Some((0, value));
             self.known[Field::Duration as usize] = None;
@@ -136,26 +249,28 @@ impl<'a> Fields<'a> {
     }
 
     fn add_unless_known(&mut self, field: Field, value: &'a str) {
-        self.known[field as usize].get_or_insert((0, value));
+        if !self.is_named(field) {
+            self.known[field as usize].get_or_insert((0, value));
+        }
     }
 
     /// Adds the fields of an object that describes the call, such as `{"type": "put", "key": "x"}`, or
     /// `{"Put": {"key": "x"}}`, as Rust's serde writes it.
-    fn add_call(&mut self, value: &'a str, names: &mut FieldNames) {
+    fn add_call(&mut self, value: &'a str, dialect: &mut Dialect) {
         let mut all = fields(value).into_iter().flatten();
         if let (Some((name, inner)), None) = (all.next(), all.next())
             && inner.starts_with('{')
         {
             self.add_unless_known(Field::Function, name);
             let inner = fields(inner).into_iter().flatten();
-            return inner.for_each(|(name, value)| self.add(&plain(name), value, names));
+            return inner.for_each(|(name, value)| self.add(&plain(name), value, dialect));
         }
         for (name, value) in fields(value).into_iter().flatten() {
             let name = plain(name);
             match field(&name) {
                 Some((Field::Type, _)) => self.add_unless_known(Field::Function, value),
                 _ if name == "name" => self.add_unless_known(Field::Function, value),
-                _ => self.add(&name, value, names),
+                _ => self.add(&name, value, dialect),
             }
         }
     }
@@ -207,10 +322,9 @@ impl<'a> Fields<'a> {
             .is_some_and(|(name, _)| matches!(name, "args" | "arguments" | "params" | "parameters"))
     }
 
-    /// Returns how long the call took.
-    pub(super) fn duration(&self) -> Option<Duration> {
-        let (unit, value) = self.known[Field::Duration as usize]?;
-        Duration::new(value, unit)
+    /// Returns how long the call took, and the place of the unit in the name of that field.
+    pub(super) fn duration(&self) -> Option<(usize, &'a str)> {
+        self.known[Field::Duration as usize].filter(|(_, value)| *value != NULL)
     }
 
     /// Takes the time of the event for that of the call's end.

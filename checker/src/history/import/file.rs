@@ -8,18 +8,22 @@ use std::path::Path;
 use super::super::file::{ReadError, ReadErrorKind};
 use super::super::{Header, History, Reader};
 use super::ahead::{BatchSender, ahead};
+use super::dialect::Dialect;
 use super::elements::Notation;
 use super::events::EventReader;
 use super::line::Line;
+use super::mapping::Mapping;
 use super::sessions::{self, Style};
 use super::table::{self, json_rows};
-use super::{jepsen, log, porcupine, printed};
+use super::{jepsen, log, porcupine, printed, proposal};
 use crate::budget::{Budget, Stop};
 use crate::text_file::plain_text;
 
 const BUFFER_BYTES: usize = 1 << 18;
 /// Size of a file for which a second thread pays off.
 const LARGE_BYTES: u64 = 1 << 20;
+/// Number of bytes from which a mapping is proposed.
+const HEAD_BYTES: u64 = 1 << 15;
 /// The path of standard input.
 const STDIN: &str = "-";
 const GZIP: &[u8] = &[0x1f, 0x8b];
@@ -69,31 +73,12 @@ pub fn read(path: &Path) -> Result<(Form, History), ReadError> {
 /// [`ReadError`] as for [`read`]. If the budget is exceeded, it holds an [`io::Error`] of the kind
 /// [`OutOfMemory`](io::ErrorKind::OutOfMemory) or [`TimedOut`](io::ErrorKind::TimedOut).
 pub fn read_within(path: &Path, budget: &Budget) -> Result<(Form, History), ReadError> {
-    let file = path.metadata();
-    if path == Path::new(STDIN) || file.as_ref().is_ok_and(|file| !file.is_file() && !file.is_dir()) {
-        // A pipe can be read only once.
-        return read_plain(open(path, budget)?, path);
-    }
-    // Nearly all files have their events in order, so first try without keeping them in memory for sorting.
-    let is_large = file.is_ok_and(|file| file.len() >= LARGE_BYTES);
-    let read = match is_large {
-        true => read_ahead(path, budget)?,
-        false => read_text(open(path, budget)?, path, Lines::AsTheyStand)?,
-    };
-    match read {
-        Some(read) => Ok(read),
-        None => read_plain(open(path, budget)?, path),
-    }
+    Mapping::default().read(path, budget)
 }
 
 /// Returns whether a file has a history in a table, as spreadsheets save them.
 pub fn is_table(path: &Path) -> bool {
-    let (mut start, budget) = (Vec::new(), Budget::endless());
-    let text = open(path, &budget).and_then(|input| {
-        plain_text(input).map_err(|error| ReadError::new(path, 0, ReadErrorKind::Io(error)))
-    });
-    let read = text.is_ok_and(|text| text.take(1 << 12).read_to_end(&mut start).is_ok());
-    read && table::separator(&start).is_some()
+    Mapping::default().is_table(path)
 }
 
 /// Reads a history whose events are in several files of the same format. In a file that names no clients, all calls are
@@ -102,30 +87,74 @@ pub fn is_table(path: &Path) -> bool {
 /// # Errors
 /// [`ReadError`], if a file cannot be read, or if the order of the events is unknown.
 pub fn read_joined(paths: &[impl AsRef<Path>], budget: &Budget) -> Result<(Form, History), ReadError> {
-    let paths: Vec<&Path> = paths.iter().map(AsRef::as_ref).collect();
-    let first = paths.first().copied().unwrap_or(Path::new(""));
-    let mut all = Vec::new();
-    for path in &paths {
-        let (form, text) = text(open(path, budget)?, path)?;
-        if !matches!(form, Form::Edn | Form::Json) {
-            return read_plain(concatenated(&paths, budget)?, first);
+    Mapping::default().read_joined(paths, budget)
+}
+
+impl Mapping {
+    /// Reads a history like [`read_within`], with this mapping.
+    ///
+    /// # Errors
+    /// [`ReadError`] as for [`read_within`]. If other names of fields might help, its text ends with a mapping to try.
+    pub fn read(&self, path: &Path, budget: &Budget) -> Result<(Form, History), ReadError> {
+        let file = path.metadata();
+        if path == Path::new(STDIN) || file.as_ref().is_ok_and(|file| !file.is_file() && !file.is_dir()) {
+            // A pipe can be read only once.
+            return read_once(open(path, budget)?, path, self);
         }
-        let reader = EventReader::new(text, path, notation(form));
-        all.push((form, reader.with_client(name_of(&paths, all.len()))));
+        // Nearly all files have their events in order, so first try without keeping them in memory for sorting.
+        let read = match file.is_ok_and(|file| file.len() >= LARGE_BYTES) {
+            true => read_ahead(path, budget, self),
+            false => read_text(open(path, budget)?, path, Lines::AsTheyStand, self),
+        };
+        match read {
+            Ok(Some(read)) => Ok(read),
+            Ok(None) => read_once(open(path, budget)?, path, self),
+            Err(error) => Err(match open(path, budget).and_then(|mut input| head(&mut input, path)) {
+                Ok(head) => with_proposal(error, &head, self),
+                Err(_) => error,
+            }),
+        }
     }
-    let form = all.first().map_or(Form::Json, |(form, _)| *form);
-    let mut readers = (0..).zip(all).peekable();
-    let next = || {
-        while let Some((file, (_, reader))) = readers.peek_mut() {
-            if let Some((number, mut line)) = reader.next()? {
-                line.list = *file as u32;
-                return Ok(Some((number, line)));
+
+    /// Like [`is_table`], with this mapping.
+    pub fn is_table(&self, path: &Path) -> bool {
+        let (mut start, budget) = (Vec::new(), Budget::endless());
+        let text = open(path, &budget).and_then(|input| {
+            plain_text(input).map_err(|error| ReadError::new(path, 0, ReadErrorKind::Io(error)))
+        });
+        let read = text.is_ok_and(|text| text.take(1 << 12).read_to_end(&mut start).is_ok());
+        read && table::separator(&start, self).is_some()
+    }
+
+    /// Reads a history like [`read_joined`], with this mapping.
+    ///
+    /// # Errors
+    /// [`ReadError`] as for [`read_joined`].
+    pub fn read_joined(
+        &self,
+        paths: &[impl AsRef<Path>],
+        budget: &Budget,
+    ) -> Result<(Form, History), ReadError> {
+        let paths: Vec<&Path> = paths.iter().map(AsRef::as_ref).collect();
+        let first = paths.first().copied().unwrap_or(Path::new(""));
+        let (mut lines, mut dialect, mut first_form) = (Vec::new(), Dialect::new(self), None);
+        for (file, path) in paths.iter().enumerate() {
+            let (form, text) = text(open(path, budget)?, path, self)?;
+            if !matches!(form, Form::Edn | Form::Json) {
+                return read_once(concatenated(&paths, budget)?, first, self);
             }
-            readers.next();
+            first_form.get_or_insert(form);
+            let events = EventReader::new(text, path, notation(form), self);
+            let mut events = events.with_client(name_of(&paths, file)).after(dialect);
+            while let Some((number, line)) = events.next()? {
+                lines.push((number, Line { list: file as u32, ..line }));
+            }
+            dialect = events.into_dialect();
         }
-        Ok(None)
-    };
-    jepsen::in_order(next, first).map(|history| (form, history))
+        let mut lines = lines.into_iter();
+        let history = jepsen::in_order(move || Ok(lines.next()), first, self)?;
+        Ok((first_form.unwrap_or(Form::Json), jepsen::with_notes(history, &dialect, first, self)?))
+    }
 }
 
 /// Returns the name of a file without its folder and extension, or the whole path if another file has the same name.
@@ -151,7 +180,35 @@ fn concatenated<'a>(paths: &[&Path], budget: &'a Budget) -> Result<Box<dyn Read 
 /// # Errors
 /// [`ReadError`] with the line, if the input cannot be read or parsed.
 pub fn read_plain(input: impl Read, path: &Path) -> Result<(Form, History), ReadError> {
-    read_text(input, path, Lines::InAnyOrder).map(|read| read.expect("lines in any order are put in order"))
+    read_once(input, path, &Mapping::default())
+}
+
+fn read_once(mut input: impl Read, path: &Path, mapping: &Mapping) -> Result<(Form, History), ReadError> {
+    let head = head(&mut input, path)?;
+    match read_text(head.as_slice().chain(input), path, Lines::InAnyOrder, mapping) {
+        Ok(read) => Ok(read.expect("lines in any order are put in order")),
+        Err(error) => Err(with_proposal(error, &head, mapping)),
+    }
+}
+
+/// Returns the first bytes of an input.
+fn head(input: &mut impl Read, path: &Path) -> Result<Vec<u8>, ReadError> {
+    let mut head = Vec::new();
+    let read = input.take(HEAD_BYTES).read_to_end(&mut head);
+    read.map(|_| head).map_err(|error| ReadError::new(path, 0, ReadErrorKind::Io(error)))
+}
+
+/// Adds a mapping to try to the refusal of a file that begins with `head`.
+fn with_proposal(mut error: ReadError, head: &[u8], mapping: &Mapping) -> ReadError {
+    let ReadErrorKind::Foreign(why) = &mut error.kind else { return error };
+    let any_names = Mapping { takes_any_names: true, ..mapping.clone() };
+    let columns = [mapping, &any_names].into_iter().find_map(|mapping| {
+        let (form, text) = text(head, &error.path, mapping).ok()?;
+        let columns = proposal::columns(text, notation(form));
+        (matches!(form, Form::Edn | Form::Json) && !columns.is_empty()).then_some(columns)
+    });
+    why.extend(columns.and_then(|columns| proposal::text(&columns, mapping)));
+    error
 }
 
 /// Whether the events of a file are assumed to be in order.
@@ -205,7 +262,7 @@ impl<R: Read> Read for BudgetedReader<'_, R> {
 type Text<'a> = BufReader<FullReader<Box<dyn Read + 'a>>>;
 
 /// Decodes the text of a file, and determines its format.
-fn text<'a>(input: impl Read + 'a, path: &Path) -> Result<(Form, Text<'a>), ReadError> {
+fn text<'a>(input: impl Read + 'a, path: &Path, mapping: &'a Mapping) -> Result<(Form, Text<'a>), ReadError> {
     let io = |error| ReadError::new(path, 0, ReadErrorKind::Io(error));
     let mut input = BufReader::with_capacity(BUFFER_BYTES, FullReader(plain_text(input).map_err(io)?));
     let start = input.fill_buf().map_err(io)?;
@@ -217,15 +274,24 @@ fn text<'a>(input: impl Read + 'a, path: &Path) -> Result<(Form, Text<'a>), Read
     }
     // The search for a table's header takes longer than the check of a short log.
     let is_log = start.strip_prefix(b"INFO  ").is_some_and(|rest| rest.starts_with(OF_2014));
-    if !is_log && let Some(separator) = table::separator(start) {
-        let rows: Box<dyn Read + 'a> = Box::new(json_rows(input, separator));
+    if !is_log && let Some(separator) = table::separator(start, mapping) {
+        let rows: Box<dyn Read + 'a> = Box::new(json_rows(input, separator, mapping));
         return Ok((Form::Json, BufReader::with_capacity(BUFFER_BYTES, FullReader(rows))));
     }
-    if log::is_log(start) {
-        let lines: Box<dyn Read + 'a> = Box::new(log::json_lines(input));
+    if log::is_log(start, mapping) {
+        let lines: Box<dyn Read + 'a> = Box::new(log::json_lines(input, mapping));
         return Ok((Form::Json, BufReader::with_capacity(BUFFER_BYTES, FullReader(lines))));
     }
-    Ok((form(start), input))
+    match form(start) {
+        form if mapping.is_empty() || start.is_empty() => Ok((form, input)),
+        form @ (Form::Edn | Form::Json) => Ok((form, input)),
+        // An event may begin with a field `v`, as a header does.
+        Form::Assay if !contains(start, b"\"scenario\"") => Ok((Form::Json, input)),
+        form => {
+            let why = format!("this is {form}, whose fields have fixed names; leave out --map");
+            Err(ReadError::new(path, 0, ReadErrorKind::Foreign(why)))
+        }
+    }
 }
 
 fn notation(form: Form) -> Notation {
@@ -234,33 +300,47 @@ fn notation(form: Form) -> Notation {
 
 /// Reads a history like [`read_text`] with [`Lines::AsTheyStand`]. Events of other tools, whose parsing takes most of the
 /// time, are parsed on another thread.
-fn read_ahead(path: &Path, budget: &Budget) -> Result<Option<(Form, History)>, ReadError> {
-    let (form, _) = text(open(path, budget)?, path)?;
+fn read_ahead(path: &Path, budget: &Budget, mapping: &Mapping) -> Result<Option<(Form, History)>, ReadError> {
+    let (form, _) = text(open(path, budget)?, path, mapping)?;
     if !matches!(form, Form::Edn | Form::Json) {
-        return read_text(open(path, budget)?, path, Lines::AsTheyStand);
+        return read_text(open(path, budget)?, path, Lines::AsTheyStand, mapping);
     }
+    let mut dialect = Dialect::default();
     let parse = |sender: &mut BatchSender<(u64, Line), ReadError>| {
-        let mut events = EventReader::new(text(open(path, budget)?, path)?.1, path, notation(form));
+        let mut events =
+            EventReader::new(text(open(path, budget)?, path, mapping)?.1, path, notation(form), mapping);
         while let Some(line) = events.next()? {
             if !sender.send(line) {
                 break;
             }
         }
+        dialect = events.into_dialect();
         Ok(())
     };
-    let history = ahead(parse, |lines| jepsen::as_it_stands(|| lines.next(), path))?;
-    Ok(history.map(|history| (form, history)))
+    let history = ahead(parse, |lines| jepsen::as_it_stands(|| lines.next(), path, mapping))?;
+    history.map(|history| Ok((form, jepsen::with_notes(history, &dialect, path, mapping)?))).transpose()
 }
 
 /// Reads a history; `None` if its lines are not in order although `lines` assumes that.
-fn read_text(input: impl Read, path: &Path, lines: Lines) -> Result<Option<(Form, History)>, ReadError> {
-    let (form, mut input) = text(input, path)?;
+fn read_text(
+    input: impl Read,
+    path: &Path,
+    lines: Lines,
+    mapping: &Mapping,
+) -> Result<Option<(Form, History)>, ReadError> {
+    let (form, mut input) = text(input, path, mapping)?;
     let history = match form {
         Form::Assay => Some(History::read(Reader::new(input, path)?.accept_torn())?),
-        Form::Edn | Form::Json => match lines {
-            Lines::AsTheyStand => jepsen::read_as_it_stands(input, path, notation(form))?,
-            Lines::InAnyOrder => Some(jepsen::read(input, path, notation(form))?),
-        },
+        Form::Edn | Form::Json => {
+            let mut events = EventReader::new(input, path, notation(form), mapping);
+            let history = match lines {
+                Lines::AsTheyStand => jepsen::as_it_stands(|| events.next(), path, mapping)?,
+                Lines::InAnyOrder => Some(jepsen::in_order(|| events.next(), path, mapping)?),
+            };
+            history
+                .map(|history| jepsen::with_notes(history, &events.into_dialect(), path, mapping))
+                .transpose()?
+        }
         Form::JepsenLog if is_of_2014(&mut input, path)? => Some(porcupine::read(input, path)?),
         Form::JepsenLog => Some(printed::read(input, path)?),
         Form::Sessions(style) => Some(sessions::read(input, path, style)?),

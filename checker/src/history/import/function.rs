@@ -173,6 +173,12 @@ pub(super) fn addition_answers(name: &str, is_apart: bool, has_amount: bool) -> 
     }
 }
 
+/// Returns `increment` or `decrement` for a function that implies its amount.
+pub(super) fn step(name: &str) -> Option<&'static str> {
+    let is_increment = INCREMENTS.contains(&&*letters(name));
+    is_increment.then_some("increment").or_else(|| is_decrement(name).then_some("decrement"))
+}
+
 /// Returns whether a function subtracts.
 pub(super) fn is_decrement(name: &str) -> bool {
     DECREMENTS.contains(&&*letters(name))

@@ -20,10 +20,13 @@ use super::super::file::{ReadError, ReadErrorKind};
 use super::super::{Builder, History, Json, Moment, OpId, Operation};
 use super::answers;
 use super::columns::Columns;
+use super::dialect::Dialect;
 use super::elements::Notation;
 use super::events::EventReader;
+use super::field_names::Field;
 use super::hints::Hints;
 use super::line::{Client, Line, tells_more};
+use super::mapping::Mapping;
 use super::names::Names;
 use super::nemesis;
 use super::normalize::{drop_repeated_elements, normalize};
@@ -36,7 +39,7 @@ use super::{objects, totals};
 
 /// Returns whether a function neither changes nor reads a store.
 fn is_idle(f: &str) -> bool {
-    matches!(f, "connect" | "disconnect" | "ping" | "health" | "heartbeat")
+    matches!(f, "connect" | "disconnect" | "ping" | "health" | "heartbeat" | "ignore")
 }
 
 /// Reads a history, one element at a time.
@@ -44,27 +47,33 @@ fn is_idle(f: &str) -> bool {
 /// # Errors
 /// [`ReadError`] with the line, if the file or an operation cannot be parsed.
 pub fn read(input: impl Read, path: &Path, notation: Notation) -> Result<History, ReadError> {
-    let mut events = EventReader::new(input, path, notation);
-    in_order(|| events.next(), path)
+    let mapping = Mapping::default();
+    let mut events = EventReader::new(input, path, notation, &mapping);
+    let history = in_order(|| events.next(), path, &mapping)?;
+    with_notes(history, &events.into_dialect(), path, &mapping)
 }
 
-/// Reads a history in the order of its lines; `None` if they must be sorted first. [`read`] does that, but keeps all
-/// lines in memory.
-pub(super) fn read_as_it_stands(
-    input: impl Read,
+/// Adds to a history what was assumed about the names in its file.
+pub(super) fn with_notes(
+    mut history: History,
+    dialect: &Dialect,
     path: &Path,
-    notation: Notation,
-) -> Result<Option<History>, ReadError> {
-    let mut events = EventReader::new(input, path, notation);
-    as_it_stands(|| events.next(), path)
+    mapping: &Mapping,
+) -> Result<History, ReadError> {
+    if let Some(why) = dialect.missing(mapping) {
+        return Err(foreign(path, 0, why));
+    }
+    dialect.report(mapping, history.origin_mut());
+    Ok(history)
 }
 
 /// Builds a history from ordered events; `None` if they are not in order.
 pub(super) fn as_it_stands(
     mut next: impl FnMut() -> Result<Option<(u64, Line)>, ReadError>,
     path: &Path,
+    mapping: &Mapping,
 ) -> Result<Option<History>, ReadError> {
-    let (mut reading, mut watch) = (JepsenReader::new(), Watch::default());
+    let (mut reading, mut watch) = (JepsenReader::new(mapping), Watch::default());
     while let Some((number, line)) = next()? {
         if !watch.is_next(&line) {
             return Ok(None);
@@ -78,13 +87,14 @@ pub(super) fn as_it_stands(
 pub(super) fn in_order(
     mut next: impl FnMut() -> Result<Option<(u64, Line)>, ReadError>,
     path: &Path,
+    mapping: &Mapping,
 ) -> Result<History, ReadError> {
     let mut lines = Vec::new();
     while let Some(line) = next()? {
         lines.push(line);
     }
     let sorted = order::sort(&mut lines).map_err(|(number, why)| foreign(path, number, why))?;
-    let mut reading = JepsenReader::new();
+    let mut reading = JepsenReader::new(mapping);
     if sorted == Sorted::ByCount {
         for (number, line) in lines {
             reading.take(number, line).map_err(|why| foreign(path, number, why))?;
@@ -115,11 +125,14 @@ struct JepsenReader {
     names: Names,
     unnamed: AnonymousCalls,
     clock: Clock,
+    has_events: bool,
     /// Position of the newest event.
     at: Option<u64>,
     /// Whether the next event has the same position.
     together: bool,
     hints: Hints,
+    /// Whether a mapping says which field is the key, or that there is none.
+    is_key_named: bool,
     /// The operations with the mark `final?`.
     finals: Vec<OpId>,
     /// Fields without a known meaning.
@@ -127,7 +140,7 @@ struct JepsenReader {
 }
 
 impl JepsenReader {
-    fn new() -> JepsenReader {
+    fn new(mapping: &Mapping) -> JepsenReader {
         let header = Header {
             v: VERSION,
             seed: 0,
@@ -143,9 +156,11 @@ impl JepsenReader {
             names: Names::default(),
             unnamed: AnonymousCalls::default(),
             clock: Clock::default(),
+            has_events: false,
             at: None,
             together: false,
             hints: Hints::default(),
+            is_key_named: mapping.names(Field::Key),
             finals: Vec::new(),
             columns: Columns::default(),
         }
@@ -156,6 +171,7 @@ impl JepsenReader {
         let t = self.clock.ns(line.time);
         let i = self.at.map_or(0, |at| at + u64::from(!self.together));
         self.at = Some(i);
+        self.has_events = self.has_events || !line.is_description();
         if let Some(node) = self.beside(&line) {
             let f = line.f.unwrap_or_default().into_owned();
             let what = What::Observe { node, f, value: line.value.into() };
@@ -256,7 +272,7 @@ impl JepsenReader {
         if self.at.is_none() {
             return Err(foreign(path, 0, "the history has no operations".to_owned()));
         }
-        let (keyed, guess) = (self.seen.is_keyed(), self.seen.guess());
+        let (keyed, guess) = (self.seen.is_keyed() && !self.is_key_named, self.seen.guess());
         answers::settle(self.builder.operations_mut(), &self.seen);
         for operation in self.builder.operations_mut() {
             normalize(operation, guess.workload, keyed);
@@ -268,6 +284,9 @@ impl JepsenReader {
             let why = "the file has only answers, and no `invoke`; record the begin of each call too, since only that tells \
                        which calls were concurrent";
             return Err(foreign(path, 0, why.to_owned()));
+        }
+        if calls == 0 && !self.has_events {
+            return Err(foreign(path, 0, "no element of the file has the fields of an event".to_owned()));
         }
         let header = self.builder.header_mut();
         guess.workload.clone_into(&mut header.scenario);
@@ -290,7 +309,9 @@ impl JepsenReader {
         hints.has_keys |= keyed;
         let of_answers = || self.columns.of_answers().filter(|_| is_unanswered);
         hints.condition = self.columns.condition().or_else(of_answers);
-        hints.columns = self.columns.complete(calls);
+        if !self.is_key_named {
+            hints.columns = self.columns.complete(calls);
+        }
         let mut history = self.builder.finish();
         history.finals.extend(self.finals);
         objects::name(&mut history, &mut hints);

@@ -8,21 +8,23 @@ use super::super::Json;
 use super::super::codes::whole;
 use super::super::event::OpError;
 use super::super::text::{NULL, fields, parts, plain, short, string};
+use super::dialect::{Dialect, Notes};
 use super::elements::Element;
-use super::field_names::{Field, FieldNames, is_same};
+use super::field_names::{Field, is_same};
 use super::fields::Fields;
 use super::function;
 use super::hints::AdditionAnswers;
+use super::mapping::Mapping;
 use super::outcome::{ended, kind, returned};
+use super::picked::Picked;
 use super::time::Time;
-use super::words::{Kind, Named, named};
+use super::words::{Kind, Named, named, named_type};
 
 pub(super) const NO_TYPE: &str = "the event has no `type`, which is invoke, ok, fail or info; a line that describes a \
                                   whole call needs its times `start` and `end`";
 
 /// The start of the zero value of Go's `time.Time`, as JSON.
 const ZERO_TIME: &str = "\"0001-01-01";
-const NO_UNIT: &str = "the unit of the duration is unknown; a name such as `duration_ms` tells it";
 
 /// The client of an event.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -67,8 +69,30 @@ pub(super) struct Parsed {
 impl Parsed {
     /// Parses an element of a file; `None` if it may describe the whole file.
     #[inline]
-    pub(super) fn new(element: Element<'_>, names: &mut FieldNames) -> Result<Option<Parsed>, String> {
-        let mut fields = Fields::new(element, names)?;
+    pub(super) fn new(
+        element: Element<'_>,
+        mapping: Option<&Mapping>,
+        dialect: &mut Dialect,
+    ) -> Result<Option<Parsed>, String> {
+        with_fields(element, mapping, dialect, |fields, dialect| Parsed::of(fields, element.line, dialect))?
+    }
+
+    /// Shows the times of an element to the timeline, without reading the event.
+    pub(super) fn survey(
+        element: Element<'_>,
+        mapping: Option<&Mapping>,
+        dialect: &mut Dialect,
+    ) -> Result<(), String> {
+        with_fields(element, mapping, dialect, |fields, Dialect { timeline, .. }| {
+            let [time, start, end] = [Field::Time, Field::Start, Field::End].map(|field| fields.get(field));
+            [time, start, end].into_iter().flatten().for_each(|time| timeline.note(time));
+            start.zip(end).into_iter().for_each(|(start, end)| timeline.note_call(start, end));
+            fields.get(Field::Duration).into_iter().for_each(|duration| timeline.note_duration(duration));
+        })
+    }
+
+    #[inline]
+    fn of(mut fields: Fields<'_>, number: u64, dialect: &mut Dialect) -> Result<Option<Parsed>, String> {
         let has_other = |name: &str| fields.others.iter().any(|(other, _)| other == name);
         if has_other("seed") && has_other("scenario") {
             return Err("this is the header of a history.jsonl, which has one event on each line; `jq -c .` restores \
@@ -79,13 +103,15 @@ impl Parsed {
         if fields.has(Field::Client) {
             request = fields.get(Field::Call).map(str::to_owned);
             // It may name the object.
-            fields.set_aside(&[Field::Call]);
+            if !fields.is_named(Field::Call) {
+                fields.set_aside(&[Field::Call]);
+            }
         }
         let kind = match fields.get(Field::Type) {
             Some(name) => Some(kind(name, &fields)?),
             None => None,
         };
-        let is_logged = fields.is_logged_call(kind) && !names.has_invocations;
+        let is_logged = fields.is_logged_call(kind) && !dialect.names.has_invocations;
         if is_logged {
             fields.end_at_time();
         }
@@ -94,16 +120,33 @@ impl Parsed {
         let is_call = is_logged || fields.get(Field::Start).is_some() && may_end;
         match kind {
             Some(kind) if !is_logged && (kind == Kind::Invoke || !is_call) => {
-                names.has_invocations |= kind == Kind::Invoke;
+                dialect.names.has_invocations |= kind == Kind::Invoke;
                 fields.set_aside(&[Field::Start, Field::End]);
-                let mut line = fields.line(kind, Field::Time)?;
+                let mut line = fields.line(kind, Field::Time, dialect)?;
                 line.call = line.call.or(request);
                 Ok(Some(Parsed { line, answer: None }))
             }
-            _ if is_call => fields.call(kind.filter(|kind| *kind != Kind::Invoke), element.line).map(Some),
+            _ if is_call => fields.call(kind.filter(|kind| *kind != Kind::Invoke), number, dialect).map(Some),
             _ => fields.no_event(),
         }
     }
+}
+
+/// Finds the fields of an element, and passes them on.
+#[inline]
+fn with_fields<T>(
+    element: Element<'_>,
+    mapping: Option<&Mapping>,
+    dialect: &mut Dialect,
+    then: impl FnOnce(Fields<'_>, &mut Dialect) -> T,
+) -> Result<T, String> {
+    let all = Fields::of(element)?;
+    Ok(match mapping {
+        Some(mapping) => {
+            then(Fields::mapped(&Picked::new(all.collect(), mapping), mapping, dialect), dialect)
+        }
+        None => then(Fields::default().guess(all, dialect), dialect),
+    })
 }
 
 impl Fields<'_> {
@@ -120,15 +163,20 @@ impl Fields<'_> {
     }
 
     /// Returns the events of a whole call. `line` tells calls without a client apart.
-    fn call(mut self, kind: Option<Kind>, line: u64) -> Result<Parsed, String> {
+    fn call(mut self, kind: Option<Kind>, line: u64, dialect: &mut Dialect) -> Result<Parsed, String> {
         let others = self.others.clone();
-        let has_ended = self.has_ended()?;
+        let has_ended = self.has_ended();
         let kind = kind.unwrap_or_else(|| returned(&self));
-        let mut answer = self.line(kind, Field::End)?;
+        let mut answer = self.line(kind, Field::End, dialect)?;
         answer.others.clear();
         self.others = others;
         self.take(Field::Answer);
-        let mut call = self.line(Kind::Invoke, Field::Start)?;
+        let mut call = self.line(Kind::Invoke, Field::Start, dialect)?;
+        if has_ended && answer.time.is_some() && answer.time < call.time {
+            let [start, end] =
+                [Field::Start, Field::End].map(|field| plain(self.get(field).unwrap_or_default()));
+            return Err(format!("the call ends at {end}, before it starts at {start}"));
+        }
         if call.client == Client::Unnamed && call.call.is_none() {
             call.call = Some(line.to_string());
             answer.call.clone_from(&call.call);
@@ -137,24 +185,19 @@ impl Fields<'_> {
     }
 
     /// Returns whether a whole call has an end. Some recorders write -1 or 0 if there was none.
-    fn has_ended(&self) -> Result<bool, String> {
-        let Some(end) = self.get(Field::End) else { return Ok(self.has(Field::Duration)) };
+    fn has_ended(&self) -> bool {
+        let Some(end) = self.get(Field::End) else { return self.get(Field::Duration).is_some() };
         if end.starts_with(ZERO_TIME) {
-            return Ok(false);
+            return false;
         }
-        let start = self.get(Field::Start).unwrap_or_default();
-        match (start.parse::<f64>(), end.parse::<f64>()) {
-            (Ok(from), Ok(to)) if to < from => match to <= 0.0 {
-                true => Ok(false),
-                false => Err(format!("the call ends at {end}, before it starts at {start}")),
-            },
-            _ => Ok(true),
-        }
+        let is_none =
+            |to: f64| to <= 0.0 && self.get(Field::Start).is_some_and(|start| plain(start) != plain(end));
+        !plain(end).parse().is_ok_and(is_none)
     }
 
     /// Returns the event of this kind whose time is in the field `time`.
     #[inline]
-    fn line(&mut self, kind: Kind, time: Field) -> Result<Line, String> {
+    fn line(&mut self, kind: Kind, time: Field, dialect: &mut Dialect) -> Result<Line, String> {
         let name = self.get(Field::Function).map(function::name).transpose()?;
         let plain_name = name.as_deref().and_then(function::plain_name);
         let is_plain = plain_name.is_some();
@@ -165,10 +208,13 @@ impl Fields<'_> {
         self.name_item(f.as_deref().unwrap_or_default());
         let (kind, refusal) = match kind {
             Kind::Ok => ended(self, f.as_deref().unwrap_or_default()),
-            kind => (kind, None),
+            Kind::Invoke => (kind, None),
+            kind => (self.stated.unwrap_or(kind), None),
         };
+        let [written, known] = [name.as_deref(), f.as_deref()].map(Option::unwrap_or_default);
+        self.note_words(written, known, kind, &mut dialect.notes);
         let tree = |text| Value::from(Json::from_text(text));
-        let time = self.time(time)?;
+        let time = self.time(time, dialect)?;
         let client = match self.get(Field::Client).map(|client| (client.parse(), client)) {
             Some((Ok(number), _)) => Client::Number(number),
             Some((Err(_), other)) => client(tree(other))?,
@@ -177,7 +223,7 @@ impl Fields<'_> {
         let index =
             self.get(Field::Index).and_then(|index| index.parse().ok().or_else(|| whole(&tree(index))));
         let index = index.filter(|index| *index >= 0);
-        let (value, answer) = self.value_and_answer(kind);
+        let (value, answer) = self.value_and_answer(kind, &mut dialect.notes);
         let value = match &f {
             Some(f) if self.has_argument_list() => function::only_argument(f, value),
             _ => value,
@@ -227,27 +273,61 @@ impl Fields<'_> {
     }
 
     /// Returns the time in a field. A call's start or end may follow from the other and the duration.
-    fn time(&self, field: Field) -> Result<Option<Time>, String> {
-        let read = |text| Time::of_text(text).map_or_else(|| Time::new(&Json::from_text(text).into()), Ok);
+    fn time(&self, field: Field, dialect: &mut Dialect) -> Result<Option<Time>, String> {
+        let Dialect { names, timeline, .. } = dialect;
+        // The time of a logger's line may have become the end.
+        let unit_ns = |field| {
+            names.unit_ns(field).or_else(|| names.unit_ns(Field::Time).filter(|_| !self.has(Field::Time)))
+        };
         if let Some(text) = self.get(field) {
-            return if text.starts_with(ZERO_TIME) { Ok(None) } else { read(text) };
+            return if text.starts_with(ZERO_TIME) {
+                Ok(None)
+            } else {
+                timeline.read(text, unit_ns(field), None)
+            };
         }
         let other = match field {
-            Field::Start => self.get(Field::End),
-            Field::End => self.get(Field::Start),
-            _ => None,
+            Field::Start => Field::End,
+            Field::End => Field::Start,
+            _ => return Ok(None),
         };
-        let (Some(other), Some(duration)) = (other, self.duration()) else { return Ok(None) };
-        if duration.unit_ns.is_none() && other.starts_with('"') && other.contains(':') {
-            return Err(NO_UNIT.to_owned());
+        let (Some(text), Some((unit, duration))) = (self.get(other), self.duration()) else {
+            return Ok(None);
+        };
+        let duration = timeline.duration(duration, unit)?;
+        timeline.read(text, unit_ns(other), Some((duration, field == Field::Start)))
+    }
+
+    /// Notes what the words for the function, and for the type or outcome of an event of this kind, were taken for.
+    fn note_words(&self, name: &str, f: &str, kind: Kind, notes: &mut Notes) {
+        if name != f {
+            notes.word(name, "function", function::step(name).unwrap_or(f));
         }
-        let Some(other) = read(other)? else { return Ok(None) };
-        let moved = other.moved(duration, field == Field::Start);
-        moved.map(Some).ok_or_else(|| NO_UNIT.to_owned())
+        let outcome = |kind| match kind {
+            Kind::Invoke => "invoke",
+            Kind::Ok => "ok",
+            Kind::Fail => "fail",
+            Kind::Info => "info",
+        };
+        if let Some(word) = self.get(Field::Type).and_then(string).filter(|word| word != outcome(kind)) {
+            match named_type(&word) {
+                Some(Kind::Ok) if !word.eq_ignore_ascii_case("ok") => notes.word(&word, "outcome", "return"),
+                Some(kind) => notes.word(&word, "outcome", outcome(kind)),
+                None => {}
+            }
+        }
+        if let Some(word) = self.get(Field::Status).filter(|_| kind != Kind::Invoke && self.stated.is_none())
+        {
+            notes.word(&plain(word), "outcome", outcome(kind));
+        }
     }
 
     /// Returns the value of an event, and the answer if it is uncertain which of the two the value is.
-    fn value_and_answer(&self, kind: Kind) -> (Json, Option<Json>) {
+    fn value_and_answer(&self, kind: Kind, notes: &mut Notes) -> (Json, Option<Json>) {
+        let is_named = self.is_named(Field::Answer);
+        let mut unwrapped = |text| if is_named { Json::from_text(text) } else { unwrapped(text, notes) };
+        let argument =
+            |text| if self.is_named(Field::Value) { Json::from_text(text) } else { argument(text) };
         let value = self.get(Field::Value);
         match (kind, self.get(Field::Answer)) {
             (Kind::Ok, answer) if self.has(Field::Answer) => {
@@ -300,12 +380,19 @@ impl Fields<'_> {
     }
 }
 
+/// The client of an element that is no event.
+const THE_FILE: &str = "the file";
+
 impl Line {
+    pub(super) fn is_description(&self) -> bool {
+        matches!(&self.client, Client::Name(name) if name == THE_FILE)
+    }
+
     /// An event that stands for an element about the whole file, such as its parameters or a summary.
     pub(super) fn description() -> Line {
         Line {
             kind: Kind::Info,
-            client: Client::Name("the file".to_owned()),
+            client: Client::Name(THE_FILE.to_owned()),
             call: None,
             f: Some("description".into()),
             key: None,
@@ -336,12 +423,12 @@ fn argument(text: &str) -> Json {
 
 /// Creates an answer. Some clients return an object that also tells whether there was something: `{"ok": true, "value":
 /// 7}`, `{"Ok": 7}`.
-fn unwrapped(text: &str) -> Json {
+fn unwrapped(text: &str, notes: &mut Notes) -> Json {
     if text.as_bytes().first() != Some(&b'{') {
         return Json::from_text(text);
     }
     let mut value = None;
-    let mut is_there = true;
+    let (mut is_there, mut unread) = (true, None);
     if let Some(flag) = text.strip_prefix("{\"Ok\":").and_then(|rest| rest.strip_suffix('}'))
         && matches!(flag, "true" | "false")
     {
@@ -352,11 +439,12 @@ fn unwrapped(text: &str) -> Json {
             ("ok" | "some", part) if !matches!(part, "true" | "false") => value = Some(part),
             ("ok" | "success" | "found" | "exists" | "present", found) => is_there &= found != "false",
             ("value" | "result", part) => value = Some(part),
-            ("version" | "revision" | "modrevision" | "mod_revision" | "error" | "err", _) => {}
-            ("timeout" | "timed_out" | "timedout", _) => {}
+            ("version" | "revision" | "modrevision" | "mod_revision", _) => unread = Some(name),
+            ("error" | "err" | "timeout" | "timed_out" | "timedout", _) => {}
             _ => return Json::from_text(text),
         }
     }
+    unread.into_iter().for_each(|name| notes.unread(&plain(name)));
     match value.filter(|_| is_there) {
         Some(value) => Json::from_text(value),
         // An empty map may be a value.

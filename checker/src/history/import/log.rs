@@ -5,7 +5,8 @@ use std::io::{self, BufRead};
 
 use serde_json::{Map, Value};
 
-use super::field_names::{Field, field, is_event_header};
+use super::field_names::{Field, field};
+use super::mapping::Mapping;
 use super::table::JsonLines;
 use super::time::Time;
 use super::words::is_type;
@@ -20,14 +21,17 @@ const LEVELS: [&str; 9] =
 const CLIENTS: [&str; 7] = ["client", "worker", "thread", "process", "session", "conn", "goroutine"];
 
 /// Returns whether a text is such a log.
-pub(super) fn is_log(start: &[u8]) -> bool {
+pub(super) fn is_log(start: &[u8], mapping: &Mapping) -> bool {
     let lines = start.split(|byte| *byte == b'\n').filter(|line| !line.trim_ascii().is_empty());
     let mut lines = lines.take(LINES_MAX).filter_map(|line| std::str::from_utf8(line).ok());
-    lines.any(|line| event(line).is_some())
+    lines.any(|line| event(line, mapping).is_some())
 }
 
 /// Returns the lines as JSON. Those that describe no event become observations.
-pub(super) fn json_lines(mut input: impl BufRead) -> JsonLines<impl FnMut(&mut Vec<u8>) -> io::Result<bool>> {
+pub(super) fn json_lines(
+    mut input: impl BufRead,
+    mapping: &Mapping,
+) -> JsonLines<impl FnMut(&mut Vec<u8>) -> io::Result<bool>> {
     let mut text = String::new();
     JsonLines::new(move |line| {
         text.clear();
@@ -35,22 +39,27 @@ pub(super) fn json_lines(mut input: impl BufRead) -> JsonLines<impl FnMut(&mut V
             return Ok(false);
         }
         if !text.trim().is_empty() {
-            let event = event(&text).unwrap_or_else(other_line);
+            let event = event(&text, mapping).unwrap_or_else(|| other_line(mapping));
             serde_json::to_writer(line, &event)?;
         }
         Ok(true)
     })
 }
 
-fn other_line() -> Map<String, Value> {
+fn other_line(mapping: &Mapping) -> Map<String, Value> {
+    // With a mapping, the standard names may have no meaning. An element without fields is counted too.
     let fields = [("type", "info"), ("process", "log"), ("f", "other line")];
-    fields.into_iter().map(|(name, value)| (name.to_owned(), value.into())).collect()
+    fields
+        .into_iter()
+        .filter(|_| mapping.is_empty())
+        .map(|(name, value)| (name.to_owned(), value.into()))
+        .collect()
 }
 
 /// Returns the event that a line describes.
-fn event(line: &str) -> Option<Map<String, Value>> {
+fn event(line: &str, mapping: &Mapping) -> Option<Map<String, Value>> {
     let line = line.trim();
-    let names_event = |event: &Map<String, Value>| is_event_header(event.keys().map(String::as_str));
+    let names_event = |event: &Map<String, Value>| mapping.is_event_header(event.keys().map(String::as_str));
     if let Some(event) = logfmt::fields(line).or_else(|| record::fields(line)) {
         // k6 writes what a script logs into the message.
         let message = event.get("msg").and_then(Value::as_object).cloned();
@@ -106,7 +115,7 @@ fn time<'a>(words: &'a [&'a str]) -> (Option<String>, &'a [&'a str]) {
     for length in [2, 1] {
         if let Some((time, rest)) = words.split_at_checked(length)
             && time.iter().all(|word| word.starts_with(|first: char| first.is_ascii_digit()))
-            && Time::new(&time.join(" ").into()).is_ok()
+            && Time::new(&time.join(" ").into()).is_some()
         {
             return (Some(time.join(" ")), rest);
         }
@@ -129,16 +138,16 @@ mod tests {
             "2024-05-01 12:00:00,003\tINFO\tkv/client.go:41\tclient-0\tstart\t{\"op\": \"write\", \"key\": \"x\", \"value\": 1}",
         ] {
             let text = format!("the test begins\n{line}\n\n");
-            assert!(is_log(text.as_bytes()));
+            assert!(is_log(text.as_bytes(), &Mapping::default()));
             let mut json = String::new();
-            json_lines(text.as_bytes()).read_to_string(&mut json).expect("reads");
+            json_lines(text.as_bytes(), &Mapping::default()).read_to_string(&mut json).expect("reads");
             let lines: Vec<&str> = json.lines().collect();
             assert_eq!(lines, [r#"{"f":"other line","process":"log","type":"info"}"#, want, ""], "{line}");
         }
         for other in
             ["{\"f\":\"read\",\"type\":\"ok\",\"process\":1}", "{:type :ok, :f :read}", "w 1 5", "a=1 b=2"]
         {
-            assert!(!is_log(other.as_bytes()), "{other}");
+            assert!(!is_log(other.as_bytes(), &Mapping::default()), "{other}");
         }
     }
 }

@@ -7,6 +7,9 @@ mod answers;
 mod choices;
 mod columns;
 pub(crate) mod conditions;
+mod dates;
+mod dialect;
+mod digits;
 mod duration;
 mod elements;
 mod events;
@@ -20,6 +23,7 @@ pub(crate) mod kinds;
 mod line;
 mod log;
 mod logfmt;
+mod mapping;
 mod names;
 mod nemesis;
 mod normalize;
@@ -28,20 +32,24 @@ mod order;
 mod outcome;
 mod output;
 mod parse;
+mod picked;
 pub mod porcupine;
 mod printed;
+mod proposal;
 pub(crate) mod readings;
 mod record;
 pub mod sessions;
 mod standard;
 mod table;
 mod time;
+mod timeline;
 mod totals;
 mod unnamed;
 mod words;
 mod workload;
 
 pub use elements::{ElementError, Elements, Notation};
+pub use mapping::Mapping;
 
 #[doc(hidden)]
 #[deprecated = "use `ElementError`"]

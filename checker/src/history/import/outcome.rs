@@ -14,7 +14,9 @@ const CONDITIONAL: [&str; 4] = ["cas", "acquire", "release", "transfer"];
 /// Returns how a call ended that returned, as far as its error tells. That a read found nothing is an answer, and some
 /// errors prove that the call had no effect. Others leave that open.
 pub(super) fn returned(fields: &Fields<'_>) -> Kind {
-    let Some(error) = fields.error() else { return Kind::Ok };
+    let Some(error) = fields.error().filter(|_| fields.stated.is_none()) else {
+        return fields.stated.unwrap_or(Kind::Ok);
+    };
     let f = fields.get(Field::Function).and_then(string).map(|f| function::known(&f)).unwrap_or_default();
     let key = fields.get(Field::Key).unwrap_or_default();
     match plain(error) {
@@ -42,6 +44,9 @@ pub(super) fn kind(field: &str, fields: &Fields<'_>) -> Result<Kind, String> {
 
 /// Returns how a call of the function `f` ended that seems to have succeeded, and the reason if it did not.
 pub(super) fn ended(fields: &Fields<'_>, f: &str) -> (Kind, Option<String>) {
+    if let Some(stated) = fields.stated {
+        return (stated, None);
+    }
     if ![Field::Answer, Field::Success, Field::Status].into_iter().any(|field| fields.has(field)) {
         return (Kind::Ok, None);
     }

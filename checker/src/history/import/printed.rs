@@ -10,10 +10,11 @@ use serde_json::{Map, Value};
 
 use super::super::History;
 use super::super::file::{ReadError, ReadErrorKind};
+use super::dialect::Dialect;
 use super::elements::{Elements, Notation};
-use super::field_names::FieldNames;
 use super::jepsen;
 use super::line::{Line, NO_TYPE, Parsed};
+use super::mapping::Mapping;
 
 const TYPES: [&str; 4] = [":invoke", ":ok", ":fail", ":info"];
 
@@ -39,7 +40,7 @@ pub(super) fn read(input: impl BufRead, path: &Path) -> Result<History, ReadErro
         }
         Ok(None)
     };
-    let mut history = jepsen::in_order(next, path)?;
+    let mut history = jepsen::in_order(next, path, &Mapping::default())?;
     history.count_others("log lines without an event", others);
     Ok(history)
 }
@@ -146,7 +147,7 @@ fn event(columns: &[String]) -> Result<Line, String> {
     let text = Value::from(fields).to_string();
     let mut elements = Elements::new(text.as_bytes(), Notation::Json);
     let event = elements.next_text().map_err(|broken| broken.to_string())?;
-    let parsed = Parsed::new(event.ok_or("the event is empty")?, &mut FieldNames::default())?;
+    let parsed = Parsed::new(event.ok_or("the event is empty")?, None, &mut Dialect::default())?;
     parsed.map(|parsed| parsed.line).ok_or_else(|| NO_TYPE.to_owned())
 }
 

@@ -137,7 +137,7 @@ mod tests {
     use rand_chacha::ChaCha8Rng;
 
     use super::super::Elements;
-    use super::super::field_names::FieldNames;
+    use super::super::dialect::Dialect;
     use super::super::line::Parsed;
     use super::*;
 
@@ -196,7 +196,7 @@ mod tests {
             assert!(direct.next_text().is_ok() && general.next_text().is_ok());
             let Some(found) = direct.try_next(event) else { continue };
             let element = general.next_text().expect(&text).expect(&text);
-            let want = Parsed::new(element, &mut FieldNames::default()).expect(&text).expect(&text);
+            let want = Parsed::new(element, None, &mut Dialect::default()).expect(&text).expect(&text);
             assert_eq!(
                 format!("{found:?}"),
                 format!("{:?}", (element.line, want.line)),

@@ -1,24 +1,26 @@
 //! Reads events from a table, as spreadsheets save them: a row of names, and a row for each event. Titles may precede the
 //! names. The rows become JSON, one line each.
 
-use std::borrow::Cow;
 use std::io::{self, Read};
 
-use serde_json::{Map, Number, Value};
+use serde_json::{Number, Value};
 
-use super::field_names::{holds_data, is_end, is_event_header};
+use super::digits::{Digits, Marks};
+use super::field_names::Field;
+use super::mapping::Mapping;
 
 /// Maximum number of rows before the names.
 const TITLES_MAX: usize = 10;
 
 /// Returns the separator of a table; `None` if the text is no table of events.
-pub(super) fn separator(start: &[u8]) -> Option<u8> {
+pub(super) fn separator(start: &[u8], mapping: &Mapping) -> Option<u8> {
     let mut lines = start.split(|byte| *byte == b'\n').take(1 + TITLES_MAX);
     lines.find_map(|line| {
-        let line = std::str::from_utf8(line).ok()?;
+        let line =
+            std::str::from_utf8(line).ok().filter(|line| !line.trim_start().starts_with(['{', '[']))?;
         let is_header = |separator: &u8| {
             let names = line.split(char::from(*separator));
-            is_event_header(names.map(|name| name.trim().trim_matches('"')))
+            mapping.is_event_header(names.map(|name| name.trim().trim_matches('"')))
         };
         b",;\t|".iter().copied().find(is_header)
     })
@@ -28,12 +30,45 @@ struct Column {
     name: String,
     /// Whether an empty cell tells that a call has no end.
     is_end: bool,
+    holds_time: bool,
     holds_data: bool,
 }
 
 impl Column {
-    fn new(name: &str) -> Column {
-        Column { name: name.to_owned(), is_end: is_end(name), holds_data: holds_data(name) }
+    fn new(name: &str, mapping: &Mapping) -> Column {
+        let field = mapping.column(name);
+        Column {
+            name: name.to_owned(),
+            is_end: matches!(field, Some((Field::End, _))),
+            // `returned` may also hold the answer.
+            holds_time: matches!(
+                field,
+                Some((Field::Time | Field::Start | Field::Duration, _) | (Field::End, 0))
+            ),
+            holds_data: matches!(field, Some((Field::Key | Field::Value | Field::Answer, _))),
+        }
+    }
+
+    /// Converts a cell. `decimal` is the mark that the user named.
+    fn value(&self, cell: &str, separator: u8, decimal: Option<char>) -> Value {
+        let digits = Digits::new(cell).filter(|digits| digits.marks != Marks::None);
+        let number = match (digits, decimal) {
+            // The timeline decides what the marks in a time mean.
+            (Some(digits), _)
+                if self.holds_time && (digits.marks != Marks::Decimal('.') || decimal.is_some()) =>
+            {
+                return cell.into();
+            }
+            (Some(digits), Some(decimal)) if digits.allows(decimal) => Some(digits.plain(decimal)),
+            // Spreadsheets write a decimal comma where a semicolon separates the columns.
+            (Some(digits), None)
+                if separator == b';' && digits.decimal_mark() == ',' && !cell.contains('.') =>
+            {
+                Some(digits.plain(','))
+            }
+            _ => None,
+        };
+        value(number.as_deref().unwrap_or(cell), self.holds_data)
     }
 }
 
@@ -41,6 +76,7 @@ impl Column {
 pub(super) fn json_rows(
     input: impl Read,
     separator: u8,
+    mapping: &Mapping,
 ) -> JsonLines<impl FnMut(&mut Vec<u8>) -> io::Result<bool>> {
     let mut rows = csv::ReaderBuilder::new()
         .delimiter(separator)
@@ -57,34 +93,23 @@ pub(super) fn json_rows(
         // Joined tables have names before each part.
         let may_be_names = columns.is_empty()
             || row.get(0).is_some_and(|cell| columns.iter().any(|column| column.name == cell));
-        if may_be_names && is_event_header(row.iter()) {
-            columns = row.iter().map(Column::new).collect();
+        if may_be_names && mapping.is_event_header(row.iter()) {
+            columns = row.iter().map(|name| Column::new(name, mapping)).collect();
         } else if !columns.is_empty() && !row.iter().all(is_rule) {
             let cells = columns.iter().zip(&row);
             let told =
                 cells.filter(|(column, cell)| !column.name.is_empty() && (column.is_end || !cell.is_empty()));
-            let content = |cell| match separator {
-                b';' => decimal_point(cell),
-                _ => Cow::Borrowed(cell),
-            };
-            let event: Map<String, Value> = told
-                .map(|(column, cell)| (column.name.clone(), value(&content(cell), column.holds_data)))
-                .collect();
-            serde_json::to_writer(&mut *line, &event)?;
+            line.push(b'{');
+            for (at, (column, cell)) in told.enumerate() {
+                line.extend((at > 0).then_some(b','));
+                serde_json::to_writer(&mut *line, &column.name)?;
+                line.push(b':');
+                serde_json::to_writer(&mut *line, &column.value(cell, separator, mapping.times.decimal))?;
+            }
+            line.push(b'}');
         }
         Ok(true)
     })
-}
-
-/// Replaces the comma of a number, which spreadsheets write where a semicolon separates the columns.
-fn decimal_point(cell: &str) -> Cow<'_, str> {
-    let is_number = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-    match cell.split_once(',') {
-        Some((whole, parts)) if is_number(whole.trim_start_matches('-')) && is_number(parts) => {
-            format!("{whole}.{parts}").into()
-        }
-        _ => cell.into(),
-    }
 }
 
 /// Lines of JSON that are made while they are read.
@@ -166,17 +191,17 @@ mod tests {
             ),
             ("My run;;;\n\nprocess;type;f;value\n0;invoke;write;1,0\n0;ok;write;[1, \"a\"]\n;;;\n", b';'),
         ] {
-            assert_eq!(separator(text.as_bytes()), Some(wanted));
+            assert_eq!(separator(text.as_bytes(), &Mapping::default()), Some(wanted));
             let mut json = String::new();
-            json_rows(text.as_bytes(), wanted).read_to_string(&mut json).expect("reads");
+            json_rows(text.as_bytes(), wanted, &Mapping::default()).read_to_string(&mut json).expect("reads");
             let lines: Vec<&str> = json.lines().filter(|line| !line.is_empty()).collect();
             let want = [
-                r#"{"f":"write","process":0,"type":"invoke","value":1}"#,
-                r#"{"f":"write","process":0,"type":"ok","value":[1,"a"]}"#,
+                r#"{"process":0,"type":"invoke","f":"write","value":1}"#,
+                r#"{"process":0,"type":"ok","f":"write","value":[1,"a"]}"#,
             ];
             assert_eq!(lines, want);
         }
-        assert_eq!(separator(b"{\"process\":0,\"type\":\"ok\",\"f\":\"read\"}\n"), None);
-        assert_eq!(separator(b"w 1 5\nr 1 5\n"), None);
+        assert_eq!(separator(b"{\"process\":0,\"type\":\"ok\",\"f\":\"read\"}\n", &Mapping::default()), None);
+        assert_eq!(separator(b"w 1 5\nr 1 5\n", &Mapping::default()), None);
     }
 }

@@ -2,6 +2,8 @@
 
 use serde_json::Value;
 
+use super::dates::Stamp;
+use super::digits::Digits;
 use super::duration::Duration;
 
 pub(super) const NS_PER_S: i64 = 1_000_000_000;
@@ -20,22 +22,29 @@ pub(super) struct Time {
 }
 
 impl Time {
-    /// Parses a whole number, as most files have; `None` for another text.
-    pub(super) fn of_text(text: &str) -> Option<Option<Time>> {
-        let units = text.parse().ok()?;
-        Some((units >= 0).then(|| whole(units)))
+    /// Parses a number as programs write it.
+    pub(super) fn of_number(text: &str) -> Option<Time> {
+        text.parse().ok().map(whole).or_else(|| fraction(text.parse().ok()?))
     }
 
-    /// Parses a number, a date with a time, or a time of day; `None` if the value stands for an unknown time (`-1`).
-    pub(super) fn new(time: &Value) -> Result<Option<Time>, String> {
-        let read = match time {
+    /// Returns the time on a day, which is counted from 1970.
+    pub(super) fn of_day(days: i64, minutes: i64, seconds: f64) -> Option<Time> {
+        let Time { units, billionths, .. } = fraction(seconds)?;
+        Some(Time { units: days * 86_400 + minutes * 60 + units, billionths, seconds: true })
+    }
+
+    /// Parses a number, a date with a time, or a time of day, in any one of its readings and regardless of its zone. The
+    /// times of events are read by a `Timeline`.
+    pub(super) fn new(time: &Value) -> Option<Time> {
+        match time {
             Value::Number(number) => number.as_i64().map(whole).or_else(|| fraction(number.as_f64()?)),
             Value::String(text) => {
                 let text = text.trim();
-                // Some spreadsheets write decimal commas.
-                let decimal = text.replacen(',', ".", 1);
-                let number = text.parse().ok().map(whole).or_else(|| fraction(decimal.parse().ok()?));
-                number.or_else(|| date_and_time(text))
+                let plain = Digits::new(text).map(|digits| digits.plain(digits.decimal_mark()));
+                Time::of_number(&plain.unwrap_or_else(|| text.replacen(',', ".", 1))).or_else(|| {
+                    let Stamp { date, minutes, seconds, .. } = Stamp::new(text)?;
+                    Time::of_day(date.days(true).or(date.days(false))?, minutes, seconds)
+                })
             }
             // Rust's `SystemTime` and `Duration`.
             Value::Object(fields) => {
@@ -47,9 +56,23 @@ impl Time {
                 parts.map(|(units, billionths)| Time { units, billionths, seconds: true })
             }
             Value::Null | Value::Bool(_) | Value::Array(_) => None,
-        };
-        let wrong = || format!("the time {time} is neither a number nor a date such as 2024-05-01T12:00:00Z");
-        read.map(|time| (time.units >= 0).then_some(time)).ok_or_else(wrong)
+        }
+    }
+
+    /// Converts a number of units with this length to seconds. With a duration, returns the time that much later, or
+    /// earlier for `true`. A whole number moves by whole units, as in [`Time::moved`].
+    pub(super) fn in_unit(self, unit_ns: f64, moved: Option<(Duration, bool)>) -> Time {
+        let more_ns = moved.map_or(0.0, |(by, back)| {
+            let ns = by.number * by.unit_ns.unwrap_or(unit_ns);
+            let is_finer = self.billionths == 0 && by.unit_ns.is_some_and(|finer| finer < unit_ns);
+            (if is_finer { (ns / unit_ns).ceil() * unit_ns } else { ns }) * if back { -1.0 } else { 1.0 }
+        });
+        let (unit, second) = (unit_ns as i128, i128::from(NS_PER_S));
+        let ns = i128::from(self.units) * unit
+            + i128::from(self.billionths) * unit / second
+            + more_ns.round() as i128;
+        let units = i64::try_from(ns.div_euclid(second)).unwrap_or(i64::MAX);
+        Time { units, billionths: ns.rem_euclid(second) as i64, seconds: true }
     }
 
     /// Returns the time a duration later, or earlier if `back`; `None` if the duration has no unit, and cannot be in
@@ -96,61 +119,6 @@ fn fraction(number: f64) -> Option<Time> {
     let (units, billionths) = (number.floor(), parts * (NS_PER_S as f64 / exact));
     let seconds = billionths != 0.0 || UNIX_SECONDS.contains(&(units as i64));
     (units.abs() < 1e18).then_some(Time { units: units as i64, billionths: billionths as i64, seconds })
-}
-
-/// Parses `2024-05-01T12:00:00.5+02:00`, `2024-05-01 12:00:00,5` or `12:00:00.5`.
-fn date_and_time(text: &str) -> Option<Time> {
-    let (days, rest) = match text.split_once(['T', ' ']) {
-        Some((date, rest)) => (days(date, rest.to_ascii_uppercase().ends_with('M'))?, rest),
-        None => (0, text),
-    };
-    let zone = rest.find(['Z', 'z', '+', '-', ' ']).unwrap_or(rest.len());
-    let (clock, zone) = rest.split_at(zone);
-    // Hours from noon, or from midnight.
-    let half = match zone.trim().to_ascii_uppercase().as_str() {
-        "PM" => Some(12),
-        "AM" => Some(0),
-        _ => None,
-    };
-    let (hours, rest) = clock.split_once(':')?;
-    let (minutes, rest) = rest.split_once(':').unwrap_or((rest, "0"));
-    let Time { units, billionths, .. } = fraction(rest.replace(',', ".").parse().ok()?)?;
-    let number = |text: &str| text.parse::<u32>().ok().map(i64::from);
-    let hours = half.map_or(number(hours)?, |half| number(hours).unwrap_or_default() % 12 + half);
-    let minutes = hours * 60 + number(minutes)? - offset_minutes(zone.trim())?;
-    Some(Time { units: days * 86_400 + minutes * 60 + units, billionths, seconds: true })
-}
-
-fn offset_minutes(zone: &str) -> Option<i64> {
-    let sign = match zone.chars().next() {
-        Some('+') => 1,
-        Some('-') => -1,
-        // `Z`, `UTC`, `GMT`, or no time zone.
-        _ => return Some(0),
-    };
-    let digits: String = zone[1..].chars().filter(char::is_ascii_digit).collect();
-    let number = i64::from(digits.parse::<u16>().ok()?);
-    Some(sign * if digits.len() > 2 { number / 100 * 60 + number % 100 } else { number * 60 })
-}
-
-/// Returns the days since 1970 for a date like `2024-05-01`, `31.12.2024` or `12/31/2024` (Hinnant, "chrono-compatible
-/// low-level date algorithms"). `None` if nothing tells the month from the day; a time with `AM` or `PM` does.
-fn days(date: &str, month_first: bool) -> Option<i64> {
-    let mut parts = date.split(['-', '/', '.']).map(str::parse::<i64>);
-    let parts = [parts.next()?.ok()?, parts.next()?.ok()?, parts.next()?.ok()?];
-    let (year, month, day) = match parts {
-        [month, day, year] if year > 31 && (month_first || day > 12) => (year, month, day),
-        [day, month, year] if year > 31 && (date.contains('.') || day > 12) => (year, month, day),
-        [year, month, day] => (year, month, day),
-    };
-    if !(1..=12).contains(&month) || !(1..=31).contains(&day) || !(1900..3000).contains(&year) {
-        return None;
-    }
-    let year = if month > 2 { year } else { year - 1 };
-    let era = year.div_euclid(400);
-    let of_era = year.rem_euclid(400);
-    let of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    Some(era * 146_097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719_468)
 }
 
 /// Converts the times of one file to nanoseconds since its start, for reports.
@@ -221,45 +189,10 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn times_are_read_in_any_notation() {
-        let second = 1_714_564_800 * NS_PER_S;
-        for (time, want) in [
-            (json!(5), Some(5_000_000_000)),
-            (json!(-1), None),
-            (json!(1.5), Some(1_500_000_000)),
-            (json!(2.0), Some(2_000_000_000)),
-            (json!("17"), Some(17_000_000_000)),
-            (json!("2024-05-01T12:00:00Z"), Some(second)),
-            (json!("2024-05-01 14:00:00,250+0200"), Some(second + 250_000_000)),
-            (json!("2024-05-01T07:30:00.25 -04:30"), Some(second + 250_000_000)),
-            (json!("00:00:01.5"), Some(1_500_000_000)),
-            (json!("0,25"), Some(250_000_000)),
-            (json!("01.05.2024 12:00:00,250"), Some(second + 250_000_000)),
-            (json!("5/1/2024 12:00:00 PM"), Some(second)),
-            (json!("5/1/2024 12:00:00 AM"), Some(second - 43_200 * NS_PER_S)),
-            (json!("1970-01-01T00:00"), Some(0)),
-        ] {
-            let read = Time::new(&time).map(|time| time.map(Time::ns));
-            assert_eq!(read, Ok(want), "{time}");
-        }
-        for time in [
-            json!("noon"),
-            json!("2024-13-01T00:00:00Z"),
-            json!([1]),
-            json!("1:x:2"),
-            // May or January.
-            json!("5/1/2024 12:00:00"),
-            json!("9999999999999999:0"),
-        ] {
-            assert!(Time::new(&time).is_err_and(|why| why.contains("neither a number nor a date")), "{time}");
-        }
-    }
-
-    #[test]
     fn durations_are_added_in_any_unit() {
         let moved = |time: Value, text: &str, unit| {
             let duration = Duration::new(text, unit).expect("a duration");
-            let time = Time::new(&time).expect("a time").expect("a known time");
+            let time = Time::new(&time).expect("a time");
             let moved = |back| time.moved(duration, back).expect("a known unit");
             assert!(moved(false) > time && moved(true) < time);
             moved(false)
@@ -287,12 +220,12 @@ mod tests {
             ),
         ] {
             let mut clock = Clock::default();
-            assert_eq!(times.map(|time| clock.ns(Time::new(&time).expect("a time"))), want);
+            assert_eq!(times.map(|time| clock.ns(Time::new(&time).filter(|time| time.units >= 0))), want);
             assert!(clock.is_known());
         }
         let mut counted = Clock::default();
         for at in 0..100 {
-            counted.ns(Time::new(&json!(at)).expect("a time"));
+            counted.ns(Time::new(&json!(at)));
         }
         assert!(!counted.is_known());
     }

@@ -1,0 +1,218 @@
+//! Proposes a mapping for a file that was refused. The user decides whether it is right; nothing here is applied.
+
+use std::collections::BTreeSet;
+use std::io::Read;
+
+use super::super::text::{NULL, fields, plain};
+use super::elements::{Elements, Notation};
+use super::field_names::{Field, field, is_time};
+use super::function;
+use super::mapping::{FUNCTIONS, Mapping, ROLES, Role, meaning};
+use super::words::{is_status, is_type};
+
+const EVENTS_MAX: usize = 200;
+const COLUMNS_MAX: usize = 40;
+/// Maximum number of different functions.
+const WORDS_MAX: usize = 12;
+
+/// A field, and its value in each event that has it, as JSON text.
+pub(super) struct Column {
+    path: String,
+    values: Vec<String>,
+}
+
+/// Returns the fields of the first events. Nested fields have paths.
+pub(super) fn columns(input: impl Read, notation: Notation) -> Vec<Column> {
+    fn add(columns: &mut Vec<Column>, path: String, value: &str, is_outer: bool) {
+        if let Some(inner) = fields(value).filter(|_| is_outer) {
+            return inner
+                .for_each(|(name, value)| add(columns, format!("{path}.{}", plain(name)), value, false));
+        }
+        match columns.iter().position(|column| column.path == path) {
+            _ if value == NULL => {}
+            Some(at) => columns[at].values.push(value.to_owned()),
+            None if columns.len() < COLUMNS_MAX => {
+                columns.push(Column { path, values: vec![value.to_owned()] })
+            }
+            None => {}
+        }
+    }
+    let (mut elements, mut columns) = (Elements::new(input, notation), Vec::new());
+    for _ in 0..EVENTS_MAX {
+        let Ok(Some(element)) = elements.next_text() else { break };
+        for (name, value) in element.fields().into_iter().flatten() {
+            let is_whole = matches!(name, "value" | "error") || is_time(value);
+            add(&mut columns, name.to_owned(), value, !is_whole);
+        }
+    }
+    columns
+}
+
+impl Column {
+    fn distinct(&self) -> BTreeSet<&str> {
+        self.values.iter().map(String::as_str).collect()
+    }
+
+    fn holds(&self, fits: impl Fn(&str) -> bool) -> bool {
+        self.values.iter().all(|value| fits(value))
+    }
+
+    fn holds_words(&self) -> bool {
+        self.holds(|value| value.starts_with('"') && !value.contains(|letter: char| letter.is_ascii_digit()))
+    }
+
+    /// Returns the mean of numbers; dates count as large numbers that ascend with their text.
+    fn size(&self) -> (u64, &str) {
+        let sum: f64 = self.values.iter().map(|value| plain(value).parse().unwrap_or(f64::MAX)).sum();
+        ((sum / self.values.len() as f64 * 1e3) as u64, &self.values[0])
+    }
+}
+
+/// The fields that have a role so far, and the others.
+struct Proposal<'a> {
+    roles: Vec<(Field, &'a Column)>,
+    free: Vec<&'a Column>,
+    mapping: &'a Mapping,
+}
+
+impl<'a> Proposal<'a> {
+    fn of(&self, field: Field) -> Option<&'a Column> {
+        self.roles.iter().find(|(known, _)| *known == field).map(|(_, column)| *column)
+    }
+
+    fn has(&self, field: Field) -> bool {
+        self.of(field).is_some()
+    }
+
+    /// Gives a role to the first field that fits, unless another one has it.
+    fn assign(&mut self, field: Field, fits: impl Fn(&Column) -> bool) {
+        let is_none = self.mapping.fields.contains(&(Role::Field(field), Vec::new()));
+        if let Some(at) =
+            self.free.iter().position(|column| fits(column)).filter(|_| !self.has(field) && !is_none)
+        {
+            self.roles.push((field, self.free.remove(at)));
+        }
+    }
+
+    fn assign_times(&mut self) {
+        let is_times =
+            |column: &&Column| column.holds(is_time) && column.distinct().len() * 2 > column.values.len();
+        let mut times: Vec<&Column> = self.free.iter().copied().filter(is_times).collect();
+        times.sort_by_key(|column| column.size());
+        let wanted: &[Field] = match self.has(Field::Type) {
+            _ if self.has(Field::Time) => &[],
+            true => &[Field::Time],
+            false if self.has(Field::Duration) => &[Field::Start],
+            false => &[Field::End, Field::Start],
+        };
+        for field in wanted {
+            if !self.has(*field)
+                && let Some(latest) = times.pop()
+            {
+                self.assign(*field, |column| column.path == latest.path);
+            }
+        }
+        // A time and a duration: loggers write their line when the call has ended.
+        if !self.has(Field::Type)
+            && self.has(Field::Duration)
+            && !self.has(Field::Start)
+            && !self.has(Field::End)
+        {
+            self.roles
+                .iter_mut()
+                .filter(|(field, _)| *field == Field::Time)
+                .for_each(|(field, _)| *field = Field::End);
+        }
+    }
+}
+
+/// Returns the lines that follow the cause of a refusal; `None` if the fields have their standard names.
+pub(super) fn text(columns: &[Column], mapping: &Mapping) -> Option<String> {
+    let mut proposal = Proposal { roles: Vec::new(), free: columns.iter().collect(), mapping };
+    for (role, path) in mapping.paths() {
+        let is_named = |column: &Column| column.path.eq_ignore_ascii_case(path);
+        if let Role::Field(field) = role {
+            proposal.assign(field, is_named);
+        }
+        proposal.free.retain(|column| !is_named(column));
+    }
+    let is_function = |word: &str| FUNCTIONS.contains(&&*function::known(&plain(word)));
+    for (_, role) in ROLES {
+        let by_name = |name: &str| {
+            field(name)
+                .is_some_and(|(known, _)| known == role || (known, role) == (Field::Success, Field::Status))
+        };
+        let fits =
+            |column: &Column| role != Field::Type || !column.values.iter().any(|word| is_function(word));
+        proposal.assign(role, |column| by_name(&column.path) && fits(column));
+        proposal.assign(role, |column| column.path.rsplit('.').next().is_some_and(by_name) && fits(column));
+    }
+    proposal.assign(Field::Function, |column| column.values.iter().any(|word| is_function(word)));
+    proposal.assign(Field::Status, |column| column.holds_words() && column.holds(is_status));
+    proposal.assign(Field::Type, |column| column.holds(is_type));
+    proposal.assign(Field::Function, |column| {
+        column.holds_words() && column.values.iter().all(|word| word.len() > 3)
+    });
+    proposal.assign_times();
+    let events = columns.iter().map(|column| column.values.len()).max()?;
+    let is_full = |column: &Column| column.values.len() == events;
+    proposal.assign(Field::Client, |column| is_full(column) && column.distinct().len() > 1);
+    proposal.assign(Field::Key, |column| is_full(column) && column.holds(|value| value.starts_with('"')));
+    proposal.assign(Field::Value, |_| true);
+    proposal.assign(Field::Answer, |_| true);
+    let named = ROLES.into_iter().filter_map(|(role, field)| Some((role, &proposal.of(field)?.path)));
+    if named.clone().all(|(role, path)| role == path || path == "f") && mapping.is_empty() {
+        return None;
+    }
+    let settings: Vec<String> =
+        named.map(|(role, path)| format!("--map {}", quoted(&format!("{role}={path}")))).collect();
+    let mut text = format!(
+        "\nAssay would try this mapping; correct it, and add it to the command:\n  {}",
+        settings.join(" ")
+    );
+    let unknown = |field, is_known: &dyn Fn(&str) -> bool| {
+        let words = proposal.of(field).map(Column::distinct).unwrap_or_default().into_iter();
+        words
+            .filter(|word| !is_known(word))
+            .take(WORDS_MAX)
+            .map(|word| plain(word).into_owned())
+            .collect::<Vec<_>>()
+    };
+    let is_outcome = |word: &str| {
+        is_type(word)
+            || is_status(word)
+            || matches!(word, "true" | "false")
+            || meaning(&mapping.outcomes, &plain(word)).is_some()
+    };
+    for (words, setting) in [
+        (
+            unknown(Field::Function, &|word| {
+                is_function(word) || meaning(&mapping.functions, &plain(word)).is_some()
+            }),
+            "function.read",
+        ),
+        (unknown(Field::Type, &is_outcome), "outcome.invoke"),
+        (unknown(Field::Status, &is_outcome), "outcome.ok"),
+    ] {
+        if let Some(first) = words.first() {
+            let example = quoted(&format!("{setting}={first}"));
+            text.push_str(&format!(
+                "\nSay what these words mean, as in --map {example}: {}",
+                words.join(", ")
+            ));
+        }
+    }
+    if !proposal.free.is_empty() {
+        let paths: Vec<&str> = proposal.free.iter().map(|column| column.path.as_str()).collect();
+        text.push_str(&format!("\nOther fields: {}", paths.join(", ")));
+    }
+    Some(text)
+}
+
+/// Formats an argument of a shell command.
+fn quoted(argument: &str) -> String {
+    match argument.chars().all(|letter| letter.is_alphanumeric() || "=._-/@".contains(letter)) {
+        true => argument.to_owned(),
+        false => format!("'{}'", argument.replace('\'', "'\\''")),
+    }
+}

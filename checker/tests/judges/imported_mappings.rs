@@ -1,0 +1,212 @@
+//! Files that are read with a mapping, and times with two readings.
+
+use checker::budget::Budget;
+use checker::history::import::Mapping;
+use checker::{AnomalyKind as Kind, History};
+
+use crate::imported_histories::{Want, compare};
+
+const STALE: Want = Want::Broken(Kind::NotLinearizable);
+
+/// Reads a file with settings that spaces separate.
+fn load(text: &str, settings: &str) -> Result<History, String> {
+    let mut mapping = Mapping::default();
+    settings.split_whitespace().try_for_each(|setting| mapping.set(setting))?;
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    std::fs::write(&file, text).expect("writes");
+    let read = mapping.read(file.path(), &Budget::endless());
+    read.map(|(_, history)| history).map_err(|error| error.to_string())
+}
+
+fn judge(text: &str, settings: &str, want: Want) {
+    match (load(text, settings), want) {
+        (Ok(history), want) => compare(&format!("{text}\n{settings}"), &history, want),
+        (Err(why), Want::Refused(because)) => assert!(why.contains(because), "{text}\n{why}"),
+        (Err(why), _) => panic!("{text}\n{why}"),
+    }
+}
+
+/// Two writes and a read with these times, as a table. The read finds `found`.
+fn table(times: [&str; 6], found: u8) -> String {
+    let [a, b, c, d, e, f] = times;
+    format!("client;op;value;start;end\n1;write;1;{a};{b}\n2;write;2;{c};{d}\n3;read;{found};{e};{f}\n")
+}
+
+/// Asserts that the three calls of [`table`] are read as one after the other.
+fn in_sequence(times: [&str; 6], settings: &str) {
+    judge(&table(times, 2), settings, Want::Valid);
+    judge(&table(times, 1), settings, STALE);
+}
+
+#[test]
+fn nested_fields_and_words_are_mapped() {
+    let call = |who: u8, verb: &str, args: &str, reply: &str, at: u32| {
+        format!(
+            "{{\"ctx\":{{\"who\":{who},\"rack\":7}},\"req\":{{\"verb\":\"{verb}\",\"args\":{args}}},\"rsp\":{reply},\"t\":[{at},{}]}}\n",
+            at + 5
+        )
+    };
+    let settings = "process=ctx.who function=req.verb key=req.args.0 value=req.args.1 result=rsp.body outcome=rsp.code \
+                    start=t.0 end=t.1 function.write=S function.read=G outcome.ok=7 outcome.absent=8 outcome.fail=200 \
+                    outcome.info=*";
+    let file = |code: &str, found: &str| {
+        call(1, "G", r#"["x"]"#, r#"{"code":8,"body":"gone"}"#, 0)
+            + &call(1, "S", r#"["x",1]"#, r#"{"code":7}"#, 10)
+            + &call(2, "S", r#"["x",2]"#, &format!("{{\"code\":{code}}}"), 20)
+            + &call(3, "G", r#"["x"]"#, &format!("{{\"code\":7,\"body\":{found}}}"), 30)
+    };
+    for (code, found, want) in [
+        ("7", "2", Want::Valid),
+        ("7", "1", STALE),
+        ("200", "1", Want::Valid),
+        ("200", "2", Want::Broken(Kind::FailedOpObserved)),
+        ("201", "1", Want::Valid),
+        ("null", "2", Want::Valid),
+    ] {
+        judge(&file(code, found), settings, want);
+    }
+    let history = load(&file("7", "2"), settings).expect("reads");
+    assert_eq!(history.origin().assumptions(), [""; 0]);
+    assert!(history.origin().rest().contains_key("fields `ctx.rack` without a known meaning"));
+    judge(
+        &file("7", "2"),
+        &format!("{settings} key=req.key"),
+        Want::Refused("no event has the field `req.key`"),
+    );
+}
+
+#[test]
+fn named_fields_are_not_guessed() {
+    // `key` holds the client's API key, and `get` takes from a queue.
+    let text =
+        "client,op,key,slot,value,start,end\n1,write,a,x,1,10,20\n2,write,b,x,2,30,40\n1,read,a,x,1,50,60\n";
+    judge(text, "", Want::Valid);
+    judge(text, "key=slot", STALE);
+    judge(text, "key=", STALE);
+    judge(text, "key=slot,key", Want::Valid);
+    let swapped = text.replace("write", "W").replace("read", "write");
+    judge(&swapped, "key=slot function.write=W function.read=write", STALE);
+    let missing = "client,op,value,start,end\n1,read,-7,1,2\n1,write,1,10,20\n1,read,1,50,60\n";
+    judge(missing, "result.absent=-7", Want::Valid);
+}
+
+#[test]
+fn events_and_arguments_are_mapped() {
+    let text = |found: u8| {
+        format!(
+            "n=1 step=go did=tausch alt=0 neu=5\nn=1 step=bad did=tausch\nstarting up\nn=1 step=go did=setze neu=1\n\
+             n=1 step=fine did=setze\nn=1 step=go did=tausch alt=1 neu=2\nn=1 step=fine did=tausch\n\
+             n=2 step=go did=lies\nn=2 step=fine did=lies neu={found}\n"
+        )
+    };
+    let settings = "process=n outcome=step function=did expected=alt value=neu function.cas=tausch function.write=setze \
+                    function.read=lies outcome.invoke=go outcome.ok=fine outcome.fail=bad";
+    judge(&text(2), settings, Want::Valid);
+    judge(&text(1), settings, STALE);
+}
+
+#[test]
+fn refusal_proposes_a_mapping_that_works() {
+    let table = "Wer;Was;Fach;Wert;Von;Bis\n1;write;x;1;100;200\n2;write;x;2;300;400\n3;read;x;1;500;600\n";
+    let line = |who: u8, what: &str, value: u8, at: u32| {
+        format!("{{\"u\":{who},\"m\":{{\"w\":\"{what}\",\"n\":{value}}},\"a\":{at},\"b\":{}}}\n", at + 50)
+    };
+    let json = line(1, "write", 1, 100) + &line(2, "write", 2, 200) + &line(3, "read", 1, 300);
+    for text in [table, &json] {
+        let why = load(text, "").expect_err("a refusal");
+        let proposed = why.lines().find(|line| line.starts_with("  --map ")).expect(&why);
+        judge(text, &proposed.replace("--map ", ""), STALE);
+    }
+    judge(&table.replace("read", "lies"), "", Want::Refused("as in --map function.read=lies: lies"));
+}
+
+#[test]
+fn assumptions_and_unread_fields_are_named() {
+    let text = "client,op,val,status,start,end,host\n1,SET,1,done,1,2,a\n2,GET,1,done,3,4,b\n";
+    let history = load(text, "").expect("reads");
+    let assumed = [
+        "process=client",
+        "function=op",
+        "value=val",
+        "outcome=status",
+        "function.write=SET",
+        "outcome.ok=done",
+    ];
+    assert_eq!(history.origin().assumptions(), assumed);
+    assert_eq!(history.origin().unjudged(), ["the field `host`"]);
+}
+
+#[test]
+fn separator_in_a_time_needs_proof() {
+    for mark in [",", "."] {
+        let marked = |times: [&str; 6]| times.map(|time| time.replace('_', mark));
+        let with = |times, then: &dyn Fn([&str; 6])| then(marked(times).each_ref().map(String::as_str));
+        with(["900", "950", "1_001", "1_020", "1_050", "1_100"], &|times| {
+            judge(
+                &table(times, 2),
+                "",
+                Want::Refused("may be 1020 or 1.020, and the other times do not tell"),
+            );
+            in_sequence(times, &format!("thousands={mark}"));
+        });
+        for decided in [
+            ["900", "950", "1_001", "1_020", "1_050", "1_000_000"],
+            ["900", "950", "990", "1_020", "1_050", "1_100"],
+            ["1_001", "1_020", "2", "3", "3_125", "3_5"],
+            // Both readings give this order.
+            ["1_001", "1_020", "2_000", "3_000", "3_125", "10_500"],
+        ] {
+            with(decided, &|times| in_sequence(times, ""));
+        }
+        with(["1_001", "1_020", "2", "3", "3_125", "4"], &|times| {
+            in_sequence(times, &format!("decimal={mark}"))
+        });
+        with(["0_5", "1", "2", "3", "4", "5"], &|times| {
+            judge(
+                &table(times, 2),
+                &format!("thousands={mark}"),
+                Want::Refused("is no number with the decimal mark"),
+            );
+        });
+    }
+}
+
+#[test]
+fn zones_and_dates_need_proof() {
+    let at = |times: [&str; 3], then: &dyn Fn([&str; 6])| {
+        let [a, b, c] = times.map(|time| [time.replace('S', "0"), time.replace('S', "1")]);
+        then([&a[0], &a[1], &b[0], &b[1], &c[0], &c[1]]);
+    };
+    let refused = |times: [&str; 6], why| judge(&table(times, 2), "", Want::Refused(why));
+    at(["2024-03-04 10:00:0S UTC", "2024-03-04 11:00:1S CET", "2024-03-04 10:00:2S UTC"], &|times| {
+        refused(times, "--map zone.CET=");
+        in_sequence(times, "zone.CET=+01:00");
+    });
+    at(["2024-03-04 10:00:0SZ", "2024-03-04 05:00:1S", "2024-03-04 11:00:2S+01:00"], &|times| {
+        refused(times, "only some times name their zone");
+        in_sequence(times, "zone=-05:00");
+    });
+    at(["2024-03-04 10:00:0S CET", "2024-03-04 10:00:1S CET", "2024-03-04 10:00:2S CET"], &|times| {
+        in_sequence(times, "")
+    });
+    at(["3/4/2024 10:00:0S", "1/5/2024 9:00:0S", "2/5/2024 9:00:0S"], &|times| {
+        refused(times, "--map date=dmy");
+        in_sequence(times, "date=dmy");
+    });
+    at(["3/4/2024 10:00:0S", "1/5/2024 9:00:0S", "13/5/2024 9:00:0S"], &|times| in_sequence(times, ""));
+    at(["3/4/2024 10:00:0S AM", "3/4/2024 12:00:0S PM", "3/4/2024 1:00:0S PM"], &|times| {
+        in_sequence(times, "")
+    });
+}
+
+#[test]
+fn durations_are_added_in_the_unit_of_the_times() {
+    // The second write takes 30 ms, so the read may precede it.
+    let text = |start: &str, duration: &str| {
+        format!("client,op,value,{start},{duration}\n1,write,1,0.5,1\n2,write,2,10.5,30\n3,read,1,20.5,1\n")
+    };
+    judge(&text("start_ms", "duration_ms"), "", Want::Valid);
+    judge(&text("start", "duration"), "unit=ms", Want::Valid);
+    judge(&text("start", "duration"), "unit=ms duration-unit=us", STALE);
+    judge(&text("start", "duration"), "", Want::Refused("--map duration-unit=ms"));
+}
