@@ -1,71 +1,263 @@
-//! Accounts whose initial balance is known. Totals alone miss a store that loses whole transfers.
+//! Compares the balances of a bank with its transfers. Totals alone miss a transfer that is lost, doubled or misdirected.
 //!
-//! The argument of a read names that balance, as in `{"initial": 20}`. With `"final": true`, the read came after all
-//! transfers and after the nodes had time to agree.
-
-use std::collections::BTreeMap;
+//! A *current* read shows the initial balances, all transfers that had finished, and some of the open ones. An old read may
+//! also lack finished ones. Unless a final read names the initial balances, the candidates follow from the read with the
+//! fewest open transfers, and every other read removes those that do not explain it.
 
 use super::context::Context;
-use super::losses::doubt;
+use crate::budget::Stop;
+use crate::decode::bank::{Bank, Read, Transfer};
 use crate::history::OpId;
-use crate::verdict::{Anomaly, AnomalyKind, Verdict};
-use crate::witness::witness;
+use crate::linearizability::Call;
 
-/// The transfers of one account.
-#[derive(Default)]
-struct Change {
-    /// Bounds of their sum. Transfers with unknown outcome may count or not.
-    least: i128,
-    most: i128,
-    /// The sum of the acknowledged ones.
-    acknowledged: i128,
-    transfers: usize,
+/// Maximum number of open transfers whose selections are tried. With more, each balance is compared with its bounds.
+const SELECTED_MAX: usize = 14;
+/// The same for the read from which the initial balances follow.
+const CANDIDATES_SELECTED_MAX: usize = 8;
+
+/// The least and the greatest value of a balance, or of its change.
+type Range = (i128, i128);
+
+/// A read that the transfers do not explain.
+pub(super) struct Unexplained<'a> {
+    pub(super) read: &'a Call<Read>,
+    /// The read from which the initial balances follow.
+    pub(super) first: Option<OpId>,
+    /// An account whose balance is out of its bounds, and these bounds.
+    pub(super) account: Option<(usize, Range)>,
 }
 
-/// Checks that the transfers explain the balances of the final reads.
-pub(super) fn check(context: Context<'_>, reads: &[(OpId, BTreeMap<String, i64>)]) -> Verdict {
-    let initial = |id: OpId| {
-        let asked = context.operation(id).value.read();
-        asked["initial"].as_i64().filter(|_| asked["final"] == true).map(i128::from)
-    };
-    let mut finals =
-        reads.iter().filter_map(|(id, balances)| Some((*id, initial(*id)?, balances))).peekable();
-    let Some(mut changes) = finals.peek().and_then(|_| changes(context)) else { return Verdict::Valid };
-    let mut is_empty = changes.values().any(|change| change.acknowledged != 0);
-    for (id, initial, balances) in finals {
-        for (account, balance) in balances {
-            let Change { least, most, transfers, .. } = *changes.entry(account.clone()).or_default();
-            is_empty &= i128::from(*balance) == initial;
-            let (least, most) = (initial + least, initial + most);
-            if !(least..=most).contains(&i128::from(*balance)) {
-                let expected = if least == most { least.to_string() } else { format!("{least} to {most}") };
-                let sentence = format!(
-                    "every acknowledged transfer takes effect once, so the {transfers} transfers of account {account} \
-                     leave {expected}, but {id} read {balance} at the end"
-                );
-                let witness = witness(context.history, &[], &[id], Vec::new());
-                return Verdict::of(vec![Anomaly { kind: AnomalyKind::WrongAnswer, sentence, witness }]);
+/// What the reads of a bank show.
+pub(super) enum Found<'a> {
+    /// The initial balances that explain all reads.
+    Starts(Vec<Vec<Range>>),
+    Unexplained(Unexplained<'a>),
+}
+
+/// The sums of some amounts up to each position of the history.
+#[derive(Clone, Default)]
+struct Sums(Vec<(u64, Range)>);
+
+impl Sums {
+    /// Adds an amount at a position that is not before the last one. Losses and gains have a sum each.
+    fn add(&mut self, position: u64, amount: i128) {
+        let (losses, gains) = self.before(u64::MAX);
+        self.0.push((position, (losses + amount.min(0), gains + amount.max(0))));
+    }
+
+    fn before(&self, position: u64) -> Range {
+        self.0[..self.0.partition_point(|(at, _)| *at < position)].last().map_or((0, 0), |(_, sums)| *sums)
+    }
+}
+
+pub(super) struct Ledger<'a> {
+    bank: &'a Bank,
+    /// In the order of their invocations.
+    acknowledged: Vec<&'a Call<Transfer>>,
+    unanswered: Vec<&'a Call<Transfer>>,
+    /// The sorted ends of the acknowledged transfers.
+    ends: Vec<u64>,
+    /// For each account, the transfers that have begun, and those that have finished.
+    begun: Vec<Sums>,
+    finished: Vec<Sums>,
+}
+
+/// The time of a read.
+#[derive(Clone, Copy)]
+struct Window {
+    /// The read shows the transfers that ended before this position.
+    from: u64,
+    /// It may show those that began before this one.
+    until: u64,
+}
+
+/// Returns the accounts of a transfer with their changes.
+fn changes(transfer: &Transfer) -> impl Iterator<Item = (usize, i128)> {
+    let amount = if transfer.from == transfer.to { 0 } else { i128::from(transfer.amount) };
+    [(transfer.from, -amount), (transfer.to, amount)]
+        .into_iter()
+        .filter_map(|(account, by)| Some((account?, by)))
+}
+
+impl<'a> Ledger<'a> {
+    pub(super) fn new(bank: &'a Bank) -> Ledger<'a> {
+        let (acknowledged, unanswered): (Vec<_>, Vec<_>) =
+            bank.transfers.iter().flatten().partition(|transfer| transfer.returned.is_some());
+        let sums = |position: fn(&Call<Transfer>) -> Option<u64>| {
+            let mut transfers: Vec<(u64, &Transfer)> = bank
+                .transfers
+                .iter()
+                .flatten()
+                .filter_map(|call| Some((position(call)?, &call.op)))
+                .collect();
+            transfers.sort_by_key(|(at, _)| *at);
+            let mut sums = vec![Sums::default(); bank.accounts.len()];
+            for (at, transfer) in transfers {
+                changes(transfer).for_each(|(account, amount)| sums[account].add(at, amount));
             }
-        }
+            sums
+        };
+        let mut ends: Vec<u64> = acknowledged.iter().filter_map(|transfer| transfer.returned).collect();
+        ends.sort_unstable();
+        let (begun, finished) = (sums(|call| Some(call.invoked)), sums(|call| call.returned));
+        Ledger { bank, acknowledged, unanswered, ends, begun, finished }
     }
-    let what = "whether transfers were kept: every account ends at its initial balance, and only unanswered transfers \
-                explain that";
-    if is_empty { doubt(context, Verdict::Valid, what.to_owned()) } else { Verdict::Valid }
+
+    /// Returns whether the acknowledged transfers change any balance.
+    pub(super) fn changes_a_balance(&self) -> bool {
+        self.finished.iter().map(|sums| sums.before(u64::MAX)).any(|(losses, gains)| losses + gains != 0)
+    }
+
+    /// Returns the number of current reads that have too many open transfers to try their selections.
+    pub(super) fn bounded_reads(&self) -> usize {
+        self.bank.reads.iter().filter(|read| self.count_open(window(read, true)) > SELECTED_MAX).count()
+    }
+
+    /// Returns the first refused transfer whose account held enough all the time, with the least balance. `starts` explain
+    /// the reads.
+    pub(super) fn untrue_refusal(&self, mut starts: Vec<Vec<Range>>) -> Option<(&'a Call<Transfer>, i128)> {
+        self.bank.refused.iter().find_map(|refused| {
+            let account = refused.op.from?;
+            let change = self.change(window(refused, true))[account].0;
+            let least = starts.iter().map(|start| start[account].0 + change).min()?;
+            starts.retain(|start| start[account].0 + change < refused.op.amount.into());
+            starts.is_empty().then_some((refused, least))
+        })
+    }
+
+    /// Compares the reads with the transfers, up to the first contradiction.
+    pub(super) fn follow(
+        &self,
+        context: Context<'_>,
+        is_current: impl Fn(&Read) -> bool,
+    ) -> Result<Found<'a>, Stop> {
+        let reads = &self.bank.reads;
+        let window = |read: &Call<Read>| window(read, is_current(&read.op));
+        let initial = reads.iter().find_map(|read| read.op.initial).map(i128::from);
+        let first =
+            reads.iter().min_by_key(|read| self.count_open(window(read))).filter(|_| initial.is_none());
+        let mut starts = match first {
+            Some(first) => self.starts(&first.op, window(first)),
+            None => Vec::from_iter(initial.map(|initial| vec![(initial, initial); self.bank.accounts.len()])),
+        };
+        for read in reads {
+            context.budget.go_on()?;
+            let (change, open) = (self.change(window(read)), self.open(window(read), SELECTED_MAX));
+            let (kept, rejected): (Vec<_>, Vec<_>) =
+                starts.into_iter().partition(|start| explains(start, &change, open.as_deref(), &read.op));
+            if kept.is_empty() {
+                let bounds = |account: usize| {
+                    let least = rejected.iter().map(|start| start[account].0).min().unwrap_or(0);
+                    let most = rejected.iter().map(|start| start[account].1).max().unwrap_or(0);
+                    (account, (least + change[account].0, most + change[account].1))
+                };
+                let is_outside = |(account, (least, most)): &(usize, Range)| {
+                    !(*least..=*most).contains(&read.op.balances[*account].into())
+                };
+                let account = (0..change.len()).map(bounds).find(is_outside);
+                return Ok(Found::Unexplained(Unexplained {
+                    read,
+                    first: first.map(|first| first.id),
+                    account,
+                }));
+            }
+            starts = kept;
+        }
+        Ok(Found::Starts(starts))
+    }
+
+    /// Returns the initial balances that explain a read.
+    fn starts(&self, read: &Read, window: Window) -> Vec<Vec<Range>> {
+        let less = |change: &[Range]| -> Vec<Range> {
+            let balances = read.balances.iter().map(|balance| i128::from(*balance));
+            balances.zip(change).map(|(balance, (least, most))| (balance - most, balance - least)).collect()
+        };
+        let mut change = self.change(window);
+        let Some(open) = self.open(window, CANDIDATES_SELECTED_MAX) else { return vec![less(&change)] };
+        let mut starts = Vec::new();
+        settle(&mut change, &open, &|_| true, &mut |change| {
+            starts.push(less(change));
+            false
+        });
+        starts.sort_unstable();
+        starts.dedup();
+        starts
+    }
+
+    /// Returns for each account how the transfers may have changed it.
+    fn change(&self, window: Window) -> Vec<Range> {
+        let range = |(begun, finished): (&Sums, &Sums)| {
+            let (begun, finished) = (begun.before(window.until), finished.before(window.from));
+            (begun.0 + finished.1, begun.1 + finished.0)
+        };
+        self.begun.iter().zip(&self.finished).map(range).collect()
+    }
+
+    fn count_open(&self, window: Window) -> usize {
+        let finished = self.ends.partition_point(|end| *end < window.from);
+        begun(&self.acknowledged, window).len() + begun(&self.unanswered, window).len() - finished
+    }
+
+    /// Returns the transfers that a read may show or not; `None` if there are more than `most`.
+    fn open(&self, window: Window, most: usize) -> Option<Vec<&'a Transfer>> {
+        let count = Some(self.count_open(window)).filter(|count| *count <= most)?;
+        let acknowledged = begun(&self.acknowledged, window).iter().rev();
+        let unfinished = acknowledged.filter(|transfer| transfer.returned >= Some(window.from));
+        Some(
+            begun(&self.unanswered, window)
+                .iter()
+                .chain(unfinished)
+                .take(count)
+                .map(|call| &call.op)
+                .collect(),
+        )
+    }
 }
 
-fn changes(context: Context<'_>) -> Option<BTreeMap<String, Change>> {
-    let mut changes: BTreeMap<String, Change> = BTreeMap::new();
-    for transfer in context.history.operations().iter().filter(|call| call.f == "transfer" && !call.is_fail())
-    {
-        let asked = transfer.value.read();
-        let amount = i128::from(asked["amount"].as_i64()?);
-        for (side, amount) in [("from", -amount), ("to", amount)] {
-            let change = changes.entry(asked[side].as_u64()?.to_string()).or_default();
-            change.least += if transfer.is_ok() { amount } else { amount.min(0) };
-            change.most += if transfer.is_ok() { amount } else { amount.max(0) };
-            change.acknowledged += if transfer.is_ok() { amount } else { 0 };
-            change.transfers += 1;
-        }
+fn window<Op>(read: &Call<Op>, is_current: bool) -> Window {
+    Window {
+        from: if is_current { read.invoked } else { 0 },
+        until: read.returned.map_or(u64::MAX, |at| at + 1),
     }
-    Some(changes)
+}
+
+fn begun<'a, 'b>(transfers: &'b [&'a Call<Transfer>], window: Window) -> &'b [&'a Call<Transfer>] {
+    &transfers[..transfers.partition_point(|transfer| transfer.invoked < window.until)]
+}
+
+/// Returns whether initial balances and a selection of the `open` transfers give a read. `change` has the bounds of all
+/// selections.
+fn explains(start: &[Range], change: &[Range], open: Option<&[&Transfer]>, read: &Read) -> bool {
+    let fits = |account: usize, (least, most): Range| {
+        (start[account].0 + least..=start[account].1 + most).contains(&read.balances[account].into())
+    };
+    (0..change.len()).all(|account| fits(account, change[account]))
+        && open.is_none_or(|open| {
+            settle(&mut change.to_vec(), open, &|(account, range)| fits(account, range), &mut |_| true)
+        })
+}
+
+/// Decides for each open transfer whether it took effect, which narrows the bounds of its accounts. Tries all decisions
+/// that leave bounds which `fit`, until `accept` returns true.
+fn settle(
+    change: &mut [Range],
+    open: &[&Transfer],
+    fit: &dyn Fn((usize, Range)) -> bool,
+    accept: &mut dyn FnMut(&[Range]) -> bool,
+) -> bool {
+    let Some((transfer, others)) = open.split_first() else { return accept(change) };
+    [true, false].into_iter().any(|took_effect| {
+        let narrow = |change: &mut [Range], sign: i128| {
+            for (account, amount) in changes(transfer) {
+                let effect = if took_effect { amount } else { 0 };
+                change[account].0 += sign * (effect - amount.min(0));
+                change[account].1 += sign * (effect - amount.max(0));
+            }
+        };
+        narrow(change, 1);
+        let is_accepted = changes(transfer).all(|(account, _)| fit((account, change[account])))
+            && settle(change, others, fit, accept);
+        narrow(change, -1);
+        is_accepted
+    })
 }

@@ -1,84 +1,178 @@
-//! Transfers between accounts: every read of all accounts must find the same total, and no negative balance.
+//! Transfers between accounts: every read of all accounts must find the same total, no negative balance, and the balances
+//! that the transfers leave.
 
-use std::collections::BTreeMap;
-
-use serde_json::Value;
-
+use super::balances::{Found, Ledger, Unexplained};
 use super::context::{Context, REPORTED_MAX, ResultBuilder, not_observed};
-use crate::history::codes::whole;
-use crate::history::lint::{Problem, ProblemKind};
-use crate::history::{Json, OpId, Operation};
-use crate::render::who;
-use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
+use super::losses::doubt;
+use crate::budget::Stop;
+use crate::decode::bank::{Bank, Read, Transfer, banks};
+use crate::history::OpId;
+use crate::history::lint::Problem;
+use crate::isolation::levels::STRONGEST;
+use crate::linearizability::Call;
+use crate::render::{invocation, who};
+use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Progress, Verdict};
 use crate::witness::{aside, witness};
 
-type Balances = BTreeMap<String, i64>;
+/// The level that allows old reads.
+pub(super) const SERIALIZABLE: &str = "serializable";
+/// Maximum number of transfers in a witness.
+const TRANSFERS_SHOWN: usize = 10;
 
 pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let mut builder = ResultBuilder::new("bank");
-    let mut reads: Vec<(OpId, Balances)> = Vec::new();
-    for operation in context.history.operations() {
-        match (operation.f.as_str(), operation.answer()) {
-            ("read", Some(answer)) => {
-                let Some(balances) = balances(answer) else {
-                    let why = format!("a read answers the balance of each account, not {answer}");
-                    let kind = ProblemKind::WrongValue { op: operation.id, why };
-                    return Err(vec![Problem { line: None, kind }]);
-                };
-                reads.push((operation.id, balances));
-            }
-            ("read" | "transfer", _) => {}
-            (f, _) => {
-                let kind = ProblemKind::UnknownFunction { f: f.to_owned() };
-                return Err(vec![Problem { line: None, kind }]);
-            }
-        }
-    }
-    builder.count("reads", reads.len());
-    let Some((first, balances)) = reads.first() else {
+    let banks = banks(context.history)?;
+    let reads = banks.iter().map(|bank| bank.reads.len()).sum();
+    builder.count("reads", reads);
+    if reads == 0 {
         return Ok(builder.end("totals", not_observed("a single read of all accounts")));
-    };
-    let total: i128 = sum(balances);
-    let by = |operation: &Operation| {
-        format!("{} of {}{}", operation.id, who(operation), aside(context.history, operation))
-    };
-    let mut anomalies: Vec<Anomaly> = Vec::new();
-    let mut report = |kind: AnomalyKind, sentence: String, ids: &[OpId]| {
-        if anomalies.iter().filter(|anomaly| anomaly.kind == kind).count() < REPORTED_MAX {
-            anomalies.push(Anomaly {
-                kind,
-                sentence,
-                witness: witness(context.history, ids, ids, Vec::new()),
-            });
-        }
-    };
-    for (id, balances) in &reads {
-        let found = sum(balances);
-        if found != total {
-            let sentence = format!(
-                "transfers keep the total, which was {total} when {first} read it, but {} read {found}",
-                by(context.operation(*id))
-            );
-            report(AnomalyKind::WrongTotal, sentence, &[*first, *id]);
-        }
-        if let Some((account, balance)) = balances.iter().find(|(_, balance)| **balance < 0) {
-            let sentence = format!(
-                "no account is overdrawn, but {} read {balance} in account {account}",
-                by(context.operation(*id))
-            );
-            report(AnomalyKind::NegativeBalance, sentence, &[*id]);
+    }
+    let (mut verdict, mut uncompared, mut bounded) = (Verdict::of(wrong_totals(context, &banks)), 0, 0);
+    for bank in banks.iter().filter(|bank| !bank.reads.is_empty()) {
+        if !is_comparable(bank) {
+            uncompared += bank.transfers.len();
+        } else if verdict.anomalies().len() < REPORTED_MAX && has_one_total(bank) {
+            let ledger = Ledger::new(bank);
+            bounded += ledger.bounded_reads();
+            verdict = verdict.merge(compare(context, bank, &ledger).unwrap_or_else(|stop| {
+                Verdict::unknown(
+                    context.budget.why(stop, Progress { of: reads as u64, ..Progress::default() }),
+                )
+            }));
         }
     }
-    Ok(builder.end("totals", Verdict::of(anomalies).merge(super::balances::check(context, &reads))))
+    let gaps =
+        [("transfers not compared with balances", uncompared), ("reads compared with bounds only", bounded)];
+    gaps.into_iter().filter(|(_, count)| *count > 0).for_each(|(name, count)| builder.count(name, count));
+    Ok(builder.end("totals and transfers", verdict))
 }
 
-/// Decodes the answer of a read. An account without a balance is missing.
-fn balances(answer: &Json) -> Option<Balances> {
-    let all: BTreeMap<String, Value> = answer.parse().ok()?;
-    let present = all.into_iter().filter(|(_, balance)| !balance.is_null());
-    present.map(|(account, balance)| Some((account, whole(&balance)?))).collect()
+fn total(read: &Call<Read>) -> i128 {
+    read.op.balances.iter().map(|balance| i128::from(*balance)).sum()
 }
 
-fn sum(balances: &Balances) -> i128 {
-    balances.values().map(|balance| i128::from(*balance)).sum()
+fn has_one_total(bank: &Bank) -> bool {
+    bank.reads.windows(2).all(|pair| total(&pair[0]) == total(&pair[1]))
+}
+
+fn caller(context: Context<'_>, id: OpId) -> String {
+    let operation = context.operation(id);
+    format!("{id} of {}{}", who(operation), aside(context.history, operation))
+}
+
+fn wrong_totals(context: Context<'_>, banks: &[Bank]) -> Vec<Anomaly> {
+    let anomaly = |kind, sentence, ids: &[OpId]| Anomaly {
+        kind,
+        sentence,
+        witness: witness(context.history, ids, ids, Vec::new()),
+    };
+    let reads = || banks.iter().flat_map(|bank| bank.reads.iter().map(move |read| (bank, read)));
+    let changed = reads().filter(|(bank, read)| total(read) != total(&bank.reads[0])).map(|(bank, read)| {
+        let first = &bank.reads[0];
+        let sentence = format!(
+            "transfers keep the total, which was {} when {} read it, but {} read {}",
+            total(first),
+            first.id,
+            caller(context, read.id),
+            total(read)
+        );
+        anomaly(AnomalyKind::WrongTotal, sentence, &[first.id, read.id])
+    });
+    let overdrawn = reads().filter_map(|(bank, read)| {
+        let (account, balance) = read.op.balances.iter().enumerate().find(|(_, balance)| **balance < 0)?;
+        let sentence = format!(
+            "no account is overdrawn, but {} read {balance} in account {}",
+            caller(context, read.id),
+            bank.name(account)
+        );
+        Some(anomaly(AnomalyKind::NegativeBalance, sentence, &[read.id]))
+    });
+    changed.take(REPORTED_MAX).chain(overdrawn.take(REPORTED_MAX)).collect()
+}
+
+fn final_reads(bank: &Bank) -> impl Iterator<Item = (&Read, i64)> {
+    bank.reads.iter().filter_map(|read| Some((&read.op, read.op.initial?)))
+}
+
+/// Returns whether transfers and reads call the accounts by the same names. Runs also transfer between further accounts.
+fn is_comparable(bank: &Bank) -> bool {
+    let is_run = final_reads(bank).next().is_some();
+    let is_shown = |call: &Call<Transfer>| is_run || call.op.from.is_some() && call.op.to.is_some();
+    bank.transfers.iter().all(|transfer| transfer.as_ref().is_some_and(is_shown))
+}
+
+fn compare(context: Context<'_>, bank: &Bank, ledger: &Ledger<'_>) -> Result<Verdict, Stop> {
+    let has_final_reads = final_reads(bank).next().is_some();
+    // A store that tells revisions promises linearizable reads.
+    let has_revisions = context.operation(bank.reads[0].id).rev().is_some();
+    let is_strict = context.options.model.map_or(has_revisions, |level| level == STRONGEST);
+    let (old, refused) = match ledger.follow(context, |_| true)? {
+        Found::Starts(starts) => (None, ledger.untrue_refusal(starts)),
+        Found::Unexplained(old) if is_strict => (Some(explain(context, bank, &old)), None),
+        Found::Unexplained(old) => match ledger.follow(context, |read| read.initial.is_some())? {
+            Found::Starts(starts) if has_final_reads => (None, ledger.untrue_refusal(starts)),
+            Found::Starts(_) => (Some(explain(context, bank, &old)), None),
+            Found::Unexplained(wrong) => return Ok(Verdict::of(vec![explain(context, bank, &wrong)])),
+        },
+    };
+    let anomaly = old.or(refused.map(|(transfer, least)| untrue_refusal(context, transfer, least)));
+    if let Some(anomaly) = anomaly.filter(|_| context.options.model != Some(SERIALIZABLE)) {
+        return Ok(match is_strict || has_final_reads {
+            true => Verdict::of(vec![anomaly]),
+            false => not_observed(format!(
+                "whether answers may be old, as --model {SERIALIZABLE} allows. With --model {STRONGEST}, {}",
+                anomaly.sentence
+            )),
+        });
+    }
+    let is_initial = |(read, initial): (&Read, i64)| read.balances.iter().all(|balance| *balance == initial);
+    let what = "whether transfers were kept: every account ends at its initial balance, and only unanswered transfers \
+                explain that";
+    Ok(match has_final_reads && ledger.changes_a_balance() && final_reads(bank).all(is_initial) {
+        true => doubt(context, Verdict::Valid, what.to_owned()),
+        false => Verdict::Valid,
+    })
+}
+
+fn explain(
+    context: Context<'_>,
+    bank: &Bank,
+    Unexplained { read, first, account }: &Unexplained<'_>,
+) -> Anomaly {
+    let (by, end) = (caller(context, read.id), if read.op.initial.is_some() { " at the end" } else { "" });
+    let since = first.map(|first| format!(", given what {first} read")).unwrap_or_default();
+    let finding = match *account {
+        Some((account, (least, most))) => format!(
+            "the transfers of account {} leave {}{since}, but {by} read {}{end}",
+            bank.name(account),
+            if least == most { least.to_string() } else { format!("{least} to {most}") },
+            read.op.balances[account],
+        ),
+        None => format!("no selection of the open transfers leaves the balances that {by} read{end}{since}"),
+    };
+    let account = account.map(|(account, _)| account);
+    let concerns = |transfer: &&Call<Transfer>| {
+        Some(transfer.invoked) <= read.returned
+            && (account.is_none() || [transfer.op.from, transfer.op.to].contains(&account))
+    };
+    let latest = bank.transfers.iter().flatten().rev().filter(concerns).take(TRANSFERS_SHOWN);
+    let ids: Vec<OpId> = latest.map(|transfer| transfer.id).chain(*first).collect();
+    Anomaly {
+        kind: AnomalyKind::WrongAnswer,
+        sentence: format!("every acknowledged transfer takes effect once, so {finding}"),
+        witness: witness(context.history, &ids, &[read.id], Vec::new()),
+    }
+}
+
+fn untrue_refusal(context: Context<'_>, transfer: &Call<Transfer>, least: i128) -> Anomaly {
+    let sentence = format!(
+        "a transfer is refused only if the balance is too low, but {} was refused `{}` while the account held at least {least}",
+        caller(context, transfer.id),
+        invocation(context.operation(transfer.id))
+    );
+    Anomaly {
+        kind: AnomalyKind::WrongAnswer,
+        sentence,
+        witness: witness(context.history, &[], &[transfer.id], Vec::new()),
+    }
 }

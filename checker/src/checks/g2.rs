@@ -18,7 +18,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     for operation in context.history.operations() {
         let key =
             operation.key.clone().or_else(|| Some(plain(operation.value.parts()?.next()?).into_owned()));
-        let Some(key) = key.filter(|_| operation.f == "add") else {
+        let Some(key) = key.filter(|_| matches!(operation.f.as_str(), "add" | "insert")) else {
             let why = "an insert has a key and one of two ids: [key [id nil]]".to_owned();
             return Err(vec![Problem {
                 line: None,

@@ -160,8 +160,8 @@ fn steps(operation: &Operation) -> Vec<(String, Step)> {
             };
             return answer.unwrap_or(&asked).as_array().into_iter().flatten().filter_map(step).collect();
         }
-        ("write" | "put" | "add" | "send", _) => Step::Write(asked.clone().into_owned()),
-        ("delete", _) => Step::Write(Value::Null),
+        ("write" | "put" | "getset" | "add" | "send", _) => Step::Write(asked.clone().into_owned()),
+        ("delete", _) if answer != Some(&Value::Bool(false)) => Step::Write(Value::Null),
         ("cas", _) if answer.is_none_or(|answer| *answer.get("swapped").unwrap_or(answer) == true) => {
             Step::Write(asked[1].clone())
         }

@@ -28,7 +28,9 @@ mod replayed;
 mod serializable;
 mod session;
 mod set;
+mod tokens;
 mod try_lock;
+mod uncompared;
 mod unique_ids;
 mod watch;
 
@@ -71,7 +73,7 @@ pub(crate) fn all(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>
         "g-set" | "broadcast" => vec![eventual::set(context)?],
         "g-counter" | "pn-counter" => vec![eventual::counter(context)?],
         "echo" => vec![echo::check(context)?],
-        "bank" => vec![bank::check(context)?],
+        "bank" => bank_checks(context)?,
         "long-fork" => vec![long_fork::check(context)?],
         "counter" => vec![counter::check(context, &sound(decode::additions(history))?)?],
         scenario @ ("queue" | "total-queue") => vec![queue::check(context, scenario == "total-queue")?],
@@ -93,6 +95,7 @@ pub(crate) fn all(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>
         }
     };
     losses::count(context, &mut results);
+    uncompared::count(context, &mut results);
     // Imported histories have no observations of the members.
     if history.header().nodes > 0 {
         results.extend(convergence::check(context));
@@ -122,11 +125,18 @@ fn cannot(context: Context<'_>) -> Option<String> {
         ));
     }
     let levels = matches!(scenario, "append" | "list-append" | "txn" | "rw-register");
+    let levels = levels || scenario == "bank" && context.options.model == Some(bank::SERIALIZABLE);
     // For single operations, strict serializability is linearizability.
     let model = context.options.model.filter(|model| !levels && *model != levels::STRONGEST)?;
     Some(format!(
         "a level such as {model} is asked of transactions (append, rw-register, txn), not of {scenario}; leave out the level"
     ))
+}
+
+fn bank_checks(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
+    let mut results = vec![bank::check(context)?];
+    results.extend(order_checks(context, |operation| operation.f == "transfer"));
+    Ok(results)
 }
 
 fn lock_checks(context: Context<'_>, fenced: bool) -> Result<Vec<CheckResult>, Vec<Problem>> {
@@ -158,9 +168,13 @@ fn register(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
     });
     let by_value = steps.is_none() && !decoded.serializable.is_empty();
     let by_value = by_value.then(|| serializable::by_value(context, &decoded));
+    let deletions = register::deletions(context, start, &decoded.calls);
     let exact = |builder| register::exact(context, versions, start, decoded, builder);
     let mut results = store_checks(context, steps, &failed, Some(exact));
     results.extend(by_value);
+    if results.iter().all(|result| result.verdict.is_valid()) {
+        results.extend(deletions.map(|check| check()));
+    }
     Ok(results)
 }
 

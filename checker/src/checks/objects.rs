@@ -1,11 +1,12 @@
 //! Objects that must be linearizable: queues, stacks, locks, counters, sets, logs, strings, and registers with
 //! operations on several of them.
 
-use super::context::{Context, ResultBuilder, not_observed, not_observed_why, sound};
-use super::counter;
+use super::context::{Context, ResultBuilder, not_observed_why, sound};
 use super::elements::ElementNames;
 use super::linearizable::{AnomalyNames, DefaultNames, NamedAnomaly, exact_named};
 use super::queue::Elements;
+use super::tokens::Tokens;
+use super::{counter, set};
 use crate::decode::{self, Decoded};
 use crate::history::OpId;
 use crate::history::lint::{Problem, ProblemKind};
@@ -13,10 +14,12 @@ use crate::linearizability::{Call, Decision, Part, decide_part};
 use crate::render::{answer, invocation, who};
 use crate::spec::SequentialSpec;
 use crate::spec::counter::{Addition, TotalCounter};
+use crate::spec::lock::Lock;
 use crate::spec::log::Log;
 use crate::spec::members::Members;
-use crate::spec::multi_register::MultiRegister;
+use crate::spec::multi_register::{MultiRegister, MultiRegisterOp, MultiRegisterStep};
 use crate::spec::mutex::{Mutex, MutexAction, MutexOp};
+use crate::spec::queue::drains::Drains;
 use crate::spec::queue::{Discipline, Queue, QueueAction, QueueOp};
 use crate::spec::starts_at::StartsAt;
 use crate::spec::strings::Strings;
@@ -44,11 +47,12 @@ pub(super) fn check(context: Context<'_>, scenario: &str) -> Result<CheckResult,
         "fifo-queue" => queue(context, Discipline::Fifo),
         "unordered-queue" => queue(context, Discipline::Any),
         "stack" => queue(context, Discipline::Lifo),
-        "mutex" => named(context, &Mutex, decode::mutex(history), &LockNames),
+        "mutex" => mutex(context),
         "linearizable-counter" => linearizable_counter(context),
         "members" if history.operations().iter().any(|operation| operation.f == "read") => {
             let (decoded, state) = decode::whole_sets(history);
-            judged(context, &StartsAt { spec: MultiRegister::default(), state }, decoded)
+            let result = judged(context, &StartsAt { spec: MultiRegister::default(), state }, decoded)?;
+            Ok(CheckResult { verdict: result.verdict.merge(set::duplicates(context)), ..result })
         }
         "members" => {
             let decoded = decode::members(history);
@@ -90,13 +94,33 @@ fn named<S: SequentialSpec>(
 }
 
 fn multi_register(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
-    let (decoded, start) = decode::multi_register_from(context.history);
-    // The history does not tell the initial values.
-    let spec = MultiRegister { unknown_start: context.history.initial().is_none() };
-    let Some(value) = start.filter(|_| !spec.unknown_start) else { return judged(context, &spec, decoded) };
-    let steps = decoded.calls.iter().flat_map(|call| &call.op.0);
-    let state = steps.map(|step| (step.key().clone(), Some(value))).collect();
-    judged(context, &StartsAt { spec, state }, decoded)
+    let history = context.history;
+    let (decoded, start) = decode::multi_register_from(history);
+    let steps = || decoded.calls.iter().flat_map(|call| &call.op.0);
+    let finds_absent = |step: &MultiRegisterStep| matches!(step, MultiRegisterStep::Read { found: Some(found), .. } if *found == start);
+    let is_zero =
+        history.conventions().may_start_at_zero && !history.is_start_known() && !steps().any(finds_absent);
+    let start = if is_zero { Some(0) } else { start };
+    let state = steps().filter(|_| start.is_some()).map(|step| (step.key().clone(), start)).collect();
+    named(context, &StartsAt { spec: MultiRegister::default(), state }, decoded, &UnknownStart)
+}
+
+/// Detects that registers may have had values at the start.
+struct UnknownStart;
+
+impl AnomalyNames<StartsAt<MultiRegister>> for UnknownStart {
+    fn doubt(&self, context: Context<'_>, part: &Part<MultiRegisterOp>) -> Option<Why> {
+        let spec = MultiRegister { unknown_start: true };
+        let is_open = !context.history.is_start_known()
+            && decide_part(&spec, &part.calls, context.budget).decision == Decision::Legal;
+        is_open.then(|| {
+            not_observed_why(format!(
+                "the initial values of {}: every answer is right if they were those of the first reads; set them with \
+                 --initial, or record a first write of each register",
+                part.name.as_deref().unwrap_or_default()
+            ))
+        })
+    }
 }
 
 fn linearizable_counter(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
@@ -138,33 +162,34 @@ impl AnomalyNames<StartsAt<TotalCounter>> for CounterNames {
 }
 
 fn queue(context: Context<'_>, discipline: Discipline) -> Result<CheckResult, Vec<Problem>> {
-    let mut decoded: Decoded<QueueOp> = sound(decode::queue(context.history))?;
+    let decoded: Decoded<QueueOp> = sound(decode::queue(context.history))?;
     let names = Elements::of(&decoded, Some(discipline));
     let unexplained = names.unexplained_failure(context, &decoded);
-    let unknown = |call: &&Call<QueueOp>| call.op.action == QueueAction::TakeUnknown;
-    let unknown_takes: Vec<OpId> = decoded.calls.iter().filter(unknown).map(|call| call.id).collect();
-    let drained = unknown_takes.iter().any(|id| context.operation(*id).f == "drain");
-    if discipline == Discipline::Any {
-        decoded.calls = names.with_likely_takes(context, decoded.calls);
-    }
-    let mut result = named(context, &Queue { discipline }, decoded, &names)?;
-    let certain = |kind| match kind {
-        Kind::PhantomElement | Kind::DuplicateElement | Kind::FailedOpObserved => true,
-        Kind::LostElement => !names.lost(context, true).is_empty(),
-        _ => false,
+    let is_drain = |id: OpId| context.operation(id).f == "drain";
+    let takes_any = |call: &Call<QueueOp>| {
+        call.op.action == QueueAction::TakeUnknown && (discipline == Discipline::Any || is_drain(call.id))
     };
-    // An unknown take removes a likely element from a bag, and a drain a single one. That can only produce false
-    // failures for calls that found nothing or another element.
-    if (drained || discipline == Discipline::Any && !unknown_takes.is_empty())
-        && !result.verdict.anomalies().iter().any(|anomaly| certain(anomaly.kind))
-        && !result.verdict.is_valid()
-    {
-        result.verdict = not_observed("which elements were taken by operations without an answer");
-    }
+    let overlap = |pair: &[Call<QueueOp>]| pair[0].id == pair[1].id && pair[0].invoked == pair[1].invoked;
+    let spec = Queue { discipline };
+    let mut result = if decoded.calls.iter().any(takes_any) || decoded.calls.windows(2).any(overlap) {
+        let calls = Drains::calls(decoded.calls, is_drain);
+        exact_named(context, &Drains(spec), calls, ResultBuilder::new("linearizable"), &names)
+    } else {
+        named(context, &spec, decoded, &names)?
+    };
     if let Some(why) = unexplained.filter(|_| result.verdict.is_valid()) {
         result.verdict = Verdict::unknown(why);
     }
     Ok(result)
+}
+
+fn mutex(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
+    let result = named(context, &Mutex, decode::mutex(context.history), &LockNames)?;
+    if !result.verdict.is_valid() || !decode::lock::has_tokens(context.history) {
+        return Ok(result);
+    }
+    let calls = decode::lock::fenced(context.history);
+    Ok(exact_named(context, &Lock, calls, ResultBuilder::new("linearizable"), &Tokens))
 }
 
 /// Provides the specific anomalies of locks.

@@ -15,8 +15,8 @@ use crate::history::lint::Problem;
 use crate::history::{OpId, Outcome};
 use crate::linearizability::{Call, Part};
 use crate::render::{answer, invocation, who};
-use crate::spec::SequentialSpec;
-use crate::spec::queue::{Discipline, QueueAction, QueueOp};
+use crate::spec::queue::drains::{DrainOp, Drains};
+use crate::spec::queue::{Discipline, Queue, QueueAction, QueueOp};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict, Why};
 use crate::witness::{Shrunk, aside, witness};
 
@@ -87,7 +87,7 @@ impl Elements {
 
     /// Returns acknowledged elements that were never taken although the queue was found empty later. Returns none if
     /// calls with unknown outcome may have taken them. `exact` queues are never found empty by mistake.
-    pub(super) fn lost(&self, context: Context<'_>, exact: bool) -> Vec<NamedAnomaly> {
+    fn lost(&self, context: Context<'_>, exact: bool) -> Vec<NamedAnomaly> {
         self.missing(context, exact).0
     }
 
@@ -103,7 +103,7 @@ impl Elements {
                 emptied.entry(&drain.op.key).or_insert(drain);
             }
         }
-        let mut lost: Vec<(&str, NamedAnomaly)> = self
+        let mut lost: Vec<(&str, usize, NamedAnomaly)> = self
             .elements
             .iter()
             .filter_map(|((key, value), element)| {
@@ -111,11 +111,13 @@ impl Elements {
                 let before = |put: &&Call<QueueOp>| put.returned.is_some_and(|at| at < empty.invoked);
                 let puts: Vec<OpId> = element.put.iter().filter(before).map(|put| put.id).collect();
                 let takes: Vec<OpId> = element.taken.iter().map(|take| take.id).collect();
-                (puts.len() > takes.len()).then(|| (&**key, lost(context, *value, &puts, &takes, empty.id)))
+                (puts.len() > takes.len()).then(|| {
+                    (&**key, puts.len() - takes.len(), lost(context, *value, &puts, &takes, empty.id))
+                })
             })
             .collect();
-        let counts = lost.iter().fold(BTreeMap::<&str, usize>::new(), |mut counts, (key, _)| {
-            *counts.entry(key).or_default() += 1;
+        let counts = lost.iter().fold(BTreeMap::<&str, usize>::new(), |mut counts, (key, times, _)| {
+            *counts.entry(key).or_default() += times;
             counts
         });
         let mut losses = Losses::default();
@@ -124,9 +126,9 @@ impl Elements {
             let excused = if drained { missing } else { missing.min(self.unknown_of(key).count()) };
             losses.lost += (missing - excused) as u64;
             losses.excused += excused as u64;
-            lost.retain(|(of, _)| *of != key || excused < missing);
+            lost.retain(|(of, ..)| *of != key || excused < missing);
         }
-        (lost.into_iter().map(|(_, lost)| lost).collect(), losses)
+        (lost.into_iter().map(|(.., lost)| lost).collect(), losses)
     }
 
     /// Returns the calls with unknown outcome that may have taken an element of a queue.
@@ -162,40 +164,6 @@ impl Elements {
                 if stayed == 1 { "an element".to_owned() } else { format!("{stayed} elements") }
             ))
         })
-    }
-
-    /// Replaces the takes without an answer by takes of the elements that are missing when the queue is found empty, as
-    /// far as there are such elements. The others had no visible effect, and are left out.
-    pub(super) fn with_likely_takes(
-        &self,
-        context: Context<'_>,
-        calls: Vec<Call<QueueOp>>,
-    ) -> Vec<Call<QueueOp>> {
-        // The element and the time at which it must be gone.
-        let mut missing: Vec<(u64, i64, &Arc<str>)> = Vec::new();
-        for ((key, value), element) in &self.elements {
-            let Some(put) = element.put.iter().find_map(|put| put.returned) else { continue };
-            let later = self.emptied.iter().filter(|empty| empty.op.key == *key && put < empty.invoked);
-            if element.taken.is_empty() {
-                missing.extend(later.filter_map(|empty| empty.returned).min().map(|at| (at, *value, key)));
-            }
-        }
-        missing.sort_unstable();
-        let (mut takes, mut known): (Vec<_>, Vec<_>) =
-            calls.into_iter().partition(|call| call.op.action == QueueAction::TakeUnknown);
-        for (gone, value, key) in missing {
-            let Some(at) = takes.iter().position(|take| take.op.key == *key && take.invoked < gone) else {
-                continue;
-            };
-            let op = QueueOp { key: key.clone(), action: QueueAction::Take(Some(value)) };
-            known.push(Call { op, ..takes[at].clone() });
-            // A drain takes any number of elements.
-            if context.operation(takes[at].id).f != "drain" {
-                takes.remove(at);
-            }
-        }
-        known.sort_by_key(|call| call.invoked);
-        known
     }
 
     /// Returns whether a queue still held an element when a call found it empty: the element was taken later.
@@ -253,9 +221,38 @@ impl Element {
     }
 }
 
-impl<S: SequentialSpec<Op = QueueOp>> AnomalyNames<S> for Elements {
-    fn broken(&self, context: Context<'_>, part: &Part<QueueOp>, shrunk: &Shrunk<S>) -> Option<NamedAnomaly> {
-        let key = &part.calls.first()?.op.key;
+impl AnomalyNames<Queue> for Elements {
+    fn broken(
+        &self,
+        context: Context<'_>,
+        part: &Part<QueueOp>,
+        shrunk: &Shrunk<Queue>,
+    ) -> Option<NamedAnomaly> {
+        self.name(context, &part.calls, &shrunk.calls, shrunk.stuck.id)
+    }
+}
+
+impl AnomalyNames<Drains> for Elements {
+    fn broken(
+        &self,
+        context: Context<'_>,
+        part: &Part<DrainOp>,
+        shrunk: &Shrunk<Drains>,
+    ) -> Option<NamedAnomaly> {
+        self.name(context, &Drains::plain(&part.calls), &Drains::plain(&shrunk.calls), shrunk.stuck.id)
+    }
+}
+
+impl Elements {
+    /// Names the anomaly of a queue's calls, of which those in `shrunk` have no order that explains `stuck`.
+    fn name(
+        &self,
+        context: Context<'_>,
+        calls: &[Call<QueueOp>],
+        shrunk: &[Call<QueueOp>],
+        stuck: OpId,
+    ) -> Option<NamedAnomaly> {
+        let key = &calls.first()?.op.key;
         let own = || self.elements.iter().filter(|((of, _), _)| of == key);
         if let Some(wrong) = own().find_map(|((_, value), element)| element.wrong(context, *value, false)) {
             return Some(wrong);
@@ -263,16 +260,15 @@ impl<S: SequentialSpec<Op = QueueOp>> AnomalyNames<S> for Elements {
         let lost_one = self
             .lost(context, true)
             .into_iter()
-            .find(|lost| lost.ids.first().is_some_and(|put| part.calls.iter().any(|call| call.id == *put)));
+            .find(|lost| lost.ids.first().is_some_and(|put| calls.iter().any(|call| call.id == *put)));
         if lost_one.is_some() {
             return lost_one;
         }
-        let at_fault = |value: i64| {
-            shrunk.calls.iter().filter(move |call| call.op.action == QueueAction::Take(Some(value)))
-        };
-        let emptied = shrunk.calls.iter().filter(|call| call.op.action == QueueAction::Take(None));
+        let at_fault =
+            |value: i64| shrunk.iter().filter(move |call| call.op.action == QueueAction::Take(Some(value)));
+        let emptied = shrunk.iter().filter(|call| call.op.action == QueueAction::Take(None));
         for empty in emptied {
-            let never_taken = shrunk.calls.iter().find_map(|call| match call.op.action {
+            let never_taken = shrunk.iter().find_map(|call| match call.op.action {
                 QueueAction::Put(value) if call.returned.is_some_and(|at| at < empty.invoked) => {
                     at_fault(value).next().is_none().then_some((value, call.id))
                 }
@@ -285,28 +281,27 @@ impl<S: SequentialSpec<Op = QueueOp>> AnomalyNames<S> for Elements {
                 return Some(lost(context, value, &[put], &[], empty.id));
             }
         }
-        self.out_of_order(context, shrunk)
+        self.out_of_order(context, shrunk, stuck)
     }
-}
 
-impl Elements {
     /// Returns an anomaly for elements that were taken in the wrong order, if the reduced history shows that.
-    fn out_of_order<S: SequentialSpec<Op = QueueOp>>(
+    fn out_of_order(
         &self,
         context: Context<'_>,
-        shrunk: &Shrunk<S>,
+        shrunk: &[Call<QueueOp>],
+        stuck: OpId,
     ) -> Option<NamedAnomaly> {
         let promise = match self.discipline? {
             Discipline::Fifo => "a queue gives out the oldest element first",
             Discipline::Lifo => "a stack gives out the newest element first",
             Discipline::Any => return None,
         };
-        let last = shrunk.calls.iter().find(|call| call.id == shrunk.stuck.id)?;
+        let last = shrunk.iter().find(|call| call.id == stuck)?;
         let QueueAction::Take(Some(_)) = last.op.action else { return None };
-        let mut ids: Vec<OpId> = shrunk.calls.iter().map(|call| call.id).collect();
+        let mut ids: Vec<OpId> = shrunk.iter().map(|call| call.id).collect();
         ids.sort_unstable();
         ids.dedup();
-        let puts = shrunk.calls.iter().filter(|call| matches!(call.op.action, QueueAction::Put(_)));
+        let puts = shrunk.iter().filter(|call| matches!(call.op.action, QueueAction::Put(_)));
         let puts: Vec<String> = puts.map(|put| asked(context, put.id)).collect();
         let sentence =
             format!("{promise}, but after {}, {}", puts.join(" and "), describe_takes(context, last.id));

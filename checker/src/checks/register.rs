@@ -2,14 +2,17 @@
 
 use std::collections::BTreeSet;
 
+use serde_json::Value;
+
 use super::context::{Context, ResultBuilder, not_observed_why};
 use super::linearizable::{AnomalyNames, NamedAnomaly, exact_named};
 use crate::decode::Decoded;
-use crate::history::OpId;
 use crate::history::codes::argument;
+use crate::history::{Json, OpId};
 use crate::linearizability::{Call, Decision, Part, decide_part};
 use crate::render::{answer, invocation, who};
 use crate::spec::SequentialSpec;
+use crate::spec::deletions::{DeletionOp, Deletions};
 use crate::spec::register::{Action, Register, RegisterOp, RegisterState};
 use crate::spec::starts_at::StartsAt;
 use crate::verdict::{AnomalyKind, CheckResult, Why};
@@ -35,6 +38,44 @@ pub(super) fn exact(
     }
 }
 
+/// Returns the check of the deletions that were answered with `true`, if there are any. The other checks take them for
+/// writes.
+pub(super) fn deletions<'a>(
+    context: Context<'a>,
+    start: Option<i64>,
+    calls: &[Call<RegisterOp>],
+) -> Option<impl FnOnce() -> CheckResult + use<'a>> {
+    let found_value = |call: &Call<RegisterOp>| {
+        let operation = context.operation(call.id);
+        operation.f == "delete" && operation.answer().and_then(Json::as_bool) == Some(true)
+    };
+    let keys: BTreeSet<&str> =
+        calls.iter().filter(|call| found_value(call)).map(|call| &*call.op.key).collect();
+    let convert = |call: &Call<RegisterOp>| {
+        let op = DeletionOp { op: Register::default().weaken(&call.op), found_value: found_value(call) };
+        Call { id: call.id, op, invoked: call.invoked, returned: call.returned }
+    };
+    let calls: Vec<_> = calls.iter().filter(|call| keys.contains(&*call.op.key)).map(convert).collect();
+    (!calls.is_empty()).then_some(move || {
+        let spec = Deletions { start, absent: context.history.codes().number(&Value::Null) };
+        exact_named(context, &spec, calls, ResultBuilder::new("deletions"), &spec)
+    })
+}
+
+impl AnomalyNames<Deletions> for Deletions {
+    fn doubt(&self, context: Context<'_>, part: &Part<DeletionOp>) -> Option<Why> {
+        let filled = Deletions { start: None, ..*self };
+        let is_open = !context.history.is_start_known()
+            && decide_part(&filled, &part.calls, context.budget).decision == Decision::Legal;
+        let name = part.name.as_deref().unwrap_or_default();
+        is_open.then(|| {
+            not_observed_why(format!(
+                "the initial value of register {name}: every answer is right if it had one; set it with --initial"
+            ))
+        })
+    }
+}
+
 fn beginning(spec: Register, value: i64) -> StartsAt<Register> {
     StartsAt { spec, state: RegisterState { value: Some(value), ..RegisterState::default() } }
 }
@@ -48,7 +89,7 @@ struct Registers<'a> {
 impl<S: SequentialSpec<Op = RegisterOp>> AnomalyNames<S> for Registers<'_> {
     fn doubt(&self, context: Context<'_>, part: &Part<RegisterOp>) -> Option<Why> {
         let history = context.history;
-        if self.start.is_some() || history.is_start_known() {
+        if history.is_start_known() {
             return None;
         }
         let legal = |value: &i64| {
@@ -60,7 +101,7 @@ impl<S: SequentialSpec<Op = RegisterOp>> AnomalyNames<S> for Registers<'_> {
         let failed = |value: &i64| {
             self.failed.iter().any(|call| &*call.op.key == name && written(&call.op) == Some(*value))
         };
-        let values = first_values(&part.calls).into_iter().filter(|value| !failed(value));
+        let values = first_values(&part.calls, self.start).into_iter().filter(|value| !failed(value));
         let value = values.take(STARTS_MAX).find(legal)?;
         Some(not_observed_why(format!(
             "the initial value of register {name}: every answer is right if it was {value}, and some are wrong if the \
@@ -124,8 +165,8 @@ pub(super) fn written(op: &RegisterOp) -> Option<i64> {
 }
 
 /// Returns possible initial values of a register: the values found before the first write had certainly returned.
-/// Returns none if the register was found absent, because it can never become absent again.
-fn first_values(calls: &[Call<RegisterOp>]) -> BTreeSet<i64> {
+/// Returns none if the register was found absent and cannot become absent again; otherwise `absent` stands for that.
+fn first_values(calls: &[Call<RegisterOp>], absent: Option<i64>) -> BTreeSet<i64> {
     let wrote = |call: &&Call<RegisterOp>| {
         matches!(call.op.action, Action::Write { .. } | Action::Cas { swapped: Some(true), .. })
     };
@@ -139,7 +180,7 @@ fn first_values(calls: &[Call<RegisterOp>]) -> BTreeSet<i64> {
         };
         match found {
             None => return BTreeSet::new(),
-            Some(value) if call.invoked <= first => {
+            Some(value) if call.invoked <= first && Some(value) != absent => {
                 values.insert(value);
             }
             Some(_) => {}

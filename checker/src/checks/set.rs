@@ -10,12 +10,12 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::context::{Context, ResultBuilder, conclude, not_observed};
 use crate::decode::Decoded;
-use crate::history::OpId;
+use crate::history::{OpId, Operation};
 use crate::linearizability::{Call, split};
 use crate::render::{invocation, moment, who};
 use crate::revision::{OrderViolation, Stamp, backwards};
 use crate::spec::set::{Set, SetAction, SetOp};
-use crate::verdict::{Anomaly, AnomalyKind, CheckResult};
+use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 use crate::witness::{when, witness};
 
 enum SetAnomaly {
@@ -92,6 +92,18 @@ fn reads_of<'a>(calls: &'a [Call<SetOp>], wrong: &mut Vec<SetAnomaly>) -> Vec<Re
         reads.push(Read { call, returned, found });
     }
     reads
+}
+
+/// Returns an anomaly for each of the first reads of whole sets that have an element twice.
+pub(super) fn duplicates(context: Context<'_>) -> Verdict {
+    let doubled = |read: &Operation| {
+        let number = |element| context.history.codes().number_of_text(element);
+        let mut seen = FxHashSet::default();
+        let element = read.answer()?.parts()?.map(number).find(|element| !seen.insert(*element))?;
+        Some(SetAnomaly::Duplicate { read: read.id, element })
+    };
+    let reads = context.history.operations().iter().filter(|operation| operation.f == "read");
+    conclude(&Vec::from_iter(reads.filter_map(doubled)), |wrong| explain(context, wrong))
 }
 
 fn one_set(
@@ -180,7 +192,9 @@ fn out_of_order(
         let SetAction::Add(element) = &call.op.action else { continue };
         match (first_seen.get(element), call.returned) {
             (Some((seen, _)), returned) => {
-                stamps.push(stamp(call, *seen, true, returned.unwrap_or(u64::MAX)));
+                // If an element was added several times, the first addition may be the one that was read.
+                let invoked = adders[element][0].invoked;
+                stamps.push(Stamp { invoked, ..stamp(call, *seen, true, returned.unwrap_or(u64::MAX)) });
             }
             // An element without a read comes after all reads.
             (None, Some(returned)) => stamps.push(stamp(call, rank + 1, true, returned)),
@@ -198,9 +212,7 @@ fn out_of_order(
         reads.iter().map(|read| (read.call.id, read.found.as_slice())).collect();
     let missing = |OrderViolation { first, then }: OrderViolation| {
         let (read, since) = match elements.get(&then.id) {
-            // If an element was added several times, any of the additions may be the one that was read.
-            Some(element) if adders[element].len() > 1 => return None,
-            Some(element) => (first_seen.get(element)?.1, Some(then.id)),
+            Some(element) => (first_seen.get(element)?.1, Some(adders[element][0].id)),
             None => (then.id, None),
         };
         let element = match elements.get(&first.id) {

@@ -1,20 +1,22 @@
 //! Locks that never expire, and whose calls name a holder that acquires only once.
 //!
 //! A holder *certainly* has the lock from the answer to its `acquire` until its first `release` that did not fail begins.
-//! It *possibly* has it from the start of an `acquire` that did not fail until a `release` is acknowledged. Unlike the
-//! search of `mutex`, this also judges refusals: calls that failed with [`REFUSED`].
+//! It *possibly* has it from the start of an `acquire` that did not fail until a `release` is acknowledged. These
+//! times name most anomalies, and a search finds the others. Unlike `mutex`, both also judge refusals: an `acquire` of a held
+//! lock and a `release` by another holder fail with `precondition_failed`.
 
 use std::collections::BTreeMap;
 
 use super::context::{Context, ResultBuilder, conclude, not_observed};
+use super::linearizable::exact_named;
 use super::queue::asked;
+use super::tokens::Tokens;
+use crate::decode::{self, Refusal};
 use crate::history::lint::{Problem, ProblemKind};
-use crate::history::{OpId, Operation, Outcome};
+use crate::history::{OpId, Operation};
+use crate::spec::lock::Lock;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult};
 use crate::witness::{aside, witness};
-
-/// The error of an `acquire` of a held lock, and of a `release` by another holder.
-const REFUSED: &str = "precondition_failed";
 
 struct Holder<'a> {
     acquire: &'a Operation,
@@ -33,9 +35,12 @@ struct Violation {
 pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let mut builder = ResultBuilder::new("try-lock");
     let operations = context.history.operations();
-    let mut locks: BTreeMap<_, BTreeMap<String, Holder<'_>>> = BTreeMap::new();
+    let mut locks: BTreeMap<_, BTreeMap<i64, Holder<'_>>> = BTreeMap::new();
     for operation in operations {
-        let (holders, name) = (locks.entry(&operation.key).or_default(), operation.value.to_string());
+        let (holders, name) = (
+            locks.entry(&operation.key).or_default(),
+            context.history.codes().number(&operation.value.read()),
+        );
         match (operation.f.as_str(), holders.get_mut(&name)) {
             ("acquire", None) => {
                 _ = holders.insert(name, Holder { acquire: operation, releases: Vec::new() })
@@ -58,15 +63,19 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     }
     let is_tested = operations.iter().any(|call| call.f == "acquire" && is_refused(call))
         && operations.iter().any(|call| call.f == "release" && call.is_ok());
-    let verdict = match found.is_empty() && !is_tested {
-        true => not_observed("a refused acquire and a successful release; use each lock more often"),
-        false => conclude(&found, |violation| explain(context, violation)),
-    };
-    Ok(builder.end("times of holders", verdict))
+    if !found.is_empty() {
+        return Ok(builder.end("times of holders", conclude(&found, |violation| explain(context, violation))));
+    }
+    let mut result =
+        exact_named(context, &Lock, decode::lock::with_holders(context.history), builder, &Tokens);
+    if result.verdict.is_valid() && !is_tested {
+        result.verdict = not_observed("a refused acquire and a successful release; use each lock more often");
+    }
+    Ok(result)
 }
 
 fn is_refused(operation: &Operation) -> bool {
-    matches!(&operation.outcome, Outcome::Fail { error, .. } if error.kind == REFUSED)
+    Refusal::of(operation) == Some(Refusal::PreconditionFailed)
 }
 
 fn ended(operation: &Operation) -> u64 {

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::context::{Context, ResultBuilder, conclude, not_observed};
-use crate::history::OpId;
+use crate::history::{Json, OpId, Operation};
 use crate::render::who;
-use crate::verdict::{Anomaly, AnomalyKind, CheckResult};
+use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 use crate::witness::{aside, witness};
 
 pub(super) fn check(context: Context<'_>) -> CheckResult {
@@ -15,8 +15,8 @@ pub(super) fn check(context: Context<'_>) -> CheckResult {
     let mut twice: Vec<(String, OpId, OpId)> = Vec::new();
     for operation in context.history.operations() {
         let Some(answer) = operation.answer().filter(|answer| !answer.is_null()) else { continue };
-        let id = answer.to_string();
-        let id = (operation.key.as_deref(), id);
+        // The text of a tree has no spaces, and its fields are sorted.
+        let id = (operation.key.as_deref(), answer.read().to_string());
         match first.get(&id) {
             Some(before) => twice.push((id.1, *before, operation.id)),
             None => {
@@ -38,5 +38,9 @@ pub(super) fn check(context: Context<'_>) -> CheckResult {
         }
     });
     let compared = if first.len() < 2 && twice.is_empty() { not_observed("two ids") } else { verdict };
-    builder.end("comparison", compared)
+    let is_blank = |operation: &&Operation| operation.answer().is_some_and(Json::is_null);
+    let blank = context.history.operations().iter().find(is_blank).map(|operation| operation.id);
+    let doubt = blank
+        .map_or(Verdict::Valid, |id| not_observed(format!("the id of {id}, which succeeded without one")));
+    builder.end("comparison", compared.merge(doubt))
 }

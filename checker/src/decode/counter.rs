@@ -5,6 +5,8 @@ use serde_json::Value;
 use super::objects::{key, op};
 use super::{Answered, Decoded, decode, unknown, wrong};
 use crate::history::codes::whole;
+use crate::history::conventions::{Totals, answered};
+use crate::history::integers::is_integer;
 use crate::history::lint::ProblemKind;
 use crate::history::{History, Operation};
 use crate::linearizability::Call;
@@ -18,6 +20,11 @@ fn number(operation: &Operation, value: &Value) -> Result<i64, ProblemKind> {
 pub fn counter(history: &History) -> Decoded<CounterOp> {
     decode(history, |operation, asked, answered| {
         let action = match (operation.f.as_str(), answered) {
+            ("add", Answered::Ok { value, .. })
+                if whole(value).is_none() && (value.is_u64() || value.as_str().is_some_and(is_integer)) =>
+            {
+                return Err(wrong(operation, format!("the total {value} has more than 64 bits")));
+            }
             ("add", _) => CounterAction::Add(number(operation, asked)?),
             ("read", Answered::Ok { value, .. }) => CounterAction::Read(number(operation, value)?),
             ("read", Answered::No) => CounterAction::Read(0),
@@ -30,7 +37,7 @@ pub fn counter(history: &History) -> Decoded<CounterOp> {
 /// Decodes a history of counters like [`counter`], with the totals that additions returned.
 pub(crate) fn additions(history: &History) -> Decoded<Addition> {
     let Decoded { calls, serializable, failed, problems } = counter(history);
-    let totals = history.conventions().totals;
+    let totals = totals(history);
     let typed = |call: Call<CounterOp>| {
         let (amount, total) = match call.op.action {
             CounterAction::Read(found) => (0, call.returned.map(|_| found)),
@@ -41,4 +48,14 @@ pub(crate) fn additions(history: &History) -> Decoded<Addition> {
     };
     let all = |calls: Vec<Call<CounterOp>>| calls.into_iter().map(typed).collect();
     Decoded { calls: all(calls), serializable: all(serializable), failed: all(failed), problems }
+}
+
+/// Returns which total the additions of a history return.
+pub(crate) fn totals(history: &History) -> Totals {
+    let tells_more =
+        || history.operations().iter().filter_map(answered).any(|(amount, answer)| amount != answer);
+    match history.conventions().totals {
+        Totals::OfSpec if history.header().scenario == "linearizable-counter" && tells_more() => Totals::New,
+        totals => totals,
+    }
 }

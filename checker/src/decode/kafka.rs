@@ -101,6 +101,13 @@ pub fn logs(history: &History) -> Result<Logs, ProblemKind> {
                     .for_each(|(name, at)| logs.entry(name).or_default().committed.push((id, at)));
             }
             (_, None, Some(steps)) => {
+                if let Some(answer) =
+                    answer.filter(|answer| !repeats(&operation.value.read(), &answer.read()))
+                {
+                    let why =
+                        format!("the answer {answer} has other steps than the request {}", operation.value);
+                    return Err(wrong(operation, why));
+                }
                 add_steps(&mut logs, consumer, operation, answer.and_then(Json::parts).unwrap_or(steps))?;
             }
             ("commit_offsets", None, _) if operation.value.fields().is_some() => {
@@ -147,6 +154,22 @@ fn add(log: &mut Log, operation: &Operation) -> Result<(), ProblemKind> {
         (_, _) => return Err(unknown(operation)),
     }
     Ok(())
+}
+
+/// Returns whether an answer has the steps of its request, and a whole offset or none for each message.
+fn repeats(asked: &Value, answer: &Value) -> bool {
+    let (Some(steps), Some(answered)) = (asked.as_array(), answer.as_array()) else {
+        return answer.is_null();
+    };
+    let is_same = |(step, answered): (&Value, &Value)| {
+        let has_offset = || match answered[2].as_array().map(Vec::as_slice) {
+            Some([offset, message]) => *message == step[2] && (offset.is_i64() || offset.is_null()),
+            _ => false,
+        };
+        step[0] == answered[0]
+            && (step[0] != "send" || step[1] == answered[1] && (step == answered || has_offset()))
+    };
+    steps.len() == answered.len() && steps.iter().zip(answered).all(is_same)
 }
 
 /// Adds an operation that consists of steps on several logs.

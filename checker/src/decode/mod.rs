@@ -1,10 +1,13 @@
 //! Converts the JSON of a history to the typed operations of its workload. Values that do not fit become a [`Problem`],
 //! and a history with problems is never reported as valid.
 mod append;
+pub(crate) mod bank;
 mod counter;
 pub(crate) mod kafka;
 mod kv;
+pub(crate) mod lock;
 mod objects;
+mod refusal;
 mod register;
 mod registers;
 mod serializable;
@@ -17,15 +20,16 @@ use serde_json::Value;
 pub use append::append;
 pub(crate) use append::lists;
 pub(crate) use append::steps_of;
-pub(crate) use counter::additions;
 pub use counter::counter;
+pub(crate) use counter::{additions, totals};
 pub use kv::kv;
 pub(crate) use kv::kv_op;
 pub(crate) use kv::serializable as is_serializable;
-pub(crate) use objects::multi_register_from;
 pub use objects::{log, members, multi_register, mutex, queue, strings};
+pub(crate) use objects::{multi_register_from, repeats_steps};
+pub(crate) use refusal::Refusal;
 pub use register::register;
-pub(crate) use register::{register_from, register_op};
+pub(crate) use register::{refusal_op, register_from, register_op};
 pub use registers::registers;
 pub(crate) use serializable::served_by_one;
 pub use set::set;

@@ -33,6 +33,7 @@ pub fn queue(history: &History) -> Decoded<QueueOp> {
     let mut drained: FxHashMap<OpId, Vec<i64>> = FxHashMap::default();
     let mut decoded = decode(history, |operation, asked, answered| {
         let action = match (operation.f.as_str(), answered) {
+            ("enqueue" | "push", _) if asked.is_null() => return Err(null_element(operation)),
             ("enqueue" | "push", _) => QueueAction::Put(codes.number(asked)),
             ("dequeue" | "pop" | "drain", Answered::No) if found_empty(operation) => QueueAction::Take(None),
             ("dequeue" | "pop" | "drain", Answered::No) => QueueAction::TakeUnknown,
@@ -63,6 +64,10 @@ pub fn queue(history: &History) -> Decoded<QueueOp> {
         decoded.calls = expand(decoded.calls, &drained);
     }
     decoded
+}
+
+fn null_element(operation: &Operation) -> ProblemKind {
+    wrong(operation, "the element is missing or null, which is the answer if there is no element")
 }
 
 /// Returns whether an operation failed because the queue was empty, according to its error.
@@ -124,9 +129,13 @@ pub fn members(history: &History) -> Decoded<MembersOp> {
     let codes = history.codes();
     decode(history, |operation, asked, answered| {
         let action = members_action(operation, asked, answered)?;
-        let element = codes.number(asked);
-        op(MembersOp { element: format!("{}{element}", key(operation)), action })
+        op(MembersOp { element: member(&key(operation), codes.number(asked)), action })
     })
+}
+
+/// Returns the name of an element of a set. A number has no slash, so no two elements share a name.
+pub(super) fn member(set: &str, element: i64) -> String {
+    if set.is_empty() { element.to_string() } else { format!("{set}/{element}") }
 }
 
 pub(super) fn members_action(
@@ -167,6 +176,7 @@ pub fn log(history: &History) -> Decoded<LogOp> {
             Answered::Ok { value, .. } => Some(value),
         };
         let action = match operation.f.as_str() {
+            "append" if asked.is_null() => return Err(null_element(operation)),
             "append" => LogAction::Append {
                 element: codes.number(asked),
                 offset: answer.map(|answer| offset(operation, answer)).transpose()?,
@@ -212,7 +222,16 @@ pub(crate) fn multi_register_from(history: &History) -> (Decoded<MultiRegisterOp
     Start::of(history).decode(|start| {
         decode(history, |operation, asked, answered| {
             let steps = match answered {
-                Answered::Ok { value, .. } if value.is_array() => value,
+                Answered::Ok { value, .. } if value.is_array() => {
+                    repeats_steps(operation, asked, value)?;
+                    value
+                }
+                Answered::Ok { value, .. } if asked.as_array().into_iter().flatten().any(is_open_read) => {
+                    return Err(wrong(
+                        operation,
+                        format!("a transaction answers its steps with the values read, not {value}"),
+                    ));
+                }
                 Answered::Ok { .. } | Answered::No => asked,
             };
             let steps =
@@ -223,6 +242,24 @@ pub(crate) fn multi_register_from(history: &History) -> (Decoded<MultiRegisterOp
             op(MultiRegisterOp(steps?))
         })
     })
+}
+
+fn is_open_read(step: &Value) -> bool {
+    step[0] == "r" && step[2].is_null()
+}
+
+/// Requires that the answer to a transaction has the steps of its request, if the request has steps.
+pub(crate) fn repeats_steps(operation: &Operation, asked: &Value, answer: &Value) -> Result<(), ProblemKind> {
+    let (Some(steps), Some(answered)) = (asked.as_array(), answer.as_array()) else { return Ok(()) };
+    let is_same = |(step, answered): (&Value, &Value)| {
+        step == answered || step[0] == "r" && answered[0] == "r" && step[1] == answered[1]
+    };
+    if !steps.iter().all(Value::is_array)
+        || steps.len() == answered.len() && steps.iter().zip(answered).all(is_same)
+    {
+        return Ok(());
+    }
+    Err(wrong(operation, format!("the answer {answer} has other steps than the request {asked}")))
 }
 
 fn register_step(

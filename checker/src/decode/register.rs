@@ -1,13 +1,14 @@
-//! Decodes `read`, `write` and `cas` by key.
+//! Decodes `read`, `write`, `cas`, `getset` and `delete` by key.
 
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-use super::{Answered, Decoded, Start, Typed, decode, read, unknown, wrong};
+use super::{Answered, Decoded, Refusal, Start, Typed, decode, read, unknown, wrong};
 use crate::history::lint::ProblemKind;
 use crate::history::{History, Operation};
+use crate::linearizability::Call;
 use crate::spec::register::{Action, Found, RegisterOp};
 
 /// Decodes a history of the `register` workload.
@@ -20,15 +21,44 @@ pub(crate) fn register_from(history: &History) -> (Decoded<RegisterOp>, Option<i
     let bare = history.conventions().bare_reads;
     Start::of(history).decode(|start| {
         let mut keys: FxHashMap<String, Arc<str>> = FxHashMap::default();
-        decode(history, |operation, asked, answered| {
+        let mut decoded = decode(history, |operation, asked, answered| {
             let name = operation.key.as_deref().ok_or_else(|| wrong(operation, "has no key"))?;
             let key = match keys.get(name) {
                 Some(key) => key.clone(),
                 None => keys.entry(name.to_owned()).or_insert_with(|| Arc::from(name)).clone(),
             };
             typed(operation, asked, &answered, key, &mut Values { start, bare })
-        })
+        });
+        let refusal = |call: &Call<RegisterOp>| {
+            Some(Call { op: refusal_op(history.operation(call.id), &call.op, start)?, ..*call })
+        };
+        let refusals: Vec<Call<RegisterOp>> = decoded.failed.iter().filter_map(refusal).collect();
+        if !refusals.is_empty() {
+            decoded.calls.extend(refusals);
+            decoded.calls.sort_by_key(|call| call.id);
+        }
+        decoded
     })
+}
+
+/// Returns what the error of a failed operation says about its register, if anything. `op` is its request.
+pub(crate) fn refusal_op(operation: &Operation, op: &RegisterOp, start: &Start) -> Option<RegisterOp> {
+    let action = match (Refusal::of(operation)?, &op.action) {
+        (Refusal::PreconditionFailed, &Action::Cas { old, new, .. }) => {
+            Action::Cas { old, new, swapped: Some(false), rev: None }
+        }
+        (Refusal::KeyDoesNotExist, Action::Cas { .. }) => absent(start),
+        (Refusal::KeyDoesNotExist, _) if operation.f == "delete" => absent(start),
+        // An argument may ask for a serializable read.
+        (Refusal::KeyDoesNotExist, Action::Read(_)) if operation.value.is_null() => absent(start),
+        _ => return None,
+    };
+    Some(RegisterOp { key: op.key.clone(), action })
+}
+
+/// Returns a read that finds the register absent.
+fn absent(start: &Start) -> Action {
+    Action::Read(start.found(&Value::Null).map(|value| Found { value, mod_revision: None, version: None }))
 }
 
 /// Decodes one operation on a register; `None` for a serializable read, which need not be linearizable. `start` must be
@@ -65,6 +95,18 @@ fn typed(
     let action = match operation.f.as_str() {
         "read" | "get" => found(operation, answered, values)?,
         "write" | "put" => Action::Write { value: values.start.wrote(asked), rev: rev(answered) },
+        "getset" => match *answered {
+            Answered::Ok { value, rev } => Action::Cas {
+                old: values.start.found(value),
+                new: values.start.wrote(asked),
+                swapped: Some(true),
+                rev,
+            },
+            Answered::No => Action::Write { value: values.start.wrote(asked), rev: None },
+        },
+        "delete" if matches!(answered, Answered::Ok { value: Value::Bool(false), .. }) => {
+            absent(values.start)
+        }
         // An absent register reads as null, so a deletion is a write of null.
         "delete" => Action::Write { value: values.start.wrote(&Value::Null), rev: rev(answered) },
         "cas" => cas(operation, asked, answered, values.start)?,

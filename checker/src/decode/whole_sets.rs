@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::objects::{key, members_action, op};
+use super::objects::{key, member, members_action, op};
 use super::{Answered, Decoded, decode, wrong};
 use crate::history::History;
 use crate::spec::members::MembersAction;
@@ -15,7 +15,7 @@ use crate::spec::multi_register::{MultiRegisterOp, MultiRegisterStep as Step};
 /// Returns the calls, and the state in which all sets are empty.
 pub(crate) fn whole_sets(history: &History) -> (Decoded<MultiRegisterOp>, BTreeMap<Arc<str>, Option<i64>>) {
     let codes = history.codes();
-    let name = |set: &str, element: &Value| Arc::<str>::from(format!("{set}/{}", codes.number(element)));
+    let name = |set: &str, element: &Value| Arc::<str>::from(member(set, codes.number(element)));
     let mut elements: BTreeMap<Arc<str>, BTreeSet<Arc<str>>> = BTreeMap::new();
     for operation in history.operations() {
         let set = key(operation);

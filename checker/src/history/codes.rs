@@ -9,6 +9,7 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::Json;
+use super::integers::is_integer;
 
 /// The first code. [`i64::MIN`] is reserved for the specs.
 const FIRST: i64 = i64::MIN + 1;
@@ -34,7 +35,8 @@ impl Codes {
         if let Some(number) = whole(value).filter(|number| *number > LAST) {
             return number;
         }
-        let text = value.to_string();
+        let text =
+            value.as_str().filter(|text| is_integer(text)).map_or_else(|| value.to_string(), str::to_owned);
         let mut table = self.table();
         if let Some(code) = table.codes.get(&text) {
             return *code;

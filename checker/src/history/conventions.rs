@@ -13,22 +13,36 @@ pub(crate) struct Conventions {
     pub(crate) reads_back: bool,
     /// Whether a history without faults proves that none was active.
     pub(crate) records_faults: bool,
+    /// Whether registers that no read finds absent began at 0, as in Knossos's histories of several registers.
+    pub(crate) may_start_at_zero: bool,
     pub(crate) totals: Totals,
 }
 
 impl Conventions {
     /// Those of `history.jsonl`.
-    pub(super) const RUN: Conventions =
-        Conventions { bare_reads: false, reads_back: true, records_faults: true, totals: Totals::Unknown };
+    pub(super) const RUN: Conventions = Conventions {
+        bare_reads: false,
+        reads_back: true,
+        records_faults: true,
+        may_start_at_zero: false,
+        totals: Totals::OfSpec,
+    };
     /// Those of Jepsen's events.
-    pub(super) const EVENTS: Conventions =
-        Conventions { bare_reads: true, reads_back: false, records_faults: false, totals: Totals::Unknown };
+    pub(super) const EVENTS: Conventions = Conventions {
+        bare_reads: true,
+        reads_back: false,
+        records_faults: false,
+        may_start_at_zero: false,
+        totals: Totals::Unknown,
+    };
 }
 
 /// Which total the additions of a history return.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Totals {
     Unknown,
+    /// The new total in a `linearizable-counter`, unless all answers repeat their argument.
+    OfSpec,
     /// The total before the addition, as `fetch-and-add` does.
     Previous,
     /// The total after it, as Redis's `INCR` does.
@@ -40,7 +54,7 @@ impl Totals {
     pub(crate) fn after(self, addition: &Operation) -> Option<i64> {
         let (amount, answer) = answered(addition)?;
         match self {
-            Totals::Unknown => None,
+            Totals::Unknown | Totals::OfSpec => None,
             Totals::Previous => answer.checked_add(amount),
             Totals::New => Some(answer),
         }
@@ -48,7 +62,7 @@ impl Totals {
 }
 
 /// Returns the amount and the answer of an addition that was answered with a number.
-pub(super) fn answered(operation: &Operation) -> Option<(i64, i64)> {
+pub(crate) fn answered(operation: &Operation) -> Option<(i64, i64)> {
     let answer = operation.answer().filter(|_| operation.f == "add")?;
     Some((whole(&operation.value.read())?, whole(&answer.read())?))
 }

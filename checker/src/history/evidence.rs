@@ -196,7 +196,7 @@ fn effect(workload: &str, operation: &Operation) -> Effect {
         (_, "write" | "put" | "send" | "add" | "remove" | "append" | "enqueue" | "push" | "transfer") => {
             Effect { writes: !operation.is_ok() || !operation.value.is_null(), shows: false }
         }
-        (_, "cas") => both,
+        (_, "cas" | "getset") => both,
         // A deletion has an effect only after a write.
         (_, "compact" | "delete") => Effect::default(),
         _ => Effect { writes: false, shows: true },

@@ -15,14 +15,12 @@ use crate::workloads;
 /// Checks that the history starts with an empty store: no response that arrived before the first write began may show
 /// content. If the store is `shared`, its revisions may come from other clients.
 pub fn check(history: &History, shared: bool) -> Vec<Problem> {
-    // For these workloads the check infers the initial values.
-    if history.origin().is_foreign()
-        && matches!(history.header().scenario.as_str(), "register" | "counter" | "linearizable-counter")
-    {
+    // The check of registers infers their initial values.
+    if history.origin().is_foreign() && history.header().scenario == "register" {
         return Vec::new();
     }
     // An empty counter shows 0, and the check finds every other early answer.
-    if matches!(history.header().scenario.as_str(), "g-counter" | "pn-counter") {
+    if history.header().scenario.ends_with("counter") {
         return Vec::new();
     }
     let operations = history.operations();

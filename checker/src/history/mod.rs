@@ -5,11 +5,12 @@
 mod assemble;
 pub(crate) mod clients;
 pub(crate) mod codes;
-mod conventions;
+pub(crate) mod conventions;
 pub mod event;
 mod evidence;
 pub mod file;
 pub mod import;
+pub(crate) mod integers;
 pub(crate) mod json;
 pub mod lint;
 pub mod operation;

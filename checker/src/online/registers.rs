@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use super::pairing::{Paired, Pairing};
 use super::{Check, OnlineProgress};
 use crate::budget::Budget;
-use crate::decode::{Start, register_op};
+use crate::decode::{Start, refusal_op, register_op};
 use crate::history::event::Event;
 use crate::history::{Operation, Outcome};
 use crate::linearizability::{OnlineResult, OnlineSearch};
@@ -59,7 +59,10 @@ impl Registers {
         let found = match register_op(operation, &mut self.start) {
             Ok(Some(op)) => match &operation.outcome {
                 Outcome::Ok { .. } => self.online.returned(key, operation.id, op, at),
-                Outcome::Fail { .. } => self.online.failed(key, operation.id),
+                Outcome::Fail { .. } => match refusal_op(operation, &op, &self.start) {
+                    Some(op) => self.online.returned(key, operation.id, op, at),
+                    None => self.online.failed(key, operation.id),
+                },
                 Outcome::Info { .. } => self.online.lost(key, operation.id, op),
             },
             // If a response cannot be decoded, the operation stays open, and the register is not decided any more.

@@ -9,7 +9,7 @@ pub struct Members;
 /// One operation on one element.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct MembersOp {
-    /// The element as text, prefixed with the set's name.
+    /// The element as text, after the set's name and a slash.
     pub element: String,
     /// The action.
     pub action: MembersAction,

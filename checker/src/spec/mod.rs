@@ -5,8 +5,10 @@
 
 pub mod append;
 pub mod counter;
+pub(crate) mod deletions;
 pub mod kv;
 pub mod kv_types;
+pub(crate) mod lock;
 pub mod log;
 pub mod members;
 pub mod multi_register;

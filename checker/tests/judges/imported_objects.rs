@@ -160,11 +160,13 @@ fn strings_and_registers_that_are_accessed_together() {
         |op| op.0.clone(),
         vec![
             (("txn", step.clone(), Some(json!([["r", "k", 4]]))), read(Some(Some(4)))),
-            (("txn", step.clone(), Some(NULL)), read(Some(None))),
-            (("txn", step, None), read(None)),
+            (("txn", step.clone(), Some(step.clone())), read(Some(None))),
+            (("txn", step.clone(), None), read(None)),
             (("txn", json!([["w", "k", 1]]), None), vec![MultiRegisterStep::Write { key, value: 1 }]),
         ],
         vec![
+            (("txn", step.clone(), Some(NULL)), "a transaction answers its steps"),
+            (("txn", step, Some(json!([["r", "x", 4]]))), "has other steps than the request"),
             (("txn", json!("r k"), Some(NULL)), "a transaction is an array of steps"),
             (("txn", json!([["r", "k"]]), None), "a step is [\"r\" or \"w\", key, value], not [\"r\",\"k\"]"),
             (("txn", json!([["x", "k", 1]]), None), "a step is"),

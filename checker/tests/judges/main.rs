@@ -10,6 +10,7 @@ mod budgets;
 #[path = "../../benches/linearizability/stores.rs"]
 mod busy_stores;
 mod changed_histories;
+mod compared_answers;
 mod damage;
 mod engines;
 mod examples;

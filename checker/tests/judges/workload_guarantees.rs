@@ -475,9 +475,9 @@ fn logs_keep_messages_and_offsets() {
     };
     for right in [json!([[0, 7], [3, 8]]), json!([[0, 7], [3, 8], [4, 9]]), json!([[0, 7], [2, 9], [3, 8]])] {
         let mut log = log();
-        // Late messages and low committed offsets are allowed.
+        // Late messages and commits are allowed.
         log.did(0, "poll", "a", json!(0), json!([]), 0);
-        log.did(0, "list_committed_offsets", "a", Value::Null, json!(1), 0);
+        log.did(0, "list_committed_offsets", "a", Value::Null, Value::Null, 0);
         log.did(1, "list_committed_offsets", "a", Value::Null, json!(4), 0);
         end(&mut log, right);
         log.assert_valid();
@@ -495,6 +495,7 @@ fn logs_keep_messages_and_offsets() {
         ("poll", json!(0), json!([[0, 7], [4, 9]]), Kind::SkippedOffset),
         ("poll", json!(0), json!([[3, 8]]), Kind::SkippedOffset),
         ("send", json!(11), json!(2), Kind::OffsetWentBack),
+        ("list_committed_offsets", Value::Null, json!(1), Kind::PhantomValue),
         ("list_committed_offsets", Value::Null, json!(5), Kind::CommittedAhead),
     ] {
         let mut log = log();

@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use super::super::event::OpError;
 use super::super::{Json, Operation, Outcome};
+use super::results::writes_zero;
 use super::words::{Named, READS, is_absence, letters, named};
 use super::workload::Survey;
 
@@ -72,17 +73,20 @@ fn is_written(operations: &[Operation], word: &str) -> bool {
     let quoted = Value::from(word).to_string();
     operations
         .iter()
-        .filter(|operation| !READS.contains(&operation.f.as_str()) && operation.f != "delete")
+        .filter(|operation| {
+            operation.f == "getset" || !READS.contains(&operation.f.as_str()) && operation.f != "delete"
+        })
         .any(|operation| operation.value.as_str() == Some(word) || operation.value.mentions(&quoted))
 }
 
 /// If the successful calls of `f` were answered with a token or a word, those without such an answer were refused.
 fn refuse_unanswered(operations: &mut [Operation], f: &str) {
-    let answers = operations.iter().filter(|operation| operation.f == f).filter_map(Operation::answer);
-    let answers: Vec<&Json> = answers.collect();
+    let calls = || operations.iter().filter(|operation| operation.f == f);
+    let answers: Vec<&Json> = calls().filter_map(Operation::answer).collect();
     let tells = |answer: &&Json| !answer.is_null() && answer.as_bool().is_none();
     // A compare-and-set may repeat its arguments.
     if !answers.iter().any(tells)
+        || calls().all(|call| call.answer().is_none_or(|answer| *answer == call.value))
         || answers.iter().any(|answer| answer.parts().is_some() || answer.fields().is_some())
     {
         return;
@@ -100,7 +104,7 @@ fn refuse_unanswered(operations: &mut [Operation], f: &str) {
     let mut numbers = answers.iter().filter_map(|answer| answer.as_i64()).peekable();
     let yes_or_no = numbers.peek().is_some_and(|first| *first != 0 || f == "cas" || has_words)
         && numbers.all(|number| matches!(number, 0 | 1));
-    let yes_or_no = yes_or_no && !(f == "cas" && operations.iter().any(writes_zero));
+    let yes_or_no = yes_or_no && !(f == "cas" && calls().any(writes_zero));
     // If every call was answered with `locked`, that means success.
     let is_open = |answer: &Json| answer.as_str().is_some_and(|word| named(word) == Some(Named::Open));
     if answers.iter().all(|answer| is_refusal(answer) || is_open(answer)) {
@@ -108,17 +112,17 @@ fn refuse_unanswered(operations: &mut [Operation], f: &str) {
     }
     for operation in operations.iter_mut().filter(|operation| operation.f == f) {
         let Outcome::Ok { at, value, .. } = &mut operation.outcome else { continue };
-        if is_refusal(value) || yes_or_no && value.as_i64() == Some(0) {
+        let is_no = yes_or_no && value.as_i64() == Some(0);
+        if is_no && f == "cas" {
+            *value = Value::from(false).into();
+        } else if is_no || is_refusal(value) {
             let error = OpError { kind: "refused".to_owned(), text: String::new() };
             operation.outcome = Outcome::Fail { at: *at, error };
         } else if f == "cas"
+            && value.as_bool().is_none()
             && (yes_or_no || value.as_str().is_some_and(|word| named(word) == Some(Named::Ok)))
         {
             *value = Json::default();
         }
     }
-}
-
-fn writes_zero(operation: &Operation) -> bool {
-    operation.f == "cas" && operation.value.parts().and_then(Iterator::last) == Some("0")
 }

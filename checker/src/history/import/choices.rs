@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::super::History;
 use super::hints::Hints;
-use super::normalize::{drop_repeated_elements, normalize};
-use super::totals;
+use super::normalize::normalize;
+use super::{results, totals};
 
 impl History {
     /// Sets the workload, if the history names none or the wrong one.
@@ -16,7 +16,7 @@ impl History {
         if self.origin().is_foreign() {
             Hints { workload_given: true, ..Hints::of(&self).clone() }.attach(&mut self);
             self.operations_mut().iter_mut().for_each(|operation| normalize(operation, scenario, false));
-            drop_repeated_elements(self.operations_mut(), scenario);
+            results::settle(self.operations_mut(), scenario);
             self.conventions.totals = totals::infer(&self);
         }
         self

@@ -130,7 +130,10 @@ impl<'a> Fields<'a> {
         all.for_each(|(name, value)| found.add(name, value, dialect));
         found.note_uses(dialect);
         // The argument may name key and value in its own way.
+        let is_by_log =
+            |f: &str| matches!(f, "\"poll\"" | "\"commit_offsets\"" | "\"list_committed_offsets\"");
         if !found.has(Field::Key)
+            && !found.get(Field::Function).is_some_and(is_by_log)
             && !found.is_named(Field::Key)
             && !found.is_named(Field::Value)
             && let Some(inner) = found.get(Field::Value).and_then(fields)

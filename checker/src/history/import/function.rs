@@ -21,8 +21,8 @@ const SYNONYMS: [(&str, &str); 59] = [
     ("replace", "write"),
     ("store", "write"),
     ("save", "write"),
-    ("getset", "write"),
-    ("getandset", "write"),
+    ("getset", "getset"),
+    ("getandset", "getset"),
     ("mset", "write"),
     ("mget", "read"),
     ("select", "read"),
@@ -89,7 +89,7 @@ const EXPECTED: [&str; 9] =
     ["old", "from", "expected", "expect", "oldvalue", "expectedvalue", "compare", "prev", "current"];
 const DESIRED: [&str; 8] = ["new", "to", "desired", "update", "newvalue", "swap", "replacement", "next"];
 
-/// Fields with the answer to an acquired lock.
+/// Fields with the answer to an acquired lock. The first may also hold a random number.
 const TOKENS: [&str; 3] = ["token", "fencingtoken", "fence"];
 
 /// A field without a known meaning: its name, and its value as JSON text.
@@ -231,13 +231,21 @@ pub(super) fn argument(name: &str, value: Json, others: &mut Vec<Other>) -> Json
     }
 }
 
-/// Returns the answer to a call. That to an acquired lock may stand in a field of its own, and that to a compare-and-set
-/// may repeat the names of its arguments.
+pub(super) fn is_token(name: &str) -> bool {
+    TOKENS.contains(&&*letters(name))
+}
+
+/// Removes the token of an acquired lock from the fields. Returns it, and whether its name says that it is a fencing token.
+pub(super) fn take_token(others: &mut Vec<Other>) -> Option<(Json, bool)> {
+    let token = take(others, &TOKENS[1..])
+        .map(|token| (token, true))
+        .or_else(|| Some((take(others, &TOKENS)?, false)));
+    token.map(|(token, fences)| (Json::from_text(&token), fences))
+}
+
+/// Returns the answer to a call. That to a compare-and-set may repeat the names of its arguments.
 pub(super) fn answer(name: &str, answer: Json, others: &mut Vec<Other>) -> Json {
     match known(name).as_str() {
-        "acquire" if answer.is_null() => {
-            take(others, &TOKENS).map_or(answer, |token| Json::from_text(&token))
-        }
         "cas" if answer.fields().is_some() => swap(&answer, others).unwrap_or(answer),
         _ => answer,
     }

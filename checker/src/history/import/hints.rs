@@ -23,6 +23,8 @@ pub(super) struct Hints {
     /// The field that names the object of each call, if it is not called `key`.
     pub(super) objects: Option<Column>,
     pub(super) addition_answers: AdditionAnswers,
+    /// Whether the name of a field says that locks give fencing tokens.
+    pub(super) names_fences: bool,
 }
 
 impl Opaque for Hints {}
@@ -37,6 +39,7 @@ impl Hints {
             columns: Vec::new(),
             objects: None,
             addition_answers: AdditionAnswers::MayRepeat,
+            names_fences: false,
         };
         let hints = history.hints.as_deref().map(|hints| hints as &dyn Any);
         hints.and_then(<dyn Any>::downcast_ref).unwrap_or(&NONE)

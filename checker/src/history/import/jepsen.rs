@@ -29,13 +29,13 @@ use super::line::{Client, Line, tells_more};
 use super::mapping::Mapping;
 use super::names::Names;
 use super::nemesis;
-use super::normalize::{drop_repeated_elements, normalize};
+use super::normalize::normalize;
 use super::order::{self, Sorted, Watch};
 use super::time::{Clock, NS_PER_S};
 use super::unnamed::AnonymousCalls;
 use super::words::{Kind, READS};
 use super::workload::Survey;
-use super::{objects, totals};
+use super::{function, objects, results, totals};
 
 /// Returns whether a function neither changes nor reads a store.
 fn is_idle(f: &str) -> bool {
@@ -135,6 +135,7 @@ struct JepsenReader {
     is_key_named: bool,
     /// The operations with the mark `final?`.
     finals: Vec<OpId>,
+    offsets: results::Offsets,
     /// Fields without a known meaning.
     columns: Columns,
 }
@@ -162,6 +163,7 @@ impl JepsenReader {
             hints: Hints::default(),
             is_key_named: mapping.names(Field::Key),
             finals: Vec::new(),
+            offsets: results::Offsets::default(),
             columns: Columns::default(),
         }
     }
@@ -208,7 +210,12 @@ impl JepsenReader {
         // A value may repeat the argument.
         let is_repeated = || open.is_some_and(|open| open.value == value) || matches!(f, "add" | "cas");
         let writes = || matches!(f, "write" | "put" | "insert" | "add" | "append" | "enqueue" | "push");
-        let value = match answer {
+        if let Some(open) = open.filter(|_| kind == Kind::Ok) {
+            self.offsets.note(open, &value, answer.as_deref());
+        }
+        let mut value = match answer {
+            // These functions may find nothing, so their result counts even then.
+            Some(answer) if matches!(f, "getset" | "echo") && answer.is_null() && is_repeated() => *answer,
             Some(answer) if value.is_null() && !writes() => *answer,
             Some(answer)
                 if !answer.is_null() && tells_more(&answer) && (value.is_null() || is_repeated()) =>
@@ -217,6 +224,14 @@ impl JepsenReader {
             }
             Some(_) | None => value,
         };
+        if kind == Kind::Ok
+            && f == "acquire"
+            && (value.is_null() || open.is_some_and(|open| open.value == value))
+            && let Some((token, fences)) = function::take_token(&mut others)
+        {
+            value = token;
+            self.hints.names_fences |= fences;
+        }
         self.hints.has_keys |= key.is_some();
         let call = (kind == Kind::Invoke).then(|| self.builder.operations().len());
         self.columns.add(call, others);
@@ -273,11 +288,12 @@ impl JepsenReader {
             return Err(foreign(path, 0, "the history has no operations".to_owned()));
         }
         let (keyed, guess) = (self.seen.is_keyed() && !self.is_key_named, self.seen.guess());
+        self.offsets.clear_answers(self.builder.operations_mut(), self.seen.knows("append"));
         answers::settle(self.builder.operations_mut(), &self.seen);
         for operation in self.builder.operations_mut() {
             normalize(operation, guess.workload, keyed);
         }
-        drop_repeated_elements(self.builder.operations_mut(), guess.workload);
+        results::settle(self.builder.operations_mut(), guess.workload);
         self.builder.name_faults(nemesis::faults);
         let calls = self.builder.operations().len();
         if calls == 0 && !self.builder.is_sound() {
@@ -319,14 +335,11 @@ impl JepsenReader {
         history.count_rest();
         let totals = totals::infer(&history);
         history.conventions.totals = totals;
+        history.conventions.may_start_at_zero = guess.workload == "multi-register";
         if history.header().scenario == "counter" && totals != Totals::Unknown {
             "linearizable-counter".clone_into(&mut history.header.scenario);
             history.origin_mut().workload_reason.push_str(", and additions return totals");
         }
-        let is_ignored =
-            |operation: &&Operation| has_ignored_answer(operation) && totals.after(operation).is_none();
-        let ignored = history.operations().iter().filter(is_ignored).count();
-        history.count_others("answers to writes, which are not compared", ignored as u64);
         let objects = Hints::of(&history).objects.as_ref().map(|column| column.name.clone());
         for (name, count) in self.columns.counts().filter(|(name, _)| objects.as_deref() != Some(name)) {
             history.count_others(&format!("fields `{name}` without a known meaning"), count);
@@ -341,15 +354,6 @@ fn take_final(others: &mut Vec<(String, String)>) -> bool {
         matches!(name.as_str(), "final?" | "final") && matches!(value.as_str(), "true" | "false" | "null")
     };
     others.iter().position(is_mark).is_some_and(|at| others.remove(at).1 == "true")
-}
-
-/// Returns whether a write was answered with something, such as the old or the new value, that no check looks at.
-fn has_ignored_answer(operation: &Operation) -> bool {
-    let tells = |answer: &Json| {
-        !answer.is_null() && answer.as_bool().is_none() && *answer != operation.value && tells_more(answer)
-    };
-    matches!(operation.f.as_str(), "write" | "put" | "delete" | "add")
-        && operation.answer().is_some_and(tells)
 }
 
 #[cfg(test)]

@@ -164,11 +164,13 @@ impl Fields<'_> {
 
     /// Returns the events of a whole call. `line` tells calls without a client apart.
     fn call(mut self, kind: Option<Kind>, line: u64, dialect: &mut Dialect) -> Result<Parsed, String> {
-        let others = self.others.clone();
+        let mut others = self.others.clone();
         let has_ended = self.has_ended();
         let kind = kind.unwrap_or_else(|| returned(&self));
         let mut answer = self.line(kind, Field::End, dialect)?;
-        answer.others.clear();
+        // Other fields count once, with the invocation. The token of a lock is a part of the answer.
+        let is_acquire = answer.f.as_deref() == Some("acquire");
+        answer.others = others.extract_if(.., |(name, _)| is_acquire && function::is_token(name)).collect();
         self.others = others;
         self.take(Field::Answer);
         let mut call = self.line(Kind::Invoke, Field::Start, dialect)?;

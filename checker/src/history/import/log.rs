@@ -5,6 +5,7 @@ use std::io::{self, BufRead};
 
 use serde_json::{Map, Value};
 
+use super::super::integers;
 use super::field_names::{Field, field};
 use super::mapping::Mapping;
 use super::table::JsonLines;
@@ -101,7 +102,7 @@ fn is_client(word: &str) -> bool {
 /// Splits a line before its fields.
 fn split(line: &str) -> Option<(&str, Map<String, Value>)> {
     if let Some(at) = line.find('{').filter(|at| *at > 0)
-        && let Ok(fields) = serde_json::from_str(&line[at..])
+        && let Ok(fields) = integers::parse(&line[at..])
     {
         return Some((&line[..at], fields));
     }

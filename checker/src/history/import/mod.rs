@@ -38,6 +38,7 @@ mod printed;
 mod proposal;
 pub(crate) mod readings;
 mod record;
+mod results;
 pub mod sessions;
 mod standard;
 mod table;

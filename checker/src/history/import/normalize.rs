@@ -40,7 +40,7 @@ pub(super) fn normalize(operation: &mut Operation, workload: &str, keyed: bool) 
     if name != operation.f {
         operation.f = name.to_owned();
     }
-    take_written(operation);
+    take_written(operation, workload);
     name_queue_functions(operation, workload);
     take_refusal(operation, workload);
     match workload {
@@ -48,32 +48,7 @@ pub(super) fn normalize(operation: &mut Operation, workload: &str, keyed: bool) 
         "bank" => name_accounts(operation),
         "multi-register" => read_maps(operation),
         "append" | "list-append" => make_txn(operation),
-        "members" => answer_yes_or_no(operation),
         _ => {}
-    }
-}
-
-/// Removes the answers to appends on a log if they all repeat the element instead of telling its offset.
-pub(super) fn drop_repeated_elements(operations: &mut [Operation], workload: &str) {
-    let is_append = |operation: &Operation| operation.f == "append" && operation.is_ok();
-    let mut appends = operations.iter().filter(|operation| is_append(operation));
-    if workload != "log" || !appends.all(|append| append.answer() == Some(&append.value)) {
-        return;
-    }
-    for append in operations.iter_mut().filter(|operation| is_append(operation)) {
-        if let Outcome::Ok { value, .. } = &mut append.outcome {
-            *value = Json::default();
-        }
-    }
-}
-
-/// Converts the answers 1 and 0 of Redis's sets.
-fn answer_yes_or_no(operation: &mut Operation) {
-    if let Outcome::Ok { value, .. } = &mut operation.outcome
-        && let Some(number @ (0 | 1)) = value.as_i64()
-        && (operation.f == "contains" || *value != operation.value)
-    {
-        *value = Value::from(number == 1).into();
     }
 }
 
@@ -121,7 +96,9 @@ fn read_maps(operation: &mut Operation) {
             .map(|fields| Json::from_text(&format!("[{}]", fields.map(step).collect::<Vec<_>>().join(","))))
     };
     let found = operation.answer().and_then(|answer| steps(answer, true));
-    let asked = steps(&operation.value, false).or_else(|| steps(operation.answer()?, false));
+    // The answer to a read may leave out absent registers.
+    let shown = || steps(operation.answer()?, false);
+    let asked = shown().filter(|_| name == "r").or_else(|| steps(&operation.value, false)).or_else(shown);
     let Some(asked) = asked else { return };
     if let Outcome::Ok { value, .. } = &mut operation.outcome {
         *value = found.unwrap_or_else(|| asked.clone());
@@ -165,14 +142,25 @@ fn name_queue_functions(operation: &mut Operation, workload: &str) {
 
 /// A change that was answered `false` was refused. What that means for the store depends on the function.
 fn take_refusal(operation: &mut Operation, workload: &str) {
+    /// Marks the converted answers, which may mean something else if the user names another workload.
+    const ANSWERED: &str = "answered false";
+    if let Outcome::Fail { at, error } | Outcome::Info { at: Some(at), error: Some(error) } =
+        &operation.outcome
+        && error.text == ANSWERED
+    {
+        operation.outcome = Outcome::Ok { at: *at, value: Value::from(false).into(), rev: None };
+    }
     let Outcome::Ok { at, value, .. } = &operation.outcome else { return };
     if value.as_bool() != Some(false) || operation.value.as_bool() == Some(false) {
         return;
     }
-    let (at, error) = (*at, OpError { kind: "refused".to_owned(), text: String::new() });
+    let (at, error) = (*at, OpError { kind: "refused".to_owned(), text: ANSWERED.to_owned() });
     match operation.f.as_str() {
-        "acquire" | "release" if workload == "mutex" => operation.outcome = Outcome::Fail { at, error },
+        "acquire" | "release" if matches!(workload, "mutex" | "try-lock") => {
+            operation.outcome = Outcome::Fail { at, error }
+        }
         "enqueue" | "push" | "transfer" => operation.outcome = Outcome::Fail { at, error },
+        "delete" if workload == "register" => {}
         // `false` may also mean that the value was there before.
         "write" | "put" | "delete" | "add" | "append" if !matches!(workload, "members" | "log") => {
             operation.outcome = Outcome::Info { at: Some(at), error: Some(error) };
@@ -182,9 +170,11 @@ fn take_refusal(operation: &mut Operation, workload: &str) {
 }
 
 /// Takes the argument of a write from its response if only that has it, as Knossos does.
-fn take_written(operation: &mut Operation) {
+fn take_written(operation: &mut Operation, workload: &str) {
     if let Outcome::Ok { value, .. } = &operation.outcome
         && operation.value.is_null()
+        // These answers tell an offset, or whether a set changed.
+        && !matches!(workload, "log" | "members")
         && matches!(operation.f.as_str(), "write" | "put" | "add" | "enqueue" | "push" | "append")
         && value.as_str().is_none_or(|word| named(word) != Some(Named::Ok))
     {

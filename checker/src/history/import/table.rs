@@ -5,6 +5,7 @@ use std::io::{self, Read};
 
 use serde_json::{Number, Value};
 
+use super::super::integers;
 use super::digits::{Digits, Marks};
 use super::field_names::Field;
 use super::mapping::Mapping;
@@ -28,8 +29,8 @@ pub(super) fn separator(start: &[u8], mapping: &Mapping) -> Option<u8> {
 
 struct Column {
     name: String,
-    /// Whether an empty cell tells that a call has no end.
-    is_end: bool,
+    /// Whether an empty cell is null: a call without an end, or an answer that found nothing.
+    tells_nothing: bool,
     holds_time: bool,
     holds_data: bool,
 }
@@ -39,7 +40,7 @@ impl Column {
         let field = mapping.column(name);
         Column {
             name: name.to_owned(),
-            is_end: matches!(field, Some((Field::End, _))),
+            tells_nothing: matches!(field, Some((Field::End | Field::Answer, _))),
             // `returned` may also hold the answer.
             holds_time: matches!(
                 field,
@@ -51,6 +52,9 @@ impl Column {
 
     /// Converts a cell. `decimal` is the mark that the user named.
     fn value(&self, cell: &str, separator: u8, decimal: Option<char>) -> Value {
+        if cell.is_empty() {
+            return Value::Null;
+        }
         let digits = Digits::new(cell).filter(|digits| digits.marks != Marks::None);
         let number = match (digits, decimal) {
             // The timeline decides what the marks in a time mean.
@@ -97,8 +101,9 @@ pub(super) fn json_rows(
             columns = row.iter().map(|name| Column::new(name, mapping)).collect();
         } else if !columns.is_empty() && !row.iter().all(is_rule) {
             let cells = columns.iter().zip(&row);
-            let told =
-                cells.filter(|(column, cell)| !column.name.is_empty() && (column.is_end || !cell.is_empty()));
+            let told = cells.filter(|(column, cell)| {
+                !column.name.is_empty() && (column.tells_nothing || !cell.is_empty())
+            });
             line.push(b'{');
             for (at, (column, cell)) in told.enumerate() {
                 line.extend((at > 0).then_some(b','));
@@ -173,8 +178,8 @@ pub(super) fn value(cell: &str, is_data: bool) -> Value {
     // pandas writes lists as Python prints them.
     let python =
         || cell.replace('\'', "\"").replace("None", "null").replace("True", "true").replace("False", "false");
-    let read = serde_json::from_str(cell).ok();
-    read.or_else(|| serde_json::from_str(&python()).ok()).unwrap_or_else(|| cell.into())
+    let read = integers::parse(cell).ok();
+    read.or_else(|| integers::parse(&python()).ok()).unwrap_or_else(|| cell.into())
 }
 
 #[cfg(test)]

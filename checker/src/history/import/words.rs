@@ -24,8 +24,10 @@ pub(super) enum Named {
 }
 
 /// Functions whose answer is what they found.
-pub(super) const READS: [&str; 11] =
-    ["read", "get", "dequeue", "pop", "remove", "poll", "receive", "take", "contains", "lpop", "rpop"];
+pub(super) const READS: [&str; 12] = [
+    "read", "get", "dequeue", "pop", "remove", "poll", "receive", "take", "contains", "lpop", "rpop",
+    "getset",
+];
 
 const OK: [&str; 36] = [
     "ok",

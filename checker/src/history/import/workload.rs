@@ -204,7 +204,7 @@ impl Survey {
             () if has("write") && only(&["read", "write"]) && found.list && !self.wrote_list => {
                 guess("set", ", and reads find lists of what was written")
             }
-            () if only(&["read", "get", "write", "put", "cas", "delete", "insert", "remove"]) => {
+            () if only(&["read", "get", "write", "put", "cas", "getset", "delete", "insert", "remove"]) => {
                 guess("register", "")
             }
             () => guess("unknown", ""),

@@ -1,6 +1,7 @@
 //! Queues and stacks of numbers, by key. Taking an element removes it.
 
 mod distinct;
+pub(crate) mod drains;
 
 use std::sync::Arc;
 

@@ -7,6 +7,7 @@ use super::reference::Reference;
 const CLIENTS_MAX: usize = 3;
 const INFO_PERCENT: usize = 8;
 const FAIL_PERCENT: usize = 6;
+const LAG_PERCENT: usize = 40;
 /// An error that says nothing about the state.
 pub const UNAVAILABLE: &str = "unavailable";
 
@@ -63,6 +64,7 @@ pub fn execute<R: Reference>(reference: &R, draw: &mut Draw, mistake: Option<Mis
         Execution { reference, draw, keys, states, ops: Vec::new(), position: 0, mistake, late: Vec::new() };
     run.load(count, clients);
     run.finish();
+    reference.record(&mut run.ops);
     run.mistake.is_none().then_some(run.ops)
 }
 
@@ -166,7 +168,7 @@ impl<R: Reference> Execution<'_, R> {
         let state = self.state(key);
         let (mut outcome, next) = self.step(&state, &request);
         let earlier = self.draw.any(self.states[key].iter().filter(|earlier| **earlier != state)).cloned();
-        let changes = next != state;
+        let (changes, may_lag) = (next != state, self.reference.reads_may_lag() && !self.ops[index].is_final);
         match (self.mistake.filter(|(_, from)| index >= *from).map(|(mistake, _)| mistake), earlier) {
             (Some(Mistake::Dropped), _) if changes => {}
             (Some(Mistake::Doubled), _) if changes => {
@@ -186,6 +188,10 @@ impl<R: Reference> Execution<'_, R> {
                 outcome = self.step(&earlier, &request).0;
             }
             (Some(Mistake::RolledBack), Some(earlier)) => self.states[key].push(earlier),
+            (_, Some(earlier)) if !changes && may_lag && self.draw.chance(LAG_PERCENT) => {
+                let (old, same) = self.step(&earlier, &request);
+                return if same == earlier { old } else { outcome };
+            }
             _ => {
                 self.states[key].push(next);
                 return outcome;

@@ -18,7 +18,7 @@ pub enum Format {
     Tsv,
     /// Pairs of names and values.
     Log,
-    /// Jepsen's `history.txt`, which has no keys.
+    /// Jepsen's `history.txt`, which has no keys and no further fields.
     JepsenLog,
 }
 
@@ -40,8 +40,8 @@ impl Format {
     pub fn all_for(reference: &impl Reference, ops: &[Op]) -> Vec<Format> {
         let fits = |format: &Format| match format {
             Format::Assay => true,
-            _ if reference.needs_own_format() => false,
-            Format::JepsenLog => ops.iter().all(|op| op.key.is_none()),
+            _ if reference.needs_own_format(ops) => false,
+            Format::JepsenLog => !reference.reads_may_lag() && ops.iter().all(|op| op.key.is_none()),
             _ => true,
         };
         Format::ALL.into_iter().filter(fits).collect()
@@ -49,7 +49,8 @@ impl Format {
 
     pub fn write(self, spec: &str, reference: &impl Reference, ops: &[Op]) -> String {
         let repeated = if self == Format::JsonLines { None } else { Some(reference.acknowledged()) };
-        let events = || events(ops).into_iter().map(|(op, ends)| event(op, ends, repeated));
+        let field = |op: &Op| reference.answer_field(op.request.f).filter(|_| self != Format::JepsenLog);
+        let events = || events(ops).into_iter().map(|(op, ends)| event(op, ends, repeated, field(op)));
         let lines: Vec<String> = match self {
             Format::Assay => own(spec, reference.preamble(), ops),
             Format::Edn => events().map(|event| edn_event(&event)).collect(),
@@ -57,10 +58,17 @@ impl Format {
                 vec![format!("[{}]", events().map(|event| object(&event)).collect::<Vec<_>>().join(",\n"))]
             }
             Format::JsonLines => events().map(|event| object(&event)).collect(),
-            Format::Csv => table(&["time", "process", "type", "f", "key", "value", "error"], events(), ","),
+            Format::Csv => table(
+                &["time", "process", "type", "f", "key", "value", "fence", "final", "error"],
+                events(),
+                ",",
+            ),
             Format::Tsv => {
-                let names = ["start", "end", "process", "type", "f", "key", "value", "result", "error"];
-                table(&names, ops.iter().map(call), "\t")
+                let names = [
+                    "start", "end", "process", "type", "f", "key", "value", "result", "fence", "final",
+                    "error",
+                ];
+                table(&names, ops.iter().map(|op| call(op, field(op))), "\t")
             }
             Format::Log => events().map(|event| pairs(&event)).collect(),
             Format::JepsenLog => events().map(|event| printed(&event)).collect(),
@@ -117,8 +125,8 @@ fn own(spec: &str, mut lines: Vec<Value>, ops: &[Op]) -> Vec<String> {
 }
 
 /// Returns an event of another tool. With `repeated`, the value of a completion is its answer, or the argument for these
-/// functions.
-fn event(op: &Op, ends: bool, repeated: Option<&[&str]>) -> Fields {
+/// functions. `field` is a place of its own for the answer.
+fn event(op: &Op, ends: bool, repeated: Option<&[&str]>, field: Option<&'static str>) -> Fields {
     let (kind, error) = kind(op, ends);
     let mut fields = vec![
         ("process", op.process.into()),
@@ -128,18 +136,20 @@ fn event(op: &Op, ends: bool, repeated: Option<&[&str]>) -> Fields {
     ];
     match (op.answer().filter(|_| ends), repeated) {
         (None, _) => {}
+        (Some(answer), _) if field.is_some() => fields.extend(field.map(|field| (field, answer.clone()))),
         (Some(Value::Null), Some(repeated)) if repeated.contains(&op.request.f) => {}
         (Some(answer), Some(_)) => fields[3].1 = answer.clone(),
         (Some(answer), None) => fields.push(("result", answer.clone())),
     }
     fields.extend(error.map(|error| ("error", error.into())));
     fields.extend(op.key.as_deref().map(|key| ("key", key_value(key))));
+    fields.extend(op.is_final.then(|| ("final", true.into())));
     fields.push(("time", time(if ends { op.ended } else { op.invoked })));
     fields
 }
 
-fn call(op: &Op) -> Fields {
-    let mut fields = event(op, true, None);
+fn call(op: &Op, field: Option<&'static str>) -> Fields {
+    let mut fields = event(op, true, None, field);
     fields.extend([("start", time(op.invoked)), ("end", time(op.ended))]);
     fields
 }
@@ -188,7 +198,7 @@ fn edn(value: &Value) -> String {
 /// Jepsen's errors are keywords with hyphens.
 fn edn_field(name: &str, value: &Value) -> String {
     match value.as_str() {
-        Some(word) if matches!(name, "error" | "f") => format!(":{}", word.replace('_', "-")),
+        Some(word) if name == "error" => format!(":{}", word.replace('_', "-")),
         _ => edn(value),
     }
 }
@@ -200,7 +210,7 @@ fn edn_event(fields: &Fields) -> String {
 }
 
 fn printed(fields: &Fields) -> String {
-    let columns = fields.iter().filter(|(name, _)| *name != "time");
+    let columns = fields.iter().filter(|(name, _)| !matches!(*name, "time" | "final"));
     columns.map(|(name, value)| edn_field(name, value)).collect::<Vec<_>>().join("\t")
 }
 

@@ -68,6 +68,12 @@ impl Op {
     }
 }
 
+/// Returns whether each answer to a function repeats its argument. Other tools acknowledge a call in that way.
+pub fn repeats_arguments(ops: &[Op], f: &str) -> bool {
+    let mut calls = ops.iter().filter(|op| op.request.f == f && op.is_ok()).peekable();
+    calls.peek().is_some() && calls.all(|op| op.answer() == Some(&op.request.value))
+}
+
 /// Returns the operations of each object.
 pub fn by_key(ops: &[Op]) -> Vec<Vec<Op>> {
     let keys: std::collections::BTreeSet<&Option<String>> = ops.iter().map(|op| &op.key).collect();

@@ -34,6 +34,14 @@ pub trait Reference: Sized {
         }
     }
 
+    /// Whether reads may be old. Then a file must be able to mark the final ones.
+    fn reads_may_lag(&self) -> bool {
+        false
+    }
+
+    /// Converts the operations to the form in which a client records them.
+    fn record(&self, _ops: &mut [Op]) {}
+
     /// The errors that say something about the state. Any other `fail` says only that there was no effect.
     fn refusals(&self, _f: &str) -> &'static [&'static str] {
         &[]
@@ -50,13 +58,23 @@ pub trait Reference: Sized {
     }
 
     /// Whether only Assay's own format can hold the history.
-    fn needs_own_format(&self) -> bool {
+    fn needs_own_format(&self, _ops: &[Op]) -> bool {
         false
     }
 
     /// Events of Assay's own format that precede the operations, without `i` and `t`.
     fn preamble(&self) -> Vec<Value> {
         Vec::new()
+    }
+
+    /// The field that holds the answers to a function in the files of other tools, if it has one of its own.
+    fn answer_field(&self, _f: &str) -> Option<&'static str> {
+        None
+    }
+
+    /// The value for `--initial` that describes the start.
+    fn initial(&self) -> Option<Value> {
+        None
     }
 
     fn options(&self, options: Options) -> Options {

@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use checker::history::import::file::read_plain;
-use checker::{Options, check, render};
+use checker::{History, Options, check, render};
+use serde_json::Value;
 
 use super::changes::Change;
 use super::draw::Draw;
@@ -41,9 +42,10 @@ pub fn trial<R: Guarantee>(spec: &'static str, seed: u64) -> Option<Trial> {
     // The usual minimum of successful operations would leave such short histories undecided.
     let options = reference.options(Options { ok_min: 0, threads: 1, ..Options::default() });
     let names_spec = draw.chance(50);
+    let initial = reference.initial().filter(|_| draw.chance(70));
     let judged = |format: Format| {
         let text = format.write(spec, &reference, &ops);
-        let (verdict, report) = judge(&text, spec, names_spec, &options);
+        let (verdict, report) = judge(&text, spec, names_spec, initial.as_ref(), &options);
         Judged { format, text, verdict, report }
     };
     let files = Format::all_for(&reference, &ops).into_iter().map(judged).collect();
@@ -51,12 +53,19 @@ pub fn trial<R: Guarantee>(spec: &'static str, seed: u64) -> Option<Trial> {
 }
 
 /// Reads and checks a file as `assay check` does. It gets `--spec` if asked, or if it would assume another spec.
-fn judge(text: &str, spec: &str, names_spec: bool, options: &Options) -> (&'static str, String) {
+fn judge(
+    text: &str,
+    spec: &str,
+    names_spec: bool,
+    initial: Option<&Value>,
+    options: &Options,
+) -> (&'static str, String) {
     let history = match read_plain(text.as_bytes(), Path::new("damaged")) {
         Ok((_, history)) if names_spec || history.header().scenario != spec => history.with_scenario(spec),
         Ok((_, history)) => history,
         Err(error) => return ("unknown", error.to_string()),
     };
+    let history = initial.into_iter().cloned().fold(history, History::with_initial);
     let report = check(&history, options);
     (report.verdict.name(), render::report(&report))
 }

@@ -20,6 +20,46 @@ pub(super) fn all(history: &History) -> impl Iterator<Item = Reading> {
         .chain(as_refusals(history))
         .chain(as_decoded(history))
         .chain(as_totals(history))
+        .chain(as_acknowledgements(history))
+}
+
+/// The answers to a function only tell whether it succeeded, and nothing about the state.
+fn as_acknowledgements(history: &History) -> impl Iterator<Item = Reading> {
+    let is_uniform = |f: &str| {
+        let mut answers =
+            history.operations().iter().filter(|call| call.f == f).filter_map(Operation::answer);
+        answers.next().is_some_and(|first| answers.all(|answer| answer == first))
+    };
+    let doubtful = match history.header().scenario.as_str() {
+        "register" => vec![("delete", is_uniform("delete")), ("getset", is_uniform("getset"))],
+        "mutex" | "try-lock" => vec![("acquire", !Hints::of(history).names_fences)],
+        _ => Vec::new(),
+    };
+    doubtful.into_iter().filter(|(_, is_doubtful)| *is_doubtful).map(|(f, _)| {
+        let mut other = history.clone();
+        for operation in other.operations_mut().iter_mut().filter(|operation| operation.f == f) {
+            match &mut operation.outcome {
+                Outcome::Ok { at, value, .. } if value.as_bool() == Some(false) => {
+                    operation.outcome = Outcome::Info { at: Some(*at), error: None };
+                }
+                Outcome::Ok { value, .. } => *value = Json::default(),
+                Outcome::Fail { .. } | Outcome::Info { .. } => {}
+            }
+            if f == "getset" {
+                "write".clone_into(&mut operation.f);
+            }
+        }
+        let (assumes, remedy) = match f {
+            "acquire" => ("are no fencing tokens", "leave them out, or else call their field `fence`"),
+            "getset" => ("are not the old values", "call the function `write`"),
+            _ => ("do not tell if there was a value", "leave them out"),
+        };
+        Reading {
+            history: other,
+            assumes: format!("the answers to `{f}` {assumes}"),
+            remedy: remedy.to_owned(),
+        }
+    })
 }
 
 /// An answer that no operation wrote means that there was nothing: no such key, or an empty queue.

@@ -9,6 +9,7 @@ use crate::damage::orders::sums;
 use crate::damage::reference::{Guarantee, Reference};
 
 const ACCOUNTS: usize = 3;
+const TOO_LOW: &str = "precondition_failed";
 
 type Amounts = [i128; ACCOUNTS];
 
@@ -37,19 +38,36 @@ impl Bank {
         (0..ACCOUNTS).map(balance).collect::<Option<Vec<i128>>>()?.try_into().ok()
     }
 
+    /// Returns the sums of the transfers that an operation may see.
+    fn changes(&self, ops: &[Op], op: &Op) -> Vec<Amounts> {
+        let add = |sum: &Amounts, change: &Amounts| std::array::from_fn(|at| sum[at] + change[at]);
+        let transfers =
+            ops.iter().filter(|transfer| transfer.request.f == "transfer" && transfer.may_affect(op));
+        let (finished, open): (Vec<&Op>, Vec<&Op>) =
+            transfers.partition(|transfer| !self.reads_may_lag() && transfer.precedes(op));
+        let sum =
+            finished.iter().fold([0; ACCOUNTS], |sum, transfer| add(&sum, &self.change(&transfer.request)));
+        sums(sum, open.iter().map(|transfer| self.change(&transfer.request)), add)
+    }
+
+    /// Returns whether the account of a transfer may have held too little.
+    fn is_overdraft(&self, ops: &[Op], transfer: &Op, start: &Amounts) -> bool {
+        let own = self.change(&transfer.request);
+        let overdraws =
+            |change: &Amounts| (0..ACCOUNTS).any(|at| own[at] < 0 && start[at] + change[at] + own[at] < 0);
+        self.changes(ops, transfer).iter().any(overdraws)
+    }
+
     /// Returns the initial balances that would explain a read.
     fn starts(&self, ops: &[Op], read: &Op) -> Vec<Amounts> {
         let Some(found) = self.balances(read).filter(|found| found.iter().all(|balance| *balance >= 0))
         else {
             return Vec::new();
         };
-        let subtract = |from: &Amounts, change: &Amounts| std::array::from_fn(|at| from[at] - change[at]);
-        let transfers = ops.iter().filter(|op| op.request.f == "transfer" && op.may_affect(read));
-        let (finished, open): (Vec<&Op>, Vec<&Op>) =
-            transfers.partition(|transfer| self.level != Some("serializable") && transfer.precedes(read));
-        let rest =
-            finished.iter().fold(found, |rest, transfer| subtract(&rest, &self.change(&transfer.request)));
-        sums(rest, open.iter().map(|transfer| self.change(&transfer.request)), subtract)
+        self.changes(ops, read)
+            .iter()
+            .map(|change| std::array::from_fn(|at| found[at] - change[at]))
+            .collect()
     }
 }
 
@@ -83,7 +101,7 @@ impl Reference for Bank {
         let next: Amounts = std::array::from_fn(|account| changes[account] + change[account]);
         vec![match next.iter().all(|change| self.initial + change >= 0) {
             true => (ok(()), next),
-            false => (Outcome::Fail("precondition_failed"), *changes),
+            false => (Outcome::Fail(TOO_LOW), *changes),
         }]
     }
 
@@ -93,6 +111,14 @@ impl Reference for Bank {
 
     fn acknowledged(&self) -> &'static [&'static str] {
         &["transfer"]
+    }
+
+    fn refusals(&self, f: &str) -> &'static [&'static str] {
+        if f == "transfer" { &[TOO_LOW] } else { &[] }
+    }
+
+    fn reads_may_lag(&self) -> bool {
+        self.level == Some("serializable")
     }
 
     fn options(&self, options: Options) -> Options {
@@ -106,7 +132,12 @@ impl Guarantee for Bank {
             let reads = ops.iter().filter(|op| op.request.f == "read" && op.is_ok());
             let starts: Vec<Vec<Amounts>> = reads.map(|read| self.starts(ops, read)).collect();
             let Some(first) = starts.first() else { return true };
-            first.iter().any(|start| starts.iter().all(|others| others.contains(start)))
+            let refused =
+                || ops.iter().filter(|op| op.outcome == Outcome::Fail(TOO_LOW) && !self.reads_may_lag());
+            first.iter().any(|start| {
+                starts.iter().all(|others| others.contains(start))
+                    && refused().all(|transfer| self.is_overdraft(ops, transfer, start))
+            })
         })
     }
 }

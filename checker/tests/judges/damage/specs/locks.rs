@@ -15,6 +15,7 @@ const REFUSED: &str = "precondition_failed";
 pub struct Mutex {
     /// The token before the first one, if an `acquire` answers a fencing token.
     tokens_after: Option<i128>,
+    names_tokens: bool,
 }
 
 impl Reference for Mutex {
@@ -22,7 +23,10 @@ impl Reference for Mutex {
     type State = (bool, i128);
 
     fn new(_: &str, draw: &mut Draw) -> Mutex {
-        Mutex { tokens_after: draw.pick(&[None, None, Some(10), Some(1 << 53), Some(1 << 64)]) }
+        Mutex {
+            tokens_after: draw.pick(&[None, None, Some(10), Some(1 << 53), Some(1 << 64)]),
+            names_tokens: draw.chance(80),
+        }
     }
 
     fn request(&self, (is_held, _): &(bool, i128), draw: &mut Draw) -> Request {
@@ -41,6 +45,15 @@ impl Reference for Mutex {
 
     fn acknowledged(&self) -> &'static [&'static str] {
         if self.tokens_after.is_some() { &["release"] } else { &["acquire", "release"] }
+    }
+
+    fn answer_field(&self, f: &str) -> Option<&'static str> {
+        (f == "acquire" && self.tokens_after.is_some() && self.names_tokens).then_some("fence")
+    }
+
+    /// Among tokens, other tools record a refusal as null.
+    fn needs_own_format(&self, ops: &[Op]) -> bool {
+        self.tokens_after.is_some() && ops.iter().any(|op| op.request.f == "acquire" && op.outcome == ok(()))
     }
 
     fn agrees(&self, _: &Op, right: &Outcome) -> bool {

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::damage::draw::Draw;
-use crate::damage::operation::{Op, Outcome, Request, integer, ok, request};
+use crate::damage::operation::{Op, Outcome, Request, integer, ok, repeats_arguments, request};
 use crate::damage::orders::linearizable;
 use crate::damage::reference::{Guarantee, Reference};
 
@@ -38,6 +38,10 @@ impl Reference for Log {
 
     fn acknowledged(&self) -> &'static [&'static str] {
         if self.tells_offsets { &[] } else { &["append"] }
+    }
+
+    fn needs_own_format(&self, ops: &[Op]) -> bool {
+        repeats_arguments(ops, "append")
     }
 
     fn agrees(&self, op: &Op, right: &Outcome) -> bool {

@@ -1,7 +1,9 @@
 //! The reference and the guarantee of each spec.
 mod bank;
 mod counters;
+mod echo;
 mod ids;
+mod kafka;
 mod locks;
 mod logs;
 mod queues;
@@ -34,6 +36,12 @@ pub const ALL: &[(&str, Test)] = &[
     ("bank", trial::<bank::Bank>),
     ("unique-ids", trial::<ids::UniqueIds>),
     ("g2", trial::<ids::ExclusiveRows>),
+    ("g-set", trial::<sets::Set>),
+    ("broadcast", trial::<sets::Set>),
+    ("g-counter", trial::<counters::Counter>),
+    ("pn-counter", trial::<counters::Counter>),
+    ("kafka", trial::<kafka::Kafka>),
+    ("echo", trial::<echo::Echo>),
 ];
 
 /// Specs that have no reference yet.
@@ -49,10 +57,4 @@ pub const PENDING: &[&str] = &[
     "lock-unfenced",
     "election",
     "api",
-    "kafka",
-    "g-set",
-    "broadcast",
-    "g-counter",
-    "pn-counter",
-    "echo",
 ];

@@ -77,6 +77,10 @@ fn finds_nothing(outcome: &Outcome) -> bool {
 
 impl Guarantee for Queue {
     fn allows(&self, ops: &[Op]) -> bool {
+        let mut drained = ops.iter().filter_map(|op| op.answer()?.as_array()).flatten();
+        if drained.any(Value::is_null) && self.puts(ops, &Value::Null).is_empty() {
+            return false;
+        }
         by_key(ops).iter().all(|ops| {
             let single = self.without_drains(ops);
             match self.spec {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use crate::damage::draw::Draw;
-use crate::damage::operation::{Op, Outcome, Request, ok, request};
+use crate::damage::operation::{Op, Outcome, Request, ok, repeats_arguments, request};
 use crate::damage::orders::linearizable;
 use crate::damage::reference::{Guarantee, Reference};
 
@@ -81,6 +81,14 @@ impl Reference for Register {
         if self.tells_deletions { &["write"] } else { &["write", "delete"] }
     }
 
+    fn initial(&self) -> Option<Value> {
+        Some(Value::Null)
+    }
+
+    fn needs_own_format(&self, ops: &[Op]) -> bool {
+        repeats_arguments(ops, "getset")
+    }
+
     fn agrees(&self, op: &Op, right: &Outcome) -> bool {
         match (op.request.f, op.answer()) {
             ("cas", Some(Value::Null)) => *right == ok(true),
@@ -112,6 +120,11 @@ fn transact(registers: &Registers, steps: &Value) -> Vec<(Outcome, Registers)> {
     vec![(ok(steps), registers)]
 }
 
+/// Beside the steps of its request, a transaction without a result looks like one that found nothing.
+fn lacks_an_answer(ops: &[Op]) -> bool {
+    ops.iter().any(|op| op.outcome == ok(()))
+}
+
 pub struct MultiRegister;
 
 impl Reference for MultiRegister {
@@ -136,6 +149,19 @@ impl Reference for MultiRegister {
 
     fn outcomes(&self, registers: &Registers, request: &Request) -> Vec<(Outcome, Registers)> {
         transact(registers, &request.value)
+    }
+
+    fn initial(&self) -> Option<Value> {
+        Some(Value::Null)
+    }
+
+    fn needs_own_format(&self, ops: &[Op]) -> bool {
+        lacks_an_answer(ops)
+    }
+
+    fn agrees(&self, op: &Op, right: &Outcome) -> bool {
+        let mut steps = op.request.value.as_array().into_iter().flatten();
+        op.outcome == *right || op.outcome == ok(()) && steps.all(|step| step[0] == "w")
     }
 }
 
@@ -176,6 +202,14 @@ impl Reference for LongFork {
 
     fn outcomes(&self, registers: &Registers, request: &Request) -> Vec<(Outcome, Registers)> {
         transact(registers, &request.value)
+    }
+
+    fn reads_may_lag(&self) -> bool {
+        true
+    }
+
+    fn needs_own_format(&self, ops: &[Op]) -> bool {
+        lacks_an_answer(ops)
     }
 }
 

@@ -1,21 +1,22 @@
-//! Sets that only grow, and sets whose elements are also removed.
+//! Sets that only grow, also with reads that may lag, and sets whose elements are also removed.
 
 use serde_json::Value;
 
 use crate::damage::draw::Draw;
-use crate::damage::operation::{Op, Outcome, Request, ok, request};
+use crate::damage::operation::{Op, Outcome, Request, by_key, ok, request};
 use crate::damage::orders::linearizable;
 use crate::damage::reference::{Guarantee, Reference};
 
 pub struct Set {
     functions: Vec<&'static str>,
     has_unique_elements: bool,
+    is_eventual: bool,
     /// Whether `add` and `remove` tell if they changed the set.
     tells_changes: bool,
 }
 
 /// Returns the elements in one order, with their duplicates. Null is a set that does not exist yet.
-pub fn sorted(elements: &Value) -> Option<Vec<Value>> {
+fn sorted(elements: &Value) -> Option<Vec<Value>> {
     let mut elements = if elements.is_null() { Vec::new() } else { elements.as_array()?.clone() };
     elements.sort_by_key(Value::to_string);
     Some(elements)
@@ -34,6 +35,7 @@ impl Reference for Set {
         let removes = spec == "members";
         Set {
             functions,
+            is_eventual: matches!(spec, "g-set" | "broadcast"),
             has_unique_elements: !removes && draw.chance(60),
             tells_changes: removes && draw.chance(60),
         }
@@ -64,7 +66,14 @@ impl Reference for Set {
     }
 
     fn final_requests(&self) -> Vec<Request> {
-        self.functions.iter().filter(|f| **f == "read").map(|f| request(f, ())).collect()
+        vec![
+            request("read", ());
+            usize::from(self.functions.contains(&"read")) + usize::from(self.is_eventual)
+        ]
+    }
+
+    fn reads_may_lag(&self) -> bool {
+        self.is_eventual
     }
 
     fn acknowledged(&self) -> &'static [&'static str] {
@@ -82,6 +91,25 @@ impl Reference for Set {
 
 impl Guarantee for Set {
     fn allows(&self, ops: &[Op]) -> bool {
-        linearizable(self, ops)
+        if self.is_eventual { by_key(ops).iter().all(|ops| converges(ops)) } else { linearizable(self, ops) }
     }
+}
+
+/// Returns whether reads have only elements that were added, each once, and final reads have all that were acknowledged or
+/// read before.
+fn converges(ops: &[Op]) -> bool {
+    let known = |op: &Op| match op.request.f {
+        "read" => op.answer().and_then(sorted).unwrap_or_default(),
+        _ => Vec::from_iter(op.is_ok().then(|| op.request.value.clone())),
+    };
+    ops.iter().filter(|op| op.request.f == "read" && op.is_ok()).all(|read| {
+        let Some(found) = read.answer().and_then(sorted) else { return false };
+        let is_added = |element: &Value| {
+            ops.iter().any(|add| add.request == request("add", element.clone()) && add.may_affect(read))
+        };
+        let mut due = ops.iter().filter(|op| read.is_final && op.precedes(read)).flat_map(known);
+        found.iter().all(is_added)
+            && found.windows(2).all(|pair| pair[0] != pair[1])
+            && due.all(|element| found.contains(&element))
+    })
 }

@@ -1,0 +1,59 @@
+//! Names the answers that no check looks at, such as the old value or the length that a write returns.
+
+use super::context::Context;
+use crate::decode;
+use crate::history::{Json, Operation};
+use crate::verdict::CheckResult;
+
+/// Functions whose answers some specs ignore, with the name of their count.
+const FUNCTIONS: [(&str, &str); 11] = [
+    ("write", "answers to write not compared"),
+    ("put", "answers to put not compared"),
+    ("delete", "answers to delete not compared"),
+    ("add", "answers to add not compared"),
+    ("remove", "answers to remove not compared"),
+    ("append", "answers to append not compared"),
+    ("enqueue", "answers to enqueue not compared"),
+    ("push", "answers to push not compared"),
+    ("acquire", "answers to acquire not compared"),
+    ("release", "answers to release not compared"),
+    ("transfer", "answers to transfer not compared"),
+];
+
+type IsCompared = dyn Fn(&Operation, &Json) -> bool;
+
+/// Adds the number of such answers to the first result, for each function.
+pub(super) fn count(context: Context<'_>, results: &mut [CheckResult]) {
+    let history = context.history;
+    let is_compared: Box<IsCompared> = match history.header().scenario.as_str() {
+        "register" => Box::new(|operation, answer| operation.f == "delete" && answer.as_bool().is_some()),
+        "members" => Box::new(|_, answer| answer.as_bool().is_some()),
+        counter if counter.ends_with("counter") => {
+            let totals = decode::totals(history);
+            Box::new(move |operation, _| totals.after(operation).is_some())
+        }
+        "mutex" | "try-lock" => {
+            let has_tokens = decode::lock::has_tokens(history);
+            Box::new(move |operation, _| has_tokens && decode::lock::token(operation).is_some())
+        }
+        "set" | "comments" | "g-set" | "broadcast" | "strings" | "bank" | "g2" | "stack" => {
+            Box::new(|_, _| false)
+        }
+        queue if queue.ends_with("queue") => Box::new(|_, _| false),
+        _ => return,
+    };
+    let Some(result) = results.first_mut() else { return };
+    for operation in history.operations() {
+        if let Some(answer) = operation.answer().filter(|answer| !answer.is_null())
+            && let Some((_, name)) = FUNCTIONS.iter().find(|(f, _)| *f == operation.f)
+            && !only_acknowledges(operation, answer)
+            && !is_compared(operation, answer)
+        {
+            *result.counts.entry(name).or_default() += 1;
+        }
+    }
+}
+
+fn only_acknowledges(operation: &Operation, answer: &Json) -> bool {
+    *answer == operation.value || answer.as_str().is_some_and(|word| word.eq_ignore_ascii_case("ok"))
+}
