@@ -2,7 +2,9 @@
 mod describe;
 mod svg;
 mod text;
+mod visible;
 
 pub use describe::{answer, invocation, line, moment, request, response, who};
 pub use svg::svg;
 pub use text::{anomaly, report};
+pub use visible::visible;

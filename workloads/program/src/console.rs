@@ -14,15 +14,9 @@ const LINE_BYTES_MAX: u64 = 1 << 16;
 
 /// Prints one line, with control characters made visible.
 pub(crate) fn print(label: &str, line: &[u8]) {
-    let mut text = format!("{label} ");
-    for char in String::from_utf8_lossy(line.trim_ascii_end()).chars() {
-        match char.is_control() && char != '\t' {
-            true => text.extend(char.escape_default()),
-            false => text.push(char),
-        }
-    }
+    let text = String::from_utf8_lossy(line.trim_ascii_end());
     // There is no way to report a failure to print.
-    let _ = writeln!(io::stderr(), "{text}");
+    let _ = writeln!(io::stderr(), "{label} {}", checker::render::visible(&text));
 }
 
 /// Prints each line of a node's log as soon as it is complete. Never ends.

@@ -1,29 +1,21 @@
-//! Carries all messages between nodes, clients and services.
+//! The network of a run, as clients, the processes of nodes and faults use it.
 
 use crate::{
     Program,
     calls::{Calls, Response},
     complaint::{ComplaintKind, Complaints},
-    conditions::Conditions,
-    console,
-    input::{Delivery, Input, WAITING_BYTES_MAX, WAITING_MAX},
+    input::Input,
+    journal::Journal,
     links::Links,
-    message::{Body, Message, is_client, line, parse},
+    message::{Body, Message, is_client},
+    router::{Cost, Router},
     schema,
-    services::{Services, is_service},
 };
-use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BinaryHeap},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
 };
 use tokio::sync::Notify;
-
-/// Random stream of the network, so that it does not disturb the operations of the same seed.
-const STREAM: u64 = 100;
 
 /// Number of the client that stands for the harness itself.
 pub(crate) const HARNESS: u64 = 0;
@@ -35,103 +27,40 @@ pub(crate) struct Network {
     pub(crate) complaints: Complaints,
     /// See [`Program::is_maelstrom`].
     pub(crate) is_maelstrom: bool,
-    state: Mutex<State>,
+    router: Mutex<Router>,
     /// Notified if a message is due earlier than all others.
     earlier: Notify,
-}
-
-#[derive(Debug)]
-struct State {
-    conditions: Conditions,
-    is_maelstrom: bool,
-    logs_sent: bool,
-    logs_received: bool,
-    rng: ChaCha8Rng,
-    links: Links,
-    services: Services,
-    /// Standard input of each node; `None` while its process does not run.
-    inputs: BTreeMap<String, Option<Arc<Input>>>,
-    /// Messages of other nodes, and their size in bytes, for each node that has yet to answer `init`.
-    held: BTreeMap<String, (Vec<Vec<u8>>, usize)>,
-    delayed: BinaryHeap<Reverse<Delayed>>,
-    delayed_bytes: usize,
-    /// Number of messages between nodes.
-    sent: u64,
-    /// Number of messages that were delayed, and that were delivered.
-    delays: u64,
-    deliveries: u64,
-    cost: Cost,
-}
-
-/// The messages between servers, which are nodes and services, and the operations that caused them.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Cost {
-    pub(crate) messages: u64,
-    pub(crate) operations: u64,
-    /// Whether the last recorded operation has ended.
-    is_final: bool,
-}
-
-/// A message between servers that is on its way. The order is that of arrival.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Delayed {
-    due: Instant,
-    number: u64,
-    src: String,
-    dest: String,
-    /// For a service, only the body.
-    line: Vec<u8>,
 }
 
 impl Network {
     /// Adapters have the default settings of a program.
     pub(crate) fn new(nodes: &[String], program: &Program, seed: u64) -> Network {
-        let &Program { conditions, is_maelstrom, logs_sent, logs_received, .. } = program;
-        let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        rng.set_stream(STREAM);
-        let state = State {
-            conditions,
-            is_maelstrom,
-            logs_sent,
-            logs_received,
-            rng,
-            links: Links::default(),
-            services: Services::new(is_maelstrom),
-            inputs: nodes.iter().map(|node| (node.clone(), None)).collect(),
-            held: nodes.iter().map(|node| (node.clone(), Default::default())).collect(),
-            delayed: BinaryHeap::new(),
-            delayed_bytes: 0,
-            sent: 0,
-            delays: 0,
-            deliveries: 0,
-            cost: Cost::default(),
-        };
         Network {
             calls: Calls::default(),
             complaints: Complaints::default(),
-            is_maelstrom,
-            state: Mutex::new(state),
+            is_maelstrom: program.is_maelstrom,
+            router: Mutex::new(Router::new(nodes, program, seed)),
             earlier: Notify::new(),
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Router> {
+        self.router.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Connects the standard input of a node's new process.
+    /// See [`Router::connect`].
     pub(crate) fn connect(&self, node: &str, input: Arc<Input>) {
-        let mut state = self.lock();
-        state.held.entry(node.to_owned()).or_default();
-        state.inputs.insert(node.to_owned(), Some(input));
+        self.lock().connect(node, input);
     }
 
-    /// From now on, other nodes reach this node. It also gets what they sent while it started.
+    /// See [`Router::release`].
     pub(crate) fn release(&self, node: &str) {
-        let mut state = self.lock();
-        for line in state.held.remove(node).unwrap_or_default().0 {
-            state.deliver(node, &line, true);
-        }
+        self.lock().release(node);
+    }
+
+    /// Begins a journal or ends it, and returns the one before.
+    pub(crate) fn replace_journal(&self, journal: Option<Journal>) -> Option<Journal> {
+        std::mem::replace(&mut self.lock().journal, journal)
     }
 
     /// From now on, clients reach this node too.
@@ -179,17 +108,8 @@ impl Network {
         limit: Duration,
     ) -> Option<Response> {
         let sent = self.calls.begin(client, node, request);
-        let delivery = {
-            let mut state = self.lock();
-            state.log_sent(&sent.line);
-            match client != HARNESS && state.links.unreachable.contains(node) {
-                true => Delivery::Done,
-                false => state.deliver(node, &sent.line, client == HARNESS),
-            }
-        };
-        match delivery {
-            Delivery::Done | Delivery::Full => {}
-            Delivery::Down => self.calls.refuse(sent.id),
+        if !self.lock().request([&format!("c{client}"), node], &sent.line, client == HARNESS) {
+            self.calls.refuse(sent.id);
         }
         match tokio::time::timeout(limit, sent.response).await {
             Ok(Ok(response)) => {
@@ -220,19 +140,14 @@ impl Network {
         if message.src != node && !is_client(&message.src) {
             return complain(ComplaintKind::WrongSource);
         }
-        let mut state = self.lock();
-        state.log_sent(text);
         if is_client(&message.dest) {
-            state.log_received(text);
-            drop(state);
+            self.lock().answer([node, &message.dest], text);
             return self.calls.answer(&message).unwrap_or_else(complain);
         }
-        let first = state.first_due();
-        let sent = match is_service(&message.dest) {
-            true => state.send_to_service(node, &message),
-            false => state.send_to_node(node, &message, text),
-        };
-        if state.first_due() != first {
+        let mut router = self.lock();
+        let first = router.first_due();
+        let sent = router.send(node, &message, text);
+        if router.first_due() != first {
             self.earlier.notify_one();
         }
         sent.unwrap_or_else(complain);
@@ -255,154 +170,10 @@ impl Network {
     }
 }
 
-impl State {
-    fn log_sent(&self, line: &[u8]) {
-        if self.logs_sent {
-            console::print("send", line);
-        }
-    }
-
-    fn log_received(&self, line: &[u8]) {
-        if self.logs_received {
-            console::print("recv", line);
-        }
-    }
-
-    fn count_message(&mut self) {
-        self.cost.messages += u64::from(!self.cost.is_final);
-    }
-
-    fn send_to_node(&mut self, node: &str, message: &Message<'_>, text: &[u8]) -> Result<(), ComplaintKind> {
-        if !self.inputs.contains_key(&*message.dest) {
-            return Err(ComplaintKind::UnknownDestination);
-        }
-        self.sent += 1;
-        self.count_message();
-        let Conditions { latency, loss, duplication } = self.conditions;
-        if loss > 0.0 && self.rng.random_bool(loss) {
-            return Ok(());
-        }
-        let copies = if duplication > 0.0 && self.rng.random_bool(duplication) { 2 } else { 1 };
-        for _ in 0..copies {
-            let line = match self.is_maelstrom {
-                // A message that a node passes on gets a new `id`.
-                true => line(&message.src, &message.dest, message.body),
-                false => [text, b"\n"].concat(),
-            };
-            match latency.draw(&mut self.rng) {
-                Duration::ZERO if !self.links.passes(node, &message.dest) => {}
-                Duration::ZERO => {
-                    if self.pass_on(&message.dest, line) == Delivery::Full {
-                        return Err(ComplaintKind::Flood);
-                    }
-                }
-                latency => self.delay(latency, node, &message.dest, line)?,
-            }
-        }
-        Ok(())
-    }
-
-    fn send_to_service(&mut self, node: &str, message: &Message<'_>) -> Result<(), ComplaintKind> {
-        self.count_message();
-        match self.service_latency() {
-            Duration::ZERO => self.serve(&message.dest, node, message.body.get()),
-            latency => self.delay(latency, node, &message.dest, message.body.get().into()),
-        }
-    }
-
-    /// Lets a service answer the request with this body.
-    fn serve(&mut self, service: &str, node: &str, body: &str) -> Result<(), ComplaintKind> {
-        let request = parse(body).ok_or(ComplaintKind::NoMessage)?;
-        if self.logs_received {
-            self.log_received(&line(node, service, &request));
-        }
-        let line = line(service, node, self.services.answer(service, node, &request, &mut self.rng));
-        self.log_sent(&line);
-        self.count_message();
-        match self.service_latency() {
-            // A node that was killed since needs no answer.
-            Duration::ZERO => _ = self.deliver(node, &line, true),
-            latency => self.delay(latency, service, node, line)?,
-        }
-        Ok(())
-    }
-
-    fn service_latency(&mut self) -> Duration {
-        if self.is_maelstrom { self.conditions.latency.draw(&mut self.rng) } else { Duration::ZERO }
-    }
-
-    fn delay(
-        &mut self,
-        latency: Duration,
-        src: &str,
-        dest: &str,
-        line: Vec<u8>,
-    ) -> Result<(), ComplaintKind> {
-        if self.delayed.len() >= WAITING_MAX || self.delayed_bytes > WAITING_BYTES_MAX {
-            return Err(ComplaintKind::Flood);
-        }
-        self.delays += 1;
-        self.delayed_bytes += line.len();
-        let (due, src, dest) = (Instant::now() + latency, src.to_owned(), dest.to_owned());
-        self.delayed.push(Reverse(Delayed { due, number: self.delays, src, dest, line }));
-        Ok(())
-    }
-
-    fn first_due(&self) -> Option<Instant> {
-        self.delayed.peek().map(|Reverse(message)| message.due)
-    }
-
-    /// Writes a message of another node to a node, or holds it until the node knows its name.
-    fn pass_on(&mut self, node: &str, line: Vec<u8>) -> Delivery {
-        let Some((lines, bytes)) = self.held.get_mut(node) else { return self.deliver(node, &line, true) };
-        // A node that stays down makes no other node a flooder.
-        if lines.len() < WAITING_MAX / 2 && *bytes < WAITING_BYTES_MAX / 2 {
-            *bytes += line.len();
-            lines.push(line);
-        }
-        Delivery::Done
-    }
-
-    /// See [`Input::deliver`].
-    fn deliver(&mut self, node: &str, line: &[u8], early: bool) -> Delivery {
-        let Some(Some(input)) = self.inputs.get(node) else { return Delivery::Down };
-        let delivery = match self.is_maelstrom {
-            true => input
-                .deliver(&[format!("{{\"id\":{},", self.deliveries).as_bytes(), &line[1..]].concat(), early),
-            false => input.deliver(line, early),
-        };
-        if delivery == Delivery::Done {
-            self.deliveries += 1;
-            self.log_received(line);
-        }
-        delivery
-    }
-
-    /// Delivers all messages that are due, and returns when the next one is.
-    fn deliver_due(&mut self, now: Instant) -> Option<Instant> {
-        loop {
-            let due = self.first_due()?;
-            if due > now {
-                return Some(due);
-            }
-            let Reverse(message) = self.delayed.pop()?;
-            self.delayed_bytes -= message.line.len();
-            if is_service(&message.dest) {
-                // A request that is nested too deeply stays without an answer.
-                let _ = self.serve(&message.dest, &message.src, &String::from_utf8_lossy(&message.line));
-            } else if is_service(&message.src) {
-                self.deliver(&message.dest, &message.line, true);
-            } else if self.links.passes(&message.src, &message.dest) {
-                // A message to a node that is down or does not read is lost.
-                self.pass_on(&message.dest, message.line);
-            }
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::input::WAITING_MAX;
 
     #[test]
     fn unread_messages_beyond_the_limit_are_a_flood() {

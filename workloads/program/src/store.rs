@@ -4,6 +4,7 @@ use crate::{
     Complaint, ComplaintKind, Loan, Mix, Program, RunError, Subject, WorkloadName, console,
     containers::{self, Services},
     crash_patterns, first_reads,
+    journal::Journal,
     network::Network,
     programs::{Programs, Routed},
     requests::Requests,
@@ -20,7 +21,12 @@ use cluster::{
     testbed::{Database, Layout, Need, Process, Server, Testbed, last_lines},
 };
 use harness::{Clients, Driver, Job, Settings};
-use std::{path::Path, process::Command, sync::Arc, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+    sync::Arc,
+    time::Duration,
+};
 use tokio::{sync::Mutex, task::JoinSet};
 
 /// Time limit for a program's answer to `init`. Some languages start slowly.
@@ -43,6 +49,8 @@ pub struct Store {
     workload: WorkloadName,
     mix: Mix,
     seed: u64,
+    /// Holds the logs and the journal.
+    folder: PathBuf,
     /// Delivers delayed messages, and follows logs and the addresses of containers.
     _carrier: JoinSet<()>,
 }
@@ -185,6 +193,7 @@ impl Store {
             workload,
             mix: mix.clone(),
             seed,
+            folder: folder.clone(),
             _carrier: carrier,
         })
     }
@@ -195,10 +204,11 @@ impl Store {
         first_reads::find_nothing(&self.speakers.network, &self.speakers.ids[0], reads, limit).await
     }
 
-    /// The clients of the workload.
+    /// The clients of the workload. From now on, the messages of a program go into the journal.
     pub fn job(&self, mut settings: Settings) -> Arc<dyn Job> {
         // A program answers so quickly that evenly spaced requests would never overlap.
         settings.has_bursts = self.subject.is_program();
+        self.speakers.network.replace_journal(self.subject.is_program().then(Journal::new));
         let requests = Requests::new(Arc::clone(&self.speakers), self.workload.create(&self.mix), self.seed);
         Arc::new(Clients::new(requests, settings))
     }
@@ -243,6 +253,9 @@ impl Store {
             remarks.crashes.extend(logged);
         }
         remarks.troubles = self.testbed.stop().await;
+        if let Some(Err(error)) = network.replace_journal(None).map(|journal| journal.write(&self.folder)) {
+            remarks.troubles.push(format!("the journal of messages is incomplete: {error}"));
+        }
         for id in &self.speakers.ids {
             let served = network.calls.served(id);
             if is_complete

@@ -4,9 +4,9 @@ use super::{
     engine::{Engine, Inspection},
     frames::Frames,
 };
-use crate::ClusterError;
+use crate::{ClusterError, process::TimedLog};
 use http_body_util::BodyExt;
-use std::{fs::OpenOptions, io::Write, path::Path, time::Duration};
+use std::{path::Path, time::Duration};
 use tokio::{task::JoinHandle, time::timeout};
 
 /// Time limit for copying the remaining output after the container has ended.
@@ -26,8 +26,8 @@ impl Follower {
         heading: &str,
     ) -> Result<Follower, ClusterError> {
         let opening = || ClusterError::io(format!("opening {}", path.display()));
-        let mut log = OpenOptions::new().create(true).append(true).open(path).map_err(opening())?;
-        writeln!(log, "{heading}").map_err(opening())?;
+        let mut log = TimedLog::open(path).map_err(opening())?;
+        log.append(format!("{heading}\n").as_bytes()).map_err(opening())?;
         // The output of a terminal has no frames.
         let mut frames = (!container.config.tty).then(Frames::default);
         let (engine, container) = (engine.clone(), container.id.clone());
@@ -43,7 +43,7 @@ impl Follower {
             while let Some(Ok(frame)) = body.frame().await {
                 let Some(bytes) = frame.data_ref() else { continue };
                 let text = frames.as_mut().map_or_else(|| bytes.to_vec(), |frames| frames.take(bytes));
-                if let Err(error) = log.write_all(&text) {
+                if let Err(error) = log.append(&text) {
                     tracing::warn!(container, %error, "a log could not be written");
                     return;
                 }

@@ -1,8 +1,9 @@
 //! The output of processes: copied to a file of bounded size, and quoted in errors.
 
+use super::arrivals::TimedLog;
 use std::{
     fs::File,
-    io::{self, PipeWriter, Read, Seek, SeekFrom, Write},
+    io::{self, PipeWriter, Read, Seek, SeekFrom},
     path::Path,
     thread,
     time::Duration,
@@ -23,9 +24,9 @@ pub(crate) struct Output(oneshot::Receiver<String>);
 
 impl Output {
     /// Returns the pipe for a process's output, which is appended to `log`.
-    pub(crate) fn begin(mut log: Option<File>) -> io::Result<(Output, PipeWriter)> {
+    pub(crate) fn begin(mut log: Option<TimedLog>) -> io::Result<(Output, PipeWriter)> {
         let ((mut reader, writer), (sender, receiver)) = (io::pipe()?, oneshot::channel());
-        let mut size = log.as_ref().map_or(Ok(0), |log| log.metadata().map(|metadata| metadata.len()))?;
+        let mut size = log.as_ref().map_or(Ok(0), TimedLog::size)?;
         let copy = move || {
             let (mut buffer, mut tail, mut dropped) = (vec![0; LOG_TAIL_BYTES], Vec::new(), 0);
             while let Ok(read @ 1..) = reader.read(&mut buffer) {
@@ -36,14 +37,14 @@ impl Output {
                 size += read as u64;
                 match &mut log {
                     // On a full disk the pipe must still be read, or the process would hang.
-                    Some(log) if size <= LOG_BYTES_MAX => drop(log.write_all(&buffer[..read])),
+                    Some(log) if size <= LOG_BYTES_MAX => drop(log.append(&buffer[..read])),
                     Some(_) | None => dropped += read,
                 }
             }
             if let Some(log) = log.as_mut().filter(|_| dropped > 0) {
                 let kept = &tail[tail.len().saturating_sub(dropped)..];
                 let note = format!("\n--- the log is full; {} bytes were dropped\n", dropped - kept.len());
-                drop(log.write_all(&[note.as_bytes(), kept].concat()));
+                drop(log.append(&[note.as_bytes(), kept].concat()));
             }
             drop(sender.send(String::from_utf8_lossy(&tail).into_owned()));
         };

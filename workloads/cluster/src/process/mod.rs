@@ -1,11 +1,14 @@
 //! Processes on this machine: trees of them, their output, and their states.
 
+mod arrivals;
 mod cleanup;
 mod log;
 mod state;
 mod tree;
 mod watchdog;
 
+pub(crate) use arrivals::TimedLog;
+pub use arrivals::log_arrivals;
 pub(crate) use cleanup::Cleanup;
 pub(crate) use log::{Output, log_tail};
 pub use log::{is_panic, last_lines};

@@ -3,14 +3,13 @@
 use super::{Hosts, Launch, Launcher, Server};
 use crate::{
     ClusterError, Crash, Ended, MemoryLimit, Node, ProcessState, memory,
-    process::{self, Output, SIGNAL_TIMEOUT, Tree, log_tail},
+    process::{self, Output, SIGNAL_TIMEOUT, TimedLog, Tree, log_tail},
 };
 use async_trait::async_trait;
 use nix::{sys::signal::Signal, unistd::Pid};
 use serde_json::{Value, json};
 use std::{
-    fs::File,
-    io::{self, Write},
+    io,
     process::{Command, Stdio},
     time::Duration,
 };
@@ -100,8 +99,10 @@ impl Server for Process {
         let Launch { mut command, talk } = launch()?;
         self.starts += 1;
         let open = |command: &mut Command| {
-            let mut log = File::options().create(true).append(true).open(&node.log)?;
-            writeln!(log, "--- start {} of {}: {}", self.starts, node.name, line(command))?;
+            let mut log = TimedLog::open(&node.log)?;
+            log.append(
+                format!("--- start {} of {}: {}\n", self.starts, node.name, line(command)).as_bytes(),
+            )?;
             let (output, pipe) = Output::begin(Some(log))?;
             match talk.is_some() {
                 true => command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(pipe),

@@ -14,7 +14,10 @@ mod need;
 mod resources;
 mod script;
 
-pub use crate::{disk::Disk, process::last_lines};
+pub use crate::{
+    disk::Disk,
+    process::{last_lines, log_arrivals},
+};
 pub use child::Process;
 pub use database::{Admin, Custom, Database, Limits, Members, SnapshotParts, View};
 pub use failpoint::{Armed, Failpoint, Tampering};

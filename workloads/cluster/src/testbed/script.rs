@@ -1,10 +1,9 @@
 //! Scripts of a store's description.
 
-use crate::process::{Output, SIGNAL_TIMEOUT, Tree, last_lines};
+use crate::process::{Output, SIGNAL_TIMEOUT, TimedLog, Tree, last_lines};
 use nix::{sys::signal::Signal, unistd::User};
 use std::{
     collections::BTreeMap,
-    fs::File,
     io,
     os::unix::process::CommandExt,
     path::PathBuf,
@@ -79,7 +78,7 @@ impl Script {
         spawn: impl FnOnce(Command) -> F,
     ) -> Result<String, String> {
         let start = async {
-            let log = self.log.as_ref().map(|log| File::options().create(true).append(true).open(log));
+            let log = self.log.as_deref().map(TimedLog::open);
             let (output, pipe) = Output::begin(log.transpose()?)?;
             command.stdin(Stdio::null()).stdout(pipe.try_clone()?).stderr(pipe);
             io::Result::Ok((Tree::spawn(command, spawn).await?, output))

@@ -16,6 +16,8 @@ pub(super) const LOG_TAIL_BYTES: usize = 8 * 1024;
 pub(super) const DRAWINGS_BYTES: usize = 1_000_000;
 /// Anomalies shown in full. Further ones are only listed.
 pub(super) const ANOMALIES_MAX: usize = 20;
+/// Anomalies that are shown with the events around them.
+pub(super) const CAUSES_MAX: usize = 6;
 /// Maximum length of a witness as text, in characters.
 pub(super) const WITNESS_CHARS: usize = 8_000;
 /// Faults in the table and in the timeline.

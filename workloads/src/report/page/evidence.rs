@@ -2,17 +2,27 @@
 
 use super::{
     super::results::{Anomaly, Check, Results},
-    budget::{ANOMALIES_MAX, DRAWINGS_BYTES, WITNESS_CHARS, cut},
+    budget::{ANOMALIES_MAX, CAUSES_MAX, DRAWINGS_BYTES, WITNESS_CHARS, cut},
+    cause::{Cause, causes},
+    data::Histories,
+    roles::Roles,
+    sequence::sequence,
 };
 use maud::{Markup, html};
 use std::{fs, path::Path};
 
-pub(super) fn anomalies(results: &Results, dir: &Path) -> Markup {
+pub(super) fn anomalies(results: &Results, histories: &Histories, roles: &Roles, dir: &Path) -> Markup {
     let mut bytes = DRAWINGS_BYTES;
     let all: Vec<_> = results.anomalies().collect();
+    let history = |name: &str| {
+        histories.iter().find(|(at, _)| results.workloads[*at].name == name).map(|(_, history)| history)
+    };
+    let first: Vec<_> =
+        all.iter().take(CAUSES_MAX).map(|(workload, _, anomaly)| (*anomaly, history(workload))).collect();
+    let causes = causes(&first, results, roles, dir);
     html! {
         @for (number, (workload, check, anomaly)) in all.iter().enumerate().take(ANOMALIES_MAX) {
-            (self::anomaly(number, workload, check, anomaly, dir, &mut bytes))
+            (self::anomaly(number, workload, check, anomaly, causes.get(number), dir, &mut bytes))
         }
         @if all.len() > ANOMALIES_MAX {
             details {
@@ -30,6 +40,7 @@ fn anomaly(
     workload: &str,
     check: &Check,
     anomaly: &Anomaly,
+    cause: Option<&Cause>,
     dir: &Path,
     bytes: &mut usize,
 ) -> Markup {
@@ -51,6 +62,7 @@ fn anomaly(
             }
             @if let Some(file) = &anomaly.drawing { (drawing(dir, file, bytes)) }
             @if !anomaly.text.is_empty() { pre { (cut(&anomaly.text, WITNESS_CHARS)) } }
+            @if let Some(cause) = cause { (sequence(cause)) }
         }
     }
 }

@@ -45,7 +45,7 @@ pub(in crate::report) fn page(
             }
             body {
                 (head(results))
-                (anomalies(results, dir))
+                (anomalies(results, histories, &roles, dir))
                 (stack(results, series, &roles, &data))
                 (faults(results))
                 (workloads(results))

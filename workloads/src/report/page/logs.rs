@@ -4,18 +4,22 @@ use super::{
     super::{progress::plain, results::Results, time},
     budget::{LOG_LINE_CHARS, LOG_TAIL_BYTES, LOGS_BYTES, cut, json_bytes},
 };
+use crate::cluster::testbed::log_arrivals;
 use serde::Serialize;
 use std::{
     collections::VecDeque,
     fs::{self, File},
     io::{self, BufRead, BufReader, Read, Seek, SeekFrom},
     path::Path,
+    time::Duration,
 };
 
 /// Distance, in s, within which a line belongs to an event.
 const NEAR_S: f64 = 1.0;
 /// Step of time zone offsets, in s. Times without a time zone are corrected by a multiple of it.
 const NAIVE_STEP_S: f64 = 900.0;
+/// Maximum number of lines that wait for the first one with a time.
+const UNTIMED_MAX: usize = 1000;
 
 /// Selected lines of a node's log.
 #[derive(Debug, Default, Serialize)]
@@ -34,18 +38,63 @@ pub(super) fn logs(results: &Results, dir: &Path, moments: &[f64]) -> Vec<Log> {
     let with_log: Vec<_> = with_log.collect();
     let share = LOGS_BYTES / with_log.len().max(1);
     let read = with_log.into_iter().map(|(node, log)| {
-        let lines =
-            File::open(dir.join(log)).and_then(|file| select(BufReader::new(file), start, moments, share));
+        let lines = Lines::open(&dir.join(log), start).and_then(|lines| select(lines, moments, share));
         let (lines, left_out) = lines.unwrap_or_default();
         Log { node: node.name.clone(), lines, left_out }
     });
     read.collect()
 }
 
-/// Reads the log line by line, and never holds more than twice `bytes`.
-fn select(
-    mut input: impl BufRead,
+/// The lines of a log with their times.
+pub(super) struct Lines<R> {
+    input: R,
+    /// When the bytes of the log arrived. Without that, only times in the lines count.
+    arrivals: Vec<(u64, Duration)>,
+    /// The start of the run, in s after 1970.
     start: f64,
+}
+
+impl Lines<BufReader<File>> {
+    pub(super) fn open(path: &Path, start: f64) -> io::Result<Self> {
+        Ok(Lines { input: BufReader::new(File::open(path)?), arrivals: log_arrivals(path), start })
+    }
+}
+
+impl<R: BufRead> Lines<R> {
+    /// Gives each line to `take`, with its time in s from the start of the run.
+    pub(super) fn for_each(mut self, mut take: impl FnMut(f64, &str)) -> io::Result<()> {
+        let (mut buffer, mut offset, mut at) = (Vec::new(), 0, None);
+        let mut untimed: VecDeque<String> = VecDeque::new();
+        while self.input.by_ref().take(1 << 20).read_until(b'\n', &mut buffer)? > 0 {
+            let line = String::from_utf8_lossy(&buffer);
+            let arrived = self.arrivals[..self.arrivals.partition_point(|(from, _)| *from <= offset)].last();
+            let arrived = arrived.map(|(_, time)| time.as_secs_f64() - self.start);
+            let own = arrived.or_else(|| stamp(&line).map(|stamp| stamp.after(self.start)));
+            at = own.or(at);
+            // The harness writes this line before a start, so it belongs to the lines that follow.
+            match at.filter(|_| own.is_some() || !line.starts_with("--- ")) {
+                Some(at) => {
+                    untimed.drain(..).for_each(|line| take(at, &line));
+                    take(at, &line);
+                }
+                None if untimed.len() < UNTIMED_MAX => untimed.push_back(cut(&line, LOG_LINE_CHARS)),
+                None => {}
+            }
+            offset += buffer.len() as u64;
+            buffer.clear();
+        }
+        Ok(())
+    }
+}
+
+/// A line as the page shows it.
+pub(super) fn shown(line: &str) -> String {
+    cut(&short(line.trim_end()), LOG_LINE_CHARS)
+}
+
+/// Never holds more than twice `bytes`.
+fn select(
+    lines: Lines<impl BufRead>,
     moments: &[f64],
     bytes: usize,
 ) -> io::Result<(Vec<(f64, String)>, usize)> {
@@ -58,43 +107,22 @@ fn select(
     // Of the lines far from any event, the last ones are kept.
     let (mut close, mut far) = (Vec::new(), VecDeque::new());
     let (mut close_bytes, mut far_bytes, mut left_out) = (0, 0, 0);
-    let mut untimed: Vec<String> = Vec::new();
-    let mut at = None;
-    let mut buffer = Vec::new();
     let mut number = 0;
-    loop {
-        buffer.clear();
-        if input.by_ref().take(1 << 20).read_until(b'\n', &mut buffer)? == 0 {
-            break;
+    lines.for_each(|at, line| {
+        let text = shown(line);
+        number += 1;
+        if near(at) && close_bytes + json_bytes(&text) <= bytes {
+            close_bytes += json_bytes(&text);
+            return close.push((number, at, text));
         }
-        let whole = String::from_utf8_lossy(&buffer);
-        let text = cut(&short(whole.trim_end()), LOG_LINE_CHARS);
-        match stamp(&whole).map(|stamp| stamp.after(start)) {
-            Some(own) => at = Some(own),
-            // The harness writes this line before a start, so it belongs to the lines that follow.
-            None if text.starts_with("--- ") || at.is_none() => {
-                untimed.push(text);
-                continue;
-            }
-            None => {}
+        far_bytes += json_bytes(&text);
+        far.push_back((number, at, text));
+        while far_bytes > bytes {
+            far_bytes -=
+                far.pop_front().map_or(far_bytes, |(_, _, text): (usize, f64, String)| json_bytes(&text));
+            left_out += 1;
         }
-        let Some(at) = at else { continue };
-        for text in untimed.drain(..).chain([text]) {
-            number += 1;
-            if near(at) && close_bytes + json_bytes(&text) <= bytes {
-                close_bytes += json_bytes(&text);
-                close.push((number, at, text));
-                continue;
-            }
-            far_bytes += json_bytes(&text);
-            far.push_back((number, at, text));
-            while far_bytes > bytes {
-                far_bytes -=
-                    far.pop_front().map_or(far_bytes, |(_, _, text): (usize, f64, String)| json_bytes(&text));
-                left_out += 1;
-            }
-        }
-    }
+    })?;
     while close_bytes + far_bytes > bytes {
         let Some((_, _, text)) = far.pop_front() else { break };
         far_bytes -= json_bytes(&text);
@@ -183,6 +211,17 @@ mod tests {
     /// 2023-11-14T22:13:20Z.
     const START: f64 = 1_700_000_000.0;
 
+    fn lines(text: &str, arrivals: Vec<(u64, Duration)>) -> Lines<&[u8]> {
+        Lines { input: text.as_bytes(), arrivals, start: START }
+    }
+
+    #[test]
+    fn time_of_arrival_counts_whatever_the_line_says() {
+        let arrivals = [(0, 1), (4, 5)].map(|(offset, s)| (offset, Duration::from_secs(START as u64 + s)));
+        let (found, _) = select(lines("a\nb\n1999-01-01T00:00:00Z c\n", arrivals.into()), &[], 100).unwrap();
+        assert_eq!(found, [(1.0, "a".into()), (1.0, "b".into()), (5.0, "c".into())]);
+    }
+
     #[test]
     fn every_log_that_there_is_has_its_times_read() {
         for (line, want) in [
@@ -220,11 +259,11 @@ mod tests {
         for n in 0..40 {
             text.push_str(&format!("2023-11-14T22:13:{:02}Z  line {n}\n  and more\n", 20 + n));
         }
-        let all = select(text.as_bytes(), START, &[], 1 << 20).unwrap();
+        let all = select(lines(&text, Vec::new()), &[], 1 << 20).unwrap();
         assert_eq!((all.0.len(), all.1), (81, 0));
         assert_eq!(all.0[0], (0.0, "--- start 1 of n1".to_string()), "it belongs to what follows");
         assert_eq!(all.0[2], (0.0, "  and more".to_string()), "it belongs to what came before");
-        let (lines, left_out) = select(text.as_bytes(), START, &[10.0], 200).unwrap();
+        let (lines, left_out) = select(lines(&text, Vec::new()), &[10.0], 200).unwrap();
         assert!(left_out > 50 && lines.iter().map(|(_, text)| text.len()).sum::<usize>() <= 200);
         for n in [9, 10, 11] {
             assert!(lines.iter().any(|(_, text)| text.ends_with(&format!("line {n}"))), "{lines:?}");

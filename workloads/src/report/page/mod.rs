@@ -6,6 +6,7 @@
 //! left out.
 
 mod budget;
+mod cause;
 mod chart;
 mod data;
 mod evidence;
@@ -13,6 +14,7 @@ mod layout;
 mod logs;
 mod operations;
 mod roles;
+mod sequence;
 mod stack;
 mod tables;
 

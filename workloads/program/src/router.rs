@@ -1,0 +1,272 @@
+//! Takes each message to its receiver, with the latency, loss and partitions of the run.
+
+use crate::{
+    Program,
+    complaint::ComplaintKind,
+    conditions::Conditions,
+    console,
+    input::{Delivery, Input, WAITING_BYTES_MAX, WAITING_MAX},
+    journal::{Fate, Journal},
+    links::Links,
+    message::{Message, line, parse},
+    services::{Services, is_service},
+};
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BinaryHeap},
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+/// Random stream of the network, so that it does not disturb the operations of the same seed.
+const STREAM: u64 = 100;
+
+#[derive(Debug)]
+pub(crate) struct Router {
+    program: Program,
+    rng: ChaCha8Rng,
+    pub(crate) links: Links,
+    services: Services,
+    /// Standard input of each node; `None` while its process does not run.
+    pub(crate) inputs: BTreeMap<String, Option<Arc<Input>>>,
+    /// Messages of other nodes, and their size in bytes, for each node that has yet to answer `init`.
+    held: BTreeMap<String, (Vec<Vec<u8>>, usize)>,
+    delayed: BinaryHeap<Reverse<Delayed>>,
+    delayed_bytes: usize,
+    /// Number of messages between nodes.
+    pub(crate) sent: u64,
+    /// Number of messages that were delayed, and that were delivered.
+    delays: u64,
+    deliveries: u64,
+    pub(crate) cost: Cost,
+    pub(crate) journal: Option<Journal>,
+}
+
+/// The messages between servers, which are nodes and services, and the operations that caused them.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Cost {
+    pub(crate) messages: u64,
+    pub(crate) operations: u64,
+    /// Whether the last recorded operation has ended.
+    pub(crate) is_final: bool,
+}
+
+/// A message between servers that is on its way. The order is that of arrival.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Delayed {
+    due: Instant,
+    number: u64,
+    sent: Instant,
+    ends: [String; 2],
+    line: Vec<u8>,
+}
+
+impl Router {
+    pub(crate) fn new(nodes: &[String], program: &Program, seed: u64) -> Router {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        rng.set_stream(STREAM);
+        Router {
+            program: program.clone(),
+            rng,
+            links: Links::default(),
+            services: Services::new(program.is_maelstrom),
+            inputs: nodes.iter().map(|node| (node.clone(), None)).collect(),
+            held: nodes.iter().map(|node| (node.clone(), Default::default())).collect(),
+            delayed: BinaryHeap::new(),
+            delayed_bytes: 0,
+            sent: 0,
+            delays: 0,
+            deliveries: 0,
+            cost: Cost::default(),
+            journal: None,
+        }
+    }
+
+    /// Connects the standard input of a node's new process.
+    pub(crate) fn connect(&mut self, node: &str, input: Arc<Input>) {
+        self.held.entry(node.to_owned()).or_default();
+        self.inputs.insert(node.to_owned(), Some(input));
+    }
+
+    /// From now on, other nodes reach this node. It also gets what they sent while it started.
+    pub(crate) fn release(&mut self, node: &str) {
+        for line in self.held.remove(node).unwrap_or_default().0 {
+            self.deliver(node, &line, true);
+        }
+    }
+
+    /// Delivers a client's request at once. Returns false if the node's process does not run. The harness's own requests are
+    /// `early`: they reach every node, also one that still starts.
+    pub(crate) fn request(&mut self, ends @ [_, node]: [&str; 2], line: &[u8], early: bool) -> bool {
+        self.log_sent(line);
+        let is_cut = !early && self.links.unreachable.contains(node);
+        let delivery = (!is_cut).then(|| self.deliver(node, line, early));
+        self.note(ends, line, None, delivery.map_or(Fate::Cut, fate));
+        delivery != Some(Delivery::Down)
+    }
+
+    /// Notes a node's message to a client.
+    pub(crate) fn answer(&mut self, ends: [&str; 2], line: &[u8]) {
+        self.log_sent(line);
+        self.log_received(line);
+        self.note(ends, line, None, Fate::Delivered);
+    }
+
+    /// Sends a node's message to a node or a service. `text` is the line that the node printed.
+    pub(crate) fn send(
+        &mut self,
+        node: &str,
+        message: &Message<'_>,
+        text: &[u8],
+    ) -> Result<(), ComplaintKind> {
+        let ends = [node, &message.dest];
+        let line = match self.program.is_maelstrom {
+            // A message that a node passes on gets a new `id`.
+            true => line(&message.src, &message.dest, message.body),
+            false => [text, b"\n"].concat(),
+        };
+        if is_service(&message.dest) {
+            return self.send_with_service(ends, line);
+        }
+        if !self.inputs.contains_key(&*message.dest) {
+            return Err(ComplaintKind::UnknownDestination);
+        }
+        self.sent += 1;
+        self.count(&line);
+        let Conditions { latency, loss, duplication } = self.program.conditions;
+        if loss > 0.0 && self.rng.random_bool(loss) {
+            self.note(ends, &line, None, Fate::Lost);
+            return Ok(());
+        }
+        let copy = (duplication > 0.0 && self.rng.random_bool(duplication)).then(|| line.clone());
+        copy.into_iter().chain([line]).try_for_each(|line| {
+            let latency = latency.draw(&mut self.rng);
+            self.carry(ends, line, latency)
+        })
+    }
+
+    /// Sends a request to a service, or its answer.
+    fn send_with_service(&mut self, ends: [&str; 2], line: Vec<u8>) -> Result<(), ComplaintKind> {
+        self.count(&line);
+        let latency = self.program.is_maelstrom.then(|| self.program.conditions.latency.draw(&mut self.rng));
+        self.carry(ends, line, latency.unwrap_or_default())
+    }
+
+    fn carry(&mut self, ends: [&str; 2], line: Vec<u8>, latency: Duration) -> Result<(), ComplaintKind> {
+        if latency.is_zero() {
+            return self.arrive(ends, line, None);
+        }
+        if self.delayed.len() >= WAITING_MAX || self.delayed_bytes > WAITING_BYTES_MAX {
+            return Err(ComplaintKind::Flood);
+        }
+        self.delays += 1;
+        self.delayed_bytes += line.len();
+        let (sent, ends) = (Instant::now(), ends.map(str::to_owned));
+        self.delayed.push(Reverse(Delayed { due: sent + latency, number: self.delays, sent, ends, line }));
+        Ok(())
+    }
+
+    pub(crate) fn first_due(&self) -> Option<Instant> {
+        self.delayed.peek().map(|Reverse(message)| message.due)
+    }
+
+    /// Delivers all messages that are due, and returns when the next one is.
+    pub(crate) fn deliver_due(&mut self, now: Instant) -> Option<Instant> {
+        while self.first_due()? <= now {
+            let Reverse(Delayed { sent, ends: [from, to], line, .. }) = self.delayed.pop()?;
+            self.delayed_bytes -= line.len();
+            // A message that its receiver cannot take is lost.
+            let _ = self.arrive([&from, &to], line, Some(sent));
+        }
+        self.first_due()
+    }
+
+    fn arrive(
+        &mut self,
+        ends @ [from, to]: [&str; 2],
+        text: Vec<u8>,
+        sent: Option<Instant>,
+    ) -> Result<(), ComplaintKind> {
+        if is_service(to) {
+            self.log_received(&text);
+            self.note(ends, &text, sent, Fate::Delivered);
+            let request = serde_json::from_slice::<Message<'_>>(&text)
+                .ok()
+                .and_then(|message| parse(message.body.get()));
+            let answer =
+                self.services.answer(to, from, &request.ok_or(ComplaintKind::NoMessage)?, &mut self.rng);
+            return self.send_with_service([to, from], line(to, from, answer));
+        }
+        if !self.links.passes(from, to) {
+            self.note(ends, &text, sent, Fate::Cut);
+        } else if self.held.contains_key(to) && !is_service(from) {
+            self.note(ends, &text, sent, Fate::Held);
+            self.hold(to, text);
+        } else {
+            let delivery = self.deliver(to, &text, true);
+            self.note(ends, &text, sent, fate(delivery));
+            if delivery == Delivery::Full {
+                return Err(ComplaintKind::Flood);
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps a message until its receiver knows its name.
+    fn hold(&mut self, node: &str, line: Vec<u8>) {
+        // A node that stays down makes no other node a flooder.
+        if let Some((lines, bytes)) = self.held.get_mut(node)
+            && lines.len() < WAITING_MAX / 2
+            && *bytes < WAITING_BYTES_MAX / 2
+        {
+            *bytes += line.len();
+            lines.push(line);
+        }
+    }
+
+    /// See [`Input::deliver`].
+    fn deliver(&mut self, node: &str, line: &[u8], early: bool) -> Delivery {
+        let Some(Some(input)) = self.inputs.get(node) else { return Delivery::Down };
+        let with_id = || [format!("{{\"id\":{},", self.deliveries).as_bytes(), &line[1..]].concat();
+        let delivery =
+            input.deliver(self.program.is_maelstrom.then(with_id).as_deref().unwrap_or(line), early);
+        if delivery == Delivery::Done {
+            self.deliveries += 1;
+            self.log_received(line);
+        }
+        delivery
+    }
+
+    /// Counts a message between servers as sent.
+    fn count(&mut self, line: &[u8]) {
+        self.log_sent(line);
+        self.cost.messages += u64::from(!self.cost.is_final);
+    }
+
+    fn note(&mut self, ends: [&str; 2], line: &[u8], sent: Option<Instant>, fate: Fate) {
+        if let Some(journal) = &mut self.journal {
+            journal.add(ends, line, sent, fate);
+        }
+    }
+
+    fn log_sent(&self, line: &[u8]) {
+        if self.program.logs_sent {
+            console::print("send", line);
+        }
+    }
+
+    fn log_received(&self, line: &[u8]) {
+        if self.program.logs_received {
+            console::print("recv", line);
+        }
+    }
+}
+
+fn fate(delivery: Delivery) -> Fate {
+    match delivery {
+        Delivery::Done => Fate::Delivered,
+        Delivery::Down | Delivery::Full => Fate::Down,
+    }
+}
