@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use super::describe::{answer, invocation};
+use super::visible;
 use crate::history::clients::client;
 use crate::history::event::ProcessId;
 use crate::history::{Operation, Outcome};
@@ -143,14 +144,12 @@ fn bar(out: &mut String, witness: &Witness, operation: &Operation, scale: &Scale
 
 fn escape(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
-    for letter in text.chars() {
+    for letter in visible(text).chars() {
         match letter {
             '&' => out.push_str("&amp;"),
             '<' => out.push_str("&lt;"),
             '>' => out.push_str("&gt;"),
             '"' => out.push_str("&quot;"),
-            // XML does not allow control characters, not even escaped.
-            letter if letter.is_control() => out.push('\u{fffd}'),
             letter => out.push(letter),
         }
     }

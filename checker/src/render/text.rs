@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use super::describe::{line, moment};
+use super::visible;
 use crate::history::Fault;
 use crate::isolation::levels::Levels;
 use crate::verdict::CheckReport;
@@ -15,7 +16,7 @@ const LINES_MAX: usize = 24;
 pub fn report(report: &CheckReport) -> String {
     let mut text = String::new();
     for problem in &report.problems {
-        let _ = writeln!(text, "problem: {problem}");
+        let _ = writeln!(text, "problem: {}", visible(&problem.to_string()));
     }
     for result in &report.results {
         let counts: Vec<String> =
@@ -37,7 +38,7 @@ pub fn report(report: &CheckReport) -> String {
             Verdict::Valid => {}
             Verdict::Unknown(reasons) => {
                 for why in reasons {
-                    let _ = writeln!(text, "  unknown: {why}");
+                    let _ = writeln!(text, "  unknown: {}", visible(&why.to_string()));
                 }
             }
             Verdict::Anomaly(anomalies) => {
@@ -69,26 +70,26 @@ pub fn describe_levels(levels: &Levels) -> String {
 /// Formats an anomaly: its sentence, the operations and the argument.
 pub fn anomaly(anomaly: &Anomaly) -> String {
     let Anomaly { kind, sentence, witness } = anomaly;
-    let mut text = format!("  {kind}: {sentence}\n");
+    let mut text = format!("  {kind}: {}\n", visible(sentence));
     for operation in witness.operations.iter().take(LINES_MAX) {
         let mark = if witness.culprits.contains(&operation.id) { '>' } else { ' ' };
-        let _ = writeln!(text, "  {mark} {}", line(operation));
+        let _ = writeln!(text, "  {mark} {}", visible(&line(operation)));
     }
     if witness.operations.len() > LINES_MAX {
         let _ = writeln!(text, "    and {} more", witness.operations.len() - LINES_MAX);
     }
     for step in &witness.because {
-        let _ = writeln!(text, "    {step}");
+        let _ = writeln!(text, "    {}", visible(step));
     }
     if !witness.legal_prefix.is_empty() {
         let order: Vec<String> = witness.legal_prefix.iter().map(ToString::to_string).collect();
         let _ = writeln!(text, "    a longest legal order: {}", order.join(", "));
     }
     for state in &witness.states {
-        let _ = writeln!(text, "    possible then: {state}");
+        let _ = writeln!(text, "    possible then: {}", visible(state));
     }
     for fault in &witness.faults {
-        let _ = writeln!(text, "    under {}", fault_line(fault));
+        let _ = writeln!(text, "    under {}", visible(&fault_line(fault)));
     }
     text
 }

@@ -38,9 +38,7 @@ impl Ability {
             (Ability::Packets, Kind::Netns) => netns::packets_available().err().and_then(|error| {
                 not_here(format!("the kernel hands out no packets ({error}); it needs NFQUEUE"))
             }),
-            (Ability::Packets, Kind::Local | Kind::Compose) => {
-                never("packets are got hold of in a netns cluster only; use --cluster netns")
-            }
+            (Ability::Packets, Kind::Local | Kind::Compose) => never("packet faults need --cluster netns"),
             (Ability::Syscalls, Kind::Netns | Kind::Local) => no_strace().and_then(not_here),
             (Ability::Syscalls, Kind::Compose) => {
                 never("strace does not reach into containers; use --cluster netns or local")
@@ -107,7 +105,7 @@ pub(crate) fn no_loop_devices() -> Option<String> {
     let map = fs::read_to_string("/proc/self/uid_map").unwrap_or_default();
     let own: Vec<&str> = map.split_whitespace().collect();
     if !nix::unistd::geteuid().is_root() || own != ["0", "0", "4294967295"] {
-        return Some("disks of one's own need root".into());
+        return Some("disk faults need root".into());
     }
     if !Path::new("/dev/loop-control").exists() {
         return Some("the kernel has no loop devices (modprobe loop)".into());

@@ -108,7 +108,13 @@ pub(super) fn gallery(args: &GalleryArgs) -> Result<u8, Failure> {
         .clone()
         .unwrap_or_else(|| Path::new(super::out::STORE).join("gallery").join(file_stamp(SystemTime::now())));
     let mut rows = Vec::new();
-    for bug in chosen {
+    super::interrupt::tell_how_far()?;
+    for (done, &bug) in chosen.iter().enumerate() {
+        super::interrupt::reached(format!(
+            "{done} of {} bugs are done; their runs are in {}",
+            chosen.len(),
+            out.display()
+        ));
         for release in releases(args, bug) {
             rows.push(search(args, bug, release, &out));
             tell(&rows)?;

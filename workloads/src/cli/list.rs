@@ -117,9 +117,20 @@ fn of_store(path: &Path, args: &ListArgs) -> Result<Vec<(&'static str, Vec<Item>
 
 fn section(title: &str, items: &[Item]) -> String {
     let width = items.iter().map(|item| item.name.len()).max().unwrap_or(0);
+    // In a pipe, each item has one line.
+    let columns =
+        terminal_size::terminal_size_of(std::io::stdout()).map_or(usize::MAX, |(width, _)| width.0.into());
     let mut text = format!("{title}\n");
     for item in items {
-        text.push_str(&format!("  {:<width$}  {}\n", item.name, item.about));
+        let mut line = format!("  {:<width$} ", item.name);
+        for word in item.about.split(' ') {
+            if line.len() + 1 + word.len() > columns && line.len() > width + 3 {
+                text.push_str(&format!("{line}\n"));
+                line = " ".repeat(width + 3);
+            }
+            line.push_str(&format!(" {word}"));
+        }
+        text.push_str(&format!("{line}\n"));
     }
     text
 }
@@ -180,7 +191,7 @@ fn clusters() -> Vec<Item> {
                     Ok(()) => {
                         "a network namespace for every node, and iptables between them; works here".into()
                     }
-                    Err(why) => format!("a network namespace for every node; not to be had here: {why}"),
+                    Err(why) => format!("a network namespace for every node; unavailable here: {why}"),
                 },
                 Kind::Local => {
                     "processes on 127.0.0.1, and a proxy in front of every node; works anywhere".into()

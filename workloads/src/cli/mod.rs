@@ -9,7 +9,9 @@ mod compare;
 mod containers;
 mod failure;
 mod gallery;
+mod help;
 mod init;
+mod interrupt;
 mod levels;
 mod list;
 mod merge;
@@ -29,7 +31,8 @@ mod trial;
 mod validate;
 
 use crate::cluster::compose;
-use clap::{Parser, Subcommand, error::ErrorKind};
+use checker::render::visible;
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
 use failure::{Failure, UNKNOWN, USAGE};
 use levels::level;
 use output::{Format, colour, log, print};
@@ -39,7 +42,7 @@ use std::{
     process::ExitCode,
 };
 
-/// Verifies replicated stores, through etcd's API or an adapter: load, faults, and a verdict.
+/// Tests replicated stores as Jepsen does: sends requests, injects faults, and checks the answers.
 #[derive(Debug, Parser)]
 #[command(name = "assay", version, max_term_width = 100, args_conflicts_with_subcommands = true)]
 struct Cli {
@@ -52,7 +55,7 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Start a cluster, run workloads under faults, heal, check, report.
+    /// Start a store, run workloads under faults, and check its answers.
     Run {
         #[command(flatten)]
         args: Box<run::RunArgs>,
@@ -73,7 +76,7 @@ enum Command {
     Check(check::CheckArgs),
     /// Find the known bugs of real etcd releases again.
     Gallery(gallery::GalleryArgs),
-    /// Repeat a failing run with fewer and fewer faults and operations, until none can be removed.
+    /// Reduce a failing run to the fewest faults and operations that still fail.
     Shrink(shrink::ShrinkArgs),
     /// Rebuild the report of a stored run.
     Report(report::ReportArgs),
@@ -83,13 +86,17 @@ enum Command {
     List(list::ListArgs),
     /// Model-check the Raft core, exhaustively within bounds or by random walks.
     Model(Box<model::ModelArgs>),
-    /// Simulate clusters of the production replica deterministically, one per seed.
+    /// Simulate clusters of Assay's server deterministically, one per seed.
     Sim(Box<sim::SimArgs>),
     /// Combine the results of a simulation's shards.
     Merge(merge::MergeArgs),
-    /// Verify that deliberately planted bugs are found by the model, by random walks, or by simulation.
+    /// Verify that the model and the simulation find the planted bugs.
     #[cfg(feature = "plant")]
     Mutants(mutants::MutantsArgs),
+    /// Print a script with completions for a shell.
+    Completions { shell: clap_complete::Shell },
+    /// Print the manual page; read it with `assay manual | man -l -`.
+    Manual,
     /// Run as a machine of a compose cluster.
     #[command(hide = true)]
     Machine,
@@ -129,6 +136,8 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Merge(args)) => merge::merge(&args),
         #[cfg(feature = "plant")]
         Some(Command::Mutants(args)) => mutants::mutants(&args),
+        Some(Command::Completions { shell }) => help::completions(definition(), shell),
+        Some(Command::Manual) => help::manual(definition()),
         Some(Command::Machine) => containers::machine(),
         Some(Command::Watchdog { compose, project }) => containers::watch(&compose, &project),
     };
@@ -152,7 +161,9 @@ pub fn parse_arguments<T: Into<OsString> + Clone>(args: &[T]) -> Result<(), Stri
 }
 
 fn parse(args: Vec<OsString>) -> Result<Cli, clap::Error> {
-    Cli::try_parse_from(args)
+    let mut command = definition();
+    let matches = command.try_get_matches_from_mut(args)?;
+    Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
 }
 
 /// Why a run cannot be repeated.
@@ -189,15 +200,12 @@ fn refuse(error: &clap::Error) -> ExitCode {
 }
 
 fn fail(text: &str, code: u8) -> ExitCode {
-    let _ = writeln!(io::stderr(), "assay: {text}");
+    let _ = writeln!(io::stderr(), "assay: {}", text.lines().map(visible).collect::<Vec<_>>().join("\n"));
     ExitCode::from(code)
 }
 
-/// The definition of the command line, for tests.
-#[cfg(test)]
 fn definition() -> clap::Command {
-    use clap::CommandFactory;
-    Cli::command()
+    help::laid_out(Cli::command())
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! `assay model`: model-checks the Raft core.
 
-use super::{Failure, UNKNOWN, print, validate::validate};
+use super::{Failure, UNKNOWN, interrupt, print, validate::validate};
 use harness::duration;
 use model::raft::{
     Bounds, Counterexample, End, Named, Progress, RaftModel, Replayed, Report, Script, Search, Walks, shrink,
@@ -211,11 +211,20 @@ pub(super) fn model(args: &ModelArgs) -> Result<u8, Failure> {
         return Ok(0);
     }
     print(&format!("bounds: {}\n", bounds.flags()))?;
+    interrupt::tell_how_far()?;
+    interrupt::reached("no counter-example was found until then");
     match (args.search, args.engine) {
         (Order::Walk, _) => walk(args, bounds),
         (_, Engine::Stateright) => with_stateright(args, bounds),
         (Order::Bfs | Order::Dfs, Engine::Assay) => search(args, bounds),
     }
+}
+
+/// Shows the elapsed time during work that has no figures until its end.
+fn ticking<T>(doing: &str, work: impl FnOnce() -> T) -> T {
+    let progress = crate::report::Progress::new(std::time::Instant::now(), false);
+    progress.update(doing.to_owned());
+    work()
 }
 
 fn jobs(args: &ModelArgs) -> usize {
@@ -249,6 +258,10 @@ fn search(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
     let mut ticks = 0_u32;
     let report = search.run(|progress| {
         ticks += 1;
+        interrupt::reached(format!(
+            "no counter-example in {} states, to depth {}",
+            progress.distinct, progress.depth
+        ));
         // Every second at first, and then every ten seconds.
         if ticks <= 5 || ticks.is_multiple_of(10) {
             let _ = print(&progress_line(progress));
@@ -328,7 +341,7 @@ fn walk(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
         time_max: args.time_limit,
         threads: jobs(args),
     };
-    let report = walks.run();
+    let report = ticking("walking", || walks.run());
     let cpu = cpu_s();
     print(&format!(
         "{} walks, {} steps in {:.1} s and {cpu:.1} CPU-seconds: {:.0} steps per CPU-second\n{}",
@@ -420,10 +433,10 @@ fn with_stateright(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
     if let Some(limit) = args.time_limit {
         builder = builder.timeout(limit);
     }
-    let (distinct, generated, depth, found) = match args.search {
+    let (distinct, generated, depth, found) = ticking("searching", || match args.search {
         Order::Dfs => finish(builder.spawn_dfs().join()),
         Order::Bfs | Order::Walk => finish(builder.spawn_bfs().join()),
-    };
+    });
     let cpu = cpu_s();
     print(&format!(
         "stateright: {distinct} distinct states, {generated} generated, depth {depth}, {cpu:.1} CPU-seconds, \

@@ -105,7 +105,7 @@ fn once(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, Failure> {
             run.spec.out.clone_from(&dir);
             let results = carry_out(run, stop.clone()).await?;
             tell_ci(&report::summary(&results));
-            print_results(args.format, &results, &dir)?;
+            print_results(args, &results, &dir)?;
             verdicts.push((name, results.verdict));
             if let Some(top) = top {
                 add(&mut all, results);
@@ -147,8 +147,9 @@ fn folder_name(args: &RunArgs, tested: &Tested) -> Result<String, Failure> {
 }
 
 /// Prints the results of the run in the folder `dir`.
-fn print_results(format: Format, results: &report::Results, dir: &Path) -> Result<(), Failure> {
-    match format {
+fn print_results(args: &RunArgs, results: &report::Results, dir: &Path) -> Result<(), Failure> {
+    match args.format {
+        Format::Text if args.is_terse() => print(&report::screen(results, dir, colour())),
         Format::Text => print(&report::text(results, dir, colour())),
         Format::Json => {
             let json = serde_json::to_string_pretty(results).map_err(std::io::Error::from)?;
@@ -164,9 +165,9 @@ pub(super) fn with_runtime<T>(work: impl AsyncFnOnce(Stop) -> Result<T, Failure>
         let stop = Stop::default();
         stop.on_signals(|times| {
             let text = if times == 1 {
-                "told to stop: undoing everything first"
+                "interrupted; healing the faults and ending the nodes first"
             } else {
-                "still undoing; it will not take long"
+                "still cleaning up; this takes a few seconds"
             };
             let _ = writeln!(std::io::stderr(), "\nassay: {text}");
         })?;

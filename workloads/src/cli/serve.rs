@@ -28,7 +28,11 @@ pub(super) fn serve(args: &ServeArgs) -> Result<u8, Failure> {
         stop.on_signals(|_| {})?;
         super::print(&format!("runs in {}: http://{}/\n", args.store.display(), served.address))?;
         if !served.address.ip().is_loopback() {
-            let _ = writeln!(io::stderr(), "assay: whoever reaches {} can read this store", served.address);
+            let _ = writeln!(
+                io::stderr(),
+                "assay: every client that can connect to {} can read these runs",
+                served.address
+            );
         }
         served.run(async move { stop.stopped().await }).await?;
         Ok(0)

@@ -69,6 +69,8 @@ pub(super) fn shrink(args: &ShrinkArgs) -> Result<u8, Failure> {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
         Ok(()) | Err(_) => {}
     }
+    super::interrupt::tell_how_far()?;
+    super::interrupt::reached("no smaller run has failed yet");
     let mut file = replay::plan_file(&args.dir).map_err(Failure::Usage)?;
     if file.lines.is_empty() && !results.faults.is_empty() {
         // An earlier version wrote no plan, so the run is repeated to get one.
@@ -261,6 +263,8 @@ impl Shrinker<'_> {
             let failed = !kinds(&outcome).is_disjoint(&self.kinds);
             self.tell(candidate, &outcome, failed)?;
             if failed {
+                let run = folder.join("run");
+                super::interrupt::reached(format!("the smallest failing run so far is {}", run.display()));
                 if let Some((previous, _)) = self.best.replace((folder, outcome)) {
                     // Only the smallest failing run is kept.
                     fs::remove_dir_all(previous)?;

@@ -2,8 +2,9 @@
 
 mod less;
 
-use super::{Failure, UNKNOWN, merge, model::cpu_s, print};
+use super::{Failure, UNKNOWN, interrupt, merge, model::cpu_s, print};
 use crate::{
+    report::Progress,
     scenario::WorkloadName,
     sim::{EVENTS_SHOWN, Outcome, Plan, WORKLOADS, run, run_showing},
 };
@@ -210,12 +211,20 @@ fn many(args: &SimArgs) -> Result<u8, Failure> {
     let over = AtomicBool::new(false);
     let total = Mutex::new(Total::default());
     let begun = Instant::now();
+    // A seed takes a fraction of a second, so only a second Ctrl-C ends the process at once.
+    let stop = interrupt::catch(|times| {
+        if times > 1 {
+            std::process::exit(UNKNOWN.into());
+        }
+    })?;
+    let progress = Progress::new(begun, false);
+    let count = (args.seeds + args.shard.of - args.shard.this) / args.shard.of;
     thread::scope(|scope| {
         for _ in 0..jobs {
             scope.spawn(|| {
                 loop {
                     let seed = next.fetch_add(args.shard.of, Relaxed);
-                    if seed >= seeds.end || over.load(Relaxed) {
+                    if seed >= seeds.end || over.load(Relaxed) || stop.is_stopped() {
                         return;
                     }
                     let found = simulate(args, seed);
@@ -223,10 +232,16 @@ fn many(args: &SimArgs) -> Result<u8, Failure> {
                     if total.add(seed, found) {
                         over.store(true, Relaxed);
                     }
+                    progress.update(format!(
+                        "{} of {count} seeds, {} failed",
+                        total.seeds,
+                        total.failed.len()
+                    ));
                 }
             });
         }
     });
+    drop(progress);
     let total = total.into_inner().unwrap_or_else(PoisonError::into_inner);
     let (wall, cpu) = (begun.elapsed().as_secs_f64(), cpu_s());
     let hours = total.virtual_us as f64 / 3.6e9;
@@ -237,6 +252,9 @@ fn many(args: &SimArgs) -> Result<u8, Failure> {
     }
     if total.failed.len() >= FAILURES_MAX {
         let _ = writeln!(text, "ended early, after {FAILURES_MAX} failures");
+    }
+    if stop.is_stopped() {
+        let _ = writeln!(text, "interrupted after {} of {count} seeds", total.seeds);
     }
     let _ = writeln!(
         text,
@@ -268,7 +286,7 @@ fn many(args: &SimArgs) -> Result<u8, Failure> {
     }
     match (total.failed.is_empty(), total.seeds) {
         (false, _) => Ok(ANOMALY),
-        (true, 0) => Ok(UNKNOWN),
+        (true, seeds) if seeds == 0 || stop.is_stopped() => Ok(UNKNOWN),
         (true, _) => Ok(0),
     }
 }

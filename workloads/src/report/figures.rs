@@ -1,6 +1,6 @@
 //! The figures by which Maelstrom's challenges are graded. They are counts of checks, so `results.json` has them too.
 
-use super::results::Check;
+use super::results::{Check, Results};
 
 const MESSAGES: &str = "server_messages";
 const OPERATIONS: &str = "operations";
@@ -11,6 +11,11 @@ const STABLE: [&str; 4] = ["stable_median_ms", "stable_p95_ms", "stable_p99_ms",
 pub(crate) fn of_messages(messages: u64, operations: u64) -> Check {
     let counts = [(MESSAGES.to_owned(), messages), (OPERATIONS.to_owned(), operations)].into();
     Check { name: "protocol".into(), decided_by: "reading each message".into(), counts, ..Check::default() }
+}
+
+/// The figures of all checks, a line each.
+pub(super) fn all(results: &Results) -> impl Iterator<Item = String> {
+    results.workloads.iter().flat_map(|workload| &workload.checks).chain(&results.checks).filter_map(describe)
 }
 
 /// Describes the figures of a check, if it has any.

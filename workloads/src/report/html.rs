@@ -1,6 +1,6 @@
 //! The results of a run as one HTML page.
 
-use super::{page, results::Results, series};
+use super::{inert::inert, page, results::Results, series};
 use checker::History;
 use std::path::Path;
 
@@ -12,5 +12,5 @@ pub fn html(results: &Results, dir: &Path) -> String {
     };
     let histories: Vec<(usize, History)> = results.workloads.iter().enumerate().filter_map(load).collect();
     let all: Vec<&History> = histories.iter().map(|(_, history)| history).collect();
-    page::page(results, &series::series(&all), &histories, dir)
+    page::page(&inert(results), &series::series(&all), &histories, dir)
 }

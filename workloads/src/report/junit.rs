@@ -5,6 +5,7 @@
 
 use super::{
     doubt::{Doubt, DoubtKind},
+    inert::inert,
     progress::{describe, plain},
     results::{Anomaly, Check, Conclusion, FaultResult, Results},
 };
@@ -21,7 +22,7 @@ const WITNESS_CHARS_MAX: usize = 20_000;
 /// # Errors
 /// If the XML cannot be written, which does not happen in memory.
 pub fn junit(results: &Results) -> Result<String, quick_junit::SerializeError> {
-    let mut report = Report::new("assay");
+    let (results, mut report) = (&inert(results), Report::new("assay"));
     report.set_time(Duration::from_secs_f64(results.run.duration_s.max(0.0)));
     for workload in &results.workloads {
         let cases = workload.checks.iter().map(|check| of_check(&workload.name, check));

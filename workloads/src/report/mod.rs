@@ -16,6 +16,7 @@ mod doubt;
 pub(crate) mod figures;
 mod folder;
 mod html;
+mod inert;
 mod junit;
 mod latency;
 mod losses;
@@ -24,6 +25,7 @@ mod progress;
 mod proof;
 mod results;
 mod schema;
+mod screen;
 mod series;
 mod served;
 mod spread;
@@ -53,6 +55,7 @@ pub use results::{
     WorkloadResult, read, write,
 };
 pub use schema::schema;
+pub(crate) use screen::screen;
 pub(crate) use series::faults;
 pub use series::measure;
 pub(crate) use served::too_little;

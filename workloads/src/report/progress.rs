@@ -5,7 +5,7 @@ use crate::{
     recorder::{Record, Recorder},
     workload::Completion,
 };
-use checker::history::event::What;
+use checker::{history::event::What, render::visible};
 use serde_json::Value;
 use std::{
     collections::VecDeque,
@@ -96,6 +96,8 @@ struct State {
     looks: VecDeque<(Instant, u64)>,
     /// Whether the terminal shows a progress line that must be cleared first.
     drawn: bool,
+    /// Whether the start and the end of a fault get no line of their own.
+    is_terse: bool,
 }
 
 /// Time between redraws on a terminal.
@@ -147,6 +149,15 @@ impl Progress {
         if !self.shared.terminal {
             self.shared.tick();
         }
+    }
+
+    /// Changes the text of the current activity. It is shown at the next regular time.
+    pub(crate) fn update(&self, doing: String) {
+        self.shared.lock().doing = doing;
+    }
+
+    pub(crate) fn set_terse(&self, is_terse: bool) {
+        self.shared.lock().is_terse = is_terse && self.shared.terminal;
     }
 
     /// Prints a message on a line of its own.
@@ -227,13 +238,19 @@ impl Shared {
     }
 
     fn fault(&self, event: &What) {
+        let is_terse = self.lock().is_terse;
+        let note = |text: String| {
+            if !is_terse {
+                self.note(&text);
+            }
+        };
         match event {
             What::NemesisStart { f, fault, value, .. } => {
-                self.note(&format!("fault {fault}: {}", describe(f, value)));
+                note(format!("fault {fault}: {}", describe(f, value)));
                 self.lock().active.push(f.clone());
             }
             What::NemesisEnd { f, fault, .. } => {
-                self.note(&format!("fault {fault}: {f} healed"));
+                note(format!("fault {fault}: {f} healed"));
                 let mut state = self.lock();
                 if let Some(index) = state.active.iter().position(|active| active == f) {
                     state.active.remove(index);
@@ -258,7 +275,7 @@ impl Shared {
         let mut state = self.lock();
         self.wipe(&mut state);
         // A failure to print progress must not end a run.
-        let _ = writeln!(io::stderr(), "{:7.1}s  {text}", self.start.elapsed().as_secs_f64());
+        let _ = writeln!(io::stderr(), "{:7.1}s  {}", self.start.elapsed().as_secs_f64(), visible(text));
         if self.terminal {
             self.draw(&mut state);
         }

@@ -1,6 +1,7 @@
 //! The results of a run as Markdown, for the page of a CI job.
 
 use super::{
+    inert::inert,
     losses,
     progress::describe,
     proof::proof_text,
@@ -23,7 +24,7 @@ const BYTES_MAX: usize = 512 * 1024;
 pub fn summary(results: &Results) -> String {
     let mut out = String::new();
     // Writing to a string cannot fail.
-    let _ = write(&mut out, results);
+    let _ = write(&mut out, &inert(results));
     if out.len() > BYTES_MAX {
         let end = (0..=BYTES_MAX).rev().find(|end| out.is_char_boundary(*end));
         out.truncate(end.unwrap_or(0));
@@ -66,7 +67,7 @@ fn write(out: &mut String, results: &Results) -> fmt::Result {
         writeln!(out, "{left_out} more anomalies are in the report.\n")?;
     }
     if !results.doubts.is_empty() {
-        writeln!(out, "### What is in doubt\n")?;
+        writeln!(out, "### Doubts\n")?;
         for doubt in &results.doubts {
             writeln!(out, "- {}: {}", doubt.kind, escape(&doubt.sentence))?;
         }

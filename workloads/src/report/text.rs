@@ -3,6 +3,7 @@
 use super::{
     availability::Availability,
     figures,
+    inert::inert,
     latency::Percentiles,
     losses,
     progress::describe,
@@ -29,13 +30,13 @@ const PROOF_CHARS: usize = 150;
 pub fn text(results: &Results, dir: &Path, colour: bool) -> String {
     let mut out = String::new();
     // Writing to a string cannot fail.
-    let _ = write(&mut out, results, dir, colour);
+    let _ = write(&mut out, &inert(results), dir, colour);
     out
 }
 
 /// One workload's result as text, with all its anomalies.
 pub fn workload_text(workload: &WorkloadResult, colour: bool) -> String {
-    let mut out = String::new();
+    let (mut out, workload) = (String::new(), &inert(workload));
     let written = write_workload(&mut out, workload, colour).and_then(|()| {
         let anomalies =
             workload.checks.iter().flat_map(|check| check.anomalies.iter().map(move |a| (check, a)));
@@ -62,33 +63,8 @@ fn write(out: &mut String, results: &Results, dir: &Path, colour: bool) -> fmt::
     for note in &results.notes {
         writeln!(out, "note: {note}")?;
     }
-    let total = results.total();
-    writeln!(
-        out,
-        "\n{}  {} operations ({} ok, {} fail, {} info), {} faults, {} on {}, {:.1} s",
-        paint(results.verdict, colour),
-        total.total(),
-        total.ok,
-        total.fail,
-        total.info,
-        results.faults.iter().filter(|fault| fault.is_proved()).count(),
-        results.run.system,
-        results.run.cluster,
-        results.run.duration_s
-    )?;
-    let doubts = || results.doubts.iter().map(|doubt| format!("{}: {}", doubt.kind, doubt.sentence));
-    let doubtful = |reason: &String| results.doubts.iter().any(|doubt| doubt.sentence == *reason);
-    let others = || results.reasons.iter().filter(|reason| !doubtful(reason)).cloned();
-    // Problems of the run explain why the checks could not decide.
-    let reasons: Vec<String> = match results.verdict {
-        Conclusion::Unknown => doubts().chain(others()).collect(),
-        Conclusion::Valid | Conclusion::Anomaly => others().chain(doubts()).collect(),
-    };
-    for reason in reasons.into_iter().chain(losses::all(results)) {
-        writeln!(out, "  {reason}")?;
-    }
-    let checks = results.workloads.iter().flat_map(|workload| &workload.checks).chain(&results.checks);
-    for line in checks.filter_map(figures::describe) {
+    writeln!(out, "\n{}", verdict_line(results, colour))?;
+    for line in reasons(results).into_iter().chain(losses::all(results)).chain(figures::all(results)) {
         writeln!(out, "  {line}")?;
     }
     for what in &results.left_out {
@@ -111,6 +87,34 @@ fn write(out: &mut String, results: &Results, dir: &Path, colour: bool) -> fmt::
         writeln!(out, "history   {}", dir.join(&workload.history).display())?;
     }
     writeln!(out, "repeat    {}", results.run.command)
+}
+
+pub(super) fn verdict_line(results: &Results, colour: bool) -> String {
+    let total = results.total();
+    format!(
+        "{}  {} operations ({} ok, {} fail, {} info), {} faults, {} on {}, {:.1} s",
+        paint(results.verdict, colour),
+        total.total(),
+        total.ok,
+        total.fail,
+        total.info,
+        results.faults.iter().filter(|fault| fault.is_proved()).count(),
+        results.run.system,
+        results.run.cluster,
+        results.run.duration_s
+    )
+}
+
+/// The reasons for the verdict, the decisive one first.
+pub(super) fn reasons(results: &Results) -> Vec<String> {
+    let doubts = results.doubts.iter().map(|doubt| format!("{}: {}", doubt.kind, doubt.sentence));
+    let doubtful = |reason: &String| results.doubts.iter().any(|doubt| doubt.sentence == *reason);
+    let others = results.reasons.iter().filter(|reason| !doubtful(reason)).cloned();
+    // Problems of the run explain why the checks could not decide.
+    match results.verdict {
+        Conclusion::Unknown => doubts.chain(others).collect(),
+        Conclusion::Valid | Conclusion::Anomaly => others.chain(doubts).collect(),
+    }
 }
 
 fn write_workload(out: &mut String, workload: &WorkloadResult, colour: bool) -> fmt::Result {

@@ -114,6 +114,7 @@ pub async fn run(config: Config, stop: Stop) -> Result<Results, RunError> {
         baseline: config.baseline,
         availability: None,
         may_be_brief: false,
+        is_terse: false,
         online: config.online,
         quiet: config.quiet,
     };
@@ -168,6 +169,7 @@ pub async fn run_program(run: ProgramRun, stop: Stop) -> Result<Results, RunErro
         baseline: None,
         availability: None,
         may_be_brief: false,
+        is_terse: false,
         online: false,
         quiet,
     };

@@ -49,6 +49,7 @@ pub(crate) async fn run_store(store: Arc<dyn Store>, spec: RunSpec, stop: Stop) 
     let (start, started) = (Instant::now(), SystemTime::now());
     let (plans, spec) = (plans(&*store, &spec).map_err(RunError::Usage)?, Arc::new(spec));
     let progress = Arc::new(Progress::new(start, spec.quiet));
+    progress.set_terse(spec.is_terse);
     let known = SharedKnown::default();
     let body = tokio::spawn(body(
         Arc::clone(&store),

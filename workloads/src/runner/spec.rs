@@ -52,6 +52,8 @@ pub(crate) struct RunSpec {
     pub online: bool,
     /// Whether progress is hidden.
     pub quiet: bool,
+    /// Whether faults are shown only while they are active, without a line each.
+    pub is_terse: bool,
 }
 
 impl RunSpec {

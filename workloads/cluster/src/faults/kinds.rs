@@ -82,28 +82,30 @@ impl Family {
     /// One-line description of the family's faults.
     pub fn about(self) -> &'static str {
         match self {
-            Family::Kill => "SIGKILL, and a start on the data that is left; some at a moment chosen by state",
-            Family::Stop => "SIGTERM, and a start; rolling: all members in turn",
-            Family::Pause => "SIGSTOP, and SIGCONT",
-            Family::Vanish => "a host is gone: cut off first, then killed, so that no peer hears of it",
-            Family::Partition => "links between nodes are cut, and mended",
-            Family::Client => "clients do not reach a node, its peers do",
-            Family::Packet => "packets between nodes are late, lost, out of order, doubled or few (NFQUEUE)",
-            Family::Syscall => "system calls on the log are slow, fail or are the last (strace, any program)",
+            Family::Kill => "SIGKILL, then a restart on the same data; some wait for a critical moment",
+            Family::Stop => "SIGTERM, then a restart; rolling restarts all members in turn",
+            Family::Pause => "SIGSTOP, then SIGCONT",
+            Family::Vanish => "a host is cut off and then killed, so its peers see no connection close",
+            Family::Partition => "links between nodes are cut, then restored",
+            Family::Client => "clients cannot reach a node, but its peers can",
+            Family::Packet => {
+                "packets between nodes are delayed, lost, reordered, duplicated or throttled (NFQUEUE)"
+            }
+            Family::Syscall => "system calls on the log are delayed, fail, or trigger a kill (strace)",
             Family::Disk => {
                 "unsynced data is lost or torn, the disk is full, read-only or slow (loop mounts, as root); lost: a start with an \
                  empty disk, which must stay out until it is replaced"
             }
-            Family::Cpu => "a process runs a tenth of the time",
-            Family::Memory => "a process gets no more memory, and may end of it",
+            Family::Cpu => "a process gets a tenth of the CPU time",
+            Family::Memory => "allocations fail, and the process may crash",
             Family::Clock => {
-                "the time of day jumps (libfaketime); a start with another uptime (time namespace)"
+                "the time of day jumps (libfaketime); a restart with another uptime (time namespace)"
             }
             Family::Member => "members are removed, replaced, added as learners; the leader hands over",
-            Family::Admin => "defragmentation, snapshots, compaction beside the load",
+            Family::Admin => "defragmentation, snapshots, compaction under load",
             Family::Upgrade => "all nodes restart with a new version, one after the other",
             Family::File => {
-                "a start on a file that has flipped bits, is truncated, removed or stale; a refusal is right"
+                "a restart on a corrupted, truncated, missing or stale file; the node may refuse to start"
             }
             Family::Custom => "faults of your own, as scripts in a system file",
         }

@@ -19,6 +19,7 @@ use clap::ValueEnum;
 use harness::duration;
 use std::{
     collections::BTreeSet,
+    io::{self, IsTerminal},
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -117,6 +118,9 @@ pub(in crate::cli) struct RunArgs {
     /// Output format.
     #[arg(long, value_enum, default_value_t)]
     pub(super) format: Format,
+    /// On a terminal, print every check, fault and anomaly. A pipe always gets them.
+    #[arg(long, short)]
+    pub(super) verbose: bool,
     /// Record the inputs and outputs of each member's Raft core, for `assay model --validate`; not with containers.
     #[arg(long)]
     pub(super) trace: bool,
@@ -214,6 +218,11 @@ impl RunArgs {
 
     pub(super) fn deadline(&self) -> Duration {
         self.deadline.unwrap_or(Duration::from_secs(1))
+    }
+
+    /// Whether the output is one screen for a person.
+    pub(super) fn is_terse(&self) -> bool {
+        !self.verbose && self.format == Format::Text && io::stdout().is_terminal()
     }
 
     /// Adds arguments for the program.

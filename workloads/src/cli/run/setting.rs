@@ -103,6 +103,7 @@ impl Setting {
             may_be_brief: args.maelstrom.is_strict,
             online: !args.no_online,
             quiet: false,
+            is_terse: args.is_terse(),
         };
         runner::plans(&*store, &spec).map_err(Failure::Usage)?;
         Ok(Run { store, spec })

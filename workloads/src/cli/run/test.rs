@@ -10,7 +10,7 @@ use program::Latency;
 use std::time::Duration;
 
 /// The flags of `run` that the help shows, besides those under Maelstrom's heading, each with its text here.
-const SHOWN: [(&str, &str); 11] = [
+const SHOWN: [(&str, &str); 12] = [
     ("program", "The program that every node runs"),
     ("workload", "The workload; `assay list` shows them"),
     ("nodes", "Names of the nodes, separated by commas [default: n1,n2,n3,n4,n5]"),
@@ -21,6 +21,7 @@ const SHOWN: [(&str, &str); 11] = [
     ("latency", "Mean time that a message between servers takes, in ms"),
     ("seed", "Seed of all random choices [default: a new one]"),
     ("out", "Folder for the results [default: store/WORKLOAD/TIME]"),
+    ("verbose", "On a terminal, print every check, fault and anomaly"),
     ("format", "Output format"),
 ];
 

@@ -99,7 +99,7 @@ fn head(results: &Results) -> Markup {
         }
         @if !results.doubts.is_empty() {
             section #doubts {
-                h2 { "What is in doubt" }
+                h2 { "Doubts" }
                 ul { @for doubt in results.doubts.iter().take(REASONS_MAX) {
                     li { strong { (doubt.kind) } ": " (doubt.sentence) }
                 } }

@@ -1,0 +1,42 @@
+//! Ctrl-C for the long commands that have nothing to undo.
+
+use super::UNKNOWN;
+use crate::runner::Stop;
+use std::{
+    io::{self, IsTerminal, Write},
+    sync::{Mutex, PoisonError},
+    thread,
+};
+
+/// How far the command has got.
+static REACHED: Mutex<String> = Mutex::new(String::new());
+
+/// From now on, Ctrl-C sets the returned flag and calls `notice`, instead of ending this process.
+pub(super) fn catch(notice: impl Fn(u32) + Send + 'static) -> io::Result<Stop> {
+    let (stop, runtime) =
+        (Stop::default(), tokio::runtime::Builder::new_current_thread().enable_io().build()?);
+    runtime.block_on(async { stop.on_signals(notice) })?;
+    thread::Builder::new()
+        .name("signals".into())
+        .spawn(move || runtime.block_on(std::future::pending::<()>()))?;
+    Ok(stop)
+}
+
+/// From now on, Ctrl-C ends this process with the last text of [`reached`], and the status `unknown`.
+pub(super) fn tell_how_far() -> io::Result<()> {
+    reached("nothing was decided");
+    catch(|_| {
+        let clear = if io::stderr().is_terminal() { "\r\x1b[K" } else { "" };
+        let _ = writeln!(
+            io::stderr(),
+            "{clear}assay: interrupted; {}",
+            REACHED.lock().unwrap_or_else(PoisonError::into_inner)
+        );
+        std::process::exit(UNKNOWN.into());
+    })
+    .map(drop)
+}
+
+pub(super) fn reached(text: impl Into<String>) {
+    *REACHED.lock().unwrap_or_else(PoisonError::into_inner) = text.into();
+}
