@@ -17,10 +17,9 @@
   image: debian:bookworm-slim
   variables:
     # A built `assay`: from an earlier job's artifacts, or from an image of your own. If there is none, the job downloads
-    # the program of ASSAY_RELEASE, a tag or `latest`.
+    # the program of ASSAY_RELEASE, a tag or `latest`, from the GitHub repository whose URL you set in ASSAY_REPOSITORY.
     ASSAY_BINARY: target/release/assay
     ASSAY_RELEASE: latest
-    ASSAY_REPOSITORY: https://github.com/OWNER/assay
     ASSAY_ARGUMENTS: --profile smoke
     # Folder of an earlier run that this one must not serve worse than.
     ASSAY_BASELINE: ""
@@ -29,6 +28,7 @@
     - set -f
     - |
       if ! command -v "$ASSAY_BINARY" >/dev/null; then
+        [ -n "${ASSAY_REPOSITORY:-}" ] || { echo "There is no $ASSAY_BINARY: build it, or set ASSAY_REPOSITORY."; exit 2; }
         if ! command -v curl >/dev/null; then
           apt-get update -q && apt-get install -qy --no-install-recommends ca-certificates curl
         fi
@@ -60,14 +60,13 @@
 .assay-build:
   image: rust:1-bookworm
   variables:
-    # Where to clone Assay from, and a commit or tag; by default the newest commit.
-    ASSAY_REPOSITORY: https://github.com/OWNER/assay
+    # A commit or tag of the repository whose URL you set in ASSAY_REPOSITORY; by default the newest commit.
     ASSAY_REVISION: ""
     CARGO_HOME: $CI_PROJECT_DIR/.assay/cargo
     CARGO_TARGET_DIR: $CI_PROJECT_DIR/.assay/target
   script:
     # Builds nothing if the cache holds the program of this revision.
-    - cargo install --locked --git "$ASSAY_REPOSITORY" ${ASSAY_REVISION:+--rev "$ASSAY_REVISION"} --root .assay assay
+    - cargo install --locked --git "${ASSAY_REPOSITORY:?set it to the URL of the source}" ${ASSAY_REVISION:+--rev "$ASSAY_REVISION"} --root .assay assay
     - mkdir -p target/release
     - cp .assay/bin/assay target/release/
   cache:
