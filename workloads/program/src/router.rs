@@ -3,7 +3,7 @@
 use crate::{
     Program,
     complaint::ComplaintKind,
-    conditions::Conditions,
+    conditions::{Conditions, Latency},
     console,
     input::{Delivery, Input, WAITING_BYTES_MAX, WAITING_MAX},
     journal::{Fate, Journal},
@@ -22,6 +22,11 @@ use std::{
 
 /// Random stream of the network, so that it does not disturb the operations of the same seed.
 const STREAM: u64 = 100;
+/// In Maelstrom, the request of a client may arrive between two messages that a node sent together. To allow that, a message
+/// keeps this distance from the one before on its link, which is the resolution of the timers...
+const SPACING: Duration = Duration::from_millis(1);
+/// ...unless it would be late by more than this.
+const LATE_MAX: Duration = Duration::from_millis(2);
 
 #[derive(Debug)]
 pub(crate) struct Router {
@@ -35,6 +40,8 @@ pub(crate) struct Router {
     held: BTreeMap<String, (Vec<Vec<u8>>, usize)>,
     delayed: BinaryHeap<Reverse<Delayed>>,
     delayed_bytes: usize,
+    /// When the last message of each link is due, if messages are spaced.
+    last_due: BTreeMap<[String; 2], Instant>,
     /// Number of messages between nodes.
     pub(crate) sent: u64,
     /// Number of messages that were delayed, and that were delivered.
@@ -76,6 +83,7 @@ impl Router {
             held: nodes.iter().map(|node| (node.clone(), Default::default())).collect(),
             delayed: BinaryHeap::new(),
             delayed_bytes: 0,
+            last_due: BTreeMap::new(),
             sent: 0,
             delays: 0,
             deliveries: 0,
@@ -141,10 +149,34 @@ impl Router {
             return Ok(());
         }
         let copy = (duplication > 0.0 && self.rng.random_bool(duplication)).then(|| line.clone());
-        copy.into_iter().chain([line]).try_for_each(|line| {
-            let latency = latency.draw(&mut self.rng);
-            self.carry(ends, line, latency)
+        copy.into_iter().chain([line]).try_for_each(|line| match latency {
+            Latency::Constant(latency) if self.program.is_maelstrom => self.carry_spaced(ends, line, latency),
+            _ => {
+                let latency = latency.draw(&mut self.rng);
+                self.carry(ends, line, latency)
+            }
         })
+    }
+
+    /// Keeps the order of a link.
+    fn carry_spaced(
+        &mut self,
+        ends: [&str; 2],
+        line: Vec<u8>,
+        latency: Duration,
+    ) -> Result<(), ComplaintKind> {
+        let (now, link) = (Instant::now(), ends.map(str::to_owned));
+        let earliest = now + latency;
+        let due = self
+            .last_due
+            .get(&link)
+            .map_or(earliest, |last| (*last + SPACING).clamp(earliest, earliest + LATE_MAX));
+        self.last_due.insert(link, due);
+        if due > now {
+            return self.delay(ends, line, now, due);
+        }
+        self.deliver_due(now);
+        self.arrive(ends, line, None)
     }
 
     /// Sends a request to a service, or its answer.
@@ -158,13 +190,24 @@ impl Router {
         if latency.is_zero() {
             return self.arrive(ends, line, None);
         }
+        let now = Instant::now();
+        self.delay(ends, line, now, now + latency)
+    }
+
+    fn delay(
+        &mut self,
+        ends: [&str; 2],
+        line: Vec<u8>,
+        sent: Instant,
+        due: Instant,
+    ) -> Result<(), ComplaintKind> {
         if self.delayed.len() >= WAITING_MAX || self.delayed_bytes > WAITING_BYTES_MAX {
             return Err(ComplaintKind::Flood);
         }
         self.delays += 1;
         self.delayed_bytes += line.len();
-        let (sent, ends) = (Instant::now(), ends.map(str::to_owned));
-        self.delayed.push(Reverse(Delayed { due: sent + latency, number: self.delays, sent, ends, line }));
+        let ends = ends.map(str::to_owned);
+        self.delayed.push(Reverse(Delayed { due, number: self.delays, sent, ends, line }));
         Ok(())
     }
 

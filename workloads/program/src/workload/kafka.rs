@@ -43,6 +43,8 @@ struct Log {
     sent: BTreeSet<u64>,
     /// The offset after the highest polled one.
     position: u64,
+    /// The offset after the highest acknowledged one.
+    end: u64,
 }
 
 impl Kafka {
@@ -94,7 +96,9 @@ impl Workload for Kafka {
 
     fn on_ok(&mut self, request: &Request, result: &Value) {
         if let ("send", Some(name)) = (request.f, &request.key) {
-            self.logs.entry(name.clone()).or_default().sent.extend(request.value.as_u64());
+            let log = self.logs.entry(name.clone()).or_default();
+            log.sent.extend(request.value.as_u64());
+            log.end = log.end.max(result.as_u64().map_or(0, |offset| offset.saturating_add(1)));
         }
         let polled = result.as_object().filter(|_| request.f == "poll").into_iter().flatten();
         for (name, messages) in polled.filter(|(name, _)| request.value.get(name).is_some()) {
@@ -104,7 +108,15 @@ impl Workload for Kafka {
     }
 
     fn final_reads(&self) -> Vec<Request> {
-        self.keys.all().map(|key| poll_to_end(key.to_string())).collect()
+        let read = |key: u64| {
+            // A node may starve a log if a poll names several. So the logs next to it are polled too, at their ends.
+            let (name, is_written) = (key.to_string(), |(_, log): &(&String, &Log)| log.end > 0);
+            let before = self.logs.range(..name.clone()).rfind(is_written);
+            let after = self.logs.range(name.clone()..).filter(is_written).find(|(other, _)| **other != name);
+            let others = before.into_iter().chain(after).map(|(other, log)| (other.clone(), log.end.into()));
+            poll_to_end(name.clone(), others.collect())
+        };
+        self.keys.all().map(read).collect()
     }
 
     fn has_converged(&self, answers: &[Vec<Value>]) -> Option<bool> {
@@ -138,18 +150,22 @@ fn list(keys: Value) -> Request {
     Request { read_only: true, result, ..Request::new("list_committed_offsets", None, keys, message) }
 }
 
-/// Reads one log from its start, with as many polls as it takes.
-fn poll_to_end(key: String) -> Request {
+/// Reads one log from its start, with as many polls as it takes. They also name the other logs in `offsets`.
+fn poll_to_end(key: String, mut offsets: Map<String, Value>) -> Request {
     fn of_log(request: &Request, answer: &Body) -> Option<Value> {
         Some(messages(answer)?.remove(request.key.as_deref()?).unwrap_or_else(|| json!([])))
     }
     let more = |request: &Request, answer: &Body| {
-        let from = request.body.get("offsets")?.get(request.key.as_deref()?)?.as_u64()?;
-        // A node that ignores the requested offset would never come to an end.
-        let next = next_offset(&of_log(request, answer)?).filter(|next| *next > from)?;
-        Some(poll_body(request.key.as_deref()?, next))
+        let (before, found) = (request.body.get("offsets")?.as_object()?, messages(answer)?);
+        let advanced = |(name, from): (&String, &Value)| {
+            (name.clone(), json!(from.as_u64().max(found.get(name).and_then(next_offset))))
+        };
+        // A node that ignores the requested offsets would never come to an end.
+        let offsets: Map<String, Value> = before.iter().map(advanced).collect();
+        (offsets != *before).then(|| poll_body(offsets.into()))
     };
-    let message = poll_body(&key, 0).into();
+    offsets.insert(key.clone(), 0.into());
+    let message = poll_body(offsets.into()).into();
     Request {
         read_only: true,
         result: of_log,
@@ -158,8 +174,8 @@ fn poll_to_end(key: String) -> Request {
     }
 }
 
-fn poll_body(key: &str, offset: u64) -> Body {
-    body(json!({ "type": "poll", "offsets": { key: offset } }))
+fn poll_body(offsets: Value) -> Body {
+    body(json!({ "type": "poll", "offsets": offsets }))
 }
 
 /// The messages of an answer by log, each with its offset. A log without messages may be left out, or null.
@@ -181,13 +197,24 @@ mod tests {
     use super::*;
 
     #[test]
+    fn final_poll_also_names_the_ends_of_other_logs() {
+        let mut kafka = (KAFKA.create)(&Default::default());
+        let send = kafka.last_write();
+        kafka.on_ok(&send, &6.into());
+        let read = &kafka.final_reads()[1];
+        assert_eq!(read.body, poll_body(json!({ "0": 7, "1": 0 })));
+        let other = body(json!({ "msgs": { "0": [[7, 2]] } }));
+        assert_eq!((read.more)(read, &other), Some(poll_body(json!({ "0": 8, "1": 0 }))));
+    }
+
+    #[test]
     fn polls_go_on_after_the_last_offset() {
         let read = &(KAFKA.create)(&Default::default()).final_reads()[0];
         let answer = |msgs: Value| body(json!({ "type": "poll_ok", "msgs": msgs }));
         let some = answer(json!({ "0": [[0, 7], [4, 9]] }));
         assert_eq!((read.result)(read, &some), Some(json!([[0, 7], [4, 9]])));
-        assert_eq!((read.more)(read, &some), Some(poll_body("0", 5)));
-        let again = Request { body: poll_body("0", 5), ..read.clone() };
+        assert_eq!((read.more)(read, &some), Some(poll_body(json!({ "0": 5 }))));
+        let again = Request { body: poll_body(json!({ "0": 5 })), ..read.clone() };
         assert_eq!((again.more)(&again, &some), None, "the node ignores the offset");
         for none in [json!({}), json!({ "0": null })].map(answer) {
             assert_eq!(((read.result)(read, &none), (read.more)(read, &none)), (Some(json!([])), None));
