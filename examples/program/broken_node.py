@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """The store of single_node.py with one change, which the argument names. Without an argument, lists the changes.
 
-Each line of the list has a name, a workload, and the anomaly that Assay reports, or `valid` if the workload allows the change.
+Each line of the list has a name, a workload, and Assay's finding: a kind of anomaly, or a verdict. It is `valid` if the
+workload allows the change.
 """
 
 import copy
@@ -124,6 +125,10 @@ def send_at(offset: Callable[[int], int], stored: bool = True) -> Handler:
     return handle
 
 
+def shift_offsets(by: int) -> Handler:
+    return change_request(lambda request: {"offsets": {key: max(0, at + by) for key, at in request["offsets"].items()}})
+
+
 def rotate(by_key: Json) -> Json:
     """Gives each key the value of the next one. Shows only in requests for several logs."""
     values = list(by_key.values())
@@ -133,6 +138,10 @@ def rotate(by_key: Json) -> Json:
 def dequeue_newest(store: Store, request: Json) -> Json:
     store.queues[request["key"]].reverse()
     return store.answer(request)
+
+
+def swap_accounts(request: Json) -> Json:
+    return {"from": request["to"], "to": request["from"]}
 
 
 def overdraw(store: Store, request: Json) -> Json:
@@ -178,91 +187,97 @@ def once(count: int) -> bool:
 
 CHANGES = {
     "sound": Change(f"echo unique-ids {SETS} {COUNTERS} lin-kv {TXNS} kafka {QUEUES} bank lock", "valid", "", always, ignore),
-    "crash-after-write": Change(f"g-set pn-counter lin-kv {TXNS} kafka queue bank", "valid", WRITES, often, refuse(13, True)),
+    "crash-after-write": Change("g-set lin-kv txn-list-append kafka queue bank", "valid", WRITES, often, refuse(13, True)),
 
-    "echo-cut": Change("echo", "?", "echo", once, change_answer(lambda echo: str(echo)[:-1])),
+    "echo-cut": Change("echo", "wrong-answer", "echo", once, change_answer(lambda echo: str(echo)[:-1])),
 
-    "id-repeated": Change("unique-ids", "?", "generate", once, ignore),
-    "id-wraps": Change("unique-ids", "?", "generate", always, change_answer(lambda id: [2**64, id % 16])),
+    "id-repeated": Change("unique-ids", "duplicate-id", "generate", once, ignore),
+    "id-wraps": Change("unique-ids", "duplicate-id", "generate", always, change_answer(lambda id: [2**64, id % 16])),
     "id-beyond-64-bits": Change("unique-ids", "valid", "generate", always, change_answer(lambda id: 2**64 + id)),
 
-    "element-lost": Change(SETS, "?", "broadcast add", once, ignore),
-    "element-forgotten": Change(SETS, "?", "read", once, forget_elements),
-    "element-invented": Change(SETS, "?", "read", once, change_answer(lambda found: found + [INVENTED])),
-    "element-early": Change(SETS, "?", "read", once, change_answer(lambda found: found + [len(found) + 5])),
-    "element-twice": Change(SETS, "?", "read", once, change_answer(lambda found: found + found[:1])),
-    "read-lags": Change(f"{SETS} {COUNTERS}", "valid", "read", once, change_answer(lambda found: type(found)())),
+    "element-lost": Change(SETS, "lost-element", "broadcast add", once, ignore),
+    "element-forgotten": Change("broadcast", "lost-element", "read", once, forget_elements),
+    "element-invented": Change(SETS, "phantom-element", "read", once, change_answer(lambda found: found + [INVENTED])),
+    "element-early": Change("g-set", "phantom-element", "read", once, change_answer(lambda found: found + [len(found) + 5])),
+    "element-twice": Change(SETS, "duplicate-element", "read", once, change_answer(lambda found: found + found[:1])),
+    "read-lags": Change("g-set g-counter", "valid", "read", once, change_answer(lambda found: type(found)())),
 
-    "addition-lost": Change(COUNTERS, "?", "add", often, change_request(lambda add: {"delta": min(add["delta"], 0)})),
-    "addition-doubled": Change("g-counter", "?", "add", often, apply_twice),
-    "addition-refused": Change("g-counter", "?", "add", often, refuse(11, True)),
-    "subtraction-lost": Change("pn-counter", "?", "add", always, change_request(lambda add: {"delta": max(add["delta"], 0)})),
-    "sum-too-high": Change(COUNTERS, "?", "read", once, change_answer(lambda total: total + 1000)),
-    "sum-too-low": Change(COUNTERS, "?", "read", once, change_answer(lambda total: total - 1000)),
+    "addition-lost": Change(COUNTERS, "wrong-total", "add", often, change_request(lambda add: {"delta": min(add["delta"], 0)})),
+    "addition-doubled": Change("g-counter", "wrong-total", "add", often, apply_twice),
+    "addition-refused": Change("g-counter", "wrong-total", "add", often, refuse(11, True)),
+    "subtraction-lost": Change(
+        "pn-counter", "wrong-total", "add", always, change_request(lambda add: {"delta": max(add["delta"], 0)})),
+    "sum-too-high": Change("g-counter", "wrong-total", "read", once, change_answer(lambda total: total + 1000)),
+    "sum-too-low": Change("pn-counter", "wrong-total", "read", once, change_answer(lambda total: total - 1000)),
 
-    "read-stale": Change("lin-kv", "?", "read", often, stale()),
-    "read-untrue-20": Change("lin-kv", "?", "read", often, refuse(20)),
-    "read-of-absent-key": Change("lin-kv", "?", "read", lambda count: count > 5, read_with_default),
-    "write-lost": Change("lin-kv", "?", "write", often, ignore),
-    "write-refused": Change("lin-kv", "?", "write", often, refuse(11, True)),
-    "keys-collide": Change("lin-kv", "?", "read write cas", always, change_request(lambda op: {"key": op["key"] // 2})),
-    "cas-lost": Change("lin-kv", "?", "cas", always, ignore),
-    "cas-creates-key": Change("lin-kv", "?", "cas", always, cas_creates_key),
-    "cas-ignores-value": Change("lin-kv", "?", "cas", always, cas_ignores_value),
-    "cas-untrue-20": Change("lin-kv", "?", "cas", always, refuse(20)),
-    "cas-untrue-22": Change("lin-kv", "?", "cas", always, refuse(22)),
+    "read-stale": Change("lin-kv", "not-linearizable", "read", often, stale()),
+    "read-untrue-20": Change("lin-kv", "not-linearizable", "read", often, refuse(20)),
+    "read-of-absent-key": Change("lin-kv", "not-linearizable", "read", lambda count: count > 5, read_with_default),
+    "write-lost": Change("lin-kv", "not-linearizable", "write", often, ignore),
+    "write-refused": Change("lin-kv", "failed-op-observed", "write", often, refuse(11, True)),
+    "keys-collide": Change(
+        "lin-kv", "not-linearizable", "read write cas", always, change_request(lambda op: {"key": op["key"] // 2})),
+    "cas-lost": Change("lin-kv", "not-linearizable", "cas", always, ignore),
+    "cas-creates-key": Change("lin-kv", "not-linearizable", "cas", always, cas_creates_key),
+    "cas-ignores-value": Change("lin-kv", "not-linearizable", "cas", always, cas_ignores_value),
+    "cas-untrue-20": Change("lin-kv", "not-linearizable", "cas", often, refuse(20)),
+    "cas-untrue-22": Change("lin-kv", "not-linearizable", "cas", often, refuse(22)),
 
-    "txn-lost": Change(TXNS, "?", "txn", often, ignore),
-    "txn-aborted-but-applied": Change(TXNS, "?", "txn", often, refuse(30, True)),
-    "txn-hides-own-writes": Change(TXNS, "?", "txn", always, hide_own_writes),
-    "txn-keeps-first-writes": Change(TXNS, "?", "txn", always, keep_first_writes),
-    "txn-reads-old-snapshot": Change(TXNS, "?", "txn", always, stale()),
-    "txn-read-only-stale": Change(TXNS, "?", "txn", always, stale(is_read_only)),
-    "txn-appends-twice": Change("txn-list-append", "?", "txn", often, apply_twice),
-    "txn-reorders-lists": Change("txn-list-append", "?", "txn", often, reverse_lists),
-    "txn-conflicts": Change(TXNS, "valid", "txn", often, refuse(30)),
+    "txn-lost": Change(TXNS, "anomaly", "txn", often, ignore),
+    "txn-aborted-but-applied": Change(TXNS, "G1a", "txn", often, refuse(30, True)),
+    "txn-hides-own-writes": Change(TXNS, "internal", "txn", always, hide_own_writes),
+    "txn-keeps-first-writes": Change(TXNS, "G1b", "txn", always, keep_first_writes),
+    "txn-reads-old-snapshot": Change(TXNS, "anomaly", "txn", always, stale()),
+    "txn-read-only-stale": Change(TXNS, "anomaly", "txn", always, stale(is_read_only)),
+    "txn-appends-twice": Change("txn-list-append", "duplicate-element", "txn", often, apply_twice),
+    "txn-reorders-lists": Change("txn-list-append", "incompatible-order", "txn", often, reverse_lists),
+    "txn-conflicts": Change("txn-rw-register", "valid", "txn", often, refuse(30)),
 
-    "offset-reused": Change("kafka", "?", "send", always, send_at(lambda count: count // 2)),
-    "offsets-shrink": Change("kafka", "?", "send", always, send_at(lambda count: count ^ 1)),
+    "offset-reused": Change("kafka", "duplicate-offset", "send", always, send_at(lambda count: count // 2)),
+    "offsets-shrink": Change("kafka", "offset-went-back", "send", always, send_at(lambda count: count ^ 1)),
     "offsets-sparse": Change("kafka", "valid", "send", always, send_at(lambda count: 10 + count * 3)),
-    "message-lost": Change("kafka", "?", "send", always, send_at(lambda count: count, stored=False)),
-    "message-doubled": Change("kafka", "?", "send", once, apply_twice),
-    "message-refused": Change("kafka", "?", "send", once, refuse(11, True)),
-    "poll-changes-message": Change("kafka", "?", "poll", early, change_polls(lambda pairs: [[at, INVENTED] for at, _ in pairs])),
-    "poll-skips-first": Change("kafka", "?", "poll", early, change_polls(lambda pairs: pairs[1:])),
-    "poll-skips-second": Change("kafka", "?", "poll", always, change_polls(lambda pairs: pairs[:1] + pairs[2:])),
-    "poll-reversed": Change("kafka", "?", "poll", always, change_polls(lambda pairs: pairs[::-1])),
-    "poll-from-start": Change("kafka", "?", "poll", early, change_request(lambda poll: {"offsets": dict.fromkeys(poll["offsets"], 0)})),
-    "poll-mixes-logs": Change("kafka", "?", "poll", always, change_answer(rotate)),
-    "poll-mixes-offsets": Change("kafka", "?", "poll", always, change_request(lambda poll: {"offsets": rotate(poll["offsets"])})),
+    "message-lost": Change("kafka", "lost-element", "send", always, send_at(lambda count: count, stored=False)),
+    "message-doubled": Change("kafka", "duplicate-element", "send", once, apply_twice),
+    "message-refused": Change("kafka", "failed-op-observed", "send", once, refuse(11, True)),
+    "poll-changes-message": Change(
+        "kafka", "phantom-element", "poll", early, change_polls(lambda pairs: [[at, INVENTED] for at, _ in pairs])),
+    "poll-skips-first": Change("kafka", "skipped-offset", "poll", early, change_polls(lambda pairs: pairs[1:])),
+    "poll-skips-second": Change("kafka", "skipped-offset", "poll", always, change_polls(lambda pairs: pairs[:1] + pairs[2:])),
+    "poll-reversed": Change("kafka", "offset-went-back", "poll", always, change_polls(lambda pairs: pairs[::-1])),
+    "poll-from-start": Change("kafka", "offset-went-back", "poll", early, shift_offsets(-1000)),
+    "poll-mixes-logs": Change("kafka", "phantom-element", "poll", always, change_answer(rotate)),
+    "poll-mixes-offsets": Change(
+        "kafka", "offset-went-back", "poll", always, change_request(lambda poll: {"offsets": rotate(poll["offsets"])})),
     "poll-null-for-empty": Change("kafka", "valid", "poll", always, change_polls(lambda pairs: pairs or None)),
-    "commit-invented": Change("kafka", "?", "list_committed_offsets", always, change_answer(lambda found: {key: at + 1000 for key, at in found.items()})),
-    "commit-goes-back": Change("kafka", "?", "list_committed_offsets", often, stale()),
-    "commit-lost": Change("kafka", "?", "commit_offsets", always, ignore),
+    "commit-too-high": Change("kafka", "committed-ahead", "commit_offsets", always, shift_offsets(1000)),
+    "commit-too-low": Change("kafka", "anomaly", "commit_offsets", always, shift_offsets(-1)),
+    "commit-lags": Change("kafka", "valid", "list_committed_offsets", often, stale()),
+    "commit-lost": Change("kafka", "unknown", "commit_offsets", always, ignore),
 
-    "enqueue-lost": Change(QUEUES, "?", "enqueue", once, ignore),
-    "enqueue-refused": Change(QUEUES, "?", "enqueue", once, refuse(11, True)),
-    "enqueue-elsewhere": Change(QUEUES, "?", "enqueue", once, change_request(lambda op: {"key": int(not op["key"])})),
-    "dequeue-invents": Change(QUEUES, "?", "dequeue", once, lambda store, request: {"element": INVENTED}),
-    "dequeue-twice": Change("queue", "?", "dequeue", often, ignore),
+    "enqueue-lost": Change(QUEUES, "lost-element", "enqueue", once, ignore),
+    "enqueue-refused": Change("queue", "failed-op-observed", "enqueue", once, refuse(11, True)),
+    "enqueue-elsewhere": Change(
+        "queue", "phantom-element", "enqueue", once, change_request(lambda op: {"key": int(not op["key"])})),
+    "dequeue-invents": Change(QUEUES, "phantom-element", "dequeue", once, lambda store, request: {"element": INVENTED}),
+    "dequeue-twice": Change("queue", "duplicate-element", "dequeue", often, ignore),
     "dequeue-again": Change("total-queue", "valid", "dequeue", often, ignore),
-    "dequeue-any-order": Change(QUEUES, "valid", "dequeue", always, dequeue_newest),
+    "dequeue-any-order": Change("queue", "valid", "dequeue", always, dequeue_newest),
 
-    "transfer-lost": Change("bank", "?", "transfer", once, ignore),
-    "transfer-doubled": Change("bank", "?", "transfer", often, apply_twice),
-    "transfer-refused": Change("bank", "?", "transfer", once, refuse(11, True)),
-    "transfer-reversed": Change("bank", "?", "transfer", once, change_request(lambda op: {"from": op["to"], "to": op["from"]})),
-    "transfer-only-debits": Change("bank", "?", "transfer", once, change_request(lambda op: {"to": INVENTED})),
-    "transfer-overdraws": Change("bank", "?", "transfer", always, overdraw),
-    "transfer-untrue-22": Change("bank", "?", "transfer", often, refuse(22)),
-    "balances-torn": Change("bank", "?", "balances", once, change_answer(lambda found: [found[0] + 1] + found[1:])),
+    "transfer-lost": Change("bank", "wrong-answer", "transfer", once, ignore),
+    "transfer-doubled": Change("bank", "wrong-answer", "transfer", often, apply_twice),
+    "transfer-refused": Change("bank", "wrong-answer", "transfer", once, refuse(11, True)),
+    "transfer-reversed": Change("bank", "wrong-answer", "transfer", once, change_request(swap_accounts)),
+    "transfer-only-debits": Change("bank", "wrong-total", "transfer", once, change_request(lambda op: {"to": INVENTED})),
+    "transfer-overdraws": Change("bank", "negative-balance", "transfer", always, overdraw),
+    "transfer-untrue-22": Change("bank", "wrong-answer", "transfer", often, refuse(22)),
+    "balances-torn": Change("bank", "wrong-total", "balances", once, change_answer(lambda found: [found[0] + 1] + found[1:])),
 
-    "lock-taken-over": Change("lock", "?", "acquire", often, take_over),
-    "lock-forgotten": Change("lock", "?", "acquire", often, ignore),
-    "lock-stays": Change("lock", "?", "release", often, ignore),
-    "release-for-anyone": Change("lock", "?", "release", always, release_for_anyone),
-    "acquire-untrue-22": Change("lock", "?", "acquire", often, refuse(22)),
-    "release-untrue-22": Change("lock", "?", "release", often, refuse(22)),
+    "lock-taken-over": Change("lock", "two-holders", "acquire", often, take_over),
+    "lock-forgotten": Change("lock", "two-holders", "acquire", often, ignore),
+    "lock-stays": Change("lock", "not-linearizable", "release", often, ignore),
+    "release-for-anyone": Change("lock", "not-linearizable", "release", always, release_for_anyone),
+    "acquire-untrue-22": Change("lock", "not-linearizable", "acquire", often, refuse(22)),
+    "release-untrue-22": Change("lock", "not-linearizable", "release", often, refuse(22)),
     "lock-conflicts": Change("lock", "valid", "acquire release", often, refuse(30)),
 }
 

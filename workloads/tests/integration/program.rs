@@ -10,13 +10,13 @@ fn assay(dir: &Path, args: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_assay")).args(args).current_dir(dir).output().expect("assay runs")
 }
 
-fn example(name: &str) -> String {
+pub(crate) fn example(name: &str) -> String {
     let path: PathBuf = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/program").join(name);
     path.display().to_string()
 }
 
 /// Whether Python is missing, so that the calling test is skipped.
-fn without_python() -> bool {
+pub(crate) fn without_python() -> bool {
     let missing = Command::new("python3").arg("--version").output().is_err();
     if missing {
         eprintln!("SKIPPED: python3 is missing; on Debian: apt-get install python3");
