@@ -1,7 +1,9 @@
 //! `assay compare`: finds statistically significant differences between benchmarks.
 
 use super::{Failure, Format, print};
-use crate::load::statistics::{Comparison, Metric, Rules, Run, Verdict, compare};
+use crate::load::statistics::{
+    Comparison, ErrorComparison, Metric, Rules, Run, Verdict, compare, compare_errors,
+};
 use serde::Serialize;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,9 +24,12 @@ pub(super) struct CompareArgs {
     /// Accepted probability of a false alarm.
     #[arg(long, value_name = "P", default_value_t = 0.01)]
     alpha: f64,
-    /// Exit with 1 if any metric is worse by this share, such as 5%.
+    /// Exit with 1 if throughput, latency or the errors of any operation are worse by this share, such as 5%.
     #[arg(long, value_name = "SHARE", value_parser = share)]
     fail_on_regression: Option<f64>,
+    /// Exit with 3 if anything is undecided, and with 1 if anything is worse.
+    #[arg(long)]
+    fail_on_undecided: bool,
     /// Output format.
     #[arg(long, value_enum, default_value_t)]
     format: Format,
@@ -45,6 +50,25 @@ pub(super) struct Compared {
     before: String,
     after: String,
     metrics: Vec<Comparison>,
+    errors: Vec<ErrorComparison>,
+}
+
+/// The verdicts of a comparison that make the command fail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Gate {
+    Open,
+    Worse,
+    WorseOrUndecided,
+}
+
+impl Gate {
+    pub(super) fn of(fail_on_regression: Option<f64>, fail_on_undecided: bool) -> Gate {
+        match (fail_on_regression, fail_on_undecided) {
+            (_, true) => Gate::WorseOrUndecided,
+            (Some(_), false) => Gate::Worse,
+            (None, false) => Gate::Open,
+        }
+    }
 }
 
 pub(super) fn compare_dirs(args: &CompareArgs) -> Result<u8, Failure> {
@@ -76,14 +100,10 @@ pub(super) fn compare_dirs(args: &CompareArgs) -> Result<u8, Failure> {
     let (first, others) = systems.split_first().expect("clap asks for two");
     let compared: Vec<Compared> = others
         .iter()
-        .map(|(name, runs)| Compared {
-            before: first.0.clone(),
-            after: name.clone(),
-            metrics: compare(&first.1, runs, rules),
-        })
+        .map(|(name, runs)| Compared::new((first.0.clone(), &first.1), (name.clone(), runs), rules))
         .collect();
     tell(&compared, &notes, args.format)?;
-    Ok(status(&compared, !notes.is_empty(), args.fail_on_regression.is_some()))
+    Ok(status(&compared, !notes.is_empty(), Gate::of(args.fail_on_regression, args.fail_on_undecided)))
 }
 
 /// Settings that may differ between compared benchmarks: the target, the connection to it, and the duration.
@@ -141,13 +161,16 @@ pub(super) fn tell(compared: &[Compared], notes: &[String], format: Format) -> R
     }
 }
 
-/// Exit status: 1 if a metric is worse and `fail` is set, 3 if the runs themselves are invalid, and otherwise 0.
-pub(super) fn status(compared: &[Compared], invalid: bool, fail: bool) -> u8 {
-    let mut verdicts = compared.iter().flat_map(|one| &one.metrics).map(|metric| metric.verdict);
+/// Exit status: 3 if the runs themselves are invalid. Otherwise 1 if anything is worse and 3 if anything is undecided, as
+/// far as the gate demands it.
+pub(super) fn status(compared: &[Compared], invalid: bool, gate: Gate) -> u8 {
+    let any = |verdict| compared.iter().flat_map(Compared::verdicts).any(|found| found == verdict);
     if invalid {
         super::UNKNOWN
-    } else if fail && verdicts.any(|verdict| verdict == Verdict::Worse) {
+    } else if gate != Gate::Open && any(Verdict::Worse) {
         1
+    } else if gate == Gate::WorseOrUndecided && any(Verdict::Undecided) {
+        super::UNKNOWN
     } else {
         0
     }
@@ -187,6 +210,25 @@ fn text(compared: &[Compared], notes: &[String]) -> String {
                 metric.verdict
             );
         }
+        let _ = writeln!(
+            out,
+            "{:<12}{:>12}{:>12}{:>29}",
+            "errors of", "before", "after", "interval of the change"
+        );
+        for errors in &one.errors {
+            let percent = |share: f64| format!("{:.2} %", 100.0 * share);
+            let (low, high) = errors.interval;
+            let _ = writeln!(
+                out,
+                "{:<12}{:>12}{:>12}{:>29}{:>23}  {}",
+                errors.operation,
+                percent(errors.before),
+                percent(errors.after),
+                format!("{:+.2} to {:+.2} points", 100.0 * low, 100.0 * high),
+                "",
+                errors.verdict
+            );
+        }
     }
     for note in notes {
         let _ = writeln!(out, "{note}");
@@ -195,15 +237,33 @@ fn text(compared: &[Compared], notes: &[String]) -> String {
 }
 
 impl Compared {
-    /// Creates a comparison of two named systems.
-    pub(super) fn new(before: String, after: String, metrics: Vec<Comparison>) -> Compared {
-        Compared { before, after, metrics }
+    /// Compares two systems, each given by its name and its runs.
+    pub(super) fn new(
+        (before, ours): (String, &[Run]),
+        (after, theirs): (String, &[Run]),
+        rules: Rules,
+    ) -> Compared {
+        Compared {
+            before,
+            after,
+            metrics: compare(ours, theirs, rules),
+            errors: compare_errors(ours, theirs, rules),
+        }
+    }
+
+    fn verdicts(&self) -> impl Iterator<Item = Verdict> {
+        self.metrics
+            .iter()
+            .map(|metric| metric.verdict)
+            .chain(self.errors.iter().map(|errors| errors.verdict))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::load::{Collected, Interval, Journal, rewrite_results};
+    use std::time::UNIX_EPOCH;
 
     #[test]
     fn shares_are_read_as_people_write_them() {
@@ -233,15 +293,40 @@ mod tests {
         assert_eq!([1e20, 1e-9, 1.25].map(ratio), [">1000", "<0.001", "1.250"]);
     }
 
+    /// Stores and reads a bench of 40 s. The rate of its gets varies by `noise`, and `failed` of 30 puts fail each second.
+    fn bench(rate: u64, noise: u64, failed: u64) -> Run {
+        let dir = tempfile::tempdir().unwrap();
+        let names = vec!["get", "put"];
+        let mut journal = Journal::create(dir.path(), names.clone(), UNIX_EPOCH, "1970").unwrap();
+        let mut collected = Collected::new(names, 1.0, 0, 40, 1);
+        for second in 0..40 {
+            let mut interval = Interval::new(second, 2);
+            interval.tallies[0].ok = rate + second % 3 * noise;
+            interval.tallies[0].response.saturating_record(1_000_000);
+            interval.tallies[1].ok = 30 - failed;
+            interval.tallies[1].errors.insert(crate::load::http2::Failure::Deadline, failed);
+            journal.add(&interval, collected.add(&interval)).unwrap();
+        }
+        rewrite_results(dir.path(), &collected.finish(Default::default(), "raw")).unwrap();
+        Run::read(dir.path()).unwrap().0
+    }
+
     #[test]
-    fn a_regression_fails_only_where_that_was_asked_for() {
-        let steady = |rate: f64| Run::new((0..40).map(|n| (rate + f64::from(n % 3), vec![(1_000_000, 10)])));
-        let metrics = compare(&[steady(10_000.0)], &[steady(5000.0)], Rules::default());
-        let compared = [Compared::new("a".into(), "b".into(), metrics)];
-        assert_eq!(status(&compared, false, false), 0);
-        assert_eq!(status(&compared, false, true), 1);
-        assert_eq!(status(&compared, true, true), 3);
-        let shown = text(&compared, &["a: INVALID: late".into()]);
-        assert!(shown.contains("worse") && shown.contains("INVALID"), "{shown}");
+    fn the_gate_decides_which_verdicts_fail() {
+        let base = [bench(10_000, 1, 0)];
+        for (after, statuses, line) in [
+            (bench(10_000, 1, 0), [0, 0, 0], ["put", "same"]),
+            (bench(5000, 1, 0), [0, 1, 1], ["throughput", "worse"]),
+            (bench(10_000, 1, 30), [0, 1, 1], ["put", "worse"]),
+            (bench(2000, 8000, 0), [0, 0, 3], ["throughput", "undecided"]),
+        ] {
+            let compared = [Compared::new(("a".into(), &base), ("b".into(), &[after]), Rules::default())];
+            let shown = text(&compared, &["a: INVALID: late".into()]);
+            let gates = [Gate::Open, Gate::Worse, Gate::WorseOrUndecided];
+            assert_eq!(gates.map(|gate| status(&compared, false, gate)), statuses, "{shown}");
+            assert_eq!(gates.map(|gate| status(&compared, true, gate)), [3; 3]);
+            assert!(shown.lines().any(|row| row.starts_with(line[0]) && row.ends_with(line[1])), "{shown}");
+            assert!(shown.contains("INVALID"), "{shown}");
+        }
     }
 }

@@ -6,7 +6,7 @@
 
 use super::{
     availability::Impact,
-    results::{Anomaly, Check, Conclusion, Results},
+    results::{Anomaly, Check, Conclusion, Counts, Results},
     spread::{Finding, Level, chance_limit},
 };
 use std::{collections::BTreeMap, slice};
@@ -73,7 +73,9 @@ pub fn compare_all(of: &Results, baselines: &[Results], tolerance: Tolerance) ->
     let machine = machine(of, baselines);
     let mut compared = 0;
     let findings = [slower(of, baselines, machine, tolerance), less_available(of, baselines, machine)];
-    for finding in findings.into_iter().flatten().chain(faults(of, baselines, machine, tolerance)) {
+    let others =
+        more_errors(of, baselines, machine).into_iter().chain(faults(of, baselines, machine, tolerance));
+    for finding in findings.into_iter().flatten().chain(others) {
         compared += 1;
         match finding {
             Finding::Alike => {}
@@ -212,6 +214,33 @@ fn less_available(of: &Results, baselines: &[Results], machine: Option<f64>) -> 
         true => Finding::Worse("less-available", sentence),
         false => undecided(&sentence, machine, baselines.len()),
     })
+}
+
+/// Finds functions that succeeded less than half as often as in every baseline run, beyond the loss of the whole run. The
+/// share that was not served hides that for a rare function.
+fn more_errors(of: &Results, baselines: &[Results], machine: Option<f64>) -> Vec<Finding> {
+    let served = |results: &Results| results.availability.share().unwrap_or(1.0);
+    let share = |counts: &Counts| counts.ok as f64 / counts.total().max(1) as f64;
+    let functions = of.workloads.iter().enumerate().flat_map(|(at, workload)| {
+        workload.counts.iter().map(move |(f, counts)| (at, &workload.name, f, counts))
+    });
+    let findings = functions.filter_map(|(at, workload, f, counts)| {
+        let before = baselines.iter().map(|baseline| {
+            let ok = baseline.workloads.get(at).and_then(|theirs| theirs.counts.get(f)).map_or(0.0, share);
+            (ok * (served(of) / served(baseline)).min(1.0), ok)
+        });
+        let (expected, least) = before.min_by(|one, other| one.0.total_cmp(&other.0))?;
+        if expected * (counts.total() as f64) < OPERATIONS_MIN as f64 || share(counts) >= expected / 2.0 {
+            return None;
+        }
+        let (ours, theirs) = (100.0 * share(counts), 100.0 * least);
+        let sentence = format!("{ours:.1} % of `{f}` in {workload} succeeded, in the baseline {theirs:.1} %");
+        Some(match baselines.len() >= RUNS_MIN && machine.is_some_and(|machine| machine <= MACHINE_MAX) {
+            true => Finding::Worse("more-errors", sentence),
+            false => undecided(&sentence, machine, baselines.len()),
+        })
+    });
+    findings.collect()
 }
 
 /// Percentage of a run's operations that are not served if each of its faults is as bad as the worst one of its kind in the

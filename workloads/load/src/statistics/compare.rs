@@ -174,7 +174,7 @@ fn correction(sides: [&[Run]; 2], metric: Metric, alpha: f64) -> f64 {
 }
 
 /// The value z that a normal variable exceeds with probability `p` < 0.5. Abramowitz and Stegun, 26.2.23.
-fn normal_quantile(p: f64) -> f64 {
+pub(super) fn normal_quantile(p: f64) -> f64 {
     let t = (-2.0 * p.ln()).sqrt();
     let above = 2.515_517 + t * (0.802_853 + t * 0.010_328);
     t - above / (1.0 + t * (1.432_788 + t * (0.189_269 + t * 0.001_308)))
@@ -182,7 +182,7 @@ fn normal_quantile(p: f64) -> f64 {
 
 /// The quantile of Student's distribution that corresponds to z: the first terms of its expansion, Abramowitz and
 /// Stegun, 26.7.5.
-fn student_quantile(z: f64, degrees: f64) -> f64 {
+pub(super) fn student_quantile(z: f64, degrees: f64) -> f64 {
     let first = (z.powi(3) + z) / 4.0;
     let second = (5.0 * z.powi(5) + 16.0 * z.powi(3) + 3.0 * z) / 96.0;
     let third = (3.0 * z.powi(7) + 19.0 * z.powi(5) + 17.0 * z.powi(3) - 15.0 * z) / 384.0;

@@ -2,7 +2,7 @@
 
 use crate::{
     files::{HLOG, read_hlog, read_results},
-    summary::{BenchResults, Quantiles},
+    summary::{BenchResults, OpSummary, Quantiles},
 };
 use std::{collections::BTreeMap, fmt, path::Path};
 
@@ -57,6 +57,44 @@ pub(super) struct IntervalSample {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Run {
     pub(super) seconds: Vec<IntervalSample>,
+    /// For each kind of operation, its outcomes in each interval.
+    pub(super) outcomes: BTreeMap<String, Vec<Outcomes>>,
+}
+
+/// Numbers of operations that succeeded and failed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Outcomes {
+    pub ok: u64,
+    pub failed: u64,
+}
+
+impl Outcomes {
+    pub(super) fn plus(self, other: Outcomes) -> Outcomes {
+        Outcomes { ok: self.ok.saturating_add(other.ok), failed: self.failed.saturating_add(other.failed) }
+    }
+
+    pub(super) fn count(self) -> f64 {
+        self.ok as f64 + self.failed as f64
+    }
+
+    pub(super) fn error_share(self) -> f64 {
+        self.failed as f64 / self.count()
+    }
+}
+
+/// Returns the outcomes of each operation by interval. Those that came after the measured intervals, such as timeouts,
+/// count for the last one.
+fn outcomes(results: &BenchResults) -> BTreeMap<String, Vec<Outcomes>> {
+    let by_interval = |(name, total): (&String, &OpSummary)| {
+        let rows = results.rows.iter().filter(|row| !row.outside).filter_map(|row| row.ops.get(name));
+        let mut intervals: Vec<Outcomes> = rows.map(|op| Outcomes { ok: op.ok, failed: op.failed }).collect();
+        intervals.pop();
+        let Outcomes { ok, failed } = intervals.iter().copied().fold(Outcomes::default(), Outcomes::plus);
+        intervals
+            .push(Outcomes { ok: total.ok.saturating_sub(ok), failed: total.failed.saturating_sub(failed) });
+        (name.clone(), intervals)
+    };
+    results.ops.iter().map(by_interval).collect()
 }
 
 /// Converts a latency in ns to its step.
@@ -79,7 +117,7 @@ impl Run {
             }
             IntervalSample { per_s, latencies: steps.into_iter().collect() }
         });
-        Run { seconds: seconds.collect() }
+        Run { seconds: seconds.collect(), outcomes: BTreeMap::new() }
     }
 
     /// Reads a run's folder.
@@ -103,7 +141,7 @@ impl Run {
         if seconds.is_empty() {
             return Err(format!("{} holds no interval that counts", dir.display()));
         }
-        Ok((Run::new(seconds), results))
+        Ok((Run { outcomes: outcomes(&results), ..Run::new(seconds) }, results))
     }
 
     /// One value per interval, to measure their correlation.

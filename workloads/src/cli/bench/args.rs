@@ -134,9 +134,12 @@ pub(in crate::cli) struct BenchArgs {
     /// Number of run pairs for --vs.
     #[arg(long, value_name = "N", default_value_t = 5)]
     pub(super) rounds: usize,
-    /// With --vs: exit with 1 if the second system is worse by this share, such as 5%.
+    /// With --vs: exit with 1 if the second system's throughput, latency or errors are worse by this share, such as 5%.
     #[arg(long, value_name = "SHARE", value_parser = share, requires = "vs")]
     pub(super) fail_on_regression: Option<f64>,
+    /// With --vs: exit with 3 if anything is undecided, and with 1 if anything is worse.
+    #[arg(long, requires = "vs")]
+    pub(super) fail_on_undecided: bool,
     /// Run a fixed set of benchmarks: etcd (this server next to the etcd in --etcd-bin), large (the same with a
     /// gigabyte of data: memory, stalls, backup, restart), or generator (the cost of this
     /// program itself, against a server that does nothing).

@@ -4,10 +4,10 @@ use super::{session::Session, target::Target};
 use crate::{
     cli::{
         Failure, Format,
-        compare::{self, Compared},
+        compare::{self, Compared, Gate},
         print,
     },
-    load::{self, statistics::Run},
+    load::statistics::Run,
 };
 
 impl Session<'_> {
@@ -21,7 +21,8 @@ impl Session<'_> {
         if let Some(path) = &self.args.etcd_bin {
             config.insert("etcd-bin".to_owned(), path.display().to_string());
         }
-        self.args.command(self.program, &config)
+        let undecided = if self.args.fail_on_undecided { " --fail-on-undecided" } else { "" };
+        self.args.command(self.program, &config) + undecided
     }
 
     /// Runs two systems alternately, in the order ABBA, and compares them.
@@ -45,8 +46,8 @@ impl Session<'_> {
             *if is_first { &mut names.0 } else { &mut names.1 } = results.target;
         }
         let effect_min = self.args.fail_on_regression.unwrap_or(0.05);
-        let metrics = load::statistics::compare(&before, &after, compare::rules(0.01, effect_min)?);
-        let compared = [Compared::new(names.0, names.1, metrics)];
+        let compared =
+            [Compared::new((names.0, &before), (names.1, &after), compare::rules(0.01, effect_min)?)];
         std::fs::write(
             self.dir.join("compare.json"),
             serde_json::to_vec_pretty(&compared).map_err(std::io::Error::from)?,
@@ -55,6 +56,7 @@ impl Session<'_> {
         if self.args.format == Format::Text {
             print(&format!("\nagain      {}\n", self.versus_command(other)))?;
         }
-        Ok(compare::status(&compared, !notes.is_empty(), self.args.fail_on_regression.is_some()))
+        let gate = Gate::of(self.args.fail_on_regression, self.args.fail_on_undecided);
+        Ok(compare::status(&compared, !notes.is_empty(), gate))
     }
 }

@@ -50,6 +50,21 @@ fn noise(seed: u64) -> impl FnMut() -> f64 {
 }
 
 #[test]
+fn a_rare_function_that_fails_is_found() {
+    let with_adds = |mut results: Results, ok: u64| {
+        results.workloads[0].counts.insert("add".to_owned(), Counts { ok, fail: 40 - ok, info: 0 });
+        results
+    };
+    let baseline: Vec<Results> = baseline().into_iter().map(|results| with_adds(results, 38)).collect();
+    for (ok, runs, verdict) in
+        [(30, 4, Conclusion::Valid), (0, 4, Conclusion::Anomaly), (0, 1, Conclusion::Unknown)]
+    {
+        let check = compare_all(&with_adds(run(3.0, 1.0, 920), ok), &baseline[..runs], TOLERANCE);
+        assert_eq!(check.verdict, verdict, "{check:?}");
+    }
+}
+
+#[test]
 fn a_store_that_is_half_as_slow_again_is_found() {
     for (ours, verdict, kinds) in [
         (run(3.0, 1.0, 950), Conclusion::Valid, vec![]),
