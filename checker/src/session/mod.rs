@@ -36,7 +36,8 @@ pub fn judge(session: &Session) -> Option<(AnomalyKind, String)> {
             (_, None) => {}
         }
         let before = reference.events().len();
-        let right = reference.apply(request, *rev);
+        let mut right = reference.apply(request, *rev);
+        omit_leases(request, answer, &mut right);
         if *answer != right {
             return wrong(format!("was answered {}, but the right answer is {}", json(answer), json(&right)));
         }
@@ -47,6 +48,29 @@ pub fn judge(session: &Session) -> Option<(AnomalyKind, String)> {
         newest = newest.max(*rev);
     }
     session.watches.iter().find_map(|log| events::judge(log, reference.events(), session.compacted))
+}
+
+/// Removes from the right answer the leases that the store may leave out and did. Since 3.7, etcd answers a range with
+/// `keys_only` from its index, which has no leases (pull request 21791, issue 22209).
+fn omit_leases(request: &Request, answer: &Answer, right: &mut Answer) {
+    match (request, answer, right) {
+        (Request::Range(range), Answer::Range { pairs, .. }, Answer::Range { pairs: right, .. })
+            if range.keys_only =>
+        {
+            pairs
+                .iter()
+                .zip(right)
+                .filter(|(pair, _)| pair.lease == 0)
+                .for_each(|(_, right)| right.lease = 0);
+        }
+        (Request::Txn(txn), Answer::Txn { answers, .. }, Answer::Txn { succeeded, answers: right }) => {
+            let branch = if *succeeded { &txn.success } else { &txn.failure };
+            for ((request, answer), right) in branch.iter().zip(answers).zip(right) {
+                omit_leases(request, answer, right);
+            }
+        }
+        _ => {}
+    }
 }
 
 /// Formats a value for a message.
@@ -104,6 +128,26 @@ mod tests {
             let mut damaged = session();
             *damaged.pointer_mut(place).expect(place) = value;
             assert_eq!(kind(damaged), Some(want), "{place}");
+        }
+    }
+
+    #[test]
+    fn a_range_of_keys_may_omit_leases_but_not_change_them() {
+        let mut session = session();
+        let mut range = session["exchanges"][3].clone();
+        range["request"]["range"]["keys_only"] = json!(true);
+        for (lease, want) in [(7, None), (0, None), (8, Some(AnomalyKind::WrongAnswer))] {
+            range["answer"]["range"]["pairs"][0] =
+                json!({"key": "a", "create": 5, "mod": 5, "version": 1, "lease": lease});
+            let in_txn = json!({
+                "request": {"txn": {"compare": [], "success": [range["request"]], "failure": []}},
+                "answer": {"txn": {"succeeded": true, "answers": [range["answer"]]}},
+                "rev": 8,
+            });
+            for exchange in [range.clone(), in_txn] {
+                session["exchanges"][3] = exchange;
+                assert_eq!(kind(session.clone()), want, "lease {lease}");
+            }
         }
     }
 
