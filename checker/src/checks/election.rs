@@ -3,7 +3,7 @@
 //!
 //! A term is the revision at which the leader's record was created. `campaign` and `observe` return the term and the
 //! leader that they read with linearizable requests, or null if there is none. Each campaign has its own candidate. A
-//! campaign that returns another leader has lost.
+//! campaign that returns another leader or none has lost, which needs another candidate. A term has no gaps.
 
 use std::collections::BTreeMap;
 
@@ -18,6 +18,7 @@ use crate::witness::{circumstances, witness};
 pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let mut builder = ResultBuilder::new("election");
     let mut seen: BTreeMap<String, Vec<(OpId, Leader)>> = BTreeMap::new();
+    let mut vacant: BTreeMap<String, Vec<OpId>> = BTreeMap::new();
     let mut campaigns: BTreeMap<String, BTreeMap<i64, Campaign>> = BTreeMap::new();
     for operation in context.history.operations() {
         let wrong = |why: String| {
@@ -39,6 +40,9 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
             let campaign = Campaign { id: operation.id, lost };
             campaigns.entry(election.clone()).or_default().insert(candidate, campaign);
         }
+        if leader == Some(None) && operation.f != "resign" {
+            vacant.entry(election.clone()).or_default().push(operation.id);
+        }
         let leader = leader.flatten();
         seen.entry(election).or_default().extend(leader.map(|leader| (operation.id, leader)));
     }
@@ -51,7 +55,8 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     for (election, seen) in &seen {
         let none = BTreeMap::new();
         let campaigns = campaigns.get(election).unwrap_or(&none);
-        terms += judge(context, election, seen, campaigns, &mut anomalies);
+        let vacant = vacant.get(election).map_or(&[][..], Vec::as_slice);
+        terms += judge(context, election, (seen, vacant), campaigns, &mut anomalies);
     }
     builder.count("terms", terms);
     Ok(builder.end("terms", Verdict::of(anomalies)))
@@ -65,11 +70,11 @@ struct Campaign {
     lost: bool,
 }
 
-/// Checks one election and returns its number of terms.
+/// Checks one election and returns its number of terms. The operations in `vacant` saw no leader.
 fn judge(
     context: Context<'_>,
     election: &str,
-    seen: &[(OpId, Leader)],
+    (seen, vacant): (&[(OpId, Leader)], &[OpId]),
     campaigns: &BTreeMap<i64, Campaign>,
     anomalies: &mut Vec<Anomaly>,
 ) -> usize {
@@ -88,6 +93,10 @@ fn judge(
     };
     let mut leaders: BTreeMap<i64, (OpId, i64)> = BTreeMap::new();
     for (id, Leader { term, leader }) in seen {
+        if *term < 1 {
+            let sentence = format!("{} saw term {term} of {election}, which is no revision", by(*id));
+            report(AnomalyKind::WrongAnswer, sentence, &[*id]);
+        }
         let (first, known) = *leaders.entry(*term).or_insert((*id, *leader));
         if known != *leader {
             let sentence = format!(
@@ -135,27 +144,53 @@ fn judge(
             }
         }
     }
-    // Real-time order: for each invocation, the newest term that had been returned before it.
-    let returned = |id: OpId| context.operation(id).returned().map(|returned| returned.i);
-    let mut returns: Vec<(u64, i64, OpId)> =
-        seen.iter().filter_map(|(id, leader)| Some((returned(*id)?, leader.term, *id))).collect();
-    returns.sort_unstable();
-    let mut newest: Option<(i64, OpId)> = None;
-    let mut next = 0;
-    for (id, leader) in seen {
-        let began = context.operation(*id).invoked.i;
-        while let Some((_, term, other)) = returns.get(next).filter(|(at, _, _)| *at < began) {
-            newest = newest.max(Some((*term, *other)));
-            next += 1;
+    let began = |id: OpId| context.operation(id).invoked.i;
+    let returned = |id: OpId| context.operation(id).returned().map_or(u64::MAX, |returned| returned.i);
+    // For each term, the last operation to begin that it was not over for: its campaign, or one that saw it.
+    let mut latest: BTreeMap<i64, (u64, OpId)> = BTreeMap::new();
+    for (id, Leader { term, leader }) in seen {
+        for id in std::iter::once(*id).chain(campaigns.get(leader).map(|campaign| campaign.id)) {
+            let known = latest.entry(*term).or_insert((0, id));
+            *known = (began(id), id).max(*known);
         }
-        if let Some((term, other)) = newest.filter(|(term, _)| *term > leader.term) {
+    }
+    // After each return, the newest term that had been seen.
+    let mut newest: Vec<(u64, (i64, OpId))> =
+        seen.iter().map(|(id, seen)| (returned(*id), (seen.term, *id))).collect();
+    newest.sort_unstable();
+    (1..newest.len()).for_each(|at| newest[at].1 = newest[at].1.max(newest[at - 1].1));
+    let newest_before =
+        |at: u64| newest[..newest.partition_point(|(returned, _)| *returned < at)].last().map(|last| last.1);
+    for (term, (at, id)) in &latest {
+        if let Some((newer, other)) = newest_before(*at).filter(|(newer, _)| newer > term) {
             let sentence = format!(
-                "terms never go back, but {} saw term {} of {election} after {} had seen {term}",
+                "terms never go back, but {} has term {term} of {election} after {} had seen {newer}",
                 by(*id),
-                leader.term,
                 by(other)
             );
             report(AnomalyKind::StaleRead, sentence, &[other, *id]);
+        }
+    }
+    for id in vacant {
+        if let Some((term, before)) = newest_before(began(*id))
+            && let (at, after) = latest[&term]
+            && returned(*id) < at
+        {
+            let sentence = format!(
+                "{} saw no leader of {election}, but {before} before it and {after} after it saw term {term}",
+                by(*id)
+            );
+            report(AnomalyKind::StaleRead, sentence, &[before, *id, after]);
+        }
+    }
+    let first = campaigns.values().filter(|campaign| !campaign.lost).map(|campaign| began(campaign.id)).min();
+    for Campaign { id, .. } in
+        campaigns.values().filter(|campaign| campaign.lost && context.operation(campaign.id).is_ok())
+    {
+        if first.is_none_or(|first| returned(*id) < first) {
+            let sentence =
+                format!("{} lost the election {election}, but no other candidate can have led", by(*id));
+            report(AnomalyKind::WrongAnswer, sentence, &[*id]);
         }
     }
     leaders.len()

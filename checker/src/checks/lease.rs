@@ -11,8 +11,8 @@
 use super::context::{Context, REPORTED_MAX, ResultBuilder, not_observed};
 use super::lease_keys;
 use crate::answers::{AlteredValue, FinalLeaseRead, LeaseLife, RemainingKeys};
-use crate::history::OpId;
 use crate::history::lint::{Problem, ProblemKind};
+use crate::history::{Json, OpId};
 use crate::render::who;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 use crate::witness::{circumstances, witness};
@@ -37,14 +37,19 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
                 lives += 1;
                 ends += usize::from(life.gone_ns.is_some());
                 ttl_s_max = ttl_s_max.max(life.ttl_s);
-                judge(&life)
+                let mut found = judge(&life);
+                found.extend(granted_less(&operation.value, &life));
+                found
             }
             "read" => {
                 let FinalLeaseRead { left, countdown } = answer.parse().map_err(wrong)?;
                 let until = operation.ended().unwrap_or(operation.invoked).t;
                 let faults = context.history.faults_between(operation.invoked.t, until).count();
                 let mut found = outlived(&left, ttl_s_max.max(left.ttl_s_max));
-                found.extend(never_fell(&countdown));
+                found.extend(never_fell(&countdown).or_else(|| granted_changed(&countdown)));
+                if !countdown.is_empty() {
+                    builder.count("remaining times not compared with the clock", countdown.len());
+                }
                 if faults == 0 { found } else { Vec::new() }
             }
             f => {
@@ -94,6 +99,12 @@ fn judge(life: &LeaseLife) -> Vec<(AnomalyKind, String)> {
             format!("a lease's keys go at one revision, but {one} went at {rev} and {other} at {later}");
         found.push((AnomalyKind::LeaseSplit, text));
     }
+    // A watch receives all events of a revision at once.
+    let stayed = life.attached.iter().find(|key| life.gone.iter().all(|(gone, _)| gone != *key));
+    if let Some(((gone, rev), key)) = life.gone.first().zip(stayed) {
+        let text = format!("a lease's keys go at one revision, but {gone} went at {rev} and {key} did not");
+        found.push((AnomalyKind::LeaseSplit, text));
+    }
     found.extend(lease_keys::judge(life).map(|text| (AnomalyKind::LeaseWrongKeys, text)));
     if let Some(AlteredValue { key, written, read }) = &life.altered {
         let text = format!("{key} had the value {written:?}, but a read returned {read:?}");
@@ -108,6 +119,22 @@ fn judge(life: &LeaseLife) -> Vec<(AnomalyKind, String)> {
         found.push((AnomalyKind::LeaseOutlived, text));
     }
     found
+}
+
+/// A store may grant a longer TTL than the `request` has, but no shorter one.
+fn granted_less(request: &Json, life: &LeaseLife) -> Option<(AnomalyKind, String)> {
+    let asked = request.read().get("ttl_s")?.as_i64().filter(|asked| *asked > life.ttl_s)?;
+    Some((
+        AnomalyKind::WrongAnswer,
+        format!("a lease of {asked} s was requested, but {} s were granted", life.ttl_s),
+    ))
+}
+
+fn granted_changed(countdown: &[(i64, i64)]) -> Option<(AnomalyKind, String)> {
+    let pair = countdown.windows(2).find(|pair| pair[0].1 != pair[1].1)?;
+    let text =
+        format!("the granted TTL of one lease was reported as {} s and then as {} s", pair[0].1, pair[1].1);
+    Some((AnomalyKind::WrongAnswer, text))
 }
 
 fn outlived(left: &RemainingKeys, ttl_s_max: i64) -> Vec<(AnomalyKind, String)> {

@@ -11,6 +11,14 @@ pub(super) fn judge(life: &LeaseLife) -> Option<String> {
             "a lease deletes only its own keys, but {key} had been written without it later, and ended too"
         ));
     }
+    // Old histories do not list the attached keys.
+    let is_extra = |(at, (key, _)): &(usize, &(String, i64))| {
+        !life.attached.is_empty() && !life.attached.contains(key)
+            || life.gone[..*at].iter().any(|(other, _)| other == key)
+    };
+    if let Some((_, (key, rev))) = life.gone.iter().enumerate().find(is_extra) {
+        return Some(format!("{key} was deleted at revision {rev}, but it was not a key of the lease then"));
+    }
     let LeaseStatus { ttl_s, granted_ttl_s, keys } = life.told.as_ref()?;
     if *keys != life.attached {
         return Some(format!("a lease had the keys {:?}, but the store listed {keys:?}", life.attached));

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::context::{Context, REPORTED_MAX, ResultBuilder, not_observed};
 use crate::answers::LockHold;
 use crate::history::lint::{Problem, ProblemKind};
-use crate::history::{OpId, Operation};
+use crate::history::{OpId, Operation, Outcome};
 use crate::render::who;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 use crate::witness::{circumstances, witness};
@@ -46,6 +46,20 @@ pub(super) fn check(context: Context<'_>, fenced: bool) -> Result<CheckResult, V
             judge.list(lock, held, holds.asked.get(lock), read);
         }
     }
+    // These checks would repeat a lost element or a stale holder in other words.
+    if judge.anomalies.is_empty() {
+        judge.tokens(&holds);
+        for (lock, reads) in &holds.reads {
+            let held = holds.held.get(lock).map(Vec::as_slice).unwrap_or_default();
+            judge.revisions(lock, held, reads);
+            judge.order(lock, held, holds.asked.get(lock), reads);
+        }
+    }
+    let is_refusal = |operation: &&Operation| matches!(&operation.outcome, Outcome::Fail { error, .. } if ["taken", "lost"].contains(&error.kind.as_str()));
+    match context.history.operations().iter().filter(is_refusal).count() {
+        0 => {}
+        refusals => builder.count("reasons of refusals not compared", refusals),
+    }
     let overlaps = holds.held.values().map(|held| overlapping(held).len()).sum();
     builder.count("overlaps", overlaps);
     Ok(builder.end("sections", Verdict::of(judge.anomalies)))
@@ -65,6 +79,9 @@ fn read(context: Context<'_>) -> Result<Holds, Vec<Problem>> {
                 holds.asked.entry(lock.clone()).or_default().insert(element, operation.id);
                 if let Some(answer) = operation.answer() {
                     let held = answer.parse::<LockHold>().map_err(|error| wrong(error.to_string()))?;
+                    if held.to_ns < held.from_ns {
+                        return Err(wrong("the section ends before it begins".to_owned()));
+                    }
                     holds.held.entry(lock).or_default().push((operation.id, element, held));
                 }
             }
@@ -93,7 +110,7 @@ fn overlapping(held: &[(OpId, i64, LockHold)]) -> Vec<(OpId, OpId, u64)> {
         if let Some((other, until)) = latest
             && held.from_ns < until
         {
-            overlaps.push((other, *id, until.min(held.to_ns) - held.from_ns));
+            overlaps.push((other, *id, until.min(held.to_ns).saturating_sub(held.from_ns)));
         }
         if latest.is_none_or(|(_, until)| until < held.to_ns) {
             latest = Some((*id, held.to_ns));
@@ -134,7 +151,7 @@ impl LockReport<'_> {
                     self.by(other)
                 );
                 self.report(AnomalyKind::TwoHolders, sentence, &[one, other]);
-            } else if wrote > next {
+            } else if wrote >= next {
                 let sentence = format!(
                     "whoever lost {lock} has no effect any more, but {} wrote at revision {wrote} with the lock of \
                      revision {fence}, when it was that of {} since {next}",
@@ -143,6 +160,101 @@ impl LockReport<'_> {
                 );
                 self.report(AnomalyKind::StaleHolder, sentence, &[one, other]);
             }
+        }
+    }
+
+    /// Checks that a fencing token is newer than every revision that was known before the lock was requested, and older
+    /// than the holder's write.
+    fn tokens(&mut self, holds: &Holds) {
+        let operations = self.context.history.operations().iter();
+        let mut known: Vec<(u64, (i64, OpId))> = operations
+            .filter_map(|operation| Some((operation.returned()?.i, (operation.rev()?, operation.id))))
+            .collect();
+        known.sort_unstable();
+        (1..known.len()).for_each(|at| known[at].1 = known[at].1.max(known[at - 1].1));
+        for (id, _, LockHold { fence, wrote, .. }) in holds.held.values().flatten() {
+            let operation = self.context.operation(*id);
+            let before =
+                known[..known.partition_point(|(returned, _)| *returned < operation.invoked.i)].last();
+            if let Some((_, (rev, other))) = before.filter(|(_, (rev, _))| rev >= fence) {
+                let sentence = format!(
+                    "{} got the fencing token {fence}, but {other} had seen revision {rev} before it began",
+                    self.by(*id)
+                );
+                self.report(AnomalyKind::RevisionWentBack, sentence, &[*other, *id]);
+            } else if !(1..*wrote).contains(fence) || operation.rev().is_some_and(|rev| rev != *wrote) {
+                let rev = operation.rev().unwrap_or(*wrote);
+                let sentence = format!(
+                    "{} got the fencing token {fence} and then wrote at revision {wrote}, with the header {rev}",
+                    self.by(*id)
+                );
+                self.report(AnomalyKind::WrongAnswer, sentence, &[*id]);
+            }
+        }
+    }
+
+    /// Checks that a read has exactly those acknowledged elements that were written up to its revision.
+    fn revisions(&mut self, lock: &str, held: &[(OpId, i64, LockHold)], reads: &[(OpId, Vec<i64>)]) {
+        for (reader, found) in reads {
+            let Some(rev) = self.context.operation(*reader).rev() else { continue };
+            let is_wrong = |(_, element, held): &&(OpId, i64, LockHold)| {
+                found.contains(element) != (held.wrote <= rev)
+                    || held.wrote == rev && found.last() != Some(element)
+            };
+            if let Some((id, element, held)) = held.iter().find(is_wrong) {
+                let sentence = format!(
+                    "{} read {found:?} in {lock}'s list at revision {rev}, but {id} added {element} at revision {}",
+                    self.by(*reader),
+                    held.wrote
+                );
+                self.report(AnomalyKind::WrongAnswer, sentence, &[*id, *reader]);
+            }
+        }
+    }
+
+    /// Checks that a list only grows at its end, in the order of its holders.
+    fn order(
+        &mut self,
+        lock: &str,
+        held: &[(OpId, i64, LockHold)],
+        asked: Option<&BTreeMap<i64, OpId>>,
+        reads: &[(OpId, Vec<i64>)],
+    ) {
+        let context = self.context;
+        let mut reads: Vec<_> =
+            reads.iter().map(|(id, found)| (context.operation(*id).rev(), found.len(), *id, found)).collect();
+        reads.sort_unstable();
+        for pair in reads.windows(2) {
+            let ((rev, _, one, before), (next, _, other, after)) = (pair[0], pair[1]);
+            if !after.starts_with(before) || rev.is_some() && rev == next && before != after {
+                let sentence = format!(
+                    "two reads of {lock}'s list disagree: {one} found {before:?}, and {} found {after:?}",
+                    self.by(other)
+                );
+                return self.report(AnomalyKind::IncompatibleOrder, sentence, &[one, other]);
+            }
+        }
+        let Some((_, _, reader, longest)) = reads.last() else { return };
+        let wrote: BTreeMap<i64, i64> =
+            held.iter().map(|(_, element, held)| (*element, held.wrote)).collect();
+        // Among the earlier elements, the holder that wrote last and the one that began last.
+        let (mut written, mut begun) = (None::<(i64, OpId)>, None::<(u64, OpId)>);
+        for (element, holder) in longest.iter().filter_map(|element| Some((element, *asked?.get(element)?))) {
+            let (operation, rev) = (context.operation(holder), wrote.get(element).copied());
+            let by_revision =
+                written.filter(|(last, _)| rev.is_some_and(|rev| rev < *last)).map(|(_, id)| id);
+            let by_time = begun
+                .filter(|(last, _)| operation.returned().is_some_and(|at| at.i < *last))
+                .map(|(_, id)| id);
+            if let Some(other) = by_revision.or(by_time) {
+                let sentence = format!(
+                    "{} added {element} before {other} held {lock}, but {reader} read it later in the list",
+                    self.by(holder)
+                );
+                return self.report(AnomalyKind::OutOfOrder, sentence, &[holder, other, *reader]);
+            }
+            written = written.max(rev.map(|rev| (rev, holder)));
+            begun = begun.max(Some((operation.invoked.i, holder)));
         }
     }
 

@@ -9,7 +9,7 @@ use super::context::{Context, REPORTED_MAX, ResultBuilder, not_observed};
 use crate::history::lint::{Problem, ProblemKind};
 use crate::history::{Json, Operation, Outcome};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
-use crate::watch::{Change, Log, Watch, WatchOutcome, WatchRequest, WatchViolation, Write, judge};
+use crate::watch::{Change, Log, Watch, WatchOutcome, WatchRequest, WatchViolation, Write, judge, replay};
 use crate::witness::{circumstances, witness};
 
 /// The decoded operations of a history.
@@ -42,7 +42,16 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     builder.count("events", events);
     builder.count("known_events", log.entries().len());
     let mut found: BTreeMap<AnomalyKind, Vec<Anomaly>> = BTreeMap::new();
-    for broken in watches.iter().flat_map(|watch| judge(watch, &log)) {
+    let mut violations: Vec<WatchViolation> = watches.iter().flat_map(|watch| judge(watch, &log)).collect();
+    // The replay would repeat a violated guarantee in other words.
+    if violations.is_empty() {
+        let replayed = replay(context.history, &watched.writes, &watches, &log);
+        if replayed.uncompared > 0 {
+            builder.count("versions of events not compared", replayed.uncompared);
+        }
+        violations = replayed.violations;
+    }
+    for broken in violations {
         let of_kind = found.entry(broken.kind).or_default();
         if of_kind.len() < REPORTED_MAX {
             of_kind.push(explain(context, broken));
@@ -60,7 +69,8 @@ fn explain(context: Context<'_>, broken: WatchViolation) -> Anomaly {
     let WatchViolation { kind, text, ops } = broken;
     let watch = context.operation(ops[0]);
     let sentence = format!(
-        "{text}; the watch is {} of {} ({})",
+        "{text}; the {} is {} of {} ({})",
+        watch.f,
         watch.id,
         crate::render::who(watch),
         circumstances(context.history, watch)

@@ -24,6 +24,12 @@ pub(super) fn check(watch: &Watch<'_>, _: &Log<'_>) -> Option<WatchViolation> {
             ));
         }
         match response.events.last() {
+            Some(event) if event.mod_revision > response.rev => {
+                return broken(format!(
+                    "a response of revision {} has an event of revision {}",
+                    response.rev, event.mod_revision
+                ));
+            }
             Some(event) => newest = newest.max(event.mod_revision),
             None => bookmark = response.rev,
         }

@@ -14,10 +14,11 @@ pub(super) fn check(watch: &Watch<'_>, log: &Log<'_>) -> Option<WatchViolation> 
             );
             return Some(WatchViolation::new(AnomalyKind::WatchWrongEvent, watch, Some(entry.told_by), text));
         }
-        if event.kind == EventKind::Delete {
+        if event.kind == EventKind::Delete && event.value.is_none() {
             return None;
         }
-        match log.writer(&event.key, event.value?) {
+        let value = event.value.filter(|_| event.kind == EventKind::Put);
+        match value.and_then(|value| log.writer(&event.key, value)) {
             Some((_, false)) => None,
             Some((writer, true)) => {
                 let text = format!("what failed for certain has no effect, but {here} of {writer} came");

@@ -15,6 +15,7 @@ mod observed;
 mod ordered;
 mod prev_kv;
 mod reliable;
+mod replay;
 mod resumable;
 mod unique;
 mod violation;
@@ -24,6 +25,7 @@ pub use log::{Entry, Log, Write};
 pub use observed::{
     Change, Event, EventKind, PreviousState, Response, StopReason, Watch, WatchOutcome, WatchRequest,
 };
+pub(crate) use replay::replay;
 pub use violation::WatchViolation;
 
 /// Returns the violated guarantees of a watch, each with its first violation only, because further ones follow from it.
