@@ -197,20 +197,20 @@ fn kv(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
 }
 
 fn append_checks(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
-    let mut results = vec![isolation::lists(context, &decode::lists(context.history)?)];
+    let result = isolation::lists(context, &decode::lists(context.history)?);
+    let mut strict = Vec::new();
     if context.options.engine == Engine::Stateright {
         let decoded: Decoded<ListTxn> = sound(decode::append(context.history))?;
-        results.push(linearizable::exact(context, &Lists, decoded.calls, ResultBuilder::new("linearizable")));
+        strict.push(linearizable::exact(context, &Lists, decoded.calls, ResultBuilder::new("linearizable")));
     }
-    results.extend(order_checks(context, |operation| has_step(operation, "append")));
-    Ok(results)
+    strict.extend(order_checks(context, |operation| has_step(operation, "append")));
+    Ok(isolation::with_strict(context, result, strict))
 }
 
 fn txn_checks(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
     let registers: Registers = decode::registers(context.history)?;
-    let mut results = vec![isolation::registers(context, registers)];
-    results.extend(order_checks(context, |operation| has_step(operation, "w")));
-    Ok(results)
+    let result = isolation::registers(context, registers);
+    Ok(isolation::with_strict(context, result, order_checks(context, |operation| has_step(operation, "w"))))
 }
 
 /// Returns whether a transaction has a step with this name.
@@ -238,12 +238,8 @@ fn set_checks(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
     Ok(results)
 }
 
-/// Runs the revision checks for workloads without a replay. Returns none if responses have no revisions, or if the
-/// requested level is weaker than these checks.
+/// Runs the revision checks for workloads without a replay. Returns none if responses have no revisions.
 fn order_checks(context: Context<'_>, writes: impl Fn(&Operation) -> bool) -> Vec<CheckResult> {
-    if context.options.model.is_some_and(|model| model != levels::STRONGEST) {
-        return Vec::new();
-    }
     let stamps = stamps(context, writes);
     if stamps.is_empty() {
         return Vec::new();
@@ -311,14 +307,15 @@ fn searched(
 }
 
 fn stamps_of(context: Context<'_>, steps: &[Step<'_>]) -> Vec<Stamp> {
-    let answered = steps.iter().filter(|step| step.rev > 0 && !step.is_compaction());
+    let answered = steps.iter().filter(|step| step.rev > 0);
     answered
         .map(|step| Stamp {
             id: step.id,
             process: context.operation(step.id).process,
             rev: step.rev,
             write: step.is_write(),
-            stale_allowed: step.stale_allowed,
+            // The header of a compaction is not its place in the order, but it is a revision that the store had reached.
+            stale_allowed: step.stale_allowed || step.is_compaction(),
             invoked: step.invoked,
             returned: step.returned,
         })

@@ -229,8 +229,12 @@ impl<'a> Search<'a> {
         let inside = &self.inside;
         let among = component.iter().copied();
         let inner = components.find(among, mask, |node| inside[node as usize] == 1, &mut self.pace)?;
-        let mut any = false;
-        for places in inner.iter().take(REPORTED_MAX) {
+        let known = found.cycles.len();
+        // Not every component of walks without adjacent anti-dependencies has a G-single.
+        for places in &inner {
+            if found.cycles.len() == known + REPORTED_MAX {
+                break;
+            }
             let mut nodes: Vec<Node> = places.iter().map(|place| walks.node(*place)).collect();
             nodes.dedup();
             self.inner += 1;
@@ -243,12 +247,9 @@ impl<'a> Search<'a> {
                 Shape::G2Item => self.shortest(&nodes, RW, mask)?,
             };
             self.mark(&nodes, 1);
-            if let Some(edges) = edges {
-                any = true;
-                found.cycles.push(Cycle { shape, order, edges });
-            }
+            found.cycles.extend(edges.map(|edges| Cycle { shape, order, edges }));
         }
-        Ok(any)
+        Ok(found.cycles.len() > known)
     }
 
     fn is_inner(&self, node: Node) -> bool {

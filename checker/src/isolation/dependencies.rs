@@ -29,6 +29,7 @@ pub fn of_lists(lists: &Lists, versions: &lists::Versions, budget: &Budget) -> R
         pace.steps(1 + one.writers.len() + one.reads.len())?;
         list(&one, &mut builder);
     }
+    versions.other_orders.iter().for_each(|(before, after)| builder.edge(*before, *after, WW));
     builder.time(&lists.txns, &versions.happened, budget)?;
     builder.build(budget)
 }

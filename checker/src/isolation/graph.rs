@@ -4,6 +4,9 @@
 //! only the sum of both numbers of edges instead of their product. An edge into a joint carries the reason. An edge out
 //! of a joint is a [`LINK`] of length 0. Real-time order is a chain of joints, one after each group of returns.
 
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+
 use rustc_hash::FxHashMap;
 
 use super::txns::{NEVER, Txn, Txns, number};
@@ -35,6 +38,8 @@ pub type Node = u32;
 #[derive(Clone, Debug)]
 pub struct Graph {
     txns: usize,
+    /// The first joint of real-time order; these are the last nodes.
+    time: Node,
     starts: Vec<u32>,
     targets: Vec<Node>,
     masks: Vec<Mask>,
@@ -71,6 +76,35 @@ impl Graph {
     pub fn edge(&self, number: usize) -> (Node, Mask) {
         (self.targets[number], self.masks[number])
     }
+
+    /// Returns whether a node is a joint of real-time order.
+    pub(super) fn is_time(&self, node: Node) -> bool {
+        node >= self.time
+    }
+
+    /// Returns the number of edges into each node.
+    pub(super) fn in_degrees(&self) -> Vec<u32> {
+        let mut degrees = vec![0; self.nodes()];
+        self.targets.iter().for_each(|to| degrees[*to as usize] += 1);
+        degrees
+    }
+
+    /// Returns the position of each node in a topological order that prefers low nodes; `None` if there is a cycle.
+    pub(super) fn ranks(&self) -> Option<Vec<u32>> {
+        let mut waits = self.in_degrees();
+        let sources = (0..number(self.nodes())).filter(|node| waits[*node as usize] == 0);
+        let mut ready: BinaryHeap<Reverse<Node>> = sources.map(Reverse).collect();
+        let mut ranks = vec![0; self.nodes()];
+        for rank in 0..number(self.nodes()) {
+            let Reverse(node) = ready.pop()?;
+            ranks[node as usize] = rank;
+            for (to, _) in self.edges_of(node) {
+                waits[to as usize] -= 1;
+                ready.extend((waits[to as usize] == 0).then_some(Reverse(to)));
+            }
+        }
+        Some(ranks)
+    }
 }
 
 /// Collects the edges of a [`Graph`].
@@ -78,13 +112,14 @@ impl Graph {
 pub struct Builder {
     txns: usize,
     nodes: u32,
+    time: Node,
     edges: [Vec<(Node, Node)>; ALL.len()],
 }
 
 impl Builder {
     /// Starts without edges, for a given number of transactions.
     pub fn new(txns: usize) -> Builder {
-        Builder { txns, nodes: number(txns), edges: Default::default() }
+        Builder { txns, nodes: number(txns), time: Node::MAX, edges: Default::default() }
     }
 
     /// Adds an edge. An edge from a node to itself is ignored.
@@ -160,6 +195,7 @@ impl Builder {
     pub fn time<S>(&mut self, txns: &Txns<S>, happened: &[bool], budget: &Budget) -> Result<(), Stop> {
         let begins = begins(txns, happened);
         self.processes(txns, &begins, budget)?;
+        self.time = self.nodes;
         let mut pace = budget.pace();
         let mut returns: Vec<(u64, Txn)> =
             begins.iter().map(|txn| (txns.span(*txn).returned, *txn)).collect();
@@ -233,7 +269,7 @@ impl Builder {
                 *at += 1;
             }
         }
-        Ok(Graph { txns: self.txns, starts, targets, masks })
+        Ok(Graph { txns: self.txns, time: self.time, starts, targets, masks })
     }
 }
 

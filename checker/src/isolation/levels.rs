@@ -4,6 +4,10 @@
 //! Available Transactions", VLDB 2013), Cerone, Bernardi and Gotsman ("A Framework for Transactional
 //! Consistency Models", CONCUR 2015), Daudjee and Salem ("Lazy Database Replication with Snapshot
 //! Isolation", VLDB 2006) and <https://jepsen.io/consistency>.
+//!
+//! The lattice has every implication of Elle's between these levels. It adds those that hold because transactions read
+//! single keys and no predicates: consistent view is then the same as parallel snapshot isolation (Cerone, Gotsman and
+//! Yang, "Algebraic Laws for Weak Consistency", CONCUR 2017), and repeatable read demands a serial order.
 
 use std::collections::BTreeSet;
 
@@ -56,23 +60,23 @@ const LEVELS: [Level; 24] = [
     Level { name: "causal", implies: &["read-atomic"], forbids: &[Kind::CausalViolation] },
     Level { name: "update-atomic", implies: &["read-atomic"], forbids: &[Kind::LostUpdate] },
     Level { name: "prefix", implies: &["causal"], forbids: &[Kind::LongFork] },
-    Level { name: "parallel-snapshot-isolation", implies: &["causal", "update-atomic"], forbids: &[] },
-    Level { name: "consistent-view", implies: &["cursor-stability"], forbids: &[Kind::GSingle] },
+    Level {
+        name: "consistent-view",
+        implies: &["cursor-stability", "causal", "update-atomic"],
+        forbids: &[Kind::GSingle],
+    },
+    Level { name: "parallel-snapshot-isolation", implies: &["consistent-view"], forbids: &[] },
     Level {
         name: "snapshot-isolation",
-        implies: &["consistent-view", "prefix", "parallel-snapshot-isolation"],
+        implies: &["prefix", "parallel-snapshot-isolation"],
         forbids: &[Kind::GNonadjacent],
     },
     Level {
         name: "repeatable-read",
-        implies: &["cursor-stability", "monotonic-atomic-view"],
-        forbids: &[Kind::GSingle, Kind::LongFork, Kind::GNonadjacent, Kind::G2Item],
+        implies: &["cursor-stability", "update-atomic", "prefix"],
+        forbids: &[Kind::GSingle, Kind::GNonadjacent, Kind::G2Item, Kind::NotSerializable],
     },
-    Level {
-        name: "serializable",
-        implies: &["repeatable-read", "snapshot-isolation"],
-        forbids: &[Kind::NotSerializable],
-    },
+    Level { name: "serializable", implies: &["repeatable-read", "snapshot-isolation"], forbids: &[] },
     Level {
         name: "strong-session-read-uncommitted",
         implies: &["read-uncommitted"],
@@ -126,8 +130,43 @@ const LEVELS: [Level; 24] = [
     Level {
         name: "strict-serializable",
         implies: &["strong-session-serializable", "strong-snapshot-isolation"],
-        forbids: &[Kind::G2ItemRealtime, Kind::NotSerializableRealtime],
+        forbids: &[Kind::G2ItemRealtime, Kind::NotSerializableRealtime, Kind::WrongAnswer],
     },
+];
+
+/// Other names of levels, as Adya, Elle and Maelstrom use them.
+const ALIASES: [(&str, &str); 20] = [
+    ("PL-1", "read-uncommitted"),
+    ("PL-2", "read-committed"),
+    ("PL-CS", "cursor-stability"),
+    ("causal-cerone", "causal"),
+    ("PL-2+", "consistent-view"),
+    ("PL-SI", "snapshot-isolation"),
+    ("PL-2.99", "repeatable-read"),
+    ("PL-3", "serializable"),
+    ("conflict-serializable", "serializable"),
+    ("view-serializable", "serializable"),
+    ("1SR", "serializable"),
+    ("strong-session-PL-1", "strong-session-read-uncommitted"),
+    ("strong-session-PL-2", "strong-session-read-committed"),
+    ("session-serializable", STRONGEST_OF_SESSIONS),
+    ("sequential", STRONGEST_OF_SESSIONS),
+    ("strong-PL-1", "strong-read-uncommitted"),
+    ("strong-PL-2", "strong-read-committed"),
+    ("PL-SS", STRONGEST),
+    ("strong-serializable", STRONGEST),
+    ("linearizable", STRONGEST),
+];
+
+/// Levels of Elle that no check decides: their names, and a level that implies them.
+const UNCHECKED: [(&[&str], &str); 4] = [
+    (&["monotonic-view", "PL-2L"], "consistent-view"),
+    (&["forward-consistent-view", "PL-FCV", "monotonic-snapshot-read", "PL-MSR"], "snapshot-isolation"),
+    (&["update-serializable", "PL-3U"], "serializable"),
+    (
+        &["PRAM", "monotonic-reads", "monotonic-writes", "read-your-writes", "writes-follow-reads"],
+        "strong-session-causal",
+    ),
 ];
 
 /// The consistency levels that hold or do not hold.
@@ -146,10 +185,34 @@ pub fn names() -> impl Iterator<Item = &'static str> {
     LEVELS.iter().map(|level| level.name)
 }
 
-/// Returns the level with this name; `linearizable` is treated as strict serializability.
+/// Returns the level with this name or alias. For example, `linearizable` is strict serializability.
 pub fn named(name: &str) -> Option<&'static str> {
-    let name = if name == "linearizable" { STRONGEST } else { name };
-    names().find(|level| level.eq_ignore_ascii_case(name))
+    let mut all = names().map(|level| (level, level)).chain(ALIASES);
+    all.find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, level)| level)
+}
+
+/// Like [`named`], for a name that a user gave.
+///
+/// # Errors
+/// A message that says which levels to use instead.
+pub fn parse(name: &str) -> Result<&'static str, String> {
+    named(name).ok_or_else(|| {
+        let is_named = |names: &[&str]| names.iter().any(|known| known.eq_ignore_ascii_case(name));
+        match UNCHECKED.iter().find(|(names, _)| is_named(names)) {
+            Some((_, stronger)) => {
+                format!(
+                    "no check decides the level {name}; use {stronger}, which implies it, or a weaker level"
+                )
+            }
+            None => format!("there is no such level; there are {}", names().collect::<Vec<_>>().join(", ")),
+        }
+    })
+}
+
+/// Returns those of the levels that no other one implies. All levels hold if these do.
+pub fn strongest(levels: &[&str]) -> Vec<&'static str> {
+    let implied = |name: &str| levels.iter().any(|other| *other != name && implies(other, name));
+    names().filter(|name| levels.contains(name) && !implied(name)).collect()
 }
 
 /// Returns whether `level` implies `other`. Each level implies itself.
@@ -200,6 +263,25 @@ mod tests {
     }
 
     #[test]
+    fn names_of_elle_are_known_or_refused_with_a_stronger_level() {
+        for (alias, level) in ALIASES {
+            assert_eq!((parse(alias), names().any(|name| name == level)), (Ok(level), true));
+        }
+        for (unchecked, stronger) in UNCHECKED {
+            assert_eq!(named(stronger), Some(stronger));
+            assert!(unchecked.iter().all(|name| parse(name).is_err_and(|why| why.contains(stronger))));
+        }
+        assert!(parse("eventual").is_err_and(|why| why.contains("read-uncommitted, read-committed")));
+    }
+
+    #[test]
+    fn strongest_keeps_levels_that_no_other_implies() {
+        assert_eq!(strongest(&["read-committed", "serializable", "serializable"]), ["serializable"]);
+        let apart = ["snapshot-isolation", "repeatable-read"];
+        assert_eq!(strongest(&[apart[1], "causal", apart[0]]), apart);
+    }
+
+    #[test]
     fn anomaly_rules_out_level_and_stronger_levels() {
         let none = levels([]);
         assert_eq!((none.broken.len(), none.possible), (0, vec!["strict-serializable"]));
@@ -213,6 +295,7 @@ mod tests {
             (vec!["strong-snapshot-isolation"], vec!["strict-serializable"])
         );
         assert_eq!(stale.possible, ["strong-session-serializable", "strong-read-committed"]);
+        assert!(rules_out(Kind::Internal, "repeatable-read") && rules_out(Kind::Internal, "consistent-view"));
         assert_eq!(levels([Kind::G0]).possible, Vec::<&str>::new());
         assert_eq!(levels([Kind::LostUpdate]).broken, ["cursor-stability", "update-atomic"]);
     }

@@ -2,7 +2,7 @@
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::txns::{Key, ListAccess, Lists, Txn, number};
+use super::txns::{Key, ListAccess, Lists, NEVER, Span, Txn, number};
 use super::wrong::VersionAnomaly;
 use crate::budget::{Budget, Stop};
 use crate::history::OpId;
@@ -10,14 +10,15 @@ use crate::history::OpId;
 /// Stands for an unknown or missing transaction.
 pub const NOBODY: Txn = Txn::MAX;
 
-/// A read of a list, with the reader's own earlier appends removed.
+/// A read of a list, without the reader's own appends at its end. A read that only repeats an earlier one of the same
+/// transaction, with the appends since then, is merged with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExternalRead {
     /// The reader.
     pub txn: Txn,
     /// Number of elements seen that were not the reader's own.
     pub before: u32,
-    /// Whether the reader also appends to the list.
+    /// Whether the reader also appends to the list, after the elements that it saw.
     pub appends: bool,
     from: u32,
     len: u32,
@@ -47,6 +48,10 @@ pub struct Versions {
     pub ambiguous: Option<(Key, i64)>,
     /// Whether each transaction certainly took effect: it was acknowledged, or its appends were read.
     pub happened: Vec<bool>,
+    /// A list whose reads disagree on more than the elements of failed transactions.
+    pub(crate) forked: Option<Key>,
+    /// Pairs of transactions whose appends follow each other in a read that disagrees with the longest one.
+    pub(crate) other_orders: Vec<(Txn, Txn)>,
     longest: Vec<(u32, u32)>,
     writers: Vec<Txn>,
     writers_of: Vec<u32>,
@@ -85,6 +90,34 @@ impl Versions {
         }
     }
 
+    /// Returns the transactions whose order on some list is unknown, because no read contains their appends.
+    pub(crate) fn unordered(&self) -> impl Iterator<Item = Txn> + '_ {
+        let lists = self.unseen_of.windows(2).map(|pair| &self.unseen[pair[0] as usize..pair[1] as usize]);
+        lists.filter(|unseen| unseen.len() > 1).flatten().copied()
+    }
+
+    /// Returns the transactions and one more, which reads every list in full. The appends that no other read contains
+    /// follow in the order of their transactions' `ranks`.
+    pub(crate) fn with_final_read(&self, lists: &Lists, ranks: &[u32]) -> Lists {
+        let mut completed = lists.clone();
+        completed.txns.begin(Span {
+            id: lists.txns.id(0),
+            process: u64::MAX,
+            invoked: NEVER - 1,
+            returned: NEVER - 1,
+        });
+        for key in 0..number(lists.txns.keys.len()) {
+            let list = self.list(lists, key);
+            let seen: FxHashSet<i64> = list.order.iter().copied().collect();
+            let mut unseen = list.unseen.to_vec();
+            unseen.sort_unstable_by_key(|txn| ranks[*txn as usize]);
+            let rest = unseen.iter().flat_map(|txn| appended(lists.txns.steps(*txn), key));
+            let whole = list.order.iter().copied().chain(rest.filter(|element| !seen.contains(element)));
+            completed.read(key, &whole.collect::<Vec<i64>>());
+        }
+        completed
+    }
+
     /// Compares each transaction's reads with its own appends, and groups its reads of other transactions' elements by
     /// key.
     fn gather(&mut self, lists: &Lists, budget: &Budget) -> Result<(), Stop> {
@@ -93,13 +126,16 @@ impl Versions {
         let mut rows: Vec<(Key, ExternalRead)> = Vec::new();
         let mut known = TransactionView::new(keys);
         for txn in lists.txns.all() {
-            known.next(rows.len());
-            for step in lists.txns.steps(txn) {
+            known.next();
+            for (at, step) in lists.txns.steps(txn).iter().enumerate() {
                 pace.step()?;
                 match *step {
                     ListAccess::Append { key, element } => known.append(key, element, &mut rows),
                     ListAccess::Read { key, from, len } => {
-                        known.read(lists, txn, key, (from, len), &mut rows, &mut self.wrong);
+                        if !known.read(lists, txn, key, (from, len), &mut rows, &mut self.wrong) {
+                            pace.steps(lists.txns.steps(txn).len() + len as usize)?;
+                            rows.push((key, self.contradicting(lists, (txn, at), key, (from, len))));
+                        }
                     }
                 }
             }
@@ -123,6 +159,27 @@ impl Versions {
         }
         self.reads_of = starts.windows(2).map(|pair| (pair[0], pair[1])).collect();
         Ok(())
+    }
+
+    /// Converts a read that contradicts the earlier steps of its transaction. Weak levels allow such a read, and it
+    /// shows dependencies like any other. `at` is the index of its step.
+    fn contradicting(
+        &mut self,
+        lists: &Lists,
+        (txn, at): (Txn, usize),
+        key: Key,
+        (from, len): (u32, u32),
+    ) -> ExternalRead {
+        let found = lists.found(from, len);
+        let (earlier, later) = lists.txns.steps(txn).split_at(at);
+        let [earlier, later] = [earlier, later].map(|steps| appended(steps, key).collect::<FxHashSet<i64>>());
+        if let Some(&value) = found.iter().find(|element| later.contains(element)) {
+            self.wrong.push(VersionAnomaly::FutureRead { txn: lists.txns.id(txn), key, value });
+        }
+        let before = found.iter().rposition(|element| !earlier.contains(element)).map_or(0, |last| last + 1);
+        let is_own = |element| earlier.contains(element) || later.contains(element);
+        let appends = earlier.len() + later.len() > 0 && !found[..before].iter().any(is_own);
+        ExternalRead { txn, before: number(before), appends, from, len }
     }
 
     /// Determines the order of each list and the reads that agree with it. Returns, for each append, whether a read
@@ -154,9 +211,7 @@ impl Versions {
                 pace.steps(1 + found.len() / 16)?;
                 if !order.starts_with(found) {
                     inspect.elements(read.txn, found, &mut self.wrong);
-                    for element in found {
-                        table.see(key, *element, &mut seen);
-                    }
+                    self.other_order(table, key, (order, found), &mut seen);
                     let one = (lists.txns.id(longest.txn), order.to_vec());
                     let other = (lists.txns.id(read.txn), found.to_vec());
                     self.wrong.push(VersionAnomaly::IncompatibleOrder { key, one, other });
@@ -168,7 +223,8 @@ impl Versions {
             }
             self.reads_of[key as usize].1 = number(kept);
             self.future_reads(lists, key, order, first as usize..kept, &mut known);
-            inspect.lost_updates(&self.reads[first as usize..kept], &mut self.wrong);
+            let writers = &self.writers[self.writers_of[key as usize] as usize..];
+            inspect.lost_updates(&self.reads[first as usize..kept], writers, &mut self.wrong);
         }
         for writer in &self.writers {
             if let Some(happened) = self.happened.get_mut(*writer as usize) {
@@ -176,6 +232,29 @@ impl Versions {
             }
         }
         Ok(seen)
+    }
+
+    /// Records the order of the appends in a read that disagrees with the longest one.
+    fn other_order(
+        &mut self,
+        table: &AppendTable,
+        key: Key,
+        (order, found): (&[i64], &[i64]),
+        seen: &mut [bool],
+    ) {
+        let mut before = None;
+        for writer in
+            found.iter().map(|element| table.see(key, *element, seen)).filter(|writer| *writer != NOBODY)
+        {
+            self.happened[writer as usize] = true;
+            self.other_orders.extend(before.replace(writer).map(|before| (before, writer)));
+        }
+        let is_live = |element: &&i64| table.find(key, **element).is_some();
+        if self.forked.is_none()
+            && order.iter().filter(is_live).zip(found.iter().filter(is_live)).any(|(a, b)| a != b)
+        {
+            self.forked = Some(key);
+        }
     }
 
     /// Finds transactions that read an element before they append it. `known` must be all 0 before the call, and is so
@@ -189,7 +268,7 @@ impl Versions {
         known: &mut [u32],
     ) {
         let appending = || self.reads[reads.clone()].iter().filter(|read| read.appends);
-        appending().for_each(|read| known[read.txn as usize] = read.before);
+        appending().for_each(|read| known[read.txn as usize] = read.before.max(known[read.txn as usize]));
         let writers = &self.writers[self.writers_of[key as usize] as usize..];
         for (at, (writer, element)) in (0..).zip(writers.iter().zip(order)) {
             let Some(before) = known.get_mut(*writer as usize).filter(|before| at < **before) else {
@@ -249,7 +328,6 @@ struct TransactionView {
     stamps: Vec<(u32, u32)>,
     stamp: u32,
     touched_lists: Vec<TouchedList>,
-    first_row: usize,
 }
 
 #[derive(Debug, Default)]
@@ -258,19 +336,18 @@ struct TouchedList {
     read: Option<(u32, u32)>,
     /// Elements appended since then.
     own: Vec<i64>,
-    /// Index of the external read's row.
+    /// Index of the row of the first read, as long as all reads agree with it.
     row: Option<usize>,
 }
 
 impl TransactionView {
     fn new(keys: usize) -> TransactionView {
-        TransactionView { stamps: vec![(0, 0); keys], stamp: 0, touched_lists: Vec::new(), first_row: 0 }
+        TransactionView { stamps: vec![(0, 0); keys], stamp: 0, touched_lists: Vec::new() }
     }
 
-    fn next(&mut self, first_row: usize) {
+    fn next(&mut self) {
         self.stamp += 1;
         self.touched_lists.clear();
-        self.first_row = first_row;
     }
 
     fn of(&mut self, key: Key) -> &mut TouchedList {
@@ -290,6 +367,8 @@ impl TransactionView {
         }
     }
 
+    /// Records a read. Returns `false` if it needs a row of its own, because it or an earlier read contradicts the
+    /// transaction's steps.
     fn read(
         &mut self,
         lists: &Lists,
@@ -298,7 +377,7 @@ impl TransactionView {
         (from, len): (u32, u32),
         rows: &mut Vec<(Key, ExternalRead)>,
         wrong: &mut Vec<VersionAnomaly>,
-    ) {
+    ) -> bool {
         let row = rows.len();
         let found = lists.found(from, len);
         let touched = self.of(key);
@@ -313,8 +392,18 @@ impl TransactionView {
         if !fits {
             let before = touched.read.map(|(from, len)| lists.found(from, len)).unwrap_or_default();
             let expected = [before, touched.own.as_slice()].concat();
-            let txn = lists.txns.id(txn);
-            wrong.push(VersionAnomaly::Internal { txn, key, expected, found: found.to_vec() });
+            wrong.push(VersionAnomaly::Internal {
+                txn: lists.txns.id(txn),
+                key,
+                expected,
+                found: found.to_vec(),
+            });
+            if let Some(row) = touched.row.take() {
+                rows[row].1.appends |= appended(lists.txns.steps(txn), key).next().is_some();
+            }
+        } else if let Some(row) = touched.row {
+            // The longer read also shows the place of the transaction's own appends.
+            (rows[row].1.from, rows[row].1.len) = (from, len);
         } else if touched.read.is_none() {
             let (before, appends) = (len - number(touched.own.len()), !touched.own.is_empty());
             rows.push((key, ExternalRead { txn, before, appends, from, len }));
@@ -322,7 +411,16 @@ impl TransactionView {
         }
         touched.read = Some((from, len));
         touched.own.clear();
+        touched.row.is_some()
     }
+}
+
+/// Returns the elements that the steps append to a list.
+pub(super) fn appended(steps: &[ListAccess], list: Key) -> impl Iterator<Item = i64> + '_ {
+    steps.iter().filter_map(move |step| match *step {
+        ListAccess::Append { key, element } => (key == list).then_some(element),
+        ListAccess::Read { .. } => None,
+    })
 }
 
 /// An append of an element by a transaction.
@@ -442,11 +540,10 @@ struct ListInspector<'a> {
 impl ListInspector<'_> {
     /// Checks the longest version: its elements, and whether committed elements follow aborted ones.
     fn order(&mut self, reader: Txn, order: &[i64], wrong: &mut Vec<VersionAnomaly>) {
-        if self.plain(order) {
-            self.own_order(reader, order, wrong);
-        } else {
+        if !self.plain(order) {
             self.elements(reader, order, wrong);
         }
+        self.own_order(reader, order, wrong);
         let mut aborted = None;
         if self.table.aborted.is_empty() {
             return;
@@ -502,22 +599,13 @@ impl ListInspector<'_> {
             let Some(row) = row else { continue };
             let turn = next.entry(row.txn).or_default();
             if row.turn > *turn
-                && let Some(before) = self.appended(row.txn, *turn)
+                && let Some(before) = appended(self.lists.txns.steps(row.txn), self.key).nth(*turn as usize)
             {
                 let (writer, reader) = (self.lists.txns.id(row.txn), self.lists.txns.id(reader));
                 wrong.push(VersionAnomaly::OwnOrder { writer, key: self.key, before, element, reader });
             }
             *turn = (row.turn + 1).max(*turn);
         }
-    }
-
-    /// Returns the element that a transaction appended to the list after `turn` earlier ones.
-    fn appended(&self, txn: Txn, turn: u32) -> Option<i64> {
-        let mut own = self.lists.txns.steps(txn).iter().filter_map(|step| match *step {
-            ListAccess::Append { key, element } => (key == self.key).then_some(element),
-            ListAccess::Read { .. } => None,
-        });
-        own.nth(turn as usize)
     }
 
     fn intermediate(&self, read: &ExternalRead, found: &[i64], wrong: &mut Vec<VersionAnomaly>) {
@@ -532,14 +620,17 @@ impl ListInspector<'_> {
         }
     }
 
-    /// Finds pairs of transactions that read the same version and both appended to it.
-    fn lost_updates(&self, reads: &[ExternalRead], wrong: &mut Vec<VersionAnomaly>) {
-        let mut updates: Vec<(u32, Txn)> =
-            reads.iter().filter(|read| read.appends).map(|read| (read.before, read.txn)).collect();
-        updates.sort_unstable();
-        for pair in updates.windows(2).filter(|pair| pair[0].0 == pair[1].0) {
-            let (one, other) = (self.lists.txns.id(pair[0].1), self.lists.txns.id(pair[1].1));
-            wrong.push(VersionAnomaly::LostUpdate { key: self.key, one, other });
+    /// Finds transactions that read a version and appended to the list, although another transaction extended that
+    /// version (Adya's G-cursor).
+    fn lost_updates(&self, reads: &[ExternalRead], writers: &[Txn], wrong: &mut Vec<VersionAnomaly>) {
+        // The first transaction that read the longest version and appended. No read shows what follows that version.
+        let mut last = None;
+        for read in reads.iter().filter(|read| read.appends) {
+            let next = writers.get(read.before as usize).unwrap_or_else(|| last.get_or_insert(read.txn));
+            if ![read.txn, NOBODY].contains(next) {
+                let (one, other) = (self.lists.txns.id(*next), self.lists.txns.id(read.txn));
+                wrong.push(VersionAnomaly::LostUpdate { key: self.key, one, other });
+            }
         }
     }
 }

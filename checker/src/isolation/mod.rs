@@ -10,20 +10,23 @@
 //! - [`cycles`] finds cycles in the graph and classifies them as Adya does.
 //! - [`mod@levels`] tells which levels these anomalies rule out.
 //! - [`weak`] checks the weak levels by their own definition, without a known version order.
-//! - [`mod@serial`] searches small histories for any serial order.
+//! - `snapshots` checks prefix consistency, and guesses the part of the version order that is unknown.
+//! - [`mod@serial`] searches small histories for any serial order, and `strict` all for one that keeps real time.
 //!
 //! Without anomalies and cycles, a history is strictly serializable as far as the version order is known. For lists it
-//! is fully known.
+//! is known up to the appends that no read contains.
 pub mod components;
 pub mod cycles;
 pub mod dependencies;
 pub mod examples;
 pub mod graph;
-pub(crate) mod last_elements;
 pub mod levels;
+pub(crate) mod list_sessions;
 pub mod lists;
 pub mod registers;
 pub mod serial;
+pub(crate) mod snapshots;
+pub(crate) mod strict;
 pub mod txns;
 pub mod weak;
 mod wrong;

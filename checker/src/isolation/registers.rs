@@ -4,7 +4,8 @@
 //! Every value is written only once to a register. If responses have the store's revisions, these give the version
 //! order: a read tells the revision at which its value was written, and a transaction tells its own. Without revisions,
 //! the order is partly known: the absent value comes first, and a transaction that reads a value and writes another
-//! places its own value after it.
+//! places its own value after it. Only a transaction's last write to a register is part of that order (Adya's installed
+//! version).
 
 use std::collections::BTreeMap;
 
@@ -94,7 +95,7 @@ impl Registers {
             let RegisterAccess::Read { key, found, .. } = *step else { continue };
             match found {
                 Some(value) if written.contains(&(key, value)) => {}
-                Some(value) if !aborted.contains(&(key, value)) => {
+                Some(value) if !aborted.contains(&(key, value)) && found != self.first => {
                     let early =
                         self.txns.span(txn).invoked <= first_write.get(&key).copied().unwrap_or(u64::MAX);
                     let known = first.entry(key).or_insert(early.then_some(value));
@@ -117,6 +118,18 @@ impl Registers {
 
     fn steps(&self) -> impl Iterator<Item = (Txn, &RegisterAccess)> {
         self.txns.all().flat_map(|txn| self.txns.steps(txn).iter().map(move |step| (txn, step)))
+    }
+
+    /// Returns the same transactions as a store would answer them that committed them in the order of `ranks`.
+    pub(crate) fn with_revisions(&self, ranks: &[u32]) -> Registers {
+        let mut ordered = self.clone();
+        ordered.revs = ranks.iter().map(|rank| i64::from(*rank) + 1).collect();
+        for step in ordered.txns.all_steps_mut() {
+            if let RegisterAccess::Read { rev, .. } = step {
+                *rev = 0;
+            }
+        }
+        ordered
     }
 
     /// Adds a transaction. `rev` is the revision at which it wrote, 0 if unknown.
@@ -176,29 +189,51 @@ impl Versions {
         }
         gather.by_revision();
         gather.first();
+        gather.versions.cyclic(registers, budget)?;
         gather.lost_updates();
-        let mut versions = gather.versions;
-        versions.cyclic(registers, budget)?;
-        Ok(versions)
+        Ok(gather.versions)
     }
 
     /// Returns whether the order of all versions that were read or acknowledged is known.
     pub fn in_order(&self) -> bool {
-        let happened =
-            |version: &RegisterVersion| version.writer.is_none_or(|writer| self.happened[writer as usize]);
-        let mut before = vec![0; self.versions.len()];
-        for version in self.versions.iter().filter(|version| happened(version)) {
-            if version.next.len() > 1 {
-                return false;
-            }
-            version.next.iter().for_each(|next| before[*next as usize] += 1);
-        }
-        // A chain has exactly one start.
-        let places = 0..number(self.versions.len());
-        places.filter(|at| happened(&self.versions[*at as usize])).all(|at| {
-            let absent = self.versions[at as usize].writer.is_none();
-            before[at as usize] == u32::from(!absent)
+        self.unordered().is_empty()
+    }
+
+    /// Returns the writers of the versions whose place in the order is unknown.
+    pub(crate) fn unordered(&self) -> Vec<Txn> {
+        let mut placed = vec![false; self.versions.len()];
+        self.successors().into_iter().flatten().for_each(|version| placed[version as usize] = true);
+        let unplaced = self.installed().filter(|version| !placed[*version as usize]);
+        unplaced.filter_map(|version| self.versions[version as usize].writer).collect()
+    }
+
+    /// Returns the last writes of the transactions that certainly took effect.
+    fn installed(&self) -> impl Iterator<Item = Version> + '_ {
+        (0..number(self.versions.len())).filter(|version| {
+            let RegisterVersion { writer, last, .. } = self.versions[*version as usize];
+            last && writer.is_some_and(|writer| self.happened[writer as usize])
         })
+    }
+
+    /// Returns the direct successor of each version, from the absent one on as far as only one order is possible.
+    fn successors(&self) -> Vec<Option<Version>> {
+        let mut waits = vec![0_u32; self.versions.len()];
+        self.versions.iter().flat_map(|version| &version.next).for_each(|next| waits[*next as usize] += 1);
+        let mut successors = vec![None; self.versions.len()];
+        let mut ready = Vec::new();
+        for mut at in (0..self.versions.len()).filter(|at| self.versions[*at].writer.is_none()) {
+            loop {
+                ready.clear();
+                for next in &self.versions[at].next {
+                    waits[*next as usize] -= 1;
+                    ready.extend((waits[*next as usize] == 0).then_some(*next));
+                }
+                let [next] = ready[..] else { break };
+                successors[at] = Some(next);
+                at = next as usize;
+            }
+        }
+        successors
     }
 
     /// Adds the version order that a consistency level demands: for two writers of a key, which one came first.
@@ -224,6 +259,24 @@ impl Versions {
             }
         }
         self.cyclic(registers, budget)
+    }
+
+    /// Returns the transactions without an answer whose revision a read shows, in order, each with that revision.
+    pub(crate) fn revisions_without_answer(&self, registers: &Registers) -> Vec<(Txn, i64)> {
+        let written = self.versions.iter().filter_map(|version| Some((version.writer?, version.rev)));
+        // A guessed order has revisions for all transactions, and none of a store.
+        let is_shown = |txn: Txn| registers.revs[txn as usize] == 0 && !registers.txns.span(txn).committed();
+        written.filter(|(txn, rev)| *rev > 0 && is_shown(*txn)).collect()
+    }
+
+    /// Returns pairs of transactions that wrote the same register one after the other, unless a read shows that too.
+    pub(crate) fn blind_overwrites(&self) -> Vec<(Txn, Txn)> {
+        let pairs = self.versions.iter().flat_map(|version| {
+            let writers = version.next.iter().filter_map(|next| self.versions[*next as usize].writer);
+            let blind = writers.filter(|writer| version.readers.binary_search(writer).is_err());
+            blind.filter_map(|after| Some((version.writer?, after)))
+        });
+        pairs.collect()
     }
 
     /// Returns whether more of the version order is known here than in `other`.
@@ -265,8 +318,8 @@ struct VersionCollector<'a> {
     versions: Versions,
     by_value: FxHashMap<(Key, i64), Version>,
     aborted: FxHashMap<(Key, i64), OpId>,
-    /// Transactions that read a version and then wrote the register.
-    updates: Vec<(Version, Txn)>,
+    /// A version that a transaction read, and the version of the same register that it wrote.
+    updates: Vec<(Version, Version)>,
 }
 
 impl<'a> VersionCollector<'a> {
@@ -296,9 +349,7 @@ impl<'a> VersionCollector<'a> {
                 self.versions.ambiguous.get_or_insert((key, value));
             }
             if let Some(before) = last.insert(key, version) {
-                let before = &mut self.versions.versions[before as usize];
-                before.last = false;
-                before.next.push(version);
+                self.versions.versions[before as usize].last = false;
             }
             self.versions.versions.push(RegisterVersion {
                 key,
@@ -314,52 +365,58 @@ impl<'a> VersionCollector<'a> {
 
     /// Compares a transaction's reads with its own earlier steps, and records its reads of other transactions' values.
     fn read_txn(&mut self, txn: Txn) {
-        let mut known: BTreeMap<Key, Option<i64>> = BTreeMap::new();
-        let mut base: BTreeMap<Key, Version> = BTreeMap::new();
+        // The value that the transaction last read or wrote in each register, and its latest version there.
+        let mut known: BTreeMap<Key, (Option<i64>, Option<Version>)> = BTreeMap::new();
+        // The versions that it read, each with whether that was its first step on the register.
+        let mut reads: Vec<(Version, bool)> = Vec::new();
         for step in self.registers.txns.steps(txn) {
             match *step {
                 RegisterAccess::Write { key, value } => {
-                    self.update(txn, key, value, base.remove(&key));
-                    known.insert(key, Some(value));
+                    known.insert(key, (Some(value), Some(self.by_value[&(key, value)])));
                 }
                 RegisterAccess::Read { key, found, rev } => {
-                    let before = known.insert(key, found);
-                    match before {
-                        Some(expected) if expected != found => {
-                            self.versions.wrong.push(VersionAnomaly::Internal {
-                                txn: self.registers.txns.id(txn),
-                                key,
-                                expected: expected.into_iter().collect(),
-                                found: found.into_iter().collect(),
-                            });
-                        }
-                        Some(_) => {}
-                        None => {
-                            if let Some(version) = self.external(txn, key, found, rev) {
-                                base.insert(key, version);
-                            }
-                        }
+                    let before = known.get(&key).copied();
+                    if let Some((expected, _)) = before.filter(|(expected, _)| *expected != found) {
+                        self.versions.wrong.push(VersionAnomaly::Internal {
+                            txn: self.registers.txns.id(txn),
+                            key,
+                            expected: expected.into_iter().collect(),
+                            found: found.into_iter().collect(),
+                        });
                     }
+                    let own = before.and_then(|(_, own)| own);
+                    known.insert(key, (found, own));
+                    let version =
+                        found.map_or(Some(key), |value| self.version_read(txn, (key, value), rev, own));
+                    reads.extend(version.map(|version| (version, before.is_none())));
                 }
+            }
+        }
+        for (version, first) in reads {
+            let read = &mut self.versions.versions[version as usize];
+            if read.readers.last() == Some(&txn) {
+                continue;
+            }
+            read.readers.push(txn);
+            let Some(written) = known[&read.key].1.filter(|_| read.last) else { continue };
+            self.updates.push((version, written));
+            // Writes follow reads. Like Elle, assume that only of a first step: under read uncommitted, a later read may
+            // see a transaction that is ordered after this one.
+            if first {
+                read.next.push(written);
             }
         }
     }
 
-    /// Orders a transaction's first write to a register after the version that it read.
-    fn update(&mut self, txn: Txn, key: Key, value: i64, read: Option<Version>) {
-        let Some(read) = read else { return };
-        let written = self.by_value[&(key, value)];
-        if written != read {
-            self.versions.versions[read as usize].next.push(written);
-            self.updates.push((read, txn));
-        }
-    }
-
-    fn external(&mut self, txn: Txn, key: Key, found: Option<i64>, rev: i64) -> Option<Version> {
-        let Some(value) = found else {
-            self.versions.versions[key as usize].readers.push(txn);
-            return Some(key);
-        };
+    /// Checks a value that was read, and returns its version if another transaction wrote it. `own` is the reader's
+    /// latest version of the register.
+    fn version_read(
+        &mut self,
+        txn: Txn,
+        (key, value): (Key, i64),
+        rev: i64,
+        own: Option<Version>,
+    ) -> Option<Version> {
         let reader = self.registers.txns.id(txn);
         let Some(&version) = self.by_value.get(&(key, value)) else {
             let failed = self.aborted.get(&(key, value)).copied();
@@ -368,11 +425,6 @@ impl<'a> VersionCollector<'a> {
         };
         let written = &mut self.versions.versions[version as usize];
         let writer = written.writer.expect("a value has a writer");
-        if writer == txn {
-            self.versions.wrong.push(VersionAnomaly::FutureRead { txn: reader, key, value });
-            return None;
-        }
-        written.readers.push(txn);
         if written.rev == 0 {
             written.rev = rev;
         }
@@ -386,6 +438,13 @@ impl<'a> VersionCollector<'a> {
                 writer: by,
                 known,
             });
+        }
+        if writer == txn {
+            // A transaction's versions are numbered in the order of its steps.
+            if own < Some(version) {
+                self.versions.wrong.push(VersionAnomaly::FutureRead { txn: reader, key, value });
+            }
+            return None;
         }
         if !last {
             self.versions.wrong.push(VersionAnomaly::Intermediate { reader, key, value, writer: by });
@@ -423,8 +482,6 @@ impl<'a> VersionCollector<'a> {
             let ((key, rev, before), (other, later, after)) = (pair[0], pair[1]);
             // Equal revisions of one register give no order.
             if key == other && rev < later {
-                // The writer's earlier versions of the register come next as well; its last version is reachable from
-                // them.
                 versions.versions[before as usize].next.push(after);
             }
         }
@@ -437,41 +494,36 @@ impl<'a> VersionCollector<'a> {
         for version in versions.versions.iter().flat_map(|version| &version.next) {
             later[*version as usize] = true;
         }
-        for version in versions.happened_versions() {
+        for version in versions.installed().collect::<Vec<Version>>() {
             if !later[version as usize] {
                 let key = versions.versions[version as usize].key;
                 versions.versions[key as usize].next.push(version);
             }
         }
-        let happened: Vec<bool> = versions
-            .versions
-            .iter()
-            .map(|version| version.writer.is_none_or(|writer| versions.happened[writer as usize]))
-            .collect();
-        for version in &mut versions.versions {
-            version.next.retain(|next| happened[*next as usize]);
-        }
     }
 
+    /// Finds transactions that read a version and wrote the register, although another transaction overwrote that
+    /// version (Adya's G-cursor).
     fn lost_updates(&mut self) {
         self.updates.sort_unstable();
-        let committed = |txn: Txn| self.registers.txns.span(txn).committed();
-        self.updates.retain(|(_, txn)| committed(*txn));
-        for pair in self.updates.windows(2).filter(|pair| pair[0].0 == pair[1].0 && pair[0].1 != pair[1].1) {
-            let key = self.versions.versions[pair[0].0 as usize].key;
-            let (one, other) = (self.registers.txns.id(pair[0].1), self.registers.txns.id(pair[1].1));
-            self.versions.wrong.push(VersionAnomaly::LostUpdate { key, one, other });
+        let successors = self.versions.successors();
+        let versions = &self.versions.versions;
+        let writer =
+            |version: Version| versions[version as usize].writer.map(|txn| self.registers.txns.id(txn));
+        for updates in self.updates.chunk_by(|one, other| one.0 == other.0) {
+            let (read, first) = updates[0];
+            // Whichever version is next, all other updates are lost.
+            let next = successors[read as usize].unwrap_or(first);
+            let key = versions[read as usize].key;
+            for (_, lost) in updates.iter().filter(|(_, written)| *written != next) {
+                let both = writer(next).zip(writer(*lost));
+                self.versions.wrong.extend(both.map(|(one, other)| VersionAnomaly::LostUpdate {
+                    key,
+                    one,
+                    other,
+                }));
+            }
         }
-    }
-}
-
-impl Versions {
-    fn happened_versions(&self) -> Vec<Version> {
-        let happened = |version: &Version| {
-            let writer = self.versions[*version as usize].writer;
-            writer.is_some_and(|writer| self.happened[writer as usize])
-        };
-        (0..number(self.versions.len())).filter(happened).collect()
     }
 }
 

@@ -10,13 +10,17 @@
 
 use std::collections::VecDeque;
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 
 use super::cycles::shortest_cycle;
 use super::graph::{Builder, Graph, Mask, Node, PR, WR, WW};
 use super::registers::{RegisterAccess, Registers, Versions};
-use super::txns::{Key, Txn, number};
+use super::txns::{Key, Span, Txn, number};
 use crate::budget::{Budget, Pace, Stop};
+
+/// Maximum number of sessions for which causal consistency is checked with vector clocks, which need memory for each
+/// transaction and session.
+pub(crate) const CLOCK_MAX: usize = 4_000;
 
 /// A weak consistency level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,6 +52,8 @@ pub struct Sessions {
     keys: usize,
     /// Pairs of transactions whose writes are known to follow each other.
     pub(crate) known: Vec<(Txn, Txn)>,
+    /// The session of each process, and the return of its last transaction.
+    processes: FxHashMap<u64, (usize, u64)>,
 }
 
 /// For each key, the writer whose value was read, and possibly a second one.
@@ -95,8 +101,10 @@ impl Sessions {
         let txn = number(self.txns.len());
         let first = (number(self.reads.len()), number(self.writes.len()));
         self.reads.extend(reads);
+        let mut writes: Vec<Key> = writes.into_iter().collect();
+        writes.sort_unstable();
+        writes.dedup();
         self.writes.extend(writes);
-        self.writes[first.1 as usize..].sort_unstable();
         self.txns.push(Access {
             reads: (first.0, number(self.reads.len())),
             writes: (first.1, number(self.writes.len())),
@@ -108,21 +116,21 @@ impl Sessions {
         txn
     }
 
+    /// Returns the session of a process's next transaction. If that begins before the last one returned, nothing orders
+    /// the two, so a new session begins.
+    pub(super) fn session_of(&mut self, span: &Span) -> usize {
+        let fresh = self.sessions.len();
+        let (session, returned) = self.processes.entry(span.process).or_insert((fresh, 0));
+        if std::mem::replace(returned, span.returned) > span.invoked {
+            *session = fresh;
+        }
+        *session
+    }
+
     /// Groups the transactions on registers by process, using the known writers of values. Transactions keep their
     /// numbers. Writes of a transaction that did not take effect are left out.
     pub fn of(registers: &Registers, versions: &Versions) -> Sessions {
-        let process = |txn: Txn| registers.txns.span(txn).process;
-        Sessions::by(registers, versions, process)
-    }
-
-    /// Like [`Sessions::of`], with a separate session for every transaction.
-    pub fn apart(registers: &Registers, versions: &Versions) -> Sessions {
-        Sessions::by(registers, versions, u64::from)
-    }
-
-    fn by(registers: &Registers, versions: &Versions, process: impl Fn(Txn) -> u64) -> Sessions {
         let txns = &registers.txns;
-        let mut reads: Vec<Vec<(Key, Txn)>> = vec![Vec::new(); txns.len()];
         let initial = number(txns.len());
         let mut writer: FxHashMap<(Key, i64), Txn> = FxHashMap::default();
         for version in &versions.versions {
@@ -130,45 +138,31 @@ impl Sessions {
                 writer.insert((version.key, value), by);
             }
         }
+        let mut sessions = Sessions { known: versions.blind_overwrites(), ..Sessions::new(txns.keys.len()) };
         for txn in txns.all() {
-            let mut own: FxHashSet<Key> = FxHashSet::default();
-            for step in txns.steps(txn) {
-                match *step {
-                    RegisterAccess::Write { key, .. } => {
-                        own.insert(key);
-                    }
-                    RegisterAccess::Read { key, found, .. } if !own.contains(&key) => {
-                        let by = found.map_or(Some(initial), |value| writer.get(&(key, value)).copied());
-                        reads[txn as usize].extend(by.filter(|by| *by != txn).map(|by| (key, by)));
-                    }
-                    RegisterAccess::Read { .. } => {}
+            let reads = txns.steps(txn).iter().filter_map(|step| match *step {
+                RegisterAccess::Read { key, found: None, .. } => Some((key, initial)),
+                RegisterAccess::Read { key, found: Some(value), .. } => {
+                    Some((key, *writer.get(&(key, value))?))
                 }
-            }
-        }
-        let mut sessions = Sessions::new(txns.keys.len());
-        // The session of each process, and the return of its last transaction.
-        let mut sessions_of: FxHashMap<u64, (usize, u64)> = FxHashMap::default();
-        for txn in txns.all() {
-            let happened = versions.happened[txn as usize];
-            let (fresh, span) = (sessions.sessions.len(), txns.span(txn));
-            let of = sessions_of.entry(process(txn)).or_insert((fresh, 0));
-            // If a process starts a transaction before its last one returned, nothing orders the two, so a new session
-            // begins.
-            if of.1 > span.invoked {
-                of.0 = fresh;
-            }
-            of.1 = span.returned;
-            let session = of.0;
-            let written = txns.steps(txn).iter().filter_map(|step| match *step {
-                RegisterAccess::Write { key, .. } => happened.then_some(key),
-                RegisterAccess::Read { .. } => None,
+                RegisterAccess::Write { .. } => None,
             });
-            let mut writes: Vec<Key> = written.collect();
-            writes.sort_unstable();
-            writes.dedup();
-            sessions.push(session, std::mem::take(&mut reads[txn as usize]), writes);
+            let written = txns.steps(txn).iter().filter_map(RegisterAccess::written);
+            let writes = written.filter(|_| versions.happened[txn as usize]).map(|(key, _)| key);
+            let session = sessions.session_of(txns.span(txn));
+            sessions.push(session, reads.filter(|(_, by)| *by != txn), writes);
         }
         sessions
+    }
+
+    /// Like [`Sessions::of`], with a separate session for every transaction.
+    pub fn apart(registers: &Registers, versions: &Versions) -> Sessions {
+        Sessions::of(registers, versions).separated()
+    }
+
+    /// Moves every transaction to a session of its own.
+    pub(crate) fn separated(self) -> Sessions {
+        Sessions { sessions: (0..self.initial()).map(|txn| vec![txn]).collect(), ..self }
     }
 
     /// Returns the initial transaction's number.
@@ -203,7 +197,8 @@ impl Sessions {
         let mut demands = match level {
             WeakLevel::ReadCommitted => self.read_committed(&mut pace)?,
             WeakLevel::ReadAtomic => self.read_atomic(&mut pace)?,
-            WeakLevel::Causal => self.causal(&mut pace)?,
+            WeakLevel::Causal if self.sessions.len() <= CLOCK_MAX => self.causal(&mut pace)?,
+            WeakLevel::Causal => self.causal_without_clocks(budget)?,
         };
         demands.sort_unstable();
         demands.dedup_by_key(|demand| (demand.before, demand.after));
@@ -321,7 +316,7 @@ impl Sessions {
                         && other != writer
                     {
                         for (before, after) in [(other, writer), (writer, other)] {
-                            if before != self.initial() {
+                            if self.writes(before).binary_search(&key).is_ok() {
                                 demands.push(RequiredOrder { before, after, key, reader });
                             }
                         }
@@ -386,6 +381,52 @@ impl Sessions {
             }
             if waiting[reader as usize] == 0 {
                 clocks[reader as usize] = None;
+            }
+        }
+        Ok(demands)
+    }
+
+    /// Like [`Sessions::causal`], for many sessions. Takes a commit order that meets the demands so far, and adds the
+    /// demands that this order violates, until there are none or they form a cycle. Only the transactions between a
+    /// missed write and its reader are searched.
+    fn causal_without_clocks(&self, budget: &Budget) -> Result<Vec<RequiredOrder>, Stop> {
+        let mut pace = budget.pace();
+        let places = self.places();
+        let mut demands = self.read_atomic(&mut pace)?;
+        while let Some(ranks) = self.graph(Some(&demands), budget)?.ranks() {
+            let rank = |txn: Txn| ranks[txn as usize];
+            let mut writers: Vec<(Key, u32)> = (0..self.initial())
+                .flat_map(|txn| self.writes(txn).iter().map(move |key| (*key, rank(txn))))
+                .collect();
+            writers.sort_unstable();
+            let overwritten = |&(key, writer): &(Key, Txn)| {
+                let next = writers.get(writers.partition_point(|other| *other <= (key, rank(writer))))?;
+                (next.0 == key).then_some(next.1)
+            };
+            let known = demands.len();
+            let mut visitor = vec![Txn::MAX; self.txns.len()];
+            for reader in 0..self.initial() {
+                let is_stale = |read: &&(Key, Txn)| overwritten(read).is_some_and(|next| next < rank(reader));
+                let stale: Vec<&(Key, Txn)> = self.reads(reader).iter().filter(is_stale).collect();
+                let Some(oldest) = stale.iter().copied().filter_map(overwritten).min() else { continue };
+                let mut causes = self.before(reader, &places);
+                while let Some(before) = causes.pop() {
+                    pace.steps(stale.len())?;
+                    if rank(before) < oldest
+                        || std::mem::replace(&mut visitor[before as usize], reader) == reader
+                    {
+                        continue;
+                    }
+                    for &&(key, after) in &stale {
+                        if rank(before) > rank(after) && self.writes(before).binary_search(&key).is_ok() {
+                            demands.push(RequiredOrder { before, after, key, reader });
+                        }
+                    }
+                    causes.extend(self.before(before, &places));
+                }
+            }
+            if demands.len() == known {
+                break;
             }
         }
         Ok(demands)
@@ -466,3 +507,37 @@ pub type Judged = LevelResult;
 #[doc(hidden)]
 #[deprecated = "use `WeakLevel`"]
 pub use WeakLevel as Weak;
+
+#[cfg(test)]
+mod tests {
+    use rand::{RngExt, SeedableRng};
+
+    use super::*;
+
+    #[test]
+    fn causal_consistency_needs_no_clocks() {
+        let (budget, mut broken) = (Budget::endless(), 0);
+        for seed in 0..500 {
+            let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(seed);
+            let (count, keys) = (rng.random_range(4..24), rng.random_range(2..6));
+            // The writers of each key, after the initial transaction.
+            let mut writers = vec![vec![count]; keys as usize];
+            let mut sessions = Sessions::new(keys as usize);
+            for txn in 0..count {
+                let (read, written) = (rng.random_range(0..keys), rng.random_range(0..keys));
+                let recent = writers[read as usize].iter().rev().take(rng.random_range(1..4)).next_back();
+                sessions.push(rng.random_range(0..12), recent.map(|writer| (read, *writer)), [written]);
+                writers[written as usize].push(txn);
+            }
+            let holds = sessions.judge(WeakLevel::Causal, &budget).unwrap().cycle.is_empty();
+            let demands = sessions.causal_without_clocks(&budget).unwrap();
+            assert_eq!(
+                sessions.graph(Some(&demands), &budget).unwrap().ranks().is_some(),
+                holds,
+                "seed {seed}"
+            );
+            broken += u32::from(!holds);
+        }
+        assert!((50..450).contains(&broken), "{broken}");
+    }
+}

@@ -86,13 +86,13 @@ pub enum VersionAnomaly {
         /// The value of the following write.
         element: i64,
     },
-    /// Two transactions read the same version and both overwrote it.
+    /// A transaction read a version and wrote the key, although another transaction overwrote that version.
     LostUpdate {
         /// The key.
         key: Key,
-        /// One of them.
+        /// The transaction that overwrote the version.
         one: OpId,
-        /// The other.
+        /// The transaction that read it.
         other: OpId,
     },
     /// Two reads of a list disagree: neither is a prefix of the other.

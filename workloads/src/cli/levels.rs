@@ -5,10 +5,7 @@ use std::fmt::Write as _;
 
 /// Finds a consistency level by its name.
 pub(super) fn level(text: &str) -> Result<&'static str, String> {
-    levels::named(text).ok_or_else(|| {
-        let names: Vec<&str> = levels::names().collect();
-        format!("there is no such level; there are {}", names.join(", "))
-    })
+    levels::parse(text)
 }
 
 /// Describes a level, with a history that violates it.
@@ -16,7 +13,7 @@ pub(super) fn level(text: &str) -> Result<&'static str, String> {
 /// # Errors
 /// The list of known levels, if the name is unknown.
 pub(super) fn explain(name: &str) -> Result<String, String> {
-    let Some(example) = examples::of(name) else {
+    let Some(example) = examples::of(name).or_else(|| examples::of(levels::named(name)?)) else {
         let names: Vec<&str> = examples::ALL.iter().map(|example| example.level).collect();
         return Err(format!("there is no level `{name}` to explain; there are {}", names.join(", ")));
     };

@@ -15,8 +15,9 @@ use crate::verdict::{Anomaly, AnomalyKind};
 use crate::witness::{aside, when, witness};
 
 /// Returns the name of a cycle.
-fn kind(cycle: &Cycle) -> AnomalyKind {
+pub(super) fn kind(cycle: &Cycle) -> AnomalyKind {
     match (cycle.order, cycle.shape) {
+        _ if is_long_fork(cycle) => AnomalyKind::LongFork,
         (Order::Data, Shape::G0) => AnomalyKind::G0,
         (Order::Data, Shape::G1c) => AnomalyKind::G1c,
         (Order::Data, Shape::GSingle) => AnomalyKind::GSingle,
@@ -36,6 +37,7 @@ fn kind(cycle: &Cycle) -> AnomalyKind {
 }
 
 /// Converts findings to anomalies.
+#[derive(Clone, Copy)]
 pub(super) struct Explainer<'a> {
     pub(super) context: Context<'a>,
     pub(super) keys: &'a [Arc<str>],
@@ -64,7 +66,7 @@ impl Explainer<'_> {
         anomalies
     }
 
-    fn by(&self, id: OpId) -> String {
+    pub(super) fn by(&self, id: OpId) -> String {
         let operation = self.context.operation(id);
         format!("{id} of {}{}", who(operation), aside(self.context.history, operation))
     }
@@ -179,8 +181,7 @@ impl Explainer<'_> {
             }
             VersionAnomaly::LostUpdate { key, one, other } => {
                 let text = format!(
-                    "an update builds on what it read, but {} and {} read the same version of {}, and both wrote \
-                     over it",
+                    "an update builds on what it read, but {} and {} both wrote over the same version of {}",
                     self.by(*one),
                     self.by(*other),
                     self.keys[*key as usize]
@@ -257,6 +258,17 @@ impl Explainer<'_> {
         );
         let witness = witness(self.context.history, &ids, &ids, Vec::new());
         Anomaly { kind, sentence, witness }
+    }
+
+    /// Describes the transactions that were under way where no serial order continues. The first one returned first.
+    pub(super) fn dead_end(&self, under_way: &[Txn]) -> Anomaly {
+        let ids: Vec<OpId> = under_way.iter().map(|txn| self.ids[*txn as usize]).collect();
+        let sentence = format!(
+            "no order of the transactions that keeps real time explains all reads: the longest one ends before {}",
+            self.by(ids[0])
+        );
+        let witness = witness(self.context.history, &ids, &ids[..1], Vec::new());
+        Anomaly { kind: AnomalyKind::NotSerializableRealtime, sentence, witness }
     }
 
     /// Describes a cycle in the demands of a weak level; `processes` tells whether process order is part of it.
@@ -349,7 +361,7 @@ impl Explainer<'_> {
                 );
                 follows.chain([missed]).collect()
             }
-            (WW, None) => vec![format!("a list has what {one} appended before what {other} did")],
+            (WW, None) => vec![format!("{other} wrote a key after {one} did")],
             // The initial transaction precedes all others, which needs no explanation.
             _ if self.operation(before).is_none() => Vec::new(),
             (PR, _) => vec![format!("{other} came after {one} in the same process")],
@@ -379,7 +391,7 @@ impl Explainer<'_> {
             .collect();
         let last = ids.iter().max_by_key(|id| self.context.operation(**id).ended().map(|at| at.i));
         let when = last.map(|id| when(self.context.history, self.context.operation(*id)));
-        let kind = if is_long_fork(cycle) { AnomalyKind::LongFork } else { kind(cycle) };
+        let kind = kind(cycle);
         let named = name(cycle, &reasons).map(|name| format!("{name}: ")).unwrap_or_default();
         let order = match cycle.order {
             Order::Data => "",

@@ -1,80 +1,114 @@
 //! Registers with an unknown version order: searches for an order of the transactions, because only such an order
 //! proves that they are serializable.
 
+use std::time::Duration;
+
 use rustc_hash::FxHashMap;
 
-use super::super::context::{Context, ResultBuilder, not_observed};
+use super::super::context::Context;
 use super::super::linearizable;
-use super::Findings;
 use super::explain::Explainer;
+use super::findings::Findings;
 use crate::budget::Stop;
-use crate::isolation::levels::{STRONGEST, STRONGEST_OF_SESSIONS, implies};
+use crate::isolation::levels::{STRONGEST, STRONGEST_OF_SESSIONS};
 use crate::isolation::registers::{RegisterAccess, Registers, Versions};
 use crate::isolation::serial::{Serial, TXNS_MAX, serial};
+use crate::isolation::strict::dead_end;
 use crate::isolation::txns::{NEVER, Txn};
 use crate::linearizability::Call;
 use crate::spec::multi_register::{MultiRegister, MultiRegisterOp, MultiRegisterStep};
 use crate::spec::starts_at::StartsAt;
-use crate::verdict::{AnomalyKind, CheckResult, Progress, Verdict, Why};
+use crate::verdict::{AnomalyKind, Progress, Verdict, Why};
 
-/// Searches for orders until the requested level is decided: first without constraints, then with process order, then
-/// with real-time order.
+/// Time limit for finding a small witness of a violation that is already proven.
+const WITNESS_TIME: Duration = Duration::from_secs(1);
+
+/// Searches for an order for each kind of serializability that is not decided yet.
 pub(super) fn find(
     findings: &mut Findings,
     explain: &Explainer<'_>,
     registers: &Registers,
     versions: &Versions,
 ) {
+    let known = findings.anomalies.len();
+    // This search is the cheapest, and its order proves every level.
+    let doubt_of_strict = find_strict(findings, explain, registers, versions);
+    // An order that keeps that of the processes proves both levels, and fewer orders need to be tried.
+    for (level, order, kind) in [
+        (STRONGEST_OF_SESSIONS, of_processes(registers, versions), AnomalyKind::NotSerializableProcess),
+        ("serializable", Vec::new(), AnomalyKind::NotSerializable),
+    ] {
+        if !findings.leave_open(level) {
+            continue;
+        }
+        match serial(registers, versions, &order, explain.context.budget) {
+            Serial::Yes => {
+                findings.builder.count("serial_order_found", 1);
+                findings.complete.push(level);
+            }
+            Serial::No { key, one, other } => {
+                // A violation that is proven without the order of processes or real time needs no second proof.
+                findings.anomalies.truncate(known);
+                findings.anomalies.push(explain.not_serial(key, one, other, kind));
+            }
+            Serial::Unknown(why) => {
+                findings.builder.count("serial_order_unknown", 1);
+                let doubt = doubt(findings, explain, why);
+                if !findings.doubts.contains(&doubt) {
+                    findings.doubts.push(doubt);
+                }
+            }
+        }
+    }
+    findings.doubts.extend(doubt_of_strict);
+}
+
+/// Decides strict serializability, unless that is decided already. Returns the reason if the search gave up.
+fn find_strict(
+    findings: &mut Findings,
+    explain: &Explainer<'_>,
+    registers: &Registers,
+    versions: &Versions,
+) -> Option<Why> {
+    if !findings.real_time || !findings.leave_open(STRONGEST) {
+        return None;
+    }
     let context = explain.context;
-    let asked = findings.requested_model(context);
-    let decided = |findings: &mut Findings, level: &'static str, found: Serial, kind| match found {
-        Serial::Yes => {
-            findings.builder.count("serial_order_found", 1);
-            findings.complete.push(level);
-            implies(level, asked)
-        }
-        Serial::No { key, one, other } => {
-            findings.anomalies.push(explain.not_serial(key, one, other, kind));
-            true
-        }
-        Serial::Unknown(why) => {
-            findings.builder.count("serial_order_unknown", 1);
-            findings.doubts.push(doubt(findings, explain, level, why));
-            false
-        }
-    };
-    let plain = serial(registers, versions, &[], context.budget);
-    if decided(findings, "serializable", plain, AnomalyKind::NotSerializable) {
-        return;
-    }
-    if !implies("serializable", asked) && implies(STRONGEST_OF_SESSIONS, asked) {
-        let order = of_processes(registers, versions);
-        let found = serial(registers, versions, &order, context.budget);
-        if decided(findings, STRONGEST_OF_SESSIONS, found, AnomalyKind::NotSerializableProcess) {
-            return;
-        }
-    }
-    if registers.sessions_only {
-        return;
-    }
-    match strict(context, registers) {
-        Verdict::Valid => {
+    // The other searches get half of the time.
+    let budget = context.budget.part(Duration::MAX);
+    match dead_end(registers, versions, &budget) {
+        Ok(None) => {
             findings.builder.count("serial_order_found", 1);
             findings.complete.push(STRONGEST);
         }
+        Ok(Some(under_way)) => {
+            match linearize(Context { budget: &context.budget.part(WITNESS_TIME), ..context }, registers) {
+                Verdict::Anomaly(anomalies) => findings.anomalies.extend(anomalies),
+                Verdict::Valid | Verdict::Unknown(_) => findings.anomalies.push(explain.dead_end(&under_way)),
+            }
+        }
+        Err(stop) => return Some(doubt(findings, explain, Some(stop))),
+    }
+    None
+}
+
+/// Decides strict serializability of transactions whose values do not tell their writers.
+pub(super) fn find_by_values(context: Context<'_>, findings: &mut Findings, registers: &Registers) {
+    match linearize(context, registers) {
+        Verdict::Valid => findings.complete.push(STRONGEST),
         Verdict::Unknown(why) => findings.doubts.extend(why),
         Verdict::Anomaly(anomalies) => findings.anomalies.extend(anomalies),
     }
 }
 
-fn doubt(findings: &Findings, explain: &Explainer<'_>, level: &str, why: Option<Stop>) -> Why {
+fn doubt(findings: &Findings, explain: &Explainer<'_>, why: Option<Stop>) -> Why {
     let of = explain.ids.len() as u64;
     match why {
         Some(stop) => explain.context.budget.why(stop, Progress { part: String::new(), done: 0, of }),
         None => {
             let time = if findings.real_time { "" } else { ", and real time does not tell it" };
             let what = format!(
-                "the order of versions, which {level} depends on; orders of up to {TXNS_MAX} transactions are tried, \
+                "the order of versions, which serializability depends on; orders of up to {TXNS_MAX} transactions are tried, \
                  of {of} here{time}"
             );
             Why::NotObserved { what }
@@ -95,37 +129,18 @@ fn of_processes(registers: &Registers, versions: &Versions) -> Vec<(Txn, Txn)> {
         .collect()
 }
 
-/// Checks registers whose values do not tell which transaction wrote them. The only possible proof is then an order
-/// that agrees with real time, which proves every level. `what` names the missing information.
-pub(super) fn only_real_time(
-    context: Context<'_>,
-    registers: &Registers,
-    builder: ResultBuilder,
-    what: String,
-) -> CheckResult {
-    let asked = context.options.model.unwrap_or(STRONGEST);
-    let verdict = if registers.sessions_only {
-        not_observed(what)
-    } else {
-        match strict(context, registers) {
-            Verdict::Anomaly(_) if asked != STRONGEST => not_observed(what),
-            verdict => verdict,
-        }
-    };
-    builder.end("exact search", verdict)
-}
-
 /// Decides strict serializability: searches for an order of the transactions in which each takes effect between its
 /// call and its response.
-fn strict(context: Context<'_>, registers: &Registers) -> Verdict {
+fn linearize(context: Context<'_>, registers: &Registers) -> Verdict {
     let txns = &registers.txns;
     let step = |step: &RegisterAccess| match *step {
         RegisterAccess::Write { key, value } => {
             MultiRegisterStep::Write { key: txns.keys[key as usize].clone(), value }
         }
-        RegisterAccess::Read { key, found, .. } => {
-            MultiRegisterStep::Read { key: txns.keys[key as usize].clone(), found: Some(found) }
-        }
+        RegisterAccess::Read { key, found, .. } => MultiRegisterStep::Read {
+            key: txns.keys[key as usize].clone(),
+            found: Some(found.or(registers.first)),
+        },
     };
     let call = |txn: Txn| {
         let span = txns.span(txn);

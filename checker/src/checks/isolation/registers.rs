@@ -1,0 +1,133 @@
+//! Finds the anomalies of transactions on registers.
+
+use super::super::context::{Context, not_observed, not_observed_why};
+use super::explain::Explainer;
+use super::findings::{Findings, Known, demands_without_sessions};
+use super::{Transactions, Unordered, order};
+use crate::budget::Stop;
+use crate::history::OpId;
+use crate::history::codes::argument;
+use crate::isolation::cycles::{Order, Shape, cycles};
+use crate::isolation::graph::Graph;
+use crate::isolation::levels::{names, rules_out};
+use crate::isolation::registers::{RegisterAccess, Registers, Versions};
+use crate::isolation::txns::Txns;
+use crate::isolation::weak::{RequiredOrder, Sessions};
+use crate::isolation::{VersionAnomaly, dependencies};
+use crate::verdict::CheckResult;
+
+pub(in crate::checks) fn registers(context: Context<'_>, mut registers: Registers) -> CheckResult {
+    let history = context.history;
+    let open = !history.is_start_known() && !registers.sessions_only;
+    let first = if open { registers.assume_first() } else { Vec::new() };
+    let mut result = super::check(context, &registers);
+    if let Some((key, value)) = first.first().filter(|_| result.verdict.is_valid()) {
+        let key = &registers.txns.keys[*key as usize];
+        result.verdict = not_observed(format!(
+            "the initial value of {key}: {value} was read, and no transaction wrote it; if {key} held it at the beginning, set \
+             it with --initial {}",
+            argument(*value)
+        ));
+    }
+    result
+}
+
+impl Transactions for Registers {
+    type Step = RegisterAccess;
+
+    fn txns(&self) -> &Txns<RegisterAccess> {
+        &self.txns
+    }
+
+    fn has_real_time(&self) -> bool {
+        !self.sessions_only
+    }
+
+    fn examine(&self, context: Context<'_>, findings: &mut Findings) -> Result<Option<Unordered>, Stop> {
+        let mut versions = Versions::new(self, context.budget)?;
+        if let Some(what) = ambiguity(self, &versions) {
+            // The only possible proof is an order that agrees with real time.
+            findings.doubts.push(not_observed_why(what));
+            if findings.real_time {
+                order::find_by_values(context, findings, self);
+            }
+            return Ok(None);
+        }
+        // In the text formats by session, the transactions that wrote the initial values are missing.
+        if self.sessions_only {
+            let known = versions.wrong.len();
+            versions.wrong.retain(|wrong| !matches!(wrong, VersionAnomaly::Unwritten { failed: None, .. }));
+            findings.builder.count("reads_of_unknown_writes", known - versions.wrong.len());
+        }
+        let ids: Vec<OpId> = self.txns.all().map(|txn| self.txns.id(txn)).collect();
+        let reason = |from, to, why| dependencies::register_reason(&versions, from, to, why);
+        let explain = Explainer { context, keys: &self.txns.keys, ids: &ids, reason: &reason, lists: false };
+        let mut graph = dependencies::of_registers(self, &versions, context.budget)?;
+        let txns = versions.unordered();
+        let known = if txns.is_empty() { Known::All } else { Known::Partly };
+        findings.anomalies = explain.all_wrong(&versions.wrong);
+        findings.add_graph(&explain, &graph, known)?;
+        let writes = |txn| self.txns.steps(txn).iter().any(|step| step.written().is_some());
+        findings.add_revisions(&explain, &graph, writes, &versions.revisions_without_answer(self));
+        let sessions = findings.leave_weak_levels_open().then(|| Sessions::of(self, &versions));
+        let in_sessions = sessions.as_ref().map(|sessions| findings.add_weak_levels(&explain, sessions));
+        let in_sessions = in_sessions.transpose()?.flatten();
+        findings.add_middle_levels(&explain, &graph, known)?;
+        if known == Known::All {
+            return Ok(None);
+        }
+        if let Some(sessions) = sessions.filter(|_| findings.prove("causal")) {
+            let mut learnt = versions.clone();
+            let alone = demands_without_sessions(&explain, sessions)?;
+            for (demands, order) in [(Some(alone), Order::Data), (in_sessions, Order::Process)] {
+                if let Some(demands) = demands.filter(|demands| !demands.is_empty()) {
+                    graph = learn(findings, &explain, (self, &mut learnt), &demands, order)?;
+                }
+            }
+        }
+        order::find(findings, &explain, self, &versions);
+        Ok(Some(Unordered { txns, graph }))
+    }
+
+    fn in_order(&self, _: Context<'_>, ranks: &[u32]) -> Result<Registers, Stop> {
+        Ok(self.with_revisions(ranks))
+    }
+}
+
+/// Names the missing information if a value does not tell which transaction wrote it.
+fn ambiguity(registers: &Registers, versions: &Versions) -> Option<String> {
+    let twice = versions.ambiguous.map(|(key, value)| {
+        format!("which transaction wrote {value} to {}, since several did", registers.txns.keys[key as usize])
+    });
+    twice.or(registers
+        .first
+        .map(|_| "which version was read, since the first value was written again".to_owned()))
+}
+
+/// Adds the version order that causal consistency demands, and the anomalies that appear with it. They rule out only
+/// levels that imply causal consistency, and only levels with sessions if the demands depend on that `order`. Returns
+/// the new graph.
+fn learn(
+    findings: &mut Findings,
+    explain: &Explainer<'_>,
+    (registers, versions): (&Registers, &mut Versions),
+    demands: &[RequiredOrder],
+    order: Order,
+) -> Result<Graph, Stop> {
+    let budget = explain.context.budget;
+    versions.learn(registers, demands, budget)?;
+    let graph = dependencies::of_registers(registers, versions, budget)?;
+    let reason = |from, to, why| dependencies::register_reason(versions, from, to, why);
+    let explain = Explainer { reason: &reason, ..*explain };
+    let open: Vec<&str> = names().filter(|level| !findings.rule_out(level)).collect();
+    for mut cycle in cycles(&graph, budget)?.cycles {
+        (cycle.shape, cycle.order) = (cycle.shape.max(Shape::GSingle), cycle.order.max(order));
+        if open.iter().any(|level| rules_out(super::explain::kind(&cycle), level)) {
+            findings.anomalies.push(explain.cycle(&cycle));
+        }
+    }
+    if order == Order::Data {
+        findings.add_middle_levels(&explain, &graph, Known::Partly)?;
+    }
+    Ok(graph)
+}
