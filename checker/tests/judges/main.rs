@@ -23,7 +23,6 @@ mod imported_names;
 mod imported_objects;
 mod imported_recorders;
 mod imported_words;
-mod isolation;
 mod losses;
 mod malformed;
 mod objects;

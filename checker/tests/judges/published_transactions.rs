@@ -29,6 +29,7 @@ fn isolation(path: &Path) -> CheckResult {
 #[test]
 fn elle_histories_get_the_verdicts_of_elle() {
     let Some(folder) = folder() else { return };
+    let in_one_process = &["consistent-view", "repeatable-read", "strong-session-read-atomic"];
     // The levels that must at least be violated, the weakest first, and anomalies that must be among those found.
     let cases: [(&str, &[&str], &[AnomalyKind]); 14] = [
         ("elle/huge-scc.edn", &["strong-snapshot-isolation"], &[AnomalyKind::GSingleRealtime]),
@@ -39,12 +40,9 @@ fn elle_histories_get_the_verdicts_of_elle() {
             &[AnomalyKind::G2Item, AnomalyKind::GSingleRealtime],
         ),
         ("elle-cli/elle/list-append-gh-30.edn", &["repeatable-read"], &[AnomalyKind::G2Item]),
-        ("elle-cli/elle/paper-example.edn", &["consistent-view", "repeatable-read"], &[AnomalyKind::GSingle]),
-        (
-            "elle-cli/elle/paper-example.json",
-            &["consistent-view", "repeatable-read"],
-            &[AnomalyKind::GSingle],
-        ),
+        // Here one process runs all transactions.
+        ("elle-cli/elle/paper-example.edn", in_one_process, &[AnomalyKind::GSingle]),
+        ("elle-cli/elle/paper-example.json", in_one_process, &[AnomalyKind::GSingle]),
         ("elle-cli/elle/rw-register.edn", &["read-uncommitted"], &[AnomalyKind::PhantomValue]),
         ("elle-cli/elle/rw-register.json", &["read-uncommitted"], &[AnomalyKind::PhantomValue]),
         ("elle-sim/list-append-ssi-n5000-c10.edn", &[], &[]),

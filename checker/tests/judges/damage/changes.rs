@@ -76,7 +76,7 @@ impl Change {
                     .clone()
             }
         }
-        (op != ops[index]).then(|| {
+        (op != ops[index] && (reference.is_well_formed(&op, &ops[index]) || draw.chance(5))).then(|| {
             ops[index] = op;
             ops
         })
@@ -122,7 +122,7 @@ fn change_list(parts: &mut Vec<Value>, draw: &mut Draw) {
     // The parts of a step or pair have different meanings, so their number and order rarely change.
     let is_tuple = parts.iter().any(Value::is_array) && !parts.iter().all(Value::is_array)
         || matches!(parts[0].as_str(), Some("r" | "w" | "append"));
-    match draw.below(if parts[one].is_array() { 20 } else { 5 }) {
+    match draw.below(if parts[one].is_array() || parts[one].is_object() { 20 } else { 5 }) {
         _ if is_tuple && draw.chance(95) => change_part(parts.last_mut().expect("a part"), draw),
         0 => _ = parts.remove(one),
         1 => parts.insert(other, parts[one].clone()),

@@ -83,6 +83,12 @@ impl Draw {
         self.nth(self.fresh - 1)
     }
 
+    /// Returns a small positive number that this function has not returned before.
+    pub fn serial(&mut self) -> usize {
+        self.fresh += 1;
+        self.fresh
+    }
+
     /// Returns a value that the history may have, or a similar one.
     pub fn similar(&mut self) -> Value {
         let place = self.below(self.fresh.max(REPEATED) + 1);

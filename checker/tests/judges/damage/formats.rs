@@ -111,6 +111,9 @@ fn own(spec: &str, mut lines: Vec<Value>, ops: &[Op]) -> Vec<String> {
         match &op.outcome {
             _ if !ends => line["value"] = op.request.value.clone(),
             Outcome::Ok(answer, revision) => (line["value"], line["rev"]) = (answer.clone(), json!(revision)),
+            Outcome::Fail(text) if text.starts_with("etcdserver") => {
+                line["error"] = json!({"kind": "refused", "text": text})
+            }
             Outcome::Fail(_) | Outcome::Info => line["error"] = json!({"kind": error}),
         }
         lines.push(line);

@@ -10,6 +10,8 @@ mod changes;
 mod draw;
 mod execution;
 mod formats;
+mod isolation;
+mod levels;
 mod operation;
 mod orders;
 mod reference;
@@ -65,7 +67,6 @@ impl Tally {
 fn every_spec_has_a_damage_test() {
     let mut untested = checker::workloads::ALL.map(|workload| workload.name).to_vec();
     untested.retain(|name| specs::ALL.iter().all(|(spec, _)| spec != name));
-    untested.retain(|name| !specs::PENDING.contains(name));
     assert_eq!(untested, [""; 0], "add a reference for each of these to damage/specs");
 }
 

@@ -57,6 +57,12 @@ pub trait Reference: Sized {
         op.outcome == *right
     }
 
+    /// Returns whether a changed operation still has the form of its function. Others can only be `unknown`, so few of
+    /// them are tried.
+    fn is_well_formed(&self, _changed: &Op, _before: &Op) -> bool {
+        true
+    }
+
     /// Whether only Assay's own format can hold the history.
     fn needs_own_format(&self, _ops: &[Op]) -> bool {
         false

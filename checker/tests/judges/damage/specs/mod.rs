@@ -2,13 +2,19 @@
 mod bank;
 mod counters;
 mod echo;
+mod etcd;
 mod ids;
 mod kafka;
+mod kv;
+mod leases;
 mod locks;
 mod logs;
 mod queues;
 mod registers;
+mod sessions;
 mod sets;
+pub mod transactions;
+mod watches;
 
 use super::trial::{Trial, trial};
 
@@ -42,19 +48,15 @@ pub const ALL: &[(&str, Test)] = &[
     ("pn-counter", trial::<counters::Counter>),
     ("kafka", trial::<kafka::Kafka>),
     ("echo", trial::<echo::Echo>),
-];
-
-/// Specs that have no reference yet.
-pub const PENDING: &[&str] = &[
-    "append",
-    "list-append",
-    "rw-register",
-    "txn",
-    "kv",
-    "watch",
-    "lease",
-    "lock",
-    "lock-unfenced",
-    "election",
-    "api",
+    ("append", trial::<transactions::Transactions>),
+    ("list-append", trial::<transactions::Transactions>),
+    ("txn", trial::<transactions::Transactions>),
+    ("rw-register", trial::<transactions::Transactions>),
+    ("kv", trial::<kv::Kv>),
+    ("api", trial::<sessions::Sessions>),
+    ("watch", trial::<watches::Watches>),
+    ("lease", trial::<leases::Leases>),
+    ("lock", trial::<leases::Lock>),
+    ("lock-unfenced", trial::<leases::Lock>),
+    ("election", trial::<leases::Election>),
 ];
