@@ -248,6 +248,7 @@ CHANGES = {
     "poll-mixes-logs": Change("kafka", "phantom-element", "poll", always, change_answer(rotate)),
     "poll-mixes-offsets": Change(
         "kafka", "offset-went-back", "poll", always, change_request(lambda poll: {"offsets": rotate(poll["offsets"])})),
+    "poll-first-log-only": Change("kafka", "lost-element", "poll", always, change_answer(lambda logs: dict([*logs.items()][:1]))),
     "poll-null-for-empty": Change("kafka", "valid", "poll", always, change_polls(lambda pairs: pairs or None)),
     "commit-too-high": Change("kafka", "committed-ahead", "commit_offsets", always, shift_offsets(1000)),
     "commit-too-low": Change("kafka", "anomaly", "commit_offsets", always, shift_offsets(-1)),
