@@ -47,6 +47,8 @@ def write(request):
 @node.on("cas")
 def cas(request):
     try:
+        # An old value would make the errors below untrue.
+        writer.sync(path(request))
         value, stat = writer.get(path(request))
         if int(value) != request["body"]["from"]:
             return node.error(request, 22, f"the value is {int(value)}")

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
+use rustc_hash::FxHashMap;
+
 use super::SequentialSpec;
+use crate::linearizability::Call;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Lock;
@@ -74,6 +77,44 @@ impl SequentialSpec for Lock {
             LockAction::FindHeld => None,
         };
         holder(op).is_none() || holder(op) == holder(write)
+    }
+
+    /// Limits the calls without an answer, which would otherwise be tried at every later step.
+    fn alike(&self, calls: &[Call<LockOp>]) -> Option<Vec<Call<LockOp>>> {
+        #[derive(Default)]
+        struct Counts {
+            acquires: usize,
+            releases: usize,
+            acknowledged_releases: usize,
+        }
+        let (mut holders, mut last_grant) = (FxHashMap::<i64, Counts>::default(), 0);
+        for call in calls {
+            match call.op.action {
+                LockAction::Acquire { holder, .. } => {
+                    holders.entry(holder).or_default().acquires += 1;
+                    last_grant = last_grant.max(call.returned.map_or(0, |_| call.invoked));
+                }
+                LockAction::Release { holder } => {
+                    let counts = holders.entry(holder).or_default();
+                    counts.releases += 1;
+                    counts.acknowledged_releases += usize::from(call.returned.is_some());
+                }
+                LockAction::FindHeld | LockAction::FindNotHeldBy(_) => {}
+            }
+        }
+        let limit = |call: &Call<LockOp>| match (call.op.action, call.returned) {
+            // A holder that never releases the lock is its last one.
+            (LockAction::Acquire { holder, .. }, None) if holders[&holder].releases == 0 => {
+                Some(Call { invoked: call.invoked.max(last_grant), ..call.clone() })
+            }
+            (LockAction::Release { holder }, None) => {
+                (holders[&holder].acquires > holders[&holder].acknowledged_releases).then(|| call.clone())
+            }
+            _ => Some(call.clone()),
+        };
+        let mut calls: Vec<Call<LockOp>> = calls.iter().filter_map(limit).collect();
+        calls.sort_by_key(|call| call.invoked);
+        Some(calls)
     }
 
     fn describe(&self, state: &LockState) -> String {

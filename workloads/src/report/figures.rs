@@ -18,6 +18,12 @@ pub(super) fn all(results: &Results) -> impl Iterator<Item = String> {
     results.workloads.iter().flat_map(|workload| &workload.checks).chain(&results.checks).filter_map(describe)
 }
 
+/// Describes the answers that a check did not compare, or only in part, a line for each kind.
+pub(super) fn uncompared(check: &Check) -> impl Iterator<Item = String> {
+    let gaps = check.counts.iter().filter(|(name, _)| name.contains(" compared"));
+    gaps.map(|(name, count)| format!("{name}: {count}"))
+}
+
 /// Describes the figures of a check, if it has any.
 pub(super) fn describe(check: &Check) -> Option<String> {
     let count = |name: &str| check.counts.get(name).copied();
@@ -31,4 +37,16 @@ pub(super) fn describe(check: &Check) -> Option<String> {
         "messages per operation (msgs-per-op): {:.2} between servers",
         messages as f64 / operations.max(1) as f64
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn uncompared_answers_get_a_line() {
+        let counts = [("answers to put not compared".to_owned(), 12), ("operations".to_owned(), 30)].into();
+        let check = Check { counts, ..Check::default() };
+        assert_eq!(Vec::from_iter(uncompared(&check)), ["answers to put not compared: 12"]);
+    }
 }

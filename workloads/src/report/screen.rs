@@ -65,7 +65,9 @@ fn write(out: &mut String, results: &Results, dir: &Path, colour: bool) -> fmt::
     let notes = results.notes.iter().map(|note| format!("note: {note}"));
     let untested = results.left_out.iter().map(|what| format!("not tested: {what}"));
     let lines = more.into_iter().take(REASONS_MAX).chain(losses::all(results)).chain(figures::all(results));
+    let checks = results.workloads.iter().flat_map(|workload| &workload.checks);
     lines
+        .chain(checks.flat_map(figures::uncompared))
         .chain(untested)
         .chain(notes.take(REASONS_MAX))
         .try_for_each(|line| writeln!(out, "  {}", cut(&line, LINE_CHARS)))?;

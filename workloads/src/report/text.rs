@@ -144,7 +144,8 @@ fn write_workload(out: &mut String, workload: &WorkloadResult, colour: bool) -> 
 
 fn write_check(out: &mut String, check: &Check, colour: bool) -> fmt::Result {
     writeln!(out, "  {} {} ({} ms)", paint(check.verdict, colour), check.name, check.elapsed_ms)?;
-    check.reasons.iter().chain(&losses::describe(check)).try_for_each(|reason| writeln!(out, "    {reason}"))
+    let notes = losses::describe(check).into_iter().chain(figures::uncompared(check));
+    check.reasons.iter().cloned().chain(notes).try_for_each(|reason| writeln!(out, "    {reason}"))
 }
 
 fn write_percentiles(out: &mut String, p: Percentiles) -> fmt::Result {
