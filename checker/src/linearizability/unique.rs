@@ -12,9 +12,11 @@
 //! compare-and-set.
 //!
 //! Writes that never returned and whose values were not observed are left out. A failed compare-and-set only needs a
-//! place where the register holds another value. Each is placed as early as possible. If one does not fit, another
-//! order of the blocks might still work, so the result is undecided.
+//! place where the register holds another value. Each is placed as early as possible. One that does not fit is tried
+//! as a read of another write that may have come next. If that fails, a different guess might work, so the result is
+//! undecided.
 
+use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
@@ -22,6 +24,9 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::budget::{Budget, Stop};
 use crate::history::OpId;
+
+/// Maximum number of rounds in which the values are guessed that failed compare-and-sets found.
+const GUESSES_MAX: usize = 8;
 
 /// The effect of an operation on a register; `None` stands for the value before any write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,12 +77,26 @@ pub enum Answer {
 /// # Errors
 /// [`Stop`] if the budget runs out first.
 pub fn decide(accesses: &[Access], budget: &Budget) -> Result<Option<Answer>, Stop> {
-    let Some(writers) = Writers::new(accesses, budget)? else { return Ok(None) };
-    match order(accesses, &writers, budget) {
-        Ok((blocks, order)) => Ok(blocks.fit_refused(&order, budget)?.then_some(Answer::Legal)),
-        Err(End::Conflict(conflict)) => Ok(Some(Answer::Illegal(conflict))),
-        Err(End::Stop(stop)) => Err(stop),
+    let mut accesses = Cow::Borrowed(accesses);
+    for round in 0..GUESSES_MAX {
+        let Some(writers) = Writers::new(&accesses, budget)? else { break };
+        let found = match order(&accesses, &writers, budget) {
+            Ok((blocks, order)) => blocks.guess_found(&blocks.misfits(&order, budget)?, budget)?,
+            // A later conflict may be the result of a guess.
+            Err(End::Conflict(conflict)) => return Ok((round == 0).then_some(Answer::Illegal(conflict))),
+            Err(End::Stop(stop)) => return Err(stop),
+        };
+        match found {
+            None => break,
+            Some(found) if found.is_empty() => return Ok(Some(Answer::Legal)),
+            Some(found) => {
+                found.into_iter().for_each(|(index, value)| {
+                    accesses.to_mut()[index].did = RegisterEffect::Read(Some(value))
+                });
+            }
+        }
     }
+    Ok(None)
 }
 
 /// Why no order was found.
@@ -368,14 +387,57 @@ impl<'a> Blocks<'a> {
         Conflict { ids: indices.iter().map(|index| self.accesses[*index].id).collect(), culprit }
     }
 
-    /// Returns whether every failed compare-and-set fits into the order of the blocks.
-    fn fit_refused(&self, order: &[usize], budget: &Budget) -> Result<bool, Stop> {
+    /// Returns a value that each of these failed compare-and-sets may have found instead of the expected one; `None` if
+    /// there is none for one of them.
+    fn guess_found(&self, misfits: &[usize], budget: &Budget) -> Result<Option<Vec<(usize, i64)>>, Stop> {
+        let (mut guesses, mut successors) = (Vec::new(), FxHashMap::default());
+        let mut used = FxHashSet::default();
+        for &index in misfits {
+            budget.go_on()?;
+            let Access { did: RegisterEffect::Refused(expected), returned: Some(returned), .. } =
+                self.accesses[index]
+            else {
+                return Ok(None);
+            };
+            let known = successors.get(&expected).copied();
+            let Some(value) = known.or_else(|| self.successor(expected, returned, &used)) else {
+                return Ok(None);
+            };
+            successors.insert(expected, value);
+            used.insert(value);
+            guesses.push((index, value));
+        }
+        Ok(Some(guesses))
+    }
+
+    /// Returns the value of a write that may have replaced `value` by a position. An acknowledged write is preferred, since
+    /// one without an answer can also explain later operations.
+    fn successor(&self, value: Option<i64>, by: u64, used: &FxHashSet<i64>) -> Option<i64> {
+        let cluster = value.map_or(Some(0), |value| self.cluster_of[*self.writers.of.get(&value)?])?;
+        let own = std::iter::successors(Some(cluster), |cluster| self.clusters[*cluster].before).last()?;
+        let until = self.blocks.iter().find(|(root, _)| *root == own)?.1.last_invocation.0;
+        let written = |index: usize| match self.accesses[index] {
+            Access { invoked, .. } if invoked > by => None,
+            Access { did: RegisterEffect::Wrote(new), .. } => Some(new),
+            Access { did: RegisterEffect::Swapped(old, new), .. } if old == value => Some(new),
+            _ => None,
+        };
+        let next = self.blocks.iter().filter(|(root, bounds)| {
+            *root != own && bounds.first_return.0 >= until && bounds.last_invocation.0 <= by + 1
+        });
+        let unseen = (0..self.accesses.len()).rev().filter(|index| !self.writers.effective[*index]);
+        let writes = next.filter_map(|(root, _)| self.clusters[*root].writer).chain(unseen);
+        writes.filter_map(written).find(|new| Some(*new) != value && !used.contains(new))
+    }
+
+    /// Returns the failed compare-and-sets that do not fit into the order of the blocks.
+    fn misfits(&self, order: &[usize], budget: &Budget) -> Result<Vec<usize>, Stop> {
         let refused: Vec<usize> = (0..self.accesses.len())
             .filter(|index| matches!(self.accesses[*index].did, RegisterEffect::Refused(_)))
             .filter(|index| self.accesses[*index].returned.is_some())
             .collect();
         if refused.is_empty() {
-            return Ok(true);
+            return Ok(refused);
         }
         budget.go_on()?;
         ClusterOrder::new(self, order).all(self, &refused, budget)
@@ -435,9 +497,9 @@ impl ClusterOrder {
         ClusterOrder { order: clusters, place, returned, invoked }
     }
 
-    /// Places each operation as early as possible, in order of invocation.
-    fn all(&self, blocks: &Blocks<'_>, refused: &[usize], budget: &Budget) -> Result<bool, Stop> {
-        let mut pace = budget.pace();
+    /// Places each operation as early as possible, in order of invocation. Returns those without a place.
+    fn all(&self, blocks: &Blocks<'_>, refused: &[usize], budget: &Budget) -> Result<Vec<usize>, Stop> {
+        let (mut pace, mut misfits) = (budget.pace(), Vec::new());
         let mut by_invocation = refused.to_vec();
         by_invocation.sort_by_key(|index| blocks.accesses[*index].invoked);
         // Placed operations by return. Those that returned before the current one was invoked raise `least`.
@@ -464,11 +526,12 @@ impl ClusterOrder {
             // Each value has only one place, so the next place holds another value.
             place += usize::from(forbidden == Some(place));
             if place > most {
-                return Ok(false);
+                misfits.push(index);
+            } else {
+                open.push(Reverse((returned, place)));
             }
-            open.push(Reverse((returned, place)));
         }
-        Ok(true)
+        Ok(misfits)
     }
 
     /// Returns the place of each value. A value that was written more than once was never read.

@@ -12,7 +12,9 @@ pub(super) fn settle(operations: &mut [Operation], workload: &str) {
         "log" if all_repeat(operations, "append") => change(operations, "append", |_| Json::default()),
         "members" => {
             for f in ["add", "remove", "contains"] {
-                if f == "contains" || !all_repeat(operations, f) {
+                // Beside `true` and `false`, a number repeats the argument.
+                let has_flags = answers(operations, f).any(|(_, answer)| answer.as_bool().is_some());
+                if f == "contains" || !has_flags && !all_repeat(operations, f) {
                     read_flags(operations, f);
                 }
             }
