@@ -99,6 +99,17 @@ impl Log {
             }
             by_message.entry(message).or_default().entry(offset).or_insert(id);
         }
+        // Equal messages also need an offset each.
+        let mut senders: BTreeMap<i64, OpId> = BTreeMap::new();
+        for (id, offset, _) in &self.acknowledged {
+            let Some(first) = senders.insert(*offset, *id) else { continue };
+            found.entry((AnomalyKind::DuplicateOffset, offset.to_string())).or_insert_with(|| {
+                let (one, other) = (by(context, first), by(context, *id));
+                let sentence =
+                    format!("an offset holds one message, but {one} and {other} both got offset {offset}");
+                NamedAnomaly { kind: AnomalyKind::DuplicateOffset, sentence, ids: vec![first, *id] }
+            });
+        }
         let doubled = by_message.into_iter().filter_map(|(message, places)| {
             let sends = self.sends(context, message).count().max(1);
             let ((other, first), (offset, id)) = (places.first_key_value()?, places.iter().nth(sends)?);

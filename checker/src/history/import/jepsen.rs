@@ -215,11 +215,7 @@ impl JepsenReader {
         }
         let mut value = match answer {
             // These functions may find nothing, so their result counts even then.
-            Some(answer)
-                if matches!(f, "getset" | "echo" | "remove") && answer.is_null() && is_repeated() =>
-            {
-                *answer
-            }
+            Some(answer) if matches!(f, "getset" | "echo") && answer.is_null() && is_repeated() => *answer,
             Some(answer) if value.is_null() && !writes() => *answer,
             Some(answer)
                 if !answer.is_null() && tells_more(&answer) && (value.is_null() || is_repeated()) =>
