@@ -54,12 +54,20 @@ pub const ALL: [Workload; 37] = [
     workload("echo", "echo: each answer repeats its request"),
 ];
 
+/// The workloads of `assay run` that are judged as one of [`ALL`] with another name.
+pub(crate) const ALIASES: [(&str, &str); 4] = [
+    ("lin-kv", "register"),
+    ("txn-list-append", "append"),
+    ("txn-rw-register", "rw-register"),
+    ("roles", "set"),
+];
+
 /// Returns the names of all workloads, for a message.
 pub fn names() -> String {
     ALL.map(|workload| workload.name).join(", ")
 }
 
-/// Returns whether there is a workload with this name.
+/// Returns whether there is a workload with this name, here or in `assay run`.
 pub fn is_known(name: &str) -> bool {
-    ALL.iter().any(|workload| workload.name == name)
+    ALL.iter().any(|workload| workload.name == name) || ALIASES.iter().any(|(alias, _)| *alias == name)
 }

@@ -4,6 +4,9 @@
 use super::codes::whole;
 use super::operation::Operation;
 
+/// Stands for the creation revision or the version of a key in a response whose recorder left it out.
+pub(crate) const UNTOLD: i64 = i64::MIN;
+
 /// What a recorder promises about its history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Conventions {

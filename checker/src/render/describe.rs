@@ -276,8 +276,10 @@ pub fn response(response: &Response) -> String {
 }
 
 fn describe_pair(pair: &KeyValue) -> String {
-    let KeyValue { key, value, create_revision, mod_revision, version, .. } = pair;
-    format!("{key}={value} (mod {mod_revision}, create {create_revision}, version {version})")
+    let KeyValue { key, value, mod_revision, .. } = pair;
+    let told = ["create", "version"].into_iter().zip(pair.told());
+    let told: String = told.filter_map(|(name, number)| Some(format!(", {name} {}", number?))).collect();
+    format!("{key}={value} (mod {mod_revision}{told})")
 }
 
 fn cut(text: &mut String) {

@@ -41,7 +41,7 @@ pub(super) fn differences(step: &Step<'_>, given: &Result<Reply, Refused>) -> Ve
 }
 
 fn differ(request: &Request, expected: &Response, given: &Response, differences: &mut Vec<Difference>) {
-    if expected == given {
+    if expected.admits(given) {
         return;
     }
     match (request, expected, given) {
@@ -105,7 +105,9 @@ fn differing(
         let by_key: FxHashMap<&str, &KeyValue> = given.iter().map(|pair| (pair.key.as_str(), pair)).collect();
         let expected_pairs: FxHashMap<&str, &KeyValue> =
             expected.iter().map(|pair| (pair.key.as_str(), pair)).collect();
-        let other = expected.iter().filter(|pair| by_key.get(pair.key.as_str()) != Some(pair));
+        let other = expected
+            .iter()
+            .filter(|pair| by_key.get(pair.key.as_str()).is_none_or(|given| !pair.admits(given)));
         let more = given.iter().filter(|pair| !expected_pairs.contains_key(pair.key.as_str()));
         for pair in other.chain(more) {
             let keys = vec![KeyRange { key: pair.key.clone(), end: None }];

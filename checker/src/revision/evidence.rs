@@ -223,11 +223,14 @@ impl<'a> Evidence<'a> {
             (Request::Range(range), Response::Range { kvs, .. }) => {
                 let at = read_at(range, step);
                 for pair in kvs {
+                    let [create_revision, version] = pair.told();
+                    // Without its creation, a version may count the puts since any deletion of the key.
+                    let version = version.filter(|_| create_revision.is_some());
                     let seen = ObservedWrite {
                         key: &pair.key,
                         value: (!range.keys_only).then_some(Cow::Borrowed(&*pair.value)),
-                        create_revision: Some(pair.create_revision),
-                        version: Some(pair.version),
+                        create_revision,
+                        version,
                     };
                     self.see(pair.mod_revision, at, seen);
                 }

@@ -97,7 +97,7 @@ impl Step<'_> {
     pub fn fits(&self, reply: &Reply) -> bool {
         match (&self.expect, &reply.response) {
             (Expectation::Unknown | Expectation::Written, _) => true,
-            (Expectation::Response(response), given) => *response == given,
+            (Expectation::Response(response), given) => response.admits(given),
             (Expectation::Found(found), Response::Range { kvs, .. }) => found_fits(found.as_ref(), kvs),
             (Expectation::Swapped(swapped), Response::Txn { succeeded, .. }) => swapped == succeeded,
             (Expectation::Found(_) | Expectation::Swapped(_), _) => false,

@@ -7,6 +7,7 @@
 use serde::{Deserialize, Serialize};
 
 pub use super::selection::{Selection, SortTarget};
+use crate::history::conventions::UNTOLD;
 
 /// A request. The `f` of the event is the name of the variant in lower case.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -306,6 +307,33 @@ pub enum Response {
     Compact {},
 }
 
+impl Response {
+    /// Returns whether this recorded response equals the one that a store gives, in all that was recorded.
+    pub(crate) fn admits(&self, given: &Response) -> bool {
+        match (self, given) {
+            (
+                Response::Range { kvs, count, more },
+                Response::Range { kvs: pairs, count: all, more: is_cut },
+            ) => {
+                (kvs.len(), count, more) == (pairs.len(), all, is_cut)
+                    && kvs.iter().zip(pairs).all(|(kv, pair)| kv.admits(pair))
+            }
+            (Response::Txn { succeeded, responses }, Response::Txn { succeeded: held, responses: parts }) => {
+                (succeeded, responses.len()) == (held, parts.len())
+                    && responses.iter().zip(parts).all(|(response, part)| response.admits(part))
+            }
+            (
+                Response::Range { .. }
+                | Response::Put { .. }
+                | Response::Delete { .. }
+                | Response::Txn { .. }
+                | Response::Compact {},
+                _,
+            ) => self == given,
+        }
+    }
+}
+
 /// A stored pair.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct KeyValue {
@@ -323,6 +351,27 @@ pub struct KeyValue {
     /// The lease; 0 for none.
     #[serde(default, skip_serializing_if = "is_default")]
     pub lease: i64,
+}
+
+impl KeyValue {
+    /// Returns the creation revision and the version, as far as they were recorded.
+    pub(crate) fn told(&self) -> [Option<i64>; 2] {
+        [self.create_revision, self.version].map(|number| (number != UNTOLD).then_some(number))
+    }
+
+    /// Returns whether a pair with this creation revision and version agrees with the recorded ones.
+    pub(crate) fn has_past(&self, create_revision: i64, version: i64) -> bool {
+        self.told()
+            .into_iter()
+            .zip([create_revision, version])
+            .all(|(told, given)| told.is_none_or(|told| told == given))
+    }
+
+    pub(crate) fn admits(&self, given: &KeyValue) -> bool {
+        (&self.key, &self.value, self.mod_revision, self.lease)
+            == (&given.key, &given.value, given.mod_revision, given.lease)
+            && self.has_past(given.create_revision, given.version)
+    }
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

@@ -209,4 +209,7 @@ fn durations_are_added_in_the_unit_of_the_times() {
     judge(&text("start", "duration"), "unit=ms", Want::Valid);
     judge(&text("start", "duration"), "unit=ms duration-unit=us", STALE);
     judge(&text("start", "duration"), "", Want::Refused("--map duration-unit=ms"));
+    let days = "client,op,value,start,duration_s\n1,write,1,45355.1,2\n2,write,2,45355.2,2\n3,read,1,45355.3,2\n4,write,3,45355.4,\n";
+    judge(days, "", Want::Refused("may count seconds, or days"));
+    judge(days, "unit=d", STALE);
 }

@@ -2,6 +2,8 @@
 
 mod files;
 mod joined;
+mod maelstrom;
+mod map;
 
 use super::{Failure, colour, level, levels, print};
 use crate::{
@@ -13,7 +15,7 @@ use checker::{
     budget::Budget,
     history::{
         file::{ReadError, ReadErrorKind},
-        import::file::{self, Form},
+        import::{Mapping, file::Form},
     },
     workloads,
 };
@@ -40,13 +42,17 @@ const ALIVE: Duration = Duration::from_secs(2);
 pub(super) struct CheckArgs {
     /// Histories, folders with histories or runs, or `-` for standard input. Supported are history.jsonl of a run,
     /// Jepsen's history.edn, history.txt and jepsen.log, the same events as JSON or in a table, Porcupine's key-value
-    /// logs, and transactions by session in the text formats of AWDIT and Plume; plain, gzip or zstd. With several files,
+    /// logs, transactions by session in the text formats of AWDIT and Plume, and the folders of Maelstrom's runs and of etcd's
+    /// robustness tests; plain, gzip or zstd. With several files,
     /// unreadable ones are reported, and the overall verdict is then at least unknown.
     #[arg(required_unless_present = "explain")]
     files: Vec<PathBuf>,
     /// Workload as which to judge the histories, if the file does not name it or names the wrong one.
     #[arg(long, value_name = "WORKLOAD", value_parser = workload, long_help = workloads_help())]
     spec: Option<String>,
+    /// Which field is what, which words mean what, and how times are written: NAME=VALUE, or a file of such lines.
+    #[arg(long, value_name = "SETTING|FILE", long_help = map::HELP)]
+    map: Vec<String>,
     /// Initial value of every register or counter, such as 0 or "a" [default: registers are absent, counters are 0].
     #[arg(long, value_name = "VALUE", value_parser = initial, allow_hyphen_values = true)]
     initial: Option<serde_json::Value>,
@@ -109,7 +115,9 @@ fn workload(text: &str) -> Result<String, String> {
 fn workloads_help() -> String {
     let line = |workload: workloads::Workload| format!("\n  {:<21}{}", workload.name, workload.meaning);
     let lines = workloads::ALL.map(line).concat();
-    format!("Workload to judge them as, if the file does not name it or names the wrong one:\n{lines}")
+    format!(
+        "Workload to judge them as, if the file does not name it or names the wrong one:\n{lines}\n\nThe names of all workloads of `assay run`, such as lin-kv, are accepted too."
+    )
 }
 
 /// Parses a value as JSON or EDN. A plain word is a string.
@@ -160,7 +168,8 @@ pub(super) fn check(args: CheckArgs) -> Result<u8, Failure> {
         print(&levels::explain(level).map_err(Failure::Usage)?)?;
         return Ok(0);
     }
-    let mut files = files::histories(&args.files).map_err(Failure::Usage)?;
+    let mapping = map::mapping(&args.map).map_err(Failure::Usage)?;
+    let mut files = files::histories(&args.files, &mapping).map_err(Failure::Usage)?;
     let started = Instant::now();
     let mut results = Vec::new();
     let budget = || {
@@ -170,9 +179,11 @@ pub(super) fn check(args: CheckArgs) -> Result<u8, Failure> {
             ..Options::default()
         })
     };
-    if let Some((form, history)) = joined::logs_of_clients(&files, &budget()) {
+    if let Some((form, history)) =
+        joined::logs_of_clients(&files, &mapping, &budget()).map_err(Failure::Usage)?
+    {
         let place = files[0].parent().unwrap_or(Path::new("."));
-        let (mut result, _) = judge(&args, place, form, history);
+        let (mut result, _) = judge(&args, &mapping, place, form, history);
         let note = format!(
             "the {} files have different clients and the same time, so they are one history",
             files.len()
@@ -185,11 +196,11 @@ pub(super) fn check(args: CheckArgs) -> Result<u8, Failure> {
         let begun = Instant::now();
         let budget = budget();
         let alive = Alive::new(format!("reading {}", file.display()));
-        let read = file::read_within(file, &budget);
+        let read = mapping.read(file, &budget);
         drop(alive);
         let result = match read {
             Ok((form, history)) => {
-                let (result, history) = judge(&args, file, form, history);
+                let (result, history) = judge(&args, &mapping, file, form, history);
                 if files.len() == 1 {
                     // The program ends soon, and it takes long to free millions of values.
                     std::mem::forget(history);
@@ -256,7 +267,11 @@ fn is_out_of_memory(error: &ReadError) -> bool {
     matches!(&error.kind, ReadErrorKind::Io(error) if error.kind() == io::ErrorKind::OutOfMemory)
 }
 
+/// Adds the list of formats to an error, unless that already says what to do.
 fn with_forms(error: &ReadError) -> String {
+    if error.to_string().contains("--map") {
+        return error.to_string();
+    }
     format!(
         "{error}\nWhat can be read: history.jsonl of a run, histories of Jepsen or Porcupine, events as JSON, as a table or \
          as name=value pairs, text of AWDIT or Plume"
@@ -278,8 +293,16 @@ fn unreadable(path: &Path, why: String) -> WorkloadResult {
 }
 
 /// Checks a history, and returns it with the result.
-fn judge(args: &CheckArgs, path: &Path, form: Form, mut history: History) -> (WorkloadResult, History) {
-    if let Some(spec) = &args.spec {
+fn judge(
+    args: &CheckArgs,
+    mapping: &Mapping,
+    path: &Path,
+    form: Form,
+    mut history: History,
+) -> (WorkloadResult, History) {
+    let run = maelstrom::run_of(path)
+        .filter(|run| form != Form::Assay && args.spec.as_ref().is_none_or(|spec| spec == run.workload));
+    if let Some(spec) = args.spec.as_deref().or(run.as_ref().map(|run| run.workload)) {
         history = history.with_scenario(spec);
     }
     if let Some(initial) = &args.initial {
@@ -308,10 +331,16 @@ fn judge(args: &CheckArgs, path: &Path, form: Form, mut history: History) -> (Wo
     };
     report::measure(&history, &mut result);
     let alive = Alive::new(format!("checking {}, {} operations", path.display(), history.operations().len()));
-    runner::conclude(&checker::check(&history, &options), &mut result, None);
+    let report = match &run {
+        Some(run) => run.check(&history, &options),
+        None => checker::check(&history, &options),
+    };
+    runner::conclude(&report, &mut result, None);
     drop(alive);
-    result.checks.insert(0, judged_as(path, form, &history));
-    let level = history.level().filter(|_| args.model.is_none());
+    let reason = run.as_ref().map(|run| format!("its folder is a run of Maelstrom's {}", run.workload));
+    result.checks.insert(0, judged_as(path, mapping, form, &history, reason));
+    let models = run.map(|run| run.models.join(" and ")).filter(|models| !models.is_empty());
+    let level = models.as_deref().or(history.level()).filter(|_| args.model.is_none());
     result.checks[0]
         .reasons
         .extend(level.map(|level| format!("checked against {level}, the level of its run")));
@@ -319,13 +348,25 @@ fn judge(args: &CheckArgs, path: &Path, form: Form, mut history: History) -> (Wo
 }
 
 /// A check entry that says as which workload a history was judged, why, and what its file contained besides operations.
-fn judged_as(path: &Path, form: Form, history: &History) -> report::Check {
+fn judged_as(
+    path: &Path,
+    mapping: &Mapping,
+    form: Form,
+    history: &History,
+    reason: Option<String>,
+) -> report::Check {
     let (workload, origin) = (&history.header().scenario, history.origin());
-    let is_table = form == Form::Json && path.is_file() && file::is_table(path);
+    let is_table = form == Form::Json && path.is_file() && mapping.is_table(path);
     let form = if is_table { "table".to_owned() } else { form.to_string() };
-    let mut reasons = vec![format!("{form}, judged as {workload}: {}", origin.workload_reason())];
+    let mut reasons = vec![format!(
+        "{form}, judged as {workload}: {}",
+        reason.as_deref().unwrap_or(origin.workload_reason())
+    )];
     if !origin.assumptions().is_empty() {
         reasons.push(format!("assumed: {}", origin.assumptions().join("; ")));
+    }
+    if !origin.unjudged().is_empty() {
+        reasons.push(format!("not judged: {}", origin.unjudged().join("; ")));
     }
     if !origin.rest().is_empty() {
         let rest: Vec<String> =
@@ -425,6 +466,14 @@ fn sum(results: &[WorkloadResult], took: Duration) -> String {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn spec_takes_every_workload_of_run() {
+        let of_programs = program::WorkloadName::ALL.map(program::WorkloadName::name);
+        for name in crate::scenario::WorkloadName::every().map(|name| name.name()).chain(of_programs) {
+            assert_eq!(workload(name).as_deref(), Ok(name));
+        }
+    }
 
     #[test]
     fn sizes_have_units() {

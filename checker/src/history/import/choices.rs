@@ -2,15 +2,22 @@
 
 use serde_json::Value;
 
-use super::super::History;
+use super::super::{History, Operation};
 use super::hints::Hints;
 use super::normalize::normalize;
-use super::{results, totals};
+use super::{maelstrom, results, totals};
+use crate::workloads::ALIASES;
 
 impl History {
     /// Sets the workload, if the history names none or the wrong one.
+    ///
+    /// The names of all workloads of `assay run` are accepted. Those of Maelstrom also say that the store was empty at the
+    /// start.
     #[must_use]
-    pub fn with_scenario(mut self, scenario: &str) -> History {
+    pub fn with_scenario(mut self, name: &str) -> History {
+        let scenario = judged_as(name, self.operations());
+        self.origin_mut().start_known |= matches!(name, "lin-kv" | "txn-rw-register");
+        self.origin_mut().assumptions.retain(|assumed| !assumed.starts_with(maelstrom::MAY_LAG));
         scenario.clone_into(&mut self.header.scenario);
         "it was asked for".clone_into(&mut self.origin_mut().workload_reason);
         if self.origin().is_foreign() {
@@ -18,6 +25,7 @@ impl History {
             self.operations_mut().iter_mut().for_each(|operation| normalize(operation, scenario, false));
             results::settle(self.operations_mut(), scenario);
             self.conventions.totals = totals::infer(&self);
+            maelstrom::mark_final_reads(&mut self);
         }
         self
     }
@@ -31,4 +39,16 @@ impl History {
         }
         self
     }
+}
+
+/// Returns the workload that a name stands for. `lock` is the name of etcd's fenced locks, and of a workload for programs.
+fn judged_as<'a>(name: &'a str, operations: &[Operation]) -> &'a str {
+    let mut acquisitions = operations.iter().filter(|operation| operation.f == "acquire").peekable();
+    if name == "lock"
+        && acquisitions.peek().is_some()
+        && operations.iter().all(|operation| matches!(operation.f.as_str(), "acquire" | "release"))
+    {
+        return if acquisitions.any(|acquire| acquire.value.is_null()) { "mutex" } else { "try-lock" };
+    }
+    ALIASES.iter().find(|(alias, _)| *alias == name).map_or(name, |(_, workload)| workload)
 }

@@ -441,7 +441,7 @@ pub(super) fn fits(field: Field, place: usize, value: &str) -> bool {
         // `returned` may hold the answer or the time of a call's end.
         Field::Start | Field::End if place > 0 => value == NULL || is_time(value),
         Field::Duration if place == RESPONSE_TIME => is_time(value),
-        Field::Duration => Duration::new(value, place).is_some(),
+        Field::Duration => value == NULL || Duration::new(value, place).is_some(),
         _ if place == 0 => true,
         Field::Type if place >= TYPE_NAMES => is_type(value),
         Field::Status if place >= STATUS_NAMES => is_status(value),

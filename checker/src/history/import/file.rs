@@ -1,7 +1,7 @@
 //! Reads a history in any supported format, compressed or not. The first bytes tell the format.
 
 use std::fmt;
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
@@ -15,7 +15,7 @@ use super::line::Line;
 use super::mapping::Mapping;
 use super::sessions::{self, Style};
 use super::table::{self, json_rows};
-use super::{jepsen, log, porcupine, printed, proposal};
+use super::{etcd, jepsen, log, porcupine, printed, proposal};
 use crate::budget::{Budget, Stop};
 use crate::text_file::plain_text;
 
@@ -76,6 +76,11 @@ pub fn read_within(path: &Path, budget: &Budget) -> Result<(Form, History), Read
     Mapping::default().read(path, budget)
 }
 
+/// Returns whether a folder is the report of one of etcd's robustness tests, which [`read`] reads as one history.
+pub fn is_etcd_report(folder: &Path) -> bool {
+    etcd::is_report(folder)
+}
+
 /// Returns whether a file has a history in a table, as spreadsheets save them.
 pub fn is_table(path: &Path) -> bool {
     Mapping::default().is_table(path)
@@ -97,6 +102,9 @@ impl Mapping {
     /// [`ReadError`] as for [`read_within`]. If other names of fields might help, its text ends with a mapping to try.
     pub fn read(&self, path: &Path, budget: &Budget) -> Result<(Form, History), ReadError> {
         let file = path.metadata();
+        if file.as_ref().is_ok_and(Metadata::is_dir) && is_etcd_report(path) {
+            return Ok((Form::Json, etcd::read(path, |file| open(file, budget))?));
+        }
         if path == Path::new(STDIN) || file.as_ref().is_ok_and(|file| !file.is_file() && !file.is_dir()) {
             // A pipe can be read only once.
             return read_once(open(path, budget)?, path, self);
@@ -201,6 +209,10 @@ fn head(input: &mut impl Read, path: &Path) -> Result<Vec<u8>, ReadError> {
 /// Adds a mapping to try to the refusal of a file that begins with `head`.
 fn with_proposal(mut error: ReadError, head: &[u8], mapping: &Mapping) -> ReadError {
     let ReadErrorKind::Foreign(why) = &mut error.kind else { return error };
+    // The cause names the setting that helps.
+    if why.contains("--map ") {
+        return error;
+    }
     let any_names = Mapping { takes_any_names: true, ..mapping.clone() };
     let columns = [mapping, &any_names].into_iter().find_map(|mapping| {
         let (form, text) = text(head, &error.path, mapping).ok()?;

@@ -35,7 +35,7 @@ use super::time::{Clock, NS_PER_S};
 use super::unnamed::AnonymousCalls;
 use super::words::{Kind, READS};
 use super::workload::Survey;
-use super::{function, objects, results, totals};
+use super::{function, maelstrom, objects, results, totals};
 
 /// Returns whether a function neither changes nor reads a store.
 fn is_idle(f: &str) -> bool {
@@ -340,6 +340,7 @@ impl JepsenReader {
             "linearizable-counter".clone_into(&mut history.header.scenario);
             history.origin_mut().workload_reason.push_str(", and additions return totals");
         }
+        maelstrom::recognise(&mut history);
         let objects = Hints::of(&history).objects.as_ref().map(|column| column.name.clone());
         for (name, count) in self.columns.counts().filter(|(name, _)| objects.as_deref() != Some(name)) {
             history.count_others(&format!("fields `{name}` without a known meaning"), count);

@@ -6,6 +6,7 @@ use super::duration::unit_ns;
 use super::field_names::{Field, field};
 use super::timeline::TimeFormat;
 
+const DAY_NS: f64 = 86_400e9;
 /// The settings that name fields.
 pub(super) const ROLES: [(&str, Field); 14] = [
     ("process", Field::Client),
@@ -130,7 +131,11 @@ impl Mapping {
         let (group, member) = name.split_once('.').unwrap_or((name, ""));
         let one = unquoted(value);
         let wrong = |wanted: &str| format!("{name} is {wanted}, not `{one}`");
-        let unit = || unit_ns(one).ok_or_else(|| wrong("one of ns, us, ms, s, min and h"));
+        let unit = || {
+            unit_ns(one)
+                .or((one == "d").then_some(DAY_NS))
+                .ok_or_else(|| wrong("one of ns, us, ms, s, min, h and d"))
+        };
         let mark = || match one {
             "," => Ok(','),
             "." => Ok('.'),

@@ -34,7 +34,7 @@ pub(super) fn normalize(operation: &mut Operation, workload: &str, keyed: bool) 
         ("counter" | "linearizable-counter" | "set", "get") => "read",
         ("register", "insert") => "write",
         ("register", "remove") => "delete",
-        (_, "insert") => "add",
+        (_, "insert" | "broadcast") => "add",
         (_, f) => f,
     };
     if name != operation.f {
@@ -45,6 +45,7 @@ pub(super) fn normalize(operation: &mut Operation, workload: &str, keyed: bool) 
     take_refusal(operation, workload);
     match workload {
         "register" => normalize_register(operation),
+        "echo" => take_echo(operation),
         "bank" => name_accounts(operation),
         "multi-register" => read_maps(operation),
         "append" | "list-append" => make_txn(operation),
@@ -179,6 +180,16 @@ fn take_written(operation: &mut Operation, workload: &str) {
         && value.as_str().is_none_or(|word| named(word) != Some(Named::Ok))
     {
         operation.value = value.clone();
+    }
+}
+
+/// Takes the payload out of the body of an `echo_ok`, which Maelstrom records as a whole.
+fn take_echo(operation: &mut Operation) {
+    if let Outcome::Ok { value, .. } = &mut operation.outcome
+        && *value != operation.value
+        && let Some(echo) = value.read().get("echo").cloned()
+    {
+        *value = echo.into();
     }
 }
 

@@ -99,10 +99,23 @@ impl<'a> Proposal<'a> {
             |column: &&Column| column.holds(is_time) && column.distinct().len() * 2 > column.values.len();
         let mut times: Vec<&Column> = self.free.iter().copied().filter(is_times).collect();
         times.sort_by_key(|column| column.size());
+        // Dates and numbers are not the times of one call.
+        let is_date = |column: &Column| column.values[0].contains(':');
+        let has_one_date = times.iter().filter(|column| is_date(column)).count() == 1;
         let wanted: &[Field] = match self.has(Field::Type) {
             _ if self.has(Field::Time) => &[],
             true => &[Field::Time],
             false if self.has(Field::Duration) => &[Field::Start],
+            false if has_one_date && !self.has(Field::Start) && !self.has(Field::End) => {
+                // Durations are the smallest numbers with a fraction.
+                let duration = times
+                    .iter()
+                    .find(|column| !is_date(column) && column.values.iter().any(|value| value.contains('.')));
+                self.assign(Field::Duration, |column| {
+                    duration.is_some_and(|duration| duration.path == column.path)
+                });
+                &[Field::Start]
+            }
             false => &[Field::End, Field::Start],
         };
         for field in wanted {
@@ -150,9 +163,11 @@ pub(super) fn text(columns: &[Column], mapping: &Mapping) -> Option<String> {
     proposal.assign(Field::Function, |column| column.values.iter().any(|word| is_function(word)));
     proposal.assign(Field::Status, |column| column.holds_words() && column.holds(is_status));
     proposal.assign(Field::Type, |column| column.holds(is_type));
-    proposal.assign(Field::Function, |column| {
-        column.holds_words() && column.values.iter().all(|word| word.len() > 3)
-    });
+    // A history has few functions, and at least two.
+    let count =
+        |column: &Column| Some(column.distinct().len()).filter(|count| *count > 1 && column.holds_words());
+    let fewest = proposal.free.iter().filter_map(|column| count(column)).min();
+    proposal.assign(Field::Function, |column| fewest.is_some() && count(column) == fewest);
     proposal.assign_times();
     let events = columns.iter().map(|column| column.values.len()).max()?;
     let is_full = |column: &Column| column.values.len() == events;

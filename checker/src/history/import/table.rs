@@ -40,7 +40,7 @@ impl Column {
         let field = mapping.column(name);
         Column {
             name: name.to_owned(),
-            tells_nothing: matches!(field, Some((Field::End | Field::Answer, _))),
+            tells_nothing: matches!(field, Some((Field::End | Field::Duration | Field::Answer, _))),
             // `returned` may also hold the answer.
             holds_time: matches!(
                 field,
@@ -151,7 +151,7 @@ impl<F: FnMut(&mut Vec<u8>) -> io::Result<bool>> Read for JsonLines<F> {
 /// Returns whether a cell only belongs to the frame of a table, as `psql` and Markdown draw it.
 fn is_rule(cell: &str) -> bool {
     let is_count = || cell.starts_with('(') && (cell.ends_with(" rows)") || cell.ends_with(" row)"));
-    cell.bytes().all(|byte| matches!(byte, b'-' | b'+' | b':' | b'=' | b' ')) || is_count()
+    cell.bytes().all(|byte| matches!(byte, b'-' | b'+' | b':' | b'=' | b'`' | b' ')) || is_count()
 }
 
 /// Converts a cell: a number, a truth value, nothing, JSON, or otherwise text.

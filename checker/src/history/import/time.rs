@@ -102,6 +102,17 @@ impl Time {
         Some(whole(self.units.saturating_add(sign * more)))
     }
 
+    /// Returns the unit that [`Time::moved`] assumes, as a clause; `None` for a Unix time, whose size tells it.
+    pub(super) fn assumed_unit(self) -> Option<&'static str> {
+        let is_unix = UNIX_SECONDS.contains(&self.units) || scale(self.units).0 > 0;
+        (!is_unix).then_some(if self.seconds { "unit=s" } else { "times have the unit of the durations" })
+    }
+
+    /// Returns whether the number may be a date of this century as spreadsheets store it, in days since 1900.
+    pub(super) fn may_count_days(self) -> bool {
+        self.billionths != 0 && (36_526..73_051).contains(&self.units)
+    }
+
     /// Returns nanoseconds, if the unit is a second.
     pub(super) fn ns(self) -> i64 {
         self.units.saturating_mul(NS_PER_S).saturating_add(self.billionths)

@@ -39,6 +39,8 @@ pub(super) struct Timeline {
     proven: Vec<(Question, bool)>,
     /// The answers that were needed, and that the user did not give.
     assumed: Vec<(Question, bool)>,
+    /// The unit of times to which durations were added, as a clause, if it was a guess.
+    assumed_unit: Option<&'static str>,
     /// The question that the last time raised, if the rest of the file may still answer it.
     open: Option<Question>,
     is_surveyed: bool,
@@ -81,9 +83,18 @@ impl Timeline {
         let time = time.ok_or_else(|| {
             format!("the time {text} is neither a number nor a date such as 2024-05-01T12:00:00Z")
         })?;
-        match (self.given.unit_ns.or(unit_ns).filter(|_| is_number), moved) {
+        let unit_ns = self.given.unit_ns.or(unit_ns).filter(|_| is_number);
+        if is_number && unit_ns.is_none() && moved.is_some_and(|(by, _)| by.unit_ns.is_some()) {
+            self.assumed_unit = self.assumed_unit.or(time.assumed_unit());
+        }
+        match (unit_ns, moved) {
             _ if time < time::whole(0) => Ok(None),
             (Some(unit_ns), moved) => Ok(Some(time.in_unit(unit_ns, moved))),
+            (None, Some((by, _))) if is_number && by.unit_ns.is_some() && time.may_count_days() => {
+                Err(format!(
+                    "the time {text} may count seconds, or days as in a spreadsheet; add --map unit=s or --map unit=d"
+                ))
+            }
             (None, Some((by, back))) => time.moved(by, back).map(Some).ok_or_else(|| NO_UNIT.to_owned()),
             (None, None) => Ok(Some(time)),
         }
@@ -98,7 +109,7 @@ impl Timeline {
         let read = Duration::new(number.transpose()?.as_deref().unwrap_or(text), unit);
         let mut duration = read.ok_or_else(|| format!("{text} is no duration such as 20 or 1.5ms"))?;
         // A unit behind the number stays.
-        if Digits::new(plain(text).trim()).is_some() {
+        if Digits::new(plain(text).trim()).is_some() || plain(text).trim().parse::<f64>().is_ok() {
             duration.unit_ns = self.given.duration_unit_ns.or(duration.unit_ns).or(self.given.unit_ns);
         }
         Ok(duration)
@@ -172,12 +183,13 @@ impl Timeline {
 
     /// Returns the settings of a mapping that were taken for granted.
     pub(super) fn assumptions(&self) -> impl Iterator<Item = String> {
-        self.assumed.iter().map(|answer| match *answer {
+        let answers = self.assumed.iter().map(|answer| match *answer {
             (Question::IsDecimal(mark), true) => format!("decimal={mark}"),
             (Question::IsDecimal(mark), false) => format!("thousands={mark}"),
             (Question::IsMonthFirst, true) => "date=mdy".to_owned(),
             (Question::IsMonthFirst, false) => "date=dmy".to_owned(),
-        })
+        });
+        answers.chain(self.assumed_unit.map(str::to_owned))
     }
 
     fn prove(&mut self, question: Question, answer: bool) {

@@ -195,6 +195,8 @@ impl Survey {
             () if has("take") && only(&["put", "take"]) => guess("queue", ""),
             () if has("receive") && only(&["send", "receive"]) => guess("queue", ""),
             () if has("push") && only(&["push", "pop"]) => guess("stack", ""),
+            () if has("broadcast") && only(&["broadcast", "read"]) => guess("broadcast", ""),
+            () if only(&["echo"]) => guess("echo", ""),
             () if only(&["generate"]) => guess("unique-ids", ""),
             () if has("append") && only(&["append", "read"]) && found.list => {
                 guess("append", ", and reads find lists")

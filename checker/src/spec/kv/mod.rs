@@ -59,7 +59,8 @@ impl SequentialSpec for Kv {
         let reply = next.apply(&op.request);
         let Some(answer) = &op.answer else { return Some(next) };
         let reply = reply.ok()?;
-        (reply.response == answer.response && header_fits(&op.request, reply.rev, answer.rev)).then_some(next)
+        (answer.response.admits(&reply.response) && header_fits(&op.request, reply.rev, answer.rev))
+            .then_some(next)
     }
 
     fn read_only(&self, op: &KvOp) -> bool {

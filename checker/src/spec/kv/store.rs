@@ -83,11 +83,11 @@ impl Pair {
 impl Pair {
     /// Returns whether a response shows exactly this pair.
     pub(super) fn is_shown(&self, key: &str, keys_only: bool, shown: &KeyValue) -> bool {
-        let KeyValue { key: shown_key, value, create_revision, mod_revision, version, lease } = shown;
+        let KeyValue { key: shown_key, value, mod_revision, lease, .. } = shown;
         key == shown_key
             && if keys_only { value.is_empty() } else { *self.value == **value }
-            && (self.create_revision, self.mod_revision) == (*create_revision, *mod_revision)
-            && (self.version, 0) == (*version, *lease)
+            && (self.mod_revision, 0) == (*mod_revision, *lease)
+            && shown.has_past(self.create_revision, self.version)
     }
 }
 

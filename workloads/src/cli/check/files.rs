@@ -1,7 +1,7 @@
 //! Finds histories in files and folders.
 
 use crate::{cluster::faults::PlanFile, report};
-use checker::history::import::file;
+use checker::history::import::{Mapping, file};
 use std::{
     fs, io,
     path::{Path, PathBuf},
@@ -20,7 +20,7 @@ const OF_JEPSEN: [&str; 4] = ["history.edn", "history.edn.gz", "history.txt", "j
 ///
 /// # Errors
 /// The folder that cannot be read or contains no history.
-pub(super) fn histories(named: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
+pub(super) fn histories(named: &[PathBuf], mapping: &Mapping) -> Result<Vec<PathBuf>, String> {
     let mut files = Vec::new();
     for path in named {
         if !path.is_dir() {
@@ -28,7 +28,7 @@ pub(super) fn histories(named: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
             continue;
         }
         let before = files.len();
-        below(path, &mut files).map_err(|error| format!("{}: {error}", path.display()))?;
+        below(path, mapping, &mut files).map_err(|error| format!("{}: {error}", path.display()))?;
         if files.len() == before {
             let why = match path.join("test.jepsen").is_file() {
                 true => "test.jepsen is binary; write the run's history as history.edn".to_owned(),
@@ -41,7 +41,11 @@ pub(super) fn histories(named: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
 }
 
 /// Adds the histories below a folder. For a run, only its recorded histories are added, not the logs of its nodes.
-fn below(folder: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
+fn below(folder: &Path, mapping: &Mapping, files: &mut Vec<PathBuf>) -> io::Result<()> {
+    if file::is_etcd_report(folder) {
+        files.push(folder.to_owned());
+        return Ok(());
+    }
     let mut entries: Vec<PathBuf> =
         fs::read_dir(folder)?.map(|entry| entry.map(|entry| entry.path())).collect::<Result<_, _>>()?;
     // Links such as `latest` and `current` lead to runs that also have their own folders.
@@ -62,21 +66,21 @@ fn below(folder: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
     }
     for path in entries {
         if path.is_dir() {
-            below(&path, files)?;
-        } else if is_history(&path) {
+            below(&path, mapping, files)?;
+        } else if is_history(&path, mapping) {
             files.push(path);
         }
     }
     Ok(())
 }
 
-fn is_history(path: &Path) -> bool {
+fn is_history(path: &Path, mapping: &Mapping) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
     let name = name.strip_suffix(".gz").or(name.strip_suffix(".zst")).unwrap_or(&name);
     let ending = name.rsplit_once('.').map_or("", |(_, ending)| ending);
     // Some folders also contain results and verdicts of other tools.
     let is_other = name.starts_with("results.") || name.contains(".verdict.");
-    ENDINGS.contains(&ending) && !is_other && (!TABLES.contains(&ending) || file::is_table(path))
+    ENDINGS.contains(&ending) && !is_other && (!TABLES.contains(&ending) || mapping.is_table(path))
 }
 
 #[cfg(test)]
@@ -97,7 +101,7 @@ mod tests {
             ("report.html", false),
             ("LICENSE", false),
         ] {
-            assert_eq!(is_history(Path::new(name)), is, "{name}");
+            assert_eq!(is_history(Path::new(name), &Mapping::default()), is, "{name}");
         }
     }
 
@@ -130,7 +134,7 @@ mod tests {
         }
         #[cfg(unix)]
         std::os::unix::fs::symlink("20240501T120000", dir.path().join("jepsen/latest")).unwrap();
-        let files = histories(&[dir.path().to_owned()]).unwrap_or_default();
+        let files = histories(&[dir.path().to_owned()], &Mapping::default()).unwrap_or_default();
         assert_eq!(files, recorded.map(|file| dir.path().join(file)));
     }
 
@@ -138,9 +142,13 @@ mod tests {
     fn a_folder_without_a_history_is_refused() {
         let dir = tempfile::tempdir().unwrap();
         assert!(
-            histories(&[dir.path().to_owned()]).is_err_and(|why| why.contains("no file there ends in .csv"))
+            histories(&[dir.path().to_owned()], &Mapping::default())
+                .is_err_and(|why| why.contains("no file there ends in .csv"))
         );
         fs::write(dir.path().join("test.jepsen"), "JEPSEN").unwrap();
-        assert!(histories(&[dir.path().to_owned()]).is_err_and(|why| why.contains("test.jepsen is binary")));
+        assert!(
+            histories(&[dir.path().to_owned()], &Mapping::default())
+                .is_err_and(|why| why.contains("test.jepsen is binary"))
+        );
     }
 }

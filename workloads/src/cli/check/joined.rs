@@ -3,7 +3,7 @@
 use checker::{
     History,
     budget::Budget,
-    history::import::file::{self, Form},
+    history::import::{Mapping, file::Form},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,7 +12,28 @@ use std::{
 
 /// Joins files if they certainly are the logs of several clients of one run: no client is in two of them, or none names a
 /// client; their times are those of a calendar, and these overlap.
-pub(super) fn logs_of_clients(files: &[PathBuf], budget: &Budget) -> Option<(Form, History)> {
+///
+/// # Errors
+/// The reason why such files have no common order, such as times in different zones. Each alone would lack the writes of
+/// the others.
+pub(super) fn logs_of_clients(
+    files: &[PathBuf],
+    mapping: &Mapping,
+    budget: &Budget,
+) -> Result<Option<(Form, History)>, String> {
+    let Some(file_of) = file_of_each_client(files, mapping, budget) else { return Ok(None) };
+    let (form, history) = mapping.read_joined(files, budget).map_err(|error| {
+        format!("{error}\nThe files have different clients and were read as one history; if they are not, check each by itself")
+    })?;
+    Ok((overlap(&history, file_of, files.len()) == Some(true)).then_some((form, history)))
+}
+
+/// Returns the file of each client, which is empty if no file names its clients; `None` if the files cannot be joined.
+fn file_of_each_client(
+    files: &[PathBuf],
+    mapping: &Mapping,
+    budget: &Budget,
+) -> Option<BTreeMap<String, usize>> {
     // A pipe can be read only once.
     if files.len() < 2 || !files.iter().all(|file| file.is_file()) {
         return None;
@@ -20,7 +41,7 @@ pub(super) fn logs_of_clients(files: &[PathBuf], budget: &Budget) -> Option<(For
     let mut file_of: BTreeMap<String, usize> = BTreeMap::new();
     let mut without_names = 0;
     for (number, path) in files.iter().enumerate() {
-        let (form, history) = file::read_within(path, budget).ok()?;
+        let (form, history) = mapping.read(path, budget).ok()?;
         if !matches!(form, Form::Edn | Form::Json) || !history.origin().has_dates() {
             return None;
         }
@@ -35,17 +56,18 @@ pub(super) fn logs_of_clients(files: &[PathBuf], budget: &Budget) -> Option<(For
             }
         }
     }
-    if without_names != 0 && without_names != files.len() {
-        return None;
-    }
-    let (form, history) = file::read_joined(files, budget).ok()?;
-    if without_names != 0 {
-        file_of = clients(&history)?.into_iter().zip(0..).collect();
-        if file_of.len() != files.len() {
+    (without_names == 0 || without_names == files.len()).then_some(file_of)
+}
+
+/// Returns whether the times of the files in a joined history overlap.
+fn overlap(history: &History, mut file_of: BTreeMap<String, usize>, files: usize) -> Option<bool> {
+    if file_of.is_empty() {
+        file_of = clients(history)?.into_iter().zip(0..).collect();
+        if file_of.len() != files {
             return None;
         }
     }
-    let mut spans = vec![(u64::MAX, 0); files.len()];
+    let mut spans = vec![(u64::MAX, 0); files];
     for operation in history.operations() {
         let (from, until) = &mut spans[*file_of.get(&history.client_of(operation)?)?];
         *from = operation.invoked.t.min(*from);
@@ -58,7 +80,7 @@ pub(super) fn logs_of_clients(files: &[PathBuf], budget: &Budget) -> Option<(For
         latest = latest.max(*until);
         overlaps
     });
-    overlap.then_some((form, history))
+    Some(overlap)
 }
 
 /// Returns the clients of a history; `None` if it does not name them.
@@ -79,7 +101,9 @@ mod tests {
             fs::write(&path, log).unwrap();
             path
         });
-        logs_of_clients(&files.collect::<Vec<_>>(), &Budget::new(&Options::default())).is_some()
+        logs_of_clients(&files.collect::<Vec<_>>(), &Mapping::default(), &Budget::new(&Options::default()))
+            .unwrap()
+            .is_some()
     }
 
     #[test]
@@ -91,7 +115,9 @@ mod tests {
             let row = format!("{start},{},{client},write,x,1", start + 1.0);
             fs::write(path, format!("start,end,client,op,key,value\n{row}\n")).unwrap();
         }
-        let (_, history) = logs_of_clients(&logs, &Budget::new(&Options::default())).expect("one history");
+        let (_, history) = logs_of_clients(&logs, &Mapping::default(), &Budget::new(&Options::default()))
+            .unwrap()
+            .expect("one history");
         assert_eq!(history.operations().len(), 2);
     }
 
