@@ -45,14 +45,16 @@ impl Highest {
 pub(super) fn check(context: Context<'_>, failed: &[(OpId, Request)]) -> Option<CheckResult> {
     let (history, mut builder) = (context.history, ResultBuilder::new("refusals"));
     let operations = || history.operations().iter();
-    let acknowledged = Highest::new(operations().filter_map(|op| Some((op.returned()?.i, op.rev()?))));
+    let base = history.base_revision().map(|base| (0, base));
+    let acknowledged =
+        Highest::new(operations().filter_map(|op| Some((op.returned()?.i, op.rev()?))).chain(base));
     let compaction = |op: &Operation| match op.value.parse() {
         Ok(Request::Compact { revision }) => Some((op.invoked.i, revision)),
         Ok(_) | Err(_) => None,
     };
     let requested = operations().filter(|op| op.f == "compact" && !op.is_fail()).filter_map(compaction);
     // Earlier users of the store may have compacted all their revisions.
-    let compacted = Highest::new(requested.chain(history.base_revision().map(|base| (0, base))));
+    let compacted = Highest::new(requested.chain(base));
     let (mut judged, mut anomalies) = (0, Vec::new());
     for (id, request) in failed {
         let operation = context.operation(*id);

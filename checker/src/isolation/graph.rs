@@ -78,7 +78,7 @@ impl Graph {
     }
 
     /// Returns whether a node is a joint of real-time order.
-    pub(super) fn is_time(&self, node: Node) -> bool {
+    pub(crate) fn is_time(&self, node: Node) -> bool {
         node >= self.time
     }
 

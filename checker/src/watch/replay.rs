@@ -48,6 +48,15 @@ pub(crate) fn replay<'a>(
 ) -> Replayed {
     let (hidden, keys, result) = Default::default();
     let mut replay = Replay { watches, log, received: vec![None; log.entries().len()], hidden, keys, result };
+    let is_miscounted =
+        |write: &&Write| write.done.as_ref().is_some_and(|(_, changed)| changed.len() != write.acts.len());
+    for write in writes.iter().filter(is_miscounted) {
+        replay.report(
+            AnomalyKind::WrongAnswer,
+            &[write.id],
+            "a write was answered with another number of results".into(),
+        );
+    }
     replay.compare_watches();
     let placed = replay.place(history, writes);
     replay.compare_times(history, &placed);
@@ -66,9 +75,7 @@ pub(crate) fn replay<'a>(
 }
 
 fn changes(write: &Write) -> bool {
-    let changed =
-        |(_, changed): &(i64, Vec<bool>)| changed.contains(&true) || changed.len() < write.acts.len();
-    write.done.as_ref().is_some_and(changed)
+    write.done.as_ref().is_some_and(|(_, changed)| changed.contains(&true))
 }
 
 fn kind(change: &Change) -> EventKind {
@@ -260,13 +267,6 @@ impl<'a> Replay<'a> {
     fn apply(&mut self, rev: i64, write: &'a Write) {
         let told = write.done.as_ref().map(|(_, changed)| changed);
         let is_idle = told.is_some() && !changes(write);
-        if told.is_some_and(|changed| changed.len() != write.acts.len()) {
-            self.report(
-                AnomalyKind::WrongAnswer,
-                &[write.id],
-                "a write was answered with another number of results".into(),
-            );
-        }
         for (at, act) in write.acts.iter().enumerate() {
             let key = act.key();
             let state = self.state(key, if is_idle { rev } else { rev.saturating_sub(1) });

@@ -1,7 +1,7 @@
 //! Checks that the revisions in the answers agree with the dependencies between the transactions.
 
 use super::explain::Explainer;
-use crate::isolation::graph::{Graph, LINK, Node, RW, WR, WW};
+use crate::isolation::graph::{Graph, Node, PR};
 use crate::isolation::txns::{NEVER, Txn, number};
 use crate::revision::{Stamp, backwards, twice};
 use crate::verdict::{Anomaly, AnomalyKind};
@@ -48,7 +48,7 @@ pub(super) fn check(
 }
 
 /// Returns a transaction and one that depends on it, but has no later place. Dependencies through nodes without a
-/// revision count.
+/// revision count, and so does real time on the way to a transaction without an answer.
 fn against_dependencies(graph: &Graph, stamp: impl Fn(Node) -> Option<Stamp>) -> Option<[Stamp; 2]> {
     let mut txns: Vec<((i64, bool), Txn)> =
         (0..number(graph.txns())).filter_map(|txn| Some((stamp(txn)?.place(), txn))).collect();
@@ -59,7 +59,11 @@ fn against_dependencies(graph: &Graph, stamp: impl Fn(Node) -> Option<Stamp>) ->
     for (place, txn) in txns {
         pending.push(txn);
         while let Some(from) = pending.pop() {
-            for (to, _) in graph.edges_of(from).filter(|(_, why)| why & (WW | WR | RW | LINK) != 0) {
+            for (to, why) in graph.edges_of(from) {
+                // Another check compares revisions that only real time orders.
+                if (why == PR || graph.is_time(from)) && stamp(to).is_some() {
+                    continue;
+                }
                 match stamp(to) {
                     None if !std::mem::replace(&mut visited[to as usize], true) => pending.push(to),
                     Some(then) if to != txn && then.place() <= place => return Some([stamp(txn)?, then]),

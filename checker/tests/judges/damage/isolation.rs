@@ -105,9 +105,8 @@ fn readings(ops: &[Op], lists: bool) -> Vec<Transactions<'_>> {
     let mut all = vec![Transactions { ops, steps: vec![Vec::new(); ops.len()], lists }];
     for (txn, op) in ops.iter().enumerate() {
         let asked = steps(&op.request.value);
-        // A transaction that only writes needs no result.
-        let answer =
-            op.answer().filter(|answer| !answer.is_null() || asked.iter().any(|step| step[0] == "r"));
+        // A completion without a result repeats its request.
+        let answer = op.answer().map(|answer| if answer.is_null() { &op.request.value } else { answer });
         if answer.is_some_and(|answer| steps(answer).len() != asked.len()) {
             return Vec::new();
         }

@@ -125,9 +125,12 @@ impl Reference for Kv {
         match draw.below(12) {
             0..4 => request("put", put(draw)),
             4 => request("delete", delete(draw)),
-            // Earlier users of the store may have compacted its first revision.
-            5 => request("compact", json!({"compact": {"revision": revision.max(2)}})),
-            6..9 => request("range", range(draw.pick(&[0, revision]), draw)),
+            // Refusals are judged by bounds: earlier users may have compacted the first revision, and a compaction
+            // without an answer may have succeeded.
+            5 if (2..=state.store.revision()).contains(&(revision as i64)) => {
+                request("compact", json!({"compact": {"revision": revision}}))
+            }
+            5..9 => request("range", range(draw.pick(&[0, revision]), draw)),
             _ => {
                 let mut branch = || {
                     let write = if draw.chance(70) { put(draw) } else { delete(draw) };

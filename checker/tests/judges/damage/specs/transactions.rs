@@ -128,6 +128,18 @@ impl Guarantee for Transactions {
                 step[2] = write[2].clone();
             }
         }
+        // Readers of one revision see the same state, so each may do the reads of all.
+        let readers: Vec<Op> =
+            plain.iter().filter(|op| header(op).is_some() && !writes(&op.request)).cloned().collect();
+        for op in plain.iter_mut().filter(|op| !writes(&op.request)) {
+            let (revision, invoked) = (header(op), op.invoked);
+            for other in readers.iter().filter(|other| header(other) == revision && other.invoked != invoked)
+            {
+                op.request.value = [steps(&op.request.value), steps(&other.request.value)].concat().into();
+                let answers = [&*op, other].map(|op| op.answer().map_or(&[][..], steps));
+                op.outcome = Outcome::Ok(answers.concat().into(), revision);
+            }
+        }
         let before = |one: usize, other: usize| match revisions[one].zip(revisions[other]) {
             Some((first, second)) => first < second || first == second && writes(&ops[one].request),
             None => false,
