@@ -18,7 +18,7 @@ use std::{
     fmt, io,
     path::Path,
     sync::Arc,
-    time::{Duration, Instant, SystemTime},
+    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
 /// Why a run has no results.
@@ -46,7 +46,10 @@ impl std::error::Error for RunError {}
 /// # Errors
 /// See [`RunError`]. Errors after the start are doubts in the results instead.
 pub(crate) async fn run_store(store: Arc<dyn Store>, spec: RunSpec, stop: Stop) -> Result<Results, RunError> {
-    let (start, started) = (Instant::now(), SystemTime::now());
+    let started = SystemTime::now();
+    // The results give the start in whole ms. Histories begin at just that moment, so that logs and messages line up with them.
+    let fraction_ns = started.duration_since(UNIX_EPOCH).unwrap_or_default().subsec_nanos() % 1_000_000;
+    let start = Instant::now() - Duration::from_nanos(fraction_ns.into());
     let (plans, spec) = (plans(&*store, &spec).map_err(RunError::Usage)?, Arc::new(spec));
     let progress = Arc::new(Progress::new(start, spec.quiet));
     progress.set_terse(spec.is_terse);

@@ -24,6 +24,8 @@ const LINES_MAX: usize = 24;
 const MARGIN_S: f64 = 0.002;
 /// ...or within this time after it, if they mention a value that it wrote.
 const SPREAD_S: f64 = 2.0;
+/// Difference between the clocks of the history and of the journal, at most.
+const SKEW_S: f64 = 0.000_02;
 /// Other log lines are shown up to this distance, if there is room.
 const LINES_NEAR_S: f64 = 0.25;
 /// Faults and elections are shown from this time before the witness on.
@@ -236,7 +238,7 @@ impl Focus<'_> {
         let relevance = match number(from).or(number(to)) {
             Some(client)
                 if client == self.operation.process + 1
-                    && (self.from - MARGIN_S..self.to + MARGIN_S).contains(&at) =>
+                    && (self.from - SKEW_S..self.to + SKEW_S).contains(&at) =>
             {
                 Relevance::Own
             }
@@ -264,15 +266,7 @@ impl Focus<'_> {
     fn into_events(self) -> impl Iterator<Item = Event> {
         let Focus { operation, from, to, messages, lines, .. } = self;
         let event = |at, text| Event { at, what: What::Operation, text };
-        // The clocks of the history and of the other events differ by less than a millisecond.
-        let own = || {
-            messages
-                .events
-                .iter()
-                .filter(|((Reverse(relevance), _), _)| *relevance == Relevance::Own)
-                .map(|(_, event)| event.at)
-        };
-        let (from, to) = (own().fold(from, f64::min) - 1e-7, own().fold(to, f64::max) + 1e-7);
+        let (from, to) = (from - SKEW_S, to + SKEW_S);
         let begins = event(
             from,
             format!("{} begins: {}, {}", operation.id, render::invocation(operation), render::who(operation)),
