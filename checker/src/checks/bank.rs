@@ -70,7 +70,7 @@ fn wrong_totals(context: Context<'_>, banks: &[Bank]) -> Vec<Anomaly> {
     let changed = reads().filter(|(bank, read)| total(read) != total(&bank.reads[0])).map(|(bank, read)| {
         let first = &bank.reads[0];
         let sentence = format!(
-            "transfers keep the total, which was {} when {} read it, but {} read {}",
+            "wrong total: it was {} when {} read it, but {} read {}",
             total(first),
             first.id,
             caller(context, read.id),
@@ -81,7 +81,7 @@ fn wrong_totals(context: Context<'_>, banks: &[Bank]) -> Vec<Anomaly> {
     let overdrawn = reads().filter_map(|(bank, read)| {
         let (account, balance) = read.op.balances.iter().enumerate().find(|(_, balance)| **balance < 0)?;
         let sentence = format!(
-            "no account is overdrawn, but {} read {balance} in account {}",
+            "overdrawn account: {} read {balance} in account {}",
             caller(context, read.id),
             bank.name(account)
         );
@@ -166,7 +166,7 @@ fn explain(
 
 fn untrue_refusal(context: Context<'_>, transfer: &Call<Transfer>, least: i128) -> Anomaly {
     let sentence = format!(
-        "a transfer is refused only if the balance is too low, but {} was refused `{}` while the account held at least {least}",
+        "untrue refusal: {} was refused `{}` while the account held at least {least}",
         caller(context, transfer.id),
         invocation(context.operation(transfer.id))
     );

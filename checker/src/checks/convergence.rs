@@ -103,7 +103,7 @@ fn went_back(context: Context<'_>, statuses: &ByNode<'_, Vec<Status>>) -> Verdic
                 continue;
             }
             let sentence = format!(
-                "a member's revision only grows, but {node} said {} at {} and {} at {}",
+                "revision went back: {node} said {} at {} and {} at {}",
                 before.revision,
                 moment(before.at.t),
                 after.revision,
@@ -129,7 +129,7 @@ fn lost(context: Context<'_>, last: &ByNode<'_, Status>) -> Verdict {
     let said: Vec<String> =
         behind.iter().map(|(node, revision)| format!("{node} is at revision {revision}")).collect();
     let sentence = format!(
-        "what was acknowledged stays, but `{}` of {} was answered with revision {rev}, and at the end, with all \
+        "lost write: `{}` of {} was answered with revision {rev}, and at the end, with all \
          faults healed, {}",
         invocation(operation),
         who(operation),
@@ -161,10 +161,7 @@ fn agree(context: Context<'_>, last: &ByNode<'_, Status>) -> Verdict {
     match (applied.len(), revisions.len()) {
         (0 | 1, 0 | 1) => Verdict::Valid,
         (1, _) if !applied.contains(&None) => {
-            let sentence = format!(
-                "members that have applied the same log hold the same, but at the end: {}",
-                lines.join("; ")
-            );
+            let sentence = format!("members differ after the same log: at the end: {}", lines.join("; "));
             Verdict::of(vec![observed(AnomalyKind::Divergence, sentence, lines)])
         }
         _ => not_observed(format!(
@@ -186,7 +183,7 @@ fn same_hash(hashes: &ByNode<'_, Hash>, nodes: usize) -> Verdict {
             let lines: Vec<String> =
                 by_hash.iter().map(|(hash, nodes)| format!("{}: hash {hash}", nodes.join(", "))).collect();
             let sentence = format!(
-                "members hold the same, but at revision {revision}, compacted at {compacted}, their hashes differ: {}",
+                "members differ: at revision {revision}, compacted at {compacted}, their hashes differ: {}",
                 lines.join("; ")
             );
             anomalies.push(observed(AnomalyKind::Divergence, sentence, lines));

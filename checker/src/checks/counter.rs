@@ -82,11 +82,8 @@ pub(super) fn check(context: Context<'_>, decoded: &Decoded<Addition>) -> Result
         };
         let aside = aside(context.history, operation);
         let got = if is_add(read.call) { "was answered the total" } else { "read" };
-        let sentence = format!(
-            "a counter holds what was added to it, but {} {got} {}{aside}, {sums}",
-            who(operation),
-            read.found + amount
-        );
+        let sentence =
+            format!("wrong total: {} {got} {}{aside}, {sums}", who(operation), read.found + amount);
         let witness = witness(context.history, &[read.call.id], &[read.call.id], Vec::new());
         Anomaly { kind: AnomalyKind::WrongTotal, sentence, witness }
     });

@@ -100,7 +100,7 @@ fn judge(
         let (first, known) = *leaders.entry(*term).or_insert((*id, *leader));
         if known != *leader {
             let sentence = format!(
-                "a term has one leader, but of term {term} of {election} it is {known} for {} and {leader} for {}",
+                "two leaders: of term {term} of {election} it is {known} for {} and {leader} for {}",
                 by(first),
                 by(*id)
             );
@@ -115,14 +115,14 @@ fn judge(
         match campaign {
             None => {
                 let sentence = format!(
-                    "who leads has campaigned, but {} saw {leader} lead {election}, who had not",
+                    "leader without a campaign: {} saw {leader} lead {election}, who had not",
                     by(*id)
                 );
                 report(AnomalyKind::PhantomValue, sentence, &[*id]);
             }
             Some(Campaign { id: campaign, lost: true }) => {
                 let sentence = format!(
-                    "who lost an election does not lead, but {} saw {leader} lead {election}, whose campaign {} had no \
+                    "a failed candidate led: {} saw {leader} lead {election}, whose campaign {} had no \
                      effect",
                     by(*id),
                     by(*campaign)
@@ -133,7 +133,7 @@ fn judge(
                 let (first, known) = *terms.entry(*leader).or_insert((*id, *term));
                 if known != *term {
                     let sentence = format!(
-                        "a campaign wins one term, but that of {leader} for {election}, {}, won {known}, as seen by {}, \
+                        "a campaign won two terms: that of {leader} for {election}, {}, won {known}, as seen by {}, \
                          and {term}, as seen by {}",
                         by(*campaign),
                         by(first),
@@ -164,7 +164,7 @@ fn judge(
     for (term, (at, id)) in &latest {
         if let Some((newer, other)) = newest_before(*at).filter(|(newer, _)| newer > term) {
             let sentence = format!(
-                "terms never go back, but {} has term {term} of {election} after {} had seen {newer}",
+                "term went back: {} has term {term} of {election} after {} had seen {newer}",
                 by(*id),
                 by(other)
             );

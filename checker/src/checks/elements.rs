@@ -51,7 +51,7 @@ impl AnomalyNames<Log> for ElementNames<LogOp> {
                 .find(|other| read(other).is_some_and(|(at, found)| at != offset && found == Some(element)));
             if let Some(again) = again.filter(|_| writers.len() == 1) {
                 let sentence = format!(
-                    "an element is in the log as often as it was appended, but {} and {}, and only {} appended {element}",
+                    "duplicate element: {} and {}, and only {} appended {element}",
                     describe_takes(context, call.id),
                     describe_takes(context, again.id),
                     asked(context, writers[0]),
@@ -77,14 +77,14 @@ fn wrong_offset(context: Context<'_>, part: &Part<LogOp>) -> Option<NamedAnomaly
     appends.sort_by_key(|(offset, call)| (*offset, call.invoked));
     let tells = |call: &Call<LogOp>| describe_takes(context, call.id);
     if let Some([(_, one), (_, other)]) = appends.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-        let sentence = format!("an offset holds one element, but {} and {}", tells(one), tells(other));
+        let sentence = format!("two elements at one offset: {} and {}", tells(one), tells(other));
         return Some(NamedAnomaly { kind: Kind::DuplicateOffset, sentence, ids: vec![one.id, other.id] });
     }
     let went_back = |pair: &&[(u64, &Call<LogOp>)]| {
         pair[1].1.returned.is_some_and(|returned| returned < pair[0].1.invoked)
     };
     let [(_, low), (_, high)] = appends.windows(2).find(went_back)? else { return None };
-    let sentence = format!("offsets grow, but {}, and after that {}", tells(high), tells(low));
+    let sentence = format!("offset went back: {}, and after that {}", tells(high), tells(low));
     Some(NamedAnomaly { kind: Kind::OffsetWentBack, sentence, ids: vec![high.id, low.id] })
 }
 
@@ -133,12 +133,11 @@ fn unwritten(
 ) -> NamedAnomaly {
     let seen = describe_takes(context, seen_by);
     let Some(writer) = failed else {
-        let sentence =
-            format!("only what was added is found, but {seen}, and no operation ever added {value}");
+        let sentence = format!("phantom element: {seen}, and no operation ever added {value}");
         return NamedAnomaly { kind: Kind::PhantomElement, sentence, ids: vec![seen_by] };
     };
     let sentence = format!(
-        "what failed for certain has no effect, but {seen}, and only {} would have added {value}, and that failed",
+        "a failed operation took effect: {seen}, and only {} would have added {value}, and that failed",
         asked(context, *writer)
     );
     NamedAnomaly { kind: Kind::FailedOpObserved, sentence, ids: vec![*writer, seen_by] }
@@ -157,7 +156,7 @@ fn missing(
         false => (Kind::LostElement, ""),
     };
     let sentence = format!(
-        "an acknowledged element is found, but {element} is missing: {} was acknowledged, and then {}{rest}",
+        "missing element: {element} is missing: {} was acknowledged, and then {}{rest}",
         asked(context, added_by),
         describe_takes(context, missed_by),
     );

@@ -89,7 +89,7 @@ impl Log {
             if other != message {
                 found.entry((AnomalyKind::DuplicateOffset, offset.to_string())).or_insert_with(|| {
                     let sentence = format!(
-                        "an offset holds one message, but offset {offset} of {name} holds {other} according to {}, and \
+                        "two messages at one offset: offset {offset} of {name} holds {other} according to {}, and \
                          {message} according to {}",
                         by(context, first),
                         by(context, id)
@@ -106,7 +106,7 @@ impl Log {
             found.entry((AnomalyKind::DuplicateOffset, offset.to_string())).or_insert_with(|| {
                 let (one, other) = (by(context, first), by(context, *id));
                 let sentence =
-                    format!("an offset holds one message, but {one} and {other} both got offset {offset}");
+                    format!("two messages at one offset: {one} and {other} both got offset {offset}");
                 NamedAnomaly { kind: AnomalyKind::DuplicateOffset, sentence, ids: vec![first, *id] }
             });
         }
@@ -136,7 +136,7 @@ impl Log {
             for (offset, _) in &poll.found {
                 if *offset < least {
                     let sentence = format!(
-                        "offsets grow, but {} got offset {offset} where it had to be {least} or more",
+                        "offset went back: {} got offset {offset} where it had to be {least} or more",
                         by(context, poll.id)
                     );
                     found.push(NamedAnomaly {
@@ -154,7 +154,7 @@ impl Log {
             let before = last.insert(context.operation(*id).process, (*id, *offset));
             if let Some((first, before)) = before.filter(|(_, before)| before >= offset) {
                 let sentence = format!(
-                    "offsets grow, but {} got offset {offset}, after {first} of the same process had got {before}",
+                    "offset went back: {} got offset {offset}, after {first} of the same process had got {before}",
                     by(context, *id)
                 );
                 found.push(NamedAnomaly { kind, sentence, ids: vec![first, *id] });
@@ -198,8 +198,7 @@ impl Log {
                         (AnomalyKind::PhantomElement, "which no operation ever sent".to_owned(), None)
                     }
                 };
-            let sentence =
-                format!("a log holds what was sent, but {} got {message}, {why}", by(context, poll.id));
+            let sentence = format!("phantom message: {} got {message}, {why}", by(context, poll.id));
             found.push(NamedAnomaly { kind, sentence, ids: by_send.into_iter().chain([poll.id]).collect() });
         }
         found
@@ -250,7 +249,7 @@ impl Log {
                 continue;
             };
             let sentence = format!(
-                "a poll passes over no message, but {} got offset {last} and not {offset}, which exists according to {}",
+                "skipped message: {} got offset {last} and not {offset}, which exists according to {}",
                 by(context, poll.id),
                 by(context, *id)
             );
@@ -282,7 +281,7 @@ impl Log {
             let is_ahead = highest.is_none_or(|(_, highest)| highest < offset);
             let kind = if is_ahead { AnomalyKind::CommittedAhead } else { AnomalyKind::PhantomValue };
             let sentence = format!(
-                "a committed offset is one that a client committed, but {} got {offset}, which none had; {}",
+                "wrong committed offset: {} got {offset}, which none had; {}",
                 by(context, *id),
                 highest.map_or_else(
                     || "none was committed".to_owned(),

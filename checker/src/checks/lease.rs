@@ -95,14 +95,13 @@ fn judge(life: &LeaseLife) -> Vec<(AnomalyKind, String)> {
     }
     if let Some(pair) = life.gone.windows(2).find(|pair| pair[0].1 != pair[1].1) {
         let [(one, rev), (other, later)] = pair else { return found };
-        let text =
-            format!("a lease's keys go at one revision, but {one} went at {rev} and {other} at {later}");
+        let text = format!("a lease's keys ended apart: {one} went at {rev} and {other} at {later}");
         found.push((AnomalyKind::LeaseSplit, text));
     }
     // A watch receives all events of a revision at once.
     let stayed = life.attached.iter().find(|key| life.gone.iter().all(|(gone, _)| gone != *key));
     if let Some(((gone, rev), key)) = life.gone.first().zip(stayed) {
-        let text = format!("a lease's keys go at one revision, but {gone} went at {rev} and {key} did not");
+        let text = format!("a lease's keys ended apart: {gone} went at {rev} and {key} did not");
         found.push((AnomalyKind::LeaseSplit, text));
     }
     found.extend(lease_keys::judge(life).map(|text| (AnomalyKind::LeaseWrongKeys, text)));
@@ -141,7 +140,7 @@ fn outlived(left: &RemainingKeys, ttl_s_max: i64) -> Vec<(AnomalyKind, String)> 
     let allowed = u64::try_from(ttl_s_max).unwrap_or(0).saturating_mul(1000).saturating_add(GRACE_MS);
     let Some(key) = left.keys.first().filter(|_| left.waited_ms >= allowed) else { return Vec::new() };
     let text = format!(
-        "a lease that nobody keeps alive ends, but {} keys, {key} among them, are there after {} ms, of leases of \
+        "a lease did not expire: {} keys, {key} among them, are there after {} ms, of leases of \
          {ttl_s_max} s at most",
         left.keys.len(),
         left.waited_ms,

@@ -8,7 +8,7 @@ pub(super) fn judge(life: &LeaseLife) -> Option<String> {
     let ended = life.gone.iter().map(|(key, _)| key).chain(&life.missing).find(|key| life.kept.contains(key));
     if let Some(key) = ended {
         return Some(format!(
-            "a lease deletes only its own keys, but {key} had been written without it later, and ended too"
+            "a lease deleted another key: {key} had been written without it later, and ended too"
         ));
     }
     // Old histories do not list the attached keys.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::context::{Context, REPORTED_MAX, ResultBuilder};
-use crate::history::OpId;
+use crate::history::{OpId, Operation};
 use crate::linearizability::{
     Call, DeadEnd, Decision, Layer, Part, decide_parts, longest_order, search, split, stateright,
 };
@@ -186,20 +186,66 @@ fn explain<S: SequentialSpec>(
     anomaly
 }
 
+/// If a read of a register returned what a later write had replaced before the read began, returns the name of that finding, and
+/// the write.
+fn overwritten<'a>(
+    context: Context<'a>,
+    ids: &[OpId],
+    read: &Operation,
+) -> Option<(&'static str, &'a Operation)> {
+    let found = read.answer().filter(|_| read.f == "read")?.read();
+    let found = found.get("value").unwrap_or(&found);
+    let written = |write: &Operation| match (write.f.as_str(), write.answer().map(|answer| answer.read())) {
+        ("write", _) => Some(write.value.read().into_owned()),
+        ("cas", answer)
+            if answer.as_deref().is_none_or(|answer| *answer.get("swapped").unwrap_or(answer) != false) =>
+        {
+            write.value.read().get(1).cloned()
+        }
+        _ => None,
+    };
+    let writes = || {
+        ids.iter()
+            .map(|id| context.operation(*id))
+            .filter(|write| !write.is_fail())
+            .filter_map(|write| Some((write, written(write)?)))
+    };
+    let before = |one: &Operation, other: &Operation| one.returned().is_some_and(|at| at < other.invoked);
+    let sources = || writes().filter(|(_, value)| value == found).map(|(write, _)| write);
+    let (newer, _) = writes().rfind(|(write, value)| {
+        value != found && before(write, read) && sources().all(|source| before(source, write))
+    })?;
+    match sources().next() {
+        Some(_) => Some(("stale read", newer)),
+        None => found.is_null().then_some(("stale read or lost write", newer)),
+    }
+}
+
 /// The anomaly of a part with so many operations, of which `ids` have no order that explains the response to `failing`.
 fn no_order(context: Context<'_>, part: Option<&str>, of: usize, ids: &[OpId], failing: OpId) -> Anomaly {
     let failing = context.operation(failing);
-    let on = part.map(|name| format!(" on {name}")).unwrap_or_default();
-    let sentence = format!(
-        "operations{on} must appear to happen one at a time, between their call and their answer, but when `{}` \
-         of {} was answered `{}`{}, no order of what had been called explains all answers",
-        invocation(failing),
-        who(failing),
-        answer(failing),
-        when(context.history, failing),
-    );
+    let (key, when) =
+        (part.map(|name| format!(" of key {name}")).unwrap_or_default(), when(context.history, failing));
+    let sentence = match overwritten(context, ids, failing) {
+        Some((finding, write)) => {
+            let ms = failing.invoked.t.saturating_sub(write.ended().map_or(0, |at| at.t)) / 1_000_000;
+            format!(
+                "{finding}{key}: {} read {}{when}, but `{}` had been acknowledged {}earlier",
+                who(failing),
+                answer(failing),
+                invocation(write),
+                if ms > 0 { format!("{ms} ms ") } else { String::new() }
+            )
+        }
+        None => format!(
+            "no valid order{key}: `{}` of {} returned `{}`{when}, which contradicts the other operations",
+            invocation(failing),
+            who(failing),
+            answer(failing),
+        ),
+    };
     let because = vec![format!(
-        "{} of {of} operations are enough to show it; {} cannot have been answered so",
+        "{} of {of} operations are enough to show it; {} fits no valid order",
         ids.len(),
         failing.id
     )];

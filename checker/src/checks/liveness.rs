@@ -113,7 +113,7 @@ fn longest_outage(
     let asked: Vec<_> = operations.iter().filter(|operation| within(operation) || after(operation)).collect();
     let first = asked.first()?;
     let sentence = format!(
-        "a store without faults answers again, but after {} nothing succeeded for {} ms, though {} operations were \
+        "no recovery: after {} nothing succeeded for {} ms, though {} operations were \
          asked for",
         moment(from),
         BOUND_NS / 1_000_000,

@@ -146,14 +146,14 @@ impl LockReport<'_> {
             let ((fence, wrote, one), (next, _, other)) = (pair[0], pair[1]);
             if fence == next {
                 let sentence = format!(
-                    "a lock has one holder, but {lock} became that of {} and of {} at revision {fence}",
+                    "two holders of a lock: {lock} became that of {} and of {} at revision {fence}",
                     self.by(one),
                     self.by(other)
                 );
                 self.report(AnomalyKind::TwoHolders, sentence, &[one, other]);
             } else if wrote >= next {
                 let sentence = format!(
-                    "whoever lost {lock} has no effect any more, but {} wrote at revision {wrote} with the lock of \
+                    "a former holder of {lock} wrote: {} wrote at revision {wrote} with the lock of \
                      revision {fence}, when it was that of {} since {next}",
                     self.by(one),
                     self.by(other)
@@ -261,7 +261,7 @@ impl LockReport<'_> {
     fn overlaps(&mut self, lock: &str, held: &[(OpId, i64, LockHold)]) {
         for (one, other, ns) in overlapping(held) {
             let sentence = format!(
-                "a lock has one holder at a time, but {} and {} both held {lock} for {} ms",
+                "two holders of a lock: {} and {} both held {lock} for {} ms",
                 self.by(one),
                 self.by(other),
                 ns / 1_000_000
@@ -284,7 +284,7 @@ impl LockReport<'_> {
             let there = self.context.operation(*id).returned().is_some_and(|returned| returned.i < began);
             if there && !set.contains(element) {
                 let sentence = format!(
-                    "what was added under {lock} stays, but {element} of {} is not in what {reader} read",
+                    "lost write under {lock}: {element} of {} is not in what {reader} read",
                     self.by(*id)
                 );
                 self.report(AnomalyKind::LostElement, sentence, &[*id, *reader]);
@@ -301,7 +301,7 @@ impl LockReport<'_> {
         };
         if let Some(element) = set.iter().find(nobody) {
             let sentence = format!(
-                "a list has what was added to it, but {element} is in what {} read, which nobody had added",
+                "phantom element: {element} is in what {} read, which nobody had added",
                 self.by(*reader)
             );
             self.report(AnomalyKind::PhantomElement, sentence, &[*reader]);
@@ -313,7 +313,7 @@ impl LockReport<'_> {
         });
         if let Some((element, failed)) = observed {
             let sentence = format!(
-                "what failed for certain has no effect, but {element} of {} is in what {reader} read",
+                "a failed operation took effect: {element} of {} is in what {reader} read",
                 self.by(failed)
             );
             self.report(AnomalyKind::FailedOpObserved, sentence, &[failed, *reader]);

@@ -86,7 +86,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
         Anomaly {
             kind: AnomalyKind::LongFork,
             sentence: format!(
-                "all see writes in one order, but {one} saw the write of {only_one} and not that of {only_other}, \
+                "long fork: {one} saw the write of {only_one} and not that of {only_other}, \
                  and {other} of {} the reverse{}",
                 who(operation),
                 aside(context.history, operation)
@@ -107,7 +107,7 @@ fn phantoms(context: Context<'_>, found: &[(OpId, String, i64)]) -> Verdict {
     conclude(found, |(id, key, value)| {
         let operation = context.operation(*id);
         let sentence = format!(
-            "a read returns only values that were written, but {id} of {} found {value} in {key}{}, and no operation that \
+            "phantom value: {id} of {} found {value} in {key}{}, and no operation that \
              took effect wrote it before",
             who(operation),
             aside(context.history, operation)
@@ -167,7 +167,7 @@ fn ring(context: Context<'_>, reads: &[&(OpId, Seen)]) -> Option<Anomaly> {
     let ids: Vec<OpId> = ring.iter().map(|(id, ..)| *id).collect();
     Some(Anomaly {
         kind: AnomalyKind::LongFork,
-        sentence: format!("all see writes in one order, but {}", steps.join("; ")),
+        sentence: format!("long fork: {}", steps.join("; ")),
         witness: witness(context.history, &ids, &ids, Vec::new()),
     })
 }

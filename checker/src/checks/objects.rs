@@ -207,8 +207,7 @@ impl AnomalyNames<Mutex> for LockNames {
         let seen = format!("`{}` of {} was answered `{}`", invocation(last), who(last), answer(last));
         let at = when(context.history, last);
         if shrunk.calls.iter().any(|call| call.id == last.id && call.op.action == MutexAction::Release) {
-            let sentence =
-                format!("only a lock that is held is released, but {seen}{at}, and no process held the lock");
+            let sentence = format!("release of a free lock: {seen}{at}, and no process held the lock");
             return Some(NamedAnomaly { kind: Kind::NotLinearizable, sentence, ids });
         }
         let holder = shrunk
@@ -217,8 +216,7 @@ impl AnomalyNames<Mutex> for LockNames {
             .rev()
             .find(|call| call.id != last.id && call.op.action == MutexAction::Acquire)?;
         let holder = who(context.operation(holder.id));
-        let sentence =
-            format!("a lock has one holder at a time, but {seen}{at}, while {holder} held the lock");
+        let sentence = format!("two holders of a lock: {seen}{at}, while {holder} held the lock");
         Some(NamedAnomaly { kind: Kind::TwoHolders, sentence, ids })
     }
 }

@@ -16,7 +16,7 @@ pub(super) fn sessions(context: Context<'_>, stamps: &[Stamp]) -> CheckResult {
     let verdict = conclude(&found, |OrderViolation { first, then }| {
         let (before, after) = (context.operation(first.id), context.operation(then.id));
         let sentence = format!(
-            "a process speaks to one member and sees its revision only grow, but {} was answered with \
+            "revision went back: {} was answered with \
              revision {} and then, to `{}`, with revision {} {}",
             who(after),
             first.rev,
@@ -80,7 +80,7 @@ pub(super) fn real_time(context: Context<'_>, stamps: &[Stamp]) -> CheckResult {
 fn claimed_twice(context: Context<'_>, DuplicateRevision { first, then }: &DuplicateRevision) -> Anomaly {
     let (one, other) = (context.operation(first.id), context.operation(then.id));
     let sentence = format!(
-        "a revision is made by one write, but `{}` of {} and `{}` of {} were both acknowledged with revision \
+        "duplicate revision: `{}` of {} and `{}` of {} were both acknowledged with revision \
          {} {}",
         invocation(one),
         who(one),
@@ -104,7 +104,7 @@ fn went_back(context: Context<'_>, OrderViolation { first, then }: &OrderViolati
         }
     };
     let sentence = format!(
-        "what begins after an answer must not be older than it, but `{}` of {} was answered `{}` {}, although \
+        "stale revision: `{}` of {} was answered `{}` {}, although \
          `{}` of {} had been answered at revision {} before that began",
         invocation(after),
         who(after),

@@ -67,7 +67,7 @@ fn explain(context: Context<'_>, orphan: &UnwrittenValue) -> Anomaly {
         Some(first) => {
             let writer = context.operation(*first);
             let sentence = format!(
-                "what failed for certain has no effect, but {seen} {when}, and only `{}` of {}, which {}, \
+                "a failed operation took effect: {seen} {when}, and only `{}` of {}, which {}, \
                  would have put {key}={value}",
                 invocation(writer),
                 who(writer),
@@ -78,7 +78,7 @@ fn explain(context: Context<'_>, orphan: &UnwrittenValue) -> Anomaly {
         }
         None => (
             AnomalyKind::PhantomValue,
-            format!("only what was written is read, but {seen} {when}, and nobody ever put {key}={value}"),
+            format!("phantom value: {seen} {when}, and nobody ever put {key}={value}"),
         ),
     };
     Anomaly { kind, sentence, witness: witness(context.history, &ids, &ids, Vec::new()) }

@@ -184,25 +184,20 @@ impl Element {
             let (kind, sentence, by) = match (self.put.first(), self.failed.first()) {
                 (Some(put), _) => (
                     AnomalyKind::PhantomElement,
-                    format!(
-                        "an element is put in before it comes out, but {seen}, before {} began",
-                        asked(context, put.id)
-                    ),
+                    format!("dequeue before enqueue: {seen}, before {} began", asked(context, put.id)),
                     Some(put.id),
                 ),
                 (None, Some(put)) => (
                     AnomalyKind::FailedOpObserved,
                     format!(
-                        "what failed for certain has no effect, but {seen}, which only {} had put in, and that failed",
+                        "a failed operation took effect: {seen}, which only {} had put in, and that failed",
                         asked(context, put.id)
                     ),
                     Some(put.id),
                 ),
                 (None, None) => (
                     AnomalyKind::PhantomElement,
-                    format!(
-                        "only what was put in comes out, but {seen}, and no operation ever put {value} in"
-                    ),
+                    format!("phantom element: {seen}, and no operation ever put {value} in"),
                     None,
                 ),
             };
@@ -291,9 +286,9 @@ impl Elements {
         shrunk: &[Call<QueueOp>],
         stuck: OpId,
     ) -> Option<NamedAnomaly> {
-        let promise = match self.discipline? {
-            Discipline::Fifo => "a queue gives out the oldest element first",
-            Discipline::Lifo => "a stack gives out the newest element first",
+        let finding = match self.discipline? {
+            Discipline::Fifo => "dequeue out of order",
+            Discipline::Lifo => "pop out of order",
             Discipline::Any => return None,
         };
         let last = shrunk.iter().find(|call| call.id == stuck)?;
@@ -304,7 +299,7 @@ impl Elements {
         let puts = shrunk.iter().filter(|call| matches!(call.op.action, QueueAction::Put(_)));
         let puts: Vec<String> = puts.map(|put| asked(context, put.id)).collect();
         let sentence =
-            format!("{promise}, but after {}, {}", puts.join(" and "), describe_takes(context, last.id));
+            format!("{finding}: after {}, {}", puts.join(" and "), describe_takes(context, last.id));
         Some(NamedAnomaly { kind: AnomalyKind::OutOfOrder, sentence, ids })
     }
 }
@@ -315,7 +310,7 @@ fn lost(context: Context<'_>, value: i64, puts: &[OpId], takes: &[OpId], empty: 
         taken => format!("{value} was put in {} times and came out {taken} times", puts.len()),
     };
     let sentence = format!(
-        "every acknowledged element comes out, but {missing}: {} was acknowledged, and later {} found none",
+        "lost element: {missing}: {} was acknowledged, and later {} found none",
         asked(context, puts[puts.len() - 1]),
         asked(context, empty),
     );

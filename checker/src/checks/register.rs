@@ -140,13 +140,11 @@ impl<S: SequentialSpec<Op = RegisterOp>> AnomalyNames<S> for Registers<'_> {
             self.failed.iter().filter(|other| other.op.key == call.op.key).cloned().collect();
         let failed = by(&same_key, value);
         let Some(writer) = failed.first().map(|id| context.operation(*id)) else {
-            let sentence = format!(
-                "a read returns only values that were written, but {seen}, and no operation ever wrote {value}"
-            );
+            let sentence = format!("phantom value: {seen}, and no operation ever wrote {value}");
             return Some(NamedAnomaly { kind: AnomalyKind::PhantomValue, sentence, ids: vec![call.id] });
         };
         let sentence = format!(
-            "what failed for certain has no effect, but {seen}, which only `{}` of {} would have written, and that {}",
+            "a failed operation took effect: {seen}, which only `{}` of {} would have written, and that {}",
             invocation(writer),
             who(writer),
             answer(writer)

@@ -125,13 +125,9 @@ impl Judged<'_> {
             kind = AnomalyKind::StaleRead;
             because.push(format!("the answer is the store's state of revision {revision}"));
         }
-        let promise = if step.stale_allowed {
-            "a serializable read is the store's state at its revision"
-        } else {
-            "an answer is what the store holds at its revision"
-        };
+        let finding = if stale.is_some() { "stale answer" } else { "wrong answer" };
         let sentence = format!(
-            "{promise}, but `{}` of {} was answered `{}` {}; in the order of revisions the answer is {expected}",
+            "{finding}: `{}` of {} was answered `{}` {}; in the order of revisions the answer is {expected}",
             invocation(operation),
             who(operation),
             answer(operation),
@@ -222,7 +218,7 @@ impl Judged<'_> {
         {
             let operation = self.context.operation(*failed);
             let text = format!(
-                "what failed for certain has no effect, but {shown}, and only `{}` of {}, which {}, can have made it",
+                "a failed operation took effect: {shown}, and only `{}` of {}, which {}, can have made it",
                 invocation(operation),
                 who(operation),
                 answer(operation)
@@ -231,16 +227,15 @@ impl Judged<'_> {
         } else if let Some(again) = steps.iter().find(|step| puts(&step.request)).map(|step| step.id) {
             let operation = self.context.operation(again);
             let text = format!(
-                "a write takes effect once, but {shown}, which holds what `{}` of {} put, and that made another \
+                "write applied twice: {shown}, which holds what `{}` of {} put, and that made another \
                  revision or had not begun",
                 invocation(operation),
                 who(operation)
             );
             (AnomalyKind::AppliedTwice, text, vec![again, shown_by])
         } else {
-            let text = format!(
-                "each revision is made by one write, but {shown}, and no operation of this history can have made it"
-            );
+            let text =
+                format!("unexplained revision: {shown}, and no operation of this history can have made it");
             (AnomalyKind::UnexplainedRevision, text, vec![shown_by])
         };
         let because = match replay.writers.get(&(revision - 1)) {
@@ -261,7 +256,7 @@ impl Judged<'_> {
             Some(reader) => {
                 let reader = self.context.operation(reader);
                 let text = format!(
-                    "history below a compaction is gone, but `{}` of {} was answered `{}` although the \
+                    "read below a compaction: `{}` of {} was answered `{}` although the \
                      compaction at {revision} had been acknowledged before it began",
                     invocation(reader),
                     who(reader),
@@ -271,7 +266,7 @@ impl Judged<'_> {
             }
             None => {
                 let text = format!(
-                    "a compaction happens at one place of the order, but `{}` of {} fits nowhere {when}",
+                    "inconsistent compaction: `{}` of {} fits nowhere {when}",
                     invocation(compacted),
                     who(compacted)
                 );

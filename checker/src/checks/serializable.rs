@@ -52,7 +52,7 @@ fn explain(context: Context<'_>, decoded: &Decoded<RegisterOp>, call: &Call<Regi
     let kind = if failed.is_empty() { AnomalyKind::PhantomValue } else { AnomalyKind::FailedOpObserved };
     let reader = context.operation(call.id);
     let sentence = format!(
-        "a serializable read may be old but was once true, but `{}` of {} was answered `{}` {}, which no operation \
+        "impossible serializable read: `{}` of {} was answered `{}` {}, which no operation \
          that had begun and did not fail had written",
         invocation(reader),
         who(reader),

@@ -250,8 +250,7 @@ fn explain(context: Context<'_>, wrong: &SetAnomaly) -> Anomaly {
     let (kind, sentence, ids) = match wrong {
         SetAnomaly::Duplicate { read, element } => {
             let (who, when) = reader(*read);
-            let text =
-                format!("a set holds an element once, but the read of {who} has {element} twice{when}");
+            let text = format!("duplicate element: the read of {who} has {element} twice{when}");
             (AnomalyKind::DuplicateElement, text, vec![*read])
         }
         SetAnomaly::Phantom { read, element, by, failed } => {
@@ -263,16 +262,14 @@ fn explain(context: Context<'_>, wrong: &SetAnomaly) -> Anomaly {
                 (Some(_), false) => "which was only added after the read had returned".to_owned(),
                 (None, _) => "which no operation ever added".to_owned(),
             };
-            let text = format!(
-                "a read returns only elements that were added, but the read of {who_read} has {element}{when}, {why}"
-            );
+            let text = format!("phantom element: the read of {who_read} has {element}{when}, {why}");
             let kind = if *failed { AnomalyKind::FailedOpObserved } else { AnomalyKind::PhantomElement };
             (kind, text, by.iter().take(1).copied().chain([*read]).collect())
         }
         SetAnomaly::Forked { one, other, only_one, only_other } => {
             let ((one_who, _), (other_who, when)) = (reader(*one), reader(*other));
             let text = format!(
-                "a set only grows, so one of two reads has all that the other has, but the read of {one_who} has \
+                "forked reads: the read of {one_who} has \
                  {only_one} and not {only_other}, and the read of {other_who} has {only_other} and not {only_one}{when}"
             );
             (AnomalyKind::ForkedReads, text, vec![*one, *other])
@@ -291,7 +288,7 @@ fn explain(context: Context<'_>, wrong: &SetAnomaly) -> Anomaly {
                 },
             );
             let text = format!(
-                "what was acknowledged or read is in every later read, but {element} is not in the read of \
+                "missing element: {element} is not in the read of \
                  {who_read}{when}, although `{}` of {} had returned{at}, before {began} began{}",
                 invocation(before),
                 who(before),

@@ -29,7 +29,7 @@ impl AnomalyNames<Lock> for Tokens {
         };
         let [later, earlier] = granted.windows(2).find(is_wrong)? else { return None };
         let sentence = format!(
-            "each holder of a lock gets a higher fencing token, but {}, and then {}",
+            "fencing token did not grow: {}, and then {}",
             describe_takes(context, earlier.id),
             describe_takes(context, later.id)
         );

@@ -26,7 +26,7 @@ struct Holder<'a> {
 
 struct Violation {
     kind: AnomalyKind,
-    promise: &'static str,
+    finding: &'static str,
     culprit: OpId,
     /// The calls that contradict the culprit.
     evidence: Vec<OpId>,
@@ -103,7 +103,7 @@ impl Holder<'_> {
             self.releases.iter().filter(|release| release.is_ok()).nth(usize::from(!self.acquire.is_fail()));
         Some(Violation {
             kind: AnomalyKind::NotLinearizable,
-            promise: "the holder of a lock can release it, and no other",
+            finding: "wrong answer to a release",
             culprit: refused.or(surplus)?.id,
             evidence: self.calls(),
         })
@@ -121,10 +121,10 @@ fn two_holders(holders: &mut [Holder<'_>]) -> Option<Violation> {
     let (first, second) = granted()
         .zip(granted().skip(1))
         .find(|(first, second)| ended(second.acquire) < first.certainly_until())?;
-    let promise = "a lock has one holder at a time";
+    let finding = "two holders of a lock";
     Some(Violation {
         kind: AnomalyKind::TwoHolders,
-        promise,
+        finding,
         culprit: second.acquire.id,
         evidence: first.calls(),
     })
@@ -141,7 +141,7 @@ fn refused_while_free(holders: &mut [Holder<'_>]) -> Option<Violation> {
         if is_refused(holder.acquire) && held_until < Some(holder.acquire.invoked.i) {
             return Some(Violation {
                 kind: AnomalyKind::NotLinearizable,
-                promise: "a lock is free when all its holders have released it",
+                finding: "a free lock was refused",
                 culprit: holder.acquire.id,
                 evidence: longest.map(Holder::calls).unwrap_or_default(),
             });
@@ -154,10 +154,10 @@ fn refused_while_free(holders: &mut [Holder<'_>]) -> Option<Violation> {
 }
 
 fn explain(context: Context<'_>, violation: &Violation) -> Anomaly {
-    let Violation { kind, promise, culprit, evidence } = violation;
+    let Violation { kind, finding, culprit, evidence } = violation;
     let operation = context.operation(*culprit);
     let outcome = if operation.is_ok() { "succeeded" } else { "was refused" };
     let sentence =
-        format!("{promise}, but {} {outcome}{}", asked(context, *culprit), aside(context.history, operation));
+        format!("{finding}: {} {outcome}{}", asked(context, *culprit), aside(context.history, operation));
     Anomaly { kind: *kind, sentence, witness: witness(context.history, evidence, &[*culprit], Vec::new()) }
 }

@@ -30,7 +30,7 @@ pub(super) fn check(context: Context<'_>) -> CheckResult {
         Anomaly {
             kind: AnomalyKind::DuplicateId,
             sentence: format!(
-                "an id is given once, but {id} was given to {before} and to {after} of {}{}",
+                "duplicate id: {id} was given to {before} and to {after} of {}{}",
                 who(operation),
                 aside(context.history, operation)
             ),

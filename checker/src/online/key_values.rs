@@ -135,7 +135,7 @@ impl KeyValues {
         let first = self.waiting.range((place, OpId(0))..=(place, OpId(u32::MAX))).next();
         if let Some((_, (first, _))) = first.filter(|_| write) {
             return Some(format!(
-                "each revision is made by one write, but `{}` of {} and `{}` of {} were both answered with revision {rev}",
+                "unexplained revision: `{}` of {} and `{}` of {} were both answered with revision {rev}",
                 invocation(first),
                 who(first),
                 invocation(&operation),
@@ -149,7 +149,7 @@ impl KeyValues {
     fn backwards(&self, operation: &Operation, rev: i64, floor: i64) -> String {
         let by = self.reported_by.map(|id| format!(", by {id} or before it")).unwrap_or_default();
         format!(
-            "revisions never go back, but `{}` of {} was answered `{}` with revision {rev}, although {floor} had been \
+            "revision went back: `{}` of {} was answered `{}` with revision {rev}, although {floor} had been \
              told of before it began{by}; seen at {}",
             invocation(operation),
             who(operation),
@@ -246,7 +246,7 @@ fn of_the_past(request: &Request) -> bool {
 fn wrong(operation: &Operation, rev: i64, expected: &str, at: i64) -> String {
     let at = if at == rev { String::new() } else { format!(" at revision {at}") };
     format!(
-        "an answer is what the store holds at its revision, but `{}` of {} was answered `{}` with revision {rev}; in the \
+        "wrong answer: `{}` of {} was answered `{}` with revision {rev}; in the \
          order of revisions the answer is `{expected}`{at}; seen at {}",
         invocation(operation),
         who(operation),

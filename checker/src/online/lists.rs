@@ -151,10 +151,7 @@ impl ListState {
         let appended = self.elements.get_mut(&element)?;
         appended.failed = true;
         let (_, reader) = appended.place?;
-        Some(format!(
-            "what failed for certain has no effect, but {element} of {} is in the read {reader}",
-            appended.by
-        ))
+        Some(format!("a failed operation took effect: {element} of {} is in the read {reader}", appended.by))
     }
 
     /// Checks a read. `floor` is the length of `sure` when it began.
@@ -162,7 +159,7 @@ impl ListState {
         let mut both = self.order.iter().zip(found).enumerate();
         if let Some((place, (known, other))) = both.find(|(_, (known, other))| known != other) {
             return Some(format!(
-                "a list only grows at its end, but {id} has {other} at place {place}, where a read before it has {known}"
+                "reads of a list disagree: {id} has {other} at place {place}, where a read before it has {known}"
             ));
         }
         for element in found.iter().skip(self.order.len()) {
@@ -174,7 +171,7 @@ impl ListState {
         let here = self.reach.partition_point(reached);
         let (element, told) = *self.sure[..floor].get(here)?;
         Some(format!(
-            "what was acknowledged or read is in every later read, but {element} is not in {id}, although {told} had told \
+            "missing element: {element} is not in {id}, although {told} had told \
              of it before that began"
         ))
     }
@@ -182,20 +179,18 @@ impl ListState {
     /// Assigns the next position to an element that no earlier read contained.
     fn place(&mut self, id: OpId, element: i64) -> Option<String> {
         let Some(appended) = self.elements.get_mut(&element) else {
-            return Some(format!(
-                "a read has what was appended, but {id} has {element}, which nobody had appended"
-            ));
+            return Some(format!("phantom element: {id} has {element}, which nobody had appended"));
         };
         let by = appended.by;
         if appended.failed {
-            return Some(format!("what failed for certain has no effect, but {id} has {element} of {by}"));
+            return Some(format!("a failed operation took effect: {id} has {element} of {by}"));
         }
         if appended.place.is_some() {
             return Some(format!("{element} was appended once, but {id} has it twice"));
         }
         if let Some((before, told)) = self.sure[..appended.floor].get(self.reach.len()) {
             return Some(format!(
-                "what was acknowledged or read stands before what is appended later, but {id} has {element} of {by} and \
+                "elements out of order: {id} has {element} of {by} and \
                  before it no {before}, of which {told} had told before {by} began"
             ));
         }
@@ -222,7 +217,7 @@ fn contradiction(id: OpId, steps: &[(&str, Step)]) -> Result<(), Violation> {
                 };
                 if !fits {
                     let why = format!(
-                        "a transaction sees what it has read and appended itself, but {id} reads {found:?} after {:?} \
+                        "a transaction contradicts itself: {id} reads {found:?} after {:?} \
                          and its own {own:?}",
                         read.unwrap_or_default()
                     );

@@ -69,7 +69,7 @@ impl Registers {
             Ok(None) | Err(_) => None,
         };
         match found? {
-            OnlineResult::Anomaly { part, stuck, calls, .. } => {
+            OnlineResult::Anomaly { part, stuck, .. } => {
                 let failing = if stuck.id == operation.id {
                     format!(
                         "`{}` of {} was answered `{}`",
@@ -82,9 +82,7 @@ impl Registers {
                 };
                 let ended = operation.ended().unwrap_or(operation.invoked);
                 Some(format!(
-                    "operations on {part} must appear to happen one at a time, but when {failing}, no order of the {} \
-                     since the register was at rest explains all answers; seen at {}",
-                    calls.len(),
+                    "no valid order of key {part}: {failing}, which contradicts the operations before it; seen at {}",
                     moment(ended.t),
                 ))
             }

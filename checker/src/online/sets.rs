@@ -98,10 +98,7 @@ impl SetState {
         let added = self.elements.get_mut(&element)?;
         added.failed = true;
         let reader = added.read?;
-        Some(format!(
-            "what failed for certain has no effect, but {element} of {} is in the read {reader}",
-            added.by
-        ))
+        Some(format!("a failed operation took effect: {element} of {} is in the read {reader}", added.by))
     }
 
     /// Checks a read. `floor` is the length of `sure` when it began.
@@ -110,18 +107,14 @@ impl SetState {
         let mut floor = (floor, None);
         for element in &found {
             if !has.insert(*element) {
-                return Some(format!("a set holds an element once, but {id} has {element} twice"));
+                return Some(format!("duplicate element: {id} has {element} twice"));
             }
             let Some(added) = self.elements.get_mut(element) else {
-                return Some(format!(
-                    "a read has what was added, but {id} has {element}, which nobody had added"
-                ));
+                return Some(format!("phantom element: {id} has {element}, which nobody had added"));
             };
             if added.failed {
                 let by = added.by;
-                return Some(format!(
-                    "what failed for certain has no effect, but {id} has {element} of {by}"
-                ));
+                return Some(format!("a failed operation took effect: {id} has {element} of {by}"));
             }
             added.read.get_or_insert(id);
             if added.floor > floor.0 {
@@ -132,13 +125,13 @@ impl SetState {
         if let Some((element, told)) = missing {
             let later = floor.1.map(|by| format!(" of {by}, which {id} has,")).unwrap_or_default();
             return Some(format!(
-                "what was acknowledged or read is in every later read, but {element} is not in {id}, although {told} had \
+                "missing element: {element} is not in {id}, although {told} had \
                  told of it before that{later} began"
             ));
         }
         if let Some((lacks, has)) = self.cut(&has) {
             return Some(format!(
-                "a set only grows, so one of two reads has all that the other has, but {id} has {has} and not {lacks}, \
+                "forked reads: {id} has {has} and not {lacks}, \
                  and a read before it has {lacks} and not {has}"
             ));
         }

@@ -1,9 +1,14 @@
 //! Output for people: operations as single lines, verdicts as text, and witnesses as pictures.
+mod abridge;
+mod canvas;
+mod cycle;
 mod describe;
+mod lanes;
 mod svg;
 mod text;
 mod visible;
 
+pub(crate) use abridge::excerpt;
 pub use describe::{answer, invocation, line, moment, request, response, who};
 pub use svg::svg;
 pub use text::{anomaly, report};

@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use super::abridge::abridged;
 use super::describe::{line, moment};
 use super::visible;
 use crate::history::Fault;
@@ -52,7 +53,7 @@ pub fn report(report: &CheckReport) -> String {
     text
 }
 
-/// Formats the broken and the possible levels: `not read-committed; and so not ...; nothing speaks against ...`.
+/// Formats the broken and the possible levels: `not read-committed; and so not ...; not ruled out: ...`.
 pub fn describe_levels(levels: &Levels) -> String {
     let mut text = format!("not {}", levels.broken.join(", not "));
     if !levels.also_broken.is_empty() {
@@ -61,7 +62,7 @@ pub fn describe_levels(levels: &Levels) -> String {
     match levels.possible.as_slice() {
         [] => text.push_str("; no level is left"),
         possible => {
-            let _ = write!(text, "; nothing speaks against {}", possible.join(", "));
+            let _ = write!(text, "; not ruled out: {}", possible.join(", "));
         }
     }
     text
@@ -71,7 +72,7 @@ pub fn describe_levels(levels: &Levels) -> String {
 pub fn anomaly(anomaly: &Anomaly) -> String {
     let Anomaly { kind, sentence, witness } = anomaly;
     let mut text = format!("  {kind}: {}\n", visible(sentence));
-    for operation in witness.operations.iter().take(LINES_MAX) {
+    for operation in abridged(&witness.operations).iter().take(LINES_MAX) {
         let mark = if witness.culprits.contains(&operation.id) { '>' } else { ' ' };
         let _ = writeln!(text, "  {mark} {}", visible(&line(operation)));
     }
@@ -83,7 +84,7 @@ pub fn anomaly(anomaly: &Anomaly) -> String {
     }
     if !witness.legal_prefix.is_empty() {
         let order: Vec<String> = witness.legal_prefix.iter().map(ToString::to_string).collect();
-        let _ = writeln!(text, "    a longest legal order: {}", order.join(", "));
+        let _ = writeln!(text, "    a longest valid order: {}", order.join(", "));
     }
     for state in &witness.states {
         let _ = writeln!(text, "    possible then: {}", visible(state));
@@ -95,7 +96,8 @@ pub fn anomaly(anomaly: &Anomaly) -> String {
 }
 
 fn fault_line(fault: &Fault) -> String {
-    let target = if fault.value.is_null() { String::new() } else { format!(" {}", fault.value) };
+    let hit = fault.value.get("groups").or_else(|| fault.value.get("nodes")).unwrap_or(&fault.value);
+    let target = if hit.is_null() { String::new() } else { format!(" {}", hit.to_string().replace('"', "")) };
     let when = match (fault.start.t, fault.end) {
         // The history has no times.
         (0, None) => String::new(),

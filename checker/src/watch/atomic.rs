@@ -13,7 +13,7 @@ pub(super) fn check(watch: &Watch<'_>, _: &Log<'_>) -> Option<WatchViolation> {
             && !continued
         {
             let text = format!(
-                "a revision comes in one response, but {} at {} came in another than what was before it",
+                "split revision: {} at {} came in another than what was before it",
                 first.key, first.mod_revision
             );
             return Some(WatchViolation::new(AnomalyKind::WatchSplit, watch, None, text));

@@ -9,7 +9,7 @@ pub(super) fn check(watch: &Watch<'_>, log: &Log<'_>) -> Option<WatchViolation> 
         let entry = log.find(event.mod_revision, &event.key).map(|at| log.entries()[at]);
         if let Some(entry) = entry.filter(|entry| (entry.kind, entry.value) != (event.kind, event.value)) {
             let text = format!(
-                "an event is what was written, and the same for all, but {:?} {here} was {:?} {:?} for {}",
+                "wrong event: {:?} {here} was {:?} {:?} for {}",
                 event.kind, entry.kind, entry.value, entry.told_by
             );
             return Some(WatchViolation::new(AnomalyKind::WatchWrongEvent, watch, Some(entry.told_by), text));
@@ -21,11 +21,11 @@ pub(super) fn check(watch: &Watch<'_>, log: &Log<'_>) -> Option<WatchViolation> 
         match value.and_then(|value| log.writer(&event.key, value)) {
             Some((_, false)) => None,
             Some((writer, true)) => {
-                let text = format!("what failed for certain has no effect, but {here} of {writer} came");
+                let text = format!("a failed operation took effect: {here} of {writer} came");
                 Some(WatchViolation::new(AnomalyKind::FailedOpObserved, watch, Some(writer), text))
             }
             None => {
-                let text = format!("an event is what was written, but nobody wrote {here}");
+                let text = format!("phantom event: nobody wrote {here}");
                 Some(WatchViolation::new(AnomalyKind::WatchWrongEvent, watch, None, text))
             }
         }

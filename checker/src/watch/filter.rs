@@ -12,7 +12,7 @@ pub(super) fn check(watch: &Watch<'_>, _: &Log<'_>) -> Option<WatchViolation> {
         .events()
         .find(|event| !watch.asked.wants(&event.key, event.kind) || event.mod_revision < from)?;
     let text = format!(
-        "a watch delivers what was asked for, but {:?} of {} at {} came on {:?}",
+        "unrequested event: {:?} of {} at {} came on {:?}",
         odd.kind, odd.key, odd.mod_revision, watch.asked
     );
     Some(WatchViolation::new(AnomalyKind::WatchNotAskedFor, watch, None, text))

@@ -9,7 +9,7 @@ pub(super) fn check(watch: &Watch<'_>, _: &Log<'_>) -> Option<WatchViolation> {
     for event in watch.events() {
         if event.mod_revision < newest {
             let text = format!(
-                "events come in the order of revisions, but {} at {} came after revision {newest}",
+                "events out of order: {} at {} came after revision {newest}",
                 event.key, event.mod_revision
             );
             return Some(WatchViolation::new(AnomalyKind::WatchNotOrdered, watch, None, text));

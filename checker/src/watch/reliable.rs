@@ -9,7 +9,7 @@ pub(super) fn check(watch: &Watch<'_>, log: &Log<'_>) -> Option<WatchViolation> 
     let first = watch.events().next()?.mod_revision;
     let (missing, last) = first_missing(watch, log, first, watch.last())?;
     let text = format!(
-        "nothing is left out, but {:?} of {} at {} did not come, though all up to {last} had to",
+        "missed event: {:?} of {} at {} did not come, though all up to {last} had to",
         missing.kind, missing.key, missing.rev
     );
     Some(WatchViolation::new(AnomalyKind::WatchMissed, watch, Some(missing.told_by), text))

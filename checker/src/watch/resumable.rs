@@ -12,7 +12,7 @@ pub(super) fn check(watch: &Watch<'_>, log: &Log<'_>) -> Option<WatchViolation> 
     if let Some((missing, _)) = first_missing(watch, log, first, until) {
         let began = seen.map_or("nothing".to_owned(), |seen| format!("revision {seen}"));
         let text = format!(
-            "a watch from revision {first} begins there, but {:?} of {} at {} did not come; the first was {began}",
+            "a watch from revision {first} began too late: {:?} of {} at {} did not come; the first was {began}",
             missing.kind, missing.key, missing.rev
         );
         return Some(WatchViolation::new(AnomalyKind::WatchGap, watch, Some(missing.told_by), text));
@@ -26,6 +26,6 @@ pub(super) fn check(watch: &Watch<'_>, log: &Log<'_>) -> Option<WatchViolation> 
     } else {
         return None;
     };
-    let text = format!("a watch ends as compacted only where that is so, but {refused}");
+    let text = format!("wrong compaction error: {refused}");
     Some(WatchViolation::new(AnomalyKind::WatchGap, watch, None, text))
 }

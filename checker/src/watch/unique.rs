@@ -19,7 +19,7 @@ pub(super) fn check(watch: &Watch<'_>, _: &Log<'_>) -> Option<WatchViolation> {
         newest = newest.max(rev);
         let again = !seen.insert(&event.key) || (rev < newest && older.contains(&(rev, event.key.as_str())));
         if again {
-            let text = format!("an event comes once, but {} at {rev} came twice", event.key);
+            let text = format!("duplicate event: {} at {rev} came twice", event.key);
             return Some(WatchViolation::new(AnomalyKind::WatchDuplicate, watch, None, text));
         }
     }

@@ -17,7 +17,7 @@ pub(super) fn check(watch: &Watch<'_>, log: &Log<'_>) -> Option<WatchViolation> 
             return None;
         }
         let text = format!(
-            "the events of a revision come in the order of its writes, but at {} {} came before {}",
+            "events of a revision out of order: at {} {} came before {}",
             first.mod_revision, first.key, second.key
         );
         Some(WatchViolation::new(AnomalyKind::WatchNotOrdered, watch, Some(writer), text))

@@ -173,7 +173,7 @@ fn each_anomaly_is_described() {
         script.invoke(5, "txn", "", json!([["append", "x", 2]])).fail(5);
         read(script, 1, &[1, 2]);
     };
-    named(&failed, "what failed for certain has no effect, but #2 has 2 of #1");
+    named(&failed, "a failed operation took effect: #2 has 2 of #1");
     let fails = |script: &mut Script| {
         script.invoke(5, "txn", "", json!([["append", "x", 2]]));
         read(script, 1, &[1, 2]);
@@ -184,7 +184,7 @@ fn each_anomaly_is_described() {
         let asked = json!([["append", "x", 2], ["r", "x", null]]);
         script.did(1, "txn", "", asked, json!([["append", "x", 2], ["r", "x", [1]]]), 0);
     };
-    named(&own, "a transaction sees what it has read and appended itself, but #1 reads [1]");
+    named(&own, "a transaction contradicts itself: #1 reads [1]");
 }
 
 #[test]

@@ -266,7 +266,22 @@ pub struct NodeResult {
     pub log: Option<PathBuf>,
 }
 
+impl Anomaly {
+    /// Less for a witness that is easier to follow.
+    pub(super) fn size(&self) -> usize {
+        if self.operations.is_empty() { usize::MAX } else { self.operations.len() }
+    }
+}
+
 impl Results {
+    /// Of the anomalies like the first one, that with the smallest witness.
+    pub(super) fn clearest_anomaly(&self) -> Option<(&str, &Check, &Anomaly)> {
+        let (workload, _, first) = self.anomalies().next()?;
+        let like =
+            self.anomalies().filter(|(other, _, anomaly)| *other == workload && anomaly.kind == first.kind);
+        like.min_by_key(|(.., anomaly)| anomaly.size())
+    }
+
     /// Records that the run proves less than it should. The verdict is no longer `valid` then.
     pub fn doubt(&mut self, doubt: Doubt) {
         self.verdict = self.verdict.max(Conclusion::Unknown);
@@ -291,7 +306,7 @@ impl Results {
         };
         match self.verdict {
             Conclusion::Valid => self.valid_sentence(),
-            Conclusion::Anomaly => match self.anomalies().next() {
+            Conclusion::Anomaly => match self.clearest_anomaly() {
                 Some((name, _, anomaly)) => more(
                     &format!("{} in {name}: {}", anomaly.kind, anomaly.sentence),
                     self.anomalies().count(),

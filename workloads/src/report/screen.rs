@@ -47,7 +47,7 @@ fn write(out: &mut String, results: &Results, dir: &Path, colour: bool) -> fmt::
         )?;
     }
     write_faults(out, results)?;
-    if let Some((workload, _, anomaly)) = results.anomalies().next() {
+    if let Some((workload, _, anomaly)) = results.clearest_anomaly() {
         writeln!(out, "\nANOMALY {} in {workload}\n  {}", anomaly.kind, anomaly.sentence)?;
         anomaly
             .text

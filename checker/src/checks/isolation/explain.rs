@@ -10,9 +10,9 @@ use crate::isolation::dependencies::Reason;
 use crate::isolation::graph::{Mask, PR, RT, RW, WR, WW};
 use crate::isolation::txns::{Key, Txn};
 use crate::isolation::weak::{LevelResult, RequiredOrder, WeakLevel};
-use crate::render::{answer, invocation, who};
+use crate::render::{answer, excerpt, who};
 use crate::verdict::{Anomaly, AnomalyKind};
-use crate::witness::{aside, when, witness};
+use crate::witness::{Dependency, Edge, aside, when, witness};
 
 /// Returns the name of a cycle.
 pub(super) fn kind(cycle: &Cycle) -> AnomalyKind {
@@ -88,7 +88,7 @@ impl Explainer<'_> {
             VersionAnomaly::Internal { txn, key, expected, found } => {
                 let had = if self.lists { "which had to end with" } else { "where it had to find" };
                 let text = format!(
-                    "a transaction reads what it has read and written itself, but {} read {} in {}, {had} {}",
+                    "a transaction contradicts itself: {} read {} in {}, {had} {}",
                     by(txn),
                     self.held(found),
                     name(key),
@@ -103,7 +103,7 @@ impl Explainer<'_> {
             }
             VersionAnomaly::Unwritten { reader, key, value, failed: Some(failed) } => {
                 let text = format!(
-                    "what failed for certain has no effect, but {} read {value} in {}, which only {} wrote, and that {}",
+                    "a failed operation took effect: {} read {value} in {}, which only {} wrote, and that {}",
                     by(reader),
                     name(key),
                     by(failed),
@@ -113,7 +113,7 @@ impl Explainer<'_> {
             }
             VersionAnomaly::Unwritten { reader, key, value, failed: None } => {
                 let text = format!(
-                    "a read returns only values that were written, but {} read {value} in {}, and no transaction ever wrote that",
+                    "phantom value: {} read {value} in {}, and no transaction ever wrote that",
                     by(reader),
                     name(key)
                 );
@@ -121,7 +121,7 @@ impl Explainer<'_> {
             }
             VersionAnomaly::Intermediate { reader, key, value, writer } => {
                 let text = format!(
-                    "a transaction is seen whole or not at all, but {} read {} up to {value}, in the middle of \
+                    "intermediate read: {} read {} up to {value}, in the middle of \
                      what {} wrote",
                     by(reader),
                     name(key),
@@ -131,11 +131,8 @@ impl Explainer<'_> {
             }
             VersionAnomaly::FutureRead { txn, key, value } => {
                 let wrote = if self.lists { "appended" } else { "wrote" };
-                let text = format!(
-                    "a transaction does not see its own later writes, but {} read {value} in {} before it {wrote} that",
-                    by(txn),
-                    name(key)
-                );
+                let text =
+                    format!("future read: {} read {value} in {} before it {wrote} that", by(txn), name(key));
                 (text, vec![*txn])
             }
             VersionAnomaly::DirtyUpdate { .. }
@@ -153,7 +150,7 @@ impl Explainer<'_> {
         match (self.lists, values) {
             (false, []) => "nothing".to_owned(),
             (false, [value]) => value.to_string(),
-            _ => format!("{values:?}"),
+            _ => excerpt(values, values.len()),
         }
     }
 
@@ -161,7 +158,7 @@ impl Explainer<'_> {
         match wrong {
             VersionAnomaly::DirtyUpdate { failed, dirty, writer, key, element } => {
                 let text = format!(
-                    "what failed for certain has no effect, but in {} the {element} of {} stands after the {dirty} \
+                    "a failed operation took effect: in {} the {element} of {} stands after the {dirty} \
                      of {}, which failed",
                     self.keys[*key as usize],
                     self.by(*writer),
@@ -171,7 +168,7 @@ impl Explainer<'_> {
             }
             VersionAnomaly::OtherRevision { reader, key, value, rev, writer, known } => {
                 let text = format!(
-                    "a value is of the revision of its write, but {} read {value} in {} as of revision {rev}, and \
+                    "wrong revision: {} read {value} in {} as of revision {rev}, and \
                      {} wrote it at {known}",
                     self.by(*reader),
                     self.keys[*key as usize],
@@ -181,7 +178,7 @@ impl Explainer<'_> {
             }
             VersionAnomaly::LostUpdate { key, one, other } => {
                 let text = format!(
-                    "an update builds on what it read, but {} and {} both wrote over the same version of {}",
+                    "lost update: {} and {} both wrote over the same version of {}",
                     self.by(*one),
                     self.by(*other),
                     self.keys[*key as usize]
@@ -195,13 +192,15 @@ impl Explainer<'_> {
     fn sentence_of_order(&self, wrong: &VersionAnomaly) -> (String, Vec<OpId>) {
         match wrong {
             VersionAnomaly::IncompatibleOrder { key, one, other } => {
+                let same = one.1.iter().zip(&other.1).take_while(|(one, other)| one == other).count();
+                let next = |list: &[i64]| list.get(same).map_or("nothing".to_owned(), i64::to_string);
                 let text = format!(
-                    "a list only grows at its end, but {} read {} = {:?} and {} read {:?}",
-                    self.by(one.0),
+                    "two reads of list {} disagree after {same} elements: {} has {} next, {} has {}",
                     self.keys[*key as usize],
-                    one.1,
+                    self.by(one.0),
+                    next(&one.1),
                     self.by(other.0),
-                    other.1
+                    next(&other.1)
                 );
                 (text, vec![one.0, other.0])
             }
@@ -211,7 +210,7 @@ impl Explainer<'_> {
                     .map(|value| value.map_or("absent".to_owned(), |value| value.to_string()))
                     .collect();
                 let text = format!(
-                    "the versions of a register follow each other, but of {} each of {} must come before the next, \
+                    "cyclic versions: of {} each of {} must come before the next, \
                      in a circle",
                     self.keys[*key as usize],
                     values.join(", ")
@@ -220,7 +219,7 @@ impl Explainer<'_> {
             }
             VersionAnomaly::OwnOrder { writer, key, before, element, reader } => {
                 let text = format!(
-                    "what a transaction appends stands in its order, but {} read {element} in {} without the \
+                    "appends out of order: {} read {element} in {} without the \
                      {before} that {} had appended first before it",
                     self.by(*reader),
                     self.keys[*key as usize],
@@ -230,8 +229,7 @@ impl Explainer<'_> {
             }
             VersionAnomaly::Lost { writer, key, element, reader } => {
                 let text = format!(
-                    "what was acknowledged stays, but {element}, which {} had appended to {}, is in no read, not \
-                     even that of {}, which began afterwards",
+                    "lost write: {} appended {element} to list {}, but no read has it, not even the later {}",
                     self.by(*writer),
                     self.keys[*key as usize],
                     self.by(*reader)
@@ -250,7 +248,7 @@ impl Explainer<'_> {
             _ => "",
         };
         let sentence = format!(
-            "transactions must appear to happen one at a time{order}, but of {} and {}, which both used {}, neither can be \
+            "not serializable{order}: of {} and {}, which both used {}, neither can be \
              first, whatever the order of all others",
             self.by(ids[0]),
             self.by(ids[1]),
@@ -285,11 +283,11 @@ impl Explainer<'_> {
             (WeakLevel::Causal, false) => AnomalyKind::CausalViolation,
             (WeakLevel::Causal, true) => AnomalyKind::CausalViolationProcess,
         };
-        let promise = match level {
-            WeakLevel::ReadCommitted => "what a transaction has seen of another stays seen",
-            WeakLevel::ReadAtomic if stale => "a process sees what it wrote before",
-            WeakLevel::ReadAtomic => "a transaction sees all that another wrote, or nothing",
-            WeakLevel::Causal => "a transaction that sees an effect sees its causes",
+        let finding = match level {
+            WeakLevel::ReadCommitted => "non-monotonic read",
+            WeakLevel::ReadAtomic if stale => "a process missed its own write",
+            WeakLevel::ReadAtomic => "fractured read",
+            WeakLevel::Causal => "causality violation",
         };
         let because = judged.cycle.iter().enumerate().flat_map(|(at, (before, why))| {
             self.weak_step(judged, *before, *why, judged.cycle[(at + 1) % judged.cycle.len()].0)
@@ -308,7 +306,7 @@ impl Explainer<'_> {
                 let (reads, missed) = (self.reads_of(demand), self.text(demand.before));
                 let (who, when) = (who(reader), when(history, reader));
                 format!(
-                    "{promise}, but {} of {who} {reads}, and so missed what {missed} had written there{when}",
+                    "{finding}: {} of {who} {reads}, and so missed what {missed} had written there{when}",
                     reader.id
                 )
             }
@@ -316,7 +314,7 @@ impl Explainer<'_> {
                 let last = ids.iter().max_by_key(|id| self.context.operation(**id).ended().map(|at| at.i));
                 let when = last.map(|id| when(history, self.context.operation(*id))).unwrap_or_default();
                 let names: Vec<String> = ids.iter().map(ToString::to_string).collect();
-                format!("{promise}, but that puts {} in a circle{when}", listed(&names))
+                format!("{finding}: the reads put {} in a cycle{when}", listed(&names))
             }
         };
         Anomaly { kind, sentence, witness: witness(history, &ids, &ids, because) }
@@ -378,33 +376,38 @@ impl Explainer<'_> {
             let to = edges[(at + 1) % edges.len()].0;
             let reason = (self.reason)(*from, to, *why);
             let (before, after) = (self.ids[*from as usize], self.ids[to as usize]);
-            because.push(format!("{before} comes before {after}: {}", self.why(reason, *why, before, after)));
+            let dependency = match *why {
+                WW => Dependency::WriteWrite,
+                WR => Dependency::WriteRead,
+                PR => Dependency::Process,
+                RT => Dependency::RealTime,
+                _ => Dependency::ReadWrite,
+            };
+            let key =
+                reason.filter(|_| !matches!(*why, PR | RT)).map(|reason| &*self.keys[reason.key as usize]);
+            because.push(
+                Edge { from: before, to: after, dependency, key }
+                    .because(&self.why(reason, *why, before, after)),
+            );
             reasons.push(reason);
         }
         because.push(format!("so {} comes before itself", ids[0]));
-        let names: Vec<String> = ids
-            .iter()
-            .map(|id| {
-                let operation = self.context.operation(*id);
-                format!("{id} `{}` of {}", invocation(operation), who(operation))
-            })
-            .collect();
+        let names: Vec<String> =
+            ids.iter().map(|id| format!("{id} of {}", who(self.context.operation(*id)))).collect();
         let last = ids.iter().max_by_key(|id| self.context.operation(**id).ended().map(|at| at.i));
         let when = last.map(|id| when(self.context.history, self.context.operation(*id)));
         let kind = kind(cycle);
-        let named = name(cycle, &reasons).map(|name| format!("{name}: ")).unwrap_or_default();
-        let order = match cycle.order {
-            Order::Data => "",
-            Order::Process => ", in the order of each process",
-            Order::Realtime => ", in the order of real time",
-        };
-        let circle = match names.as_slice() {
-            [one, other] => format!("{one} and {other} each had to come before the other"),
-            names => format!("each of {} had to come before the next, in a circle", listed(names)),
-        };
+        let named = name(cycle, &reasons).unwrap_or(if kind == AnomalyKind::LongFork {
+            "long fork"
+        } else {
+            "dependency cycle"
+        });
+        let why = |at: usize| self.why(reasons[at], edges[at].1, ids[at], ids[(at + 1) % ids.len()]);
         let when = when.unwrap_or_default();
-        let sentence =
-            format!("{named}transactions must appear to happen one at a time{order}, but {circle}{when}");
+        let sentence = match names.as_slice() {
+            [one, other] => format!("{named} between {one} and {other}{when}: {}; but {}", why(0), why(1)),
+            names => format!("{named}: each of {} had to come before the next{when}", listed(names)),
+        };
         Anomaly { kind, sentence, witness: witness(self.context.history, &ids, &ids, because) }
     }
 
@@ -418,6 +421,8 @@ impl Explainer<'_> {
             return "by the order of versions".to_owned();
         };
         let key = &self.keys[key as usize];
+        // A bare number would read like a value.
+        let key = if key.parse::<i64>().is_ok() { format!("key {key}") } else { key.to_string() };
         let seen = seen.map(|value| value.to_string());
         let read =
             seen.clone().unwrap_or_else(|| if self.lists { "no element" } else { "nothing" }.to_owned());

@@ -9,7 +9,10 @@ use super::{
     sequence::sequence,
 };
 use maud::{Markup, html};
-use std::{fs, path::Path};
+use std::{collections::BTreeMap, fs, path::Path};
+
+/// Maximum number of anomalies in a list of sentences.
+const LISTED_MAX: usize = 50;
 
 pub(super) fn anomalies(results: &Results, histories: &Histories, roles: &Roles, dir: &Path) -> Markup {
     let mut bytes = DRAWINGS_BYTES;
@@ -17,22 +20,46 @@ pub(super) fn anomalies(results: &Results, histories: &Histories, roles: &Roles,
     let history = |name: &str| {
         histories.iter().find(|(at, _)| results.workloads[*at].name == name).map(|(_, history)| history)
     };
-    let first: Vec<_> =
-        all.iter().take(CAUSES_MAX).map(|(workload, _, anomaly)| (*anomaly, history(workload))).collect();
-    let causes = causes(&first, results, roles, dir);
-    html! {
-        @for (number, (workload, check, anomaly)) in all.iter().enumerate().take(ANOMALIES_MAX) {
-            (self::anomaly(number, workload, check, anomaly, causes.get(number), dir, &mut bytes))
-        }
-        @if all.len() > ANOMALIES_MAX {
-            details {
-                summary { (all.len() - ANOMALIES_MAX) " more anomalies" }
-                ul { @for (workload, _, anomaly) in all.iter().skip(ANOMALIES_MAX).take(1000) {
-                    li { (anomaly.kind) " in " (workload) ": " (anomaly.sentence) }
-                } }
+    let groups = groups(&all);
+    let clearest = |group: &Vec<usize>| (all[group[0]].2, history(all[group[0]].0));
+    let causes = causes(&Vec::from_iter(groups.iter().take(CAUSES_MAX).map(clearest)), results, roles, dir);
+    let share = (ANOMALIES_MAX / groups.len().max(1)).max(1);
+    let mut full = |number: usize, cause| {
+        let (workload, check, anomaly) = all[number];
+        self::anomaly(number, workload, check, anomaly, cause, dir, &mut bytes)
+    };
+    let listed = |number: &usize| html! { li { (all[*number].2.kind) " in " (all[*number].0) ": " (all[*number].2.sentence) } };
+    html! { div #evidence {
+        @for (at, group) in groups.iter().enumerate().take(ANOMALIES_MAX) {
+            (full(group[0], causes.get(at)))
+            @if group.len() > 1 {
+                @let (shown, rest) = group[1..].split_at(share.min(group.len()) - 1);
+                details {
+                    summary { (group.len() - 1) " more of this kind" }
+                    @for number in shown { (full(*number, None)) }
+                    ul { @for number in rest.iter().take(LISTED_MAX) { (listed(number)) } }
+                }
             }
         }
+        @if groups.len() > ANOMALIES_MAX {
+            details {
+                summary { (groups.len() - ANOMALIES_MAX) " more kinds of anomalies" }
+                ul { @for group in groups.iter().skip(ANOMALIES_MAX).take(LISTED_MAX) { (listed(&group[0])) } }
+            }
+        }
+    } }
+}
+
+/// The positions of the anomalies of each workload and kind. The one with the smallest witness comes first.
+fn groups(all: &[(&str, &Check, &Anomaly)]) -> Vec<Vec<usize>> {
+    let (mut groups, mut places) = (Vec::<Vec<usize>>::new(), BTreeMap::new());
+    for (number, (workload, _, anomaly)) in all.iter().enumerate() {
+        let at = *places.entry((workload, &anomaly.kind)).or_insert(groups.len());
+        groups.resize(groups.len().max(at + 1), Vec::new());
+        groups[at].push(number);
     }
+    groups.iter_mut().for_each(|group| group.sort_by_key(|number| all[*number].2.size()));
+    groups
 }
 
 fn anomaly(
@@ -81,7 +108,7 @@ fn drawing(dir: &Path, file: &Path, bytes: &mut usize) -> Markup {
     }
     *bytes -= svg.len();
     html! {
-        div.wide { img.lanes alt="operations of the witness, a lane for each process"
+        div.wide { img.drawing alt="the operations of the witness"
             src=(format!("data:image/svg+xml,{svg}")); }
     }
 }

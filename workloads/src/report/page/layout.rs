@@ -75,23 +75,29 @@ fn end_s(results: &Results, series: &Series) -> f64 {
 
 fn head(results: &Results) -> Markup {
     let (run, total) = (&results.run, results.total());
+    // The page of `assay check` has only a history.
+    let is_run = !run.command.is_empty();
     let proved = results.faults.iter().filter(|fault| fault.is_proved()).count();
     html! {
         header class=(results.verdict.to_string()) {
             h1 { (mark(results.verdict)) " " (results.verdict) }
             p.sentence { (results.sentence()) }
             dl {
-                div { dt { "system" } dd { (run.system) } }
-                div { dt { "cluster" } dd { (run.cluster) ", " (results.nodes.len()) " nodes" } }
+                @if is_run {
+                    div { dt { "system" } dd { (run.system) } }
+                    div { dt { "cluster" } dd { (run.cluster) ", " (results.nodes.len()) " nodes" } }
+                }
                 div { dt { "operations" } dd { (total.total()) ": " (total.ok) " ok, " (total.fail) " fail, " (total.info) " info" } }
                 div { dt { "faults" } dd { (proved) " of " (results.faults.len()) " proved" } }
                 @if results.availability.due > 0 { div { dt { "availability" } dd { (percent(results.availability.share())) } } }
-                div { dt { "seed" } dd { (run.seed) } }
-                div { dt { "started" } dd { (run.started) ", took " (format!("{:.1} s", run.duration_s)) } }
+                @if is_run {
+                    div { dt { "seed" } dd { (run.seed) } }
+                    div { dt { "started" } dd { (run.started) ", took " (format!("{:.1} s", run.duration_s)) } }
+                }
             }
-            p.repeat { "Repeat: " code { (run.command) } }
+            @if is_run { p.repeat { "Repeat: " code { (run.command) } } }
             nav {
-                @if results.anomalies().next().is_some() { a href="#anomaly-0" { "Evidence" } " " }
+                @if results.anomalies().next().is_some() { a href="#evidence" { "Evidence" } " " }
                 a href="#timeline" { "Timeline" } " "
                 @if !results.faults.is_empty() { a href="#faults" { "Faults" } " " }
                 a href="#workloads" { "Workloads" } " " a href="#logs" { "Logs" }
