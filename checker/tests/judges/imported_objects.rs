@@ -247,8 +247,8 @@ fn online_check_skips_undecodable_registers() {
     stale.write(0, "k", 1, 0).write(0, "k", 2, 0).read(1, "k", Some((1, 0, 0)), 0);
     let (found, _) = meanwhile(&stale);
     let found = found.expect("it is stale");
-    assert!(found.contains("operations on k must appear to happen one at a time"), "{found}");
-    assert!(found.contains("when `read k` of process 1 on n2 was answered `1`"), "{found}");
+    assert!(found.contains("no valid order of key k"), "{found}");
+    assert!(found.contains("`read k` of process 1 on n2 was answered `1`"), "{found}");
     let mut failed = Script::new("register");
     failed.invoke(0, "write", "k", json!(5)).fail(0).read(1, "k", Some((5, 0, 0)), 0);
     assert!(meanwhile(&failed).0.is_some(), "what failed was read");
