@@ -114,10 +114,7 @@ fn judge(
             campaigns.get(leader).filter(|campaign| context.operation(campaign.id).invoked.i < returned);
         match campaign {
             None => {
-                let sentence = format!(
-                    "leader without a campaign: {} saw {leader} lead {election}, who had not",
-                    by(*id)
-                );
+                let sentence = format!("leader without a campaign: {} saw {leader} lead {election}", by(*id));
                 report(AnomalyKind::PhantomValue, sentence, &[*id]);
             }
             Some(Campaign { id: campaign, lost: true }) => {

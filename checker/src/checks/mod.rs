@@ -307,7 +307,8 @@ fn searched(
 }
 
 fn stamps_of(context: Context<'_>, steps: &[Step<'_>]) -> Vec<Stamp> {
-    let answered = steps.iter().filter(|step| step.rev > 0);
+    let with_compactions = context.history.conventions().compaction_revisions;
+    let answered = steps.iter().filter(|step| step.rev > 0 && (with_compactions || !step.is_compaction()));
     answered
         .map(|step| Stamp {
             id: step.id,

@@ -18,6 +18,8 @@ pub(crate) struct Conventions {
     pub(crate) records_faults: bool,
     /// Whether registers that no read finds absent began at 0, as in Knossos's histories of several registers.
     pub(crate) may_start_at_zero: bool,
+    /// Whether the revision of a compaction is that of its answer, and not only an upper bound.
+    pub(crate) compaction_revisions: bool,
     pub(crate) totals: Totals,
 }
 
@@ -28,6 +30,7 @@ impl Conventions {
         reads_back: true,
         records_faults: true,
         may_start_at_zero: false,
+        compaction_revisions: true,
         totals: Totals::OfSpec,
     };
     /// Those of Jepsen's events.
@@ -36,6 +39,7 @@ impl Conventions {
         reads_back: false,
         records_faults: false,
         may_start_at_zero: false,
+        compaction_revisions: false,
         totals: Totals::Unknown,
     };
 }

@@ -5,9 +5,9 @@ use serde_json::Value;
 use super::abridge::abridged;
 use super::canvas::{Canvas, clipped, width};
 use super::describe::{plain, who};
+use super::edge::{Dependency, Edge};
 use crate::history::Operation;
 use crate::verdict::Witness;
-use crate::witness::{Dependency, Edge};
 
 const LINE: f64 = 20.0;
 const GAP: f64 = 26.0;

@@ -3,6 +3,7 @@ mod abridge;
 mod canvas;
 mod cycle;
 mod describe;
+mod edge;
 mod lanes;
 mod svg;
 mod text;
@@ -10,6 +11,7 @@ mod visible;
 
 pub(crate) use abridge::excerpt;
 pub use describe::{answer, invocation, line, moment, request, response, who};
+pub(crate) use edge::{Dependency, Edge};
 pub use svg::svg;
 pub use text::{anomaly, report};
 pub use visible::visible;

@@ -1,8 +1,8 @@
 //! Draws a witness: a cycle as a graph, and any other as lanes over time.
 
+use super::edge::Edge;
 use super::{cycle, lanes};
 use crate::verdict::Witness;
-use crate::witness::Edge;
 
 /// Draws a witness as one self-contained SVG element, for a light and a dark page.
 pub fn svg(witness: &Witness) -> String {

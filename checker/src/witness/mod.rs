@@ -1,10 +1,8 @@
 //! Evidence for anomalies: a small set of operations that proves the anomaly, and the argument.
-mod edge;
 mod shrink;
 
 use std::collections::BTreeSet;
 
-pub(crate) use edge::{Dependency, Edge};
 pub use shrink::{Shrunk, shrink};
 
 use crate::history::clients::client;

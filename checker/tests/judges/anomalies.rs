@@ -18,7 +18,7 @@ fn stale_read_without_revisions_is_found_and_shrunk() {
     script.read(3, "k1", Some((28, 0, 0)), 0);
     let text = script.assert_finds(AnomalyKind::NotLinearizable);
     assert!(text.contains("2 of 59 operations") || text.contains("3 of 59 operations"), "{text}");
-    assert!(text.contains("`read k1` of process 3 on n1 was answered `28`"), "{text}");
+    assert!(text.contains("stale read of key k1: process 3 on n1 read 28"), "{text}");
     assert!(text.contains("possible then"), "{text}");
 }
 
@@ -96,7 +96,7 @@ fn serializable_read_may_be_stale_but_not_wrong() {
     wrong.write(0, "k1", 1, 2).write(0, "k1", 2, 3);
     wrong.did(1, "read", "k1", serializable(), json!({"value": 1, "mod_revision": 2, "version": 1}), 3);
     let text = wrong.assert_finds(AnomalyKind::StaleRead);
-    assert!(text.contains("a serializable read is the store's state at its revision"), "{text}");
+    assert!(text.contains("stale answer: "), "{text}");
     let mut back = register();
     back.write(0, "k1", 1, 2).write(0, "k1", 2, 3).read(1, "k1", Some((2, 3, 2)), 3);
     back.did(1, "read", "k1", serializable(), json!({"value": 1, "mod_revision": 2, "version": 1}), 2);

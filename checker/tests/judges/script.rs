@@ -110,11 +110,9 @@ impl Script {
         let anomaly = found.unwrap_or_else(|| panic!("no {kind} in\n{text}"));
         let drawn = render::svg(&anomaly.witness);
         assert!(drawn.starts_with("<svg") && drawn.trim_end().ends_with("</svg>"), "{drawn}");
-        assert_eq!(
-            drawn.matches("<g>").count(),
-            anomaly.witness.operations.len(),
-            "a bar an operation: {drawn}"
-        );
+        for operation in &anomaly.witness.operations {
+            assert!(drawn.contains(&format!(">{} ", operation.id)), "{} is not drawn: {drawn}", operation.id);
+        }
         render::anomaly(anomaly)
     }
 

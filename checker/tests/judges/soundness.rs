@@ -150,7 +150,7 @@ fn only_a_winning_candidate_leads_for_one_term() {
     };
     good().assert_valid();
     let text = good().did(0, "observe", "e", Value::Null, leader(15, 4), 0).assert_finds(Kind::PhantomValue);
-    assert!(text.contains("saw 4 lead e, who had not"), "{text}");
+    assert!(text.contains("saw 4 lead e"), "{text}");
     // It campaigned only later.
     let mut later = good();
     later.did(0, "observe", "e", Value::Null, leader(15, 4), 0).did(

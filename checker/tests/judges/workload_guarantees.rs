@@ -379,7 +379,7 @@ fn registers_show_the_same_anomalies_as_lists() {
     assert!(text.contains("read skew"), "{text}");
     let skew = [json!([["r", "x", null], ["w", "y", 1]]), json!([["r", "y", null], ["w", "x", 1]])];
     let text = txns(&skew).assert_finds(Kind::G2Item);
-    assert!(text.contains("write skew: "), "{text}");
+    assert!(text.contains("write skew between "), "{text}");
     let fork = [
         json!([["w", "x", 1]]),
         json!([["w", "y", 1]]),

@@ -3,7 +3,6 @@
 use crate::{
     complaint::ComplaintKind,
     message::{Body, Message, body, line, parse},
-    network::HARNESS,
 };
 use serde_json::json;
 use std::{
@@ -13,6 +12,9 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 use tokio::sync::oneshot;
+
+/// Number of the client that stands for the harness itself.
+pub(crate) const HARNESS: u64 = 0;
 
 /// The outcome of a request.
 #[derive(Debug)]

@@ -2,9 +2,9 @@
 //! may still be needed.
 
 use crate::{
-    calls::Response,
+    calls::{HARNESS, Response},
     complaint::ComplaintKind,
-    network::{HARNESS, Network},
+    network::Network,
     workload::Request,
 };
 use serde_json::Value;

@@ -2,7 +2,7 @@
 
 use crate::{
     Program,
-    calls::{Calls, Response},
+    calls::{Calls, HARNESS, Response},
     complaint::{ComplaintKind, Complaints},
     input::Input,
     journal::Journal,
@@ -16,9 +16,6 @@ use std::{
     time::{Duration, Instant},
 };
 use tokio::sync::Notify;
-
-/// Number of the client that stands for the harness itself.
-pub(crate) const HARNESS: u64 = 0;
 
 /// The network of a run.
 #[derive(Debug)]

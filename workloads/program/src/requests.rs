@@ -1,13 +1,12 @@
 //! A workload of the protocol as the load of the run loop: sends its requests, and judges what the answers prove.
 
 use crate::{
-    calls::Response,
+    calls::{HARNESS, Response},
     complaint::ComplaintKind,
     converge::{SETTLE_LIMIT, converge},
     drain::drain,
     error_code::{KEY_DOES_NOT_EXIST, NOT_SUPPORTED, is_definite, name},
     message::Body,
-    network::HARNESS,
     speakers::Speakers,
     workload::{Request, Workload},
 };

@@ -1,11 +1,11 @@
 //! The processes that speak the protocol: the nodes themselves, or the adapters of a store.
 
 use crate::{
-    calls::Response,
+    calls::{HARNESS, Response},
     input::Input,
     loan::Loan,
     message::{Body, body},
-    network::{HARNESS, Network},
+    network::Network,
     output::Output,
 };
 use cluster::testbed::Launch;

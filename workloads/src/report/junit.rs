@@ -146,7 +146,7 @@ mod tests {
         let xml = junit(&results).unwrap();
         for say in [
             "tests=\"6\" failures=\"1\" errors=\"3\"",
-            "<failure message=\"5 &lt; 6 &amp; \" type=\"stale-read\">",
+            "<failure message=\"5 &lt; 6 &amp; \\u{1}\" type=\"stale-read\">",
             "<error message=\"time ran out\" type=\"unknown\"",
             "<error message=\"still runs\" type=\"fault-without-effect\"",
             "<error message=\"the harness failed\" type=\"harness-error\"",

@@ -185,7 +185,7 @@ mod tests {
         let check = online.end().check().expect("it found something");
         assert_eq!(check.verdict, Conclusion::Anomaly);
         let sentence = &check.anomalies[0].sentence;
-        assert!(sentence.contains("operations on k") && sentence.contains("read"), "{sentence}");
+        assert!(sentence.contains("no valid order of key k") && sentence.contains("read"), "{sentence}");
     }
 
     #[tokio::test]

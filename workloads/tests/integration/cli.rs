@@ -24,7 +24,7 @@ fn usage_errors_exit_with_2_and_leave_no_files() {
             &["run", "--cluster", "local", "--system", "etcd", "--etcd-bin", "/nonexistent"],
             "/nonexistent/etcd",
         ),
-        (&["run", "--cluster", "local", "--faults", "packet"], "use --cluster netns"),
+        (&["run", "--cluster", "local", "--faults", "packet"], "need --cluster netns"),
         (&["run", "--cluster", "local", "--faults", "kill,disk-full"], "as root"),
         (&["run", "--overlap", "0"], "1 to 8 faults"),
         (&["run", "--settings", "speed=9"], "snapshot-count"),
@@ -169,7 +169,7 @@ fn a_level_is_asked_for_by_name() {
     std::fs::write(dir.path().join("r.edn"), VALID).unwrap();
     for (args, status, say) in [
         (&["check", "h.txt"][..], 1, "fractured-read"),
-        (&["check", "--model", "read-atomic", "h.txt"], 1, "a transaction sees all that another wrote"),
+        (&["check", "--model", "read-atomic", "h.txt"], 1, "fractured read: "),
         (&["check", "--model", "read-committed", "h.txt"], 0, "valid"),
         (&["check", "--model", "strict-serializable", "h.txt"], 1, "fractured-read"),
         (&["check", "--model", "causal", "r.edn"], 3, "not of register"),

@@ -99,7 +99,7 @@ fn a_run_on_plain_processes_is_valid_and_reported() {
     let mut left: Vec<String> = fs::read_dir(out.join("nodes"))
         .unwrap()
         .map(|entry| entry.unwrap().file_name().to_string_lossy().into_owned())
-        .filter(|name| name.starts_with("n1."))
+        .filter(|name| name.starts_with("n1.") && name != "n1.log.times")
         .collect();
     left.sort();
     assert_eq!(left, if is_valid { &["n1.log"][..] } else { &["n1.data", "n1.log"] });

@@ -10,9 +10,9 @@ use crate::isolation::dependencies::Reason;
 use crate::isolation::graph::{Mask, PR, RT, RW, WR, WW};
 use crate::isolation::txns::{Key, Txn};
 use crate::isolation::weak::{LevelResult, RequiredOrder, WeakLevel};
-use crate::render::{answer, excerpt, who};
+use crate::render::{Dependency, Edge, answer, excerpt, who};
 use crate::verdict::{Anomaly, AnomalyKind};
-use crate::witness::{Dependency, Edge, aside, when, witness};
+use crate::witness::{aside, when, witness};
 
 /// Returns the name of a cycle.
 pub(super) fn kind(cycle: &Cycle) -> AnomalyKind {

@@ -13,6 +13,7 @@ mod lin_kv;
 mod lock;
 mod mix;
 mod name;
+mod overrides;
 mod queue;
 #[cfg(test)]
 mod tests;
@@ -23,6 +24,7 @@ mod unique_ids;
 use definition::{Definition, field_or};
 pub(crate) use definition::{Request, Workload};
 pub use file::Workloads;
-pub use mix::{Mix, Overrides};
+pub use mix::Mix;
 pub use name::WorkloadName;
+pub use overrides::Overrides;
 pub use topology::Topology;

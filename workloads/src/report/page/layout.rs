@@ -271,7 +271,7 @@ mod tests {
         };
         let page = page(&results, &Series::default(), &histories, dir.path());
         assert!(page.len() < 10_000_000, "{} bytes", page.len());
-        for said in ["operations are drawn", "4000 more are in results.json", "80 more anomalies"] {
+        for said in ["operations are drawn", "4000 more are in results.json", "99 more of this kind"] {
             assert!(page.contains(said), "{said}");
         }
     }
