@@ -203,14 +203,23 @@ impl Element {
             };
             return Some(NamedAnomaly { kind, sentence, ids: by.into_iter().chain([take.id]).collect() });
         }
-        let twice = self.taken.get(self.put.len()).filter(|_| !again)?;
-        let ids: Vec<OpId> = self.taken.iter().map(|take| take.id).collect();
-        let times = if self.put.len() == 1 { "once".to_owned() } else { format!("{} times", self.put.len()) };
+        if again { None } else { self.duplicate(context, value) }
+    }
+
+    /// Returns an anomaly if the element had at some moment come out more often than it had been put in.
+    fn duplicate(&self, context: Context<'_>, value: i64) -> Option<NamedAnomaly> {
+        let mut puts: Vec<_> = self.put.iter().map(|put| Some(put.invoked)).collect();
+        let mut takes: Vec<_> = self.taken.iter().collect();
+        puts.sort_unstable();
+        takes.sort_by_key(|take| take.returned);
+        let sources = (0..takes.len()).find(|&n| puts.get(n).is_none_or(|put| *put > takes[n].returned))?;
+        let ids: Vec<OpId> = takes[..=sources].iter().map(|take| take.id).collect();
+        let times = if sources == 1 { "once".to_owned() } else { format!("{sources} times") };
         let sentence = format!(
             "{value} was put in {times} and came out {} times, the last time when {}; if the queue may deliver an element \
              again, judge it as total-queue",
-            self.taken.len(),
-            describe_takes(context, twice.id),
+            ids.len(),
+            describe_takes(context, takes[sources].id),
         );
         Some(NamedAnomaly { kind: AnomalyKind::DuplicateElement, sentence, ids })
     }

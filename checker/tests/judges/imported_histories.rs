@@ -160,6 +160,11 @@ fn violations_of_queues_stacks_and_locks_are_described() {
         &with(&[("1", "drain", "nil", ":exhausted")]),
         Want::Unknown("a drain answers the elements that it took"),
     );
+    // A later enqueue explains no earlier delivery.
+    judge(
+        &with(&[("1", "drain", "nil", "[1 2 1]"), ("0", "enqueue", "1", "1")]),
+        Want::Broken(Kind::DuplicateElement),
+    );
     // An element may have gone to a consumer that timed out.
     let timed_out = "{:process 5 :type :invoke :f :dequeue} {:process 5 :type :info :f :dequeue}";
     judge(&(with(&[]) + timed_out + &calls(&[("1", "drain", "nil", "[2]")])), Want::Valid);
@@ -307,4 +312,20 @@ fn lines_in_another_order_are_put_in_order_or_refused() {
         "[{:process 0 :type :invoke :f :read}] [{:process 0 :type :ok :f :read}]",
         Want::Refused("another list begins here"),
     );
+}
+
+#[test]
+fn an_addition_without_a_result_returns_no_total() {
+    for (second, want) in
+        [(json!(null), Want::Valid), (json!("OK"), Want::Valid), (json!(2), Want::Broken(Kind::WrongTotal))]
+    {
+        let calls = [("add", json!(1), json!(1)), ("add", json!(2), second), ("add", json!(4), json!(7))];
+        let events = calls.into_iter().chain([("read", json!(null), json!(7))]).map(|(f, value, result)| {
+            let invoke = json!({"process": 0, "type": "invoke", "f": f, "value": value});
+            let ok = json!({"process": 0, "type": "ok", "f": f, "value": value, "result": result});
+            format!("{invoke}\n{ok}\n")
+        });
+        let text: String = events.collect();
+        compare(&text, &load(&text).expect("reads").with_scenario("linearizable-counter"), want);
+    }
 }

@@ -208,7 +208,8 @@ impl JepsenReader {
             self.finals.extend(if kind == Kind::Invoke { Some(next()) } else { open.map(|open| open.id) });
         }
         // A value may repeat the argument.
-        let is_repeated = || open.is_some_and(|open| open.value == value) || matches!(f, "add" | "cas");
+        let repeats_argument = || open.is_some_and(|open| open.value == value);
+        let is_repeated = || repeats_argument() || matches!(f, "add" | "cas");
         let writes = || matches!(f, "write" | "put" | "insert" | "add" | "append" | "enqueue" | "push");
         if let Some(open) = open.filter(|_| kind == Kind::Ok) {
             self.offsets.note(open, &value, answer.as_deref());
@@ -222,6 +223,8 @@ impl JepsenReader {
             {
                 *answer
             }
+            // The result is no total, and the repeated amount must not pass for one.
+            Some(_) if f == "add" && value.as_i64().is_some() && repeats_argument() => Json::default(),
             Some(_) | None => value,
         };
         if kind == Kind::Ok
