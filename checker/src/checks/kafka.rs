@@ -189,7 +189,7 @@ impl Log {
                     (None, _) if seen.len() > 1 => continue,
                     (None, Some(failed)) => {
                         let why = format!(
-                            "whose only `{}` failed for certain",
+                            "whose only `{}` definitely failed",
                             invocation(context.operation(failed[0]))
                         );
                         (AnomalyKind::FailedOpObserved, why, Some(failed[0]))

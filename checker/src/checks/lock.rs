@@ -301,7 +301,7 @@ impl LockReport<'_> {
         };
         if let Some(element) = set.iter().find(nobody) {
             let sentence = format!(
-                "phantom element: {element} is in what {} read, which nobody had added",
+                "phantom element: {element} is in what {} read, but was never added",
                 self.by(*reader)
             );
             self.report(AnomalyKind::PhantomElement, sentence, &[*reader]);

@@ -78,7 +78,7 @@ fn explain(context: Context<'_>, orphan: &UnwrittenValue) -> Anomaly {
         }
         None => (
             AnomalyKind::PhantomValue,
-            format!("phantom value: {seen} {when}, and nobody ever put {key}={value}"),
+            format!("phantom value: {seen} {when}, and no client ever put {key}={value}"),
         ),
     };
     Anomaly { kind, sentence, witness: witness(context.history, &ids, &ids, Vec::new()) }

@@ -257,7 +257,7 @@ fn explain(context: Context<'_>, wrong: &SetAnomaly) -> Anomaly {
             let (who_read, when) = reader(*read);
             let why = match (by.first(), failed) {
                 (Some(add), true) => {
-                    format!("whose only `{}` failed for certain", invocation(context.operation(*add)))
+                    format!("whose only `{}` definitely failed", invocation(context.operation(*add)))
                 }
                 (Some(_), false) => "which was only added after the read had returned".to_owned(),
                 (None, _) => "which no operation ever added".to_owned(),

@@ -179,7 +179,7 @@ impl ListState {
     /// Assigns the next position to an element that no earlier read contained.
     fn place(&mut self, id: OpId, element: i64) -> Option<String> {
         let Some(appended) = self.elements.get_mut(&element) else {
-            return Some(format!("phantom element: {id} has {element}, which nobody had appended"));
+            return Some(format!("phantom element: {id} has {element}, which no client had appended"));
         };
         let by = appended.by;
         if appended.failed {

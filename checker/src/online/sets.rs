@@ -110,7 +110,7 @@ impl SetState {
                 return Some(format!("duplicate element: {id} has {element} twice"));
             }
             let Some(added) = self.elements.get_mut(element) else {
-                return Some(format!("phantom element: {id} has {element}, which nobody had added"));
+                return Some(format!("phantom element: {id} has {element}, which no client had added"));
             };
             if added.failed {
                 let by = added.by;

@@ -25,7 +25,7 @@ pub(super) fn check(watch: &Watch<'_>, log: &Log<'_>) -> Option<WatchViolation> 
                 Some(WatchViolation::new(AnomalyKind::FailedOpObserved, watch, Some(writer), text))
             }
             None => {
-                let text = format!("phantom event: nobody wrote {here}");
+                let text = format!("phantom event: no client wrote {here}");
                 Some(WatchViolation::new(AnomalyKind::WatchWrongEvent, watch, None, text))
             }
         }

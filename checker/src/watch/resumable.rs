@@ -22,7 +22,7 @@ pub(super) fn check(watch: &Watch<'_>, log: &Log<'_>) -> Option<WatchViolation> 
     let refused = if next >= compacted {
         format!("revision {next} is not below {compacted}")
     } else if !log.may_be_compacted(compacted) {
-        format!("nobody asked for a compaction at {compacted}")
+        format!("no client requested a compaction at {compacted}")
     } else {
         return None;
     };

@@ -155,7 +155,7 @@ fn each_anomaly_is_described() {
         assert!(found.contains(why) && found.contains(" on x, seen at "), "{found}");
     };
     named(&|script| read(script, 1, &[]), "1 is not in #1, although #0 had told of it");
-    named(&|script| read(script, 1, &[7]), "#1 has 7, which nobody had appended");
+    named(&|script| read(script, 1, &[7]), "#1 has 7, which no client had appended");
     named(&|script| read(script, 1, &[1, 1]), "1 was appended once, but #1 has it twice");
     let late = |script: &mut Script| {
         append(script, 0, 2);

@@ -141,7 +141,7 @@ fn each_kind_of_set_anomaly_is_reported() {
         wrong(|script| {
             script.did(9, "read", "s", Value::Null, json!([1, 2, 4]), 0);
         }),
-        "#4 has 4, which nobody had added",
+        "#4 has 4, which no client had added",
     );
     assert_says(
         wrong(|script| {

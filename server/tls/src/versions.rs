@@ -104,7 +104,7 @@ fn parse_suites(names: &[String]) -> Result<Vec<CipherSuite>, String> {
     }
     if suites.is_empty() {
         let names: Vec<&str> = known.iter().map(|(name, _)| name.as_str()).collect();
-        return Err(format!("none of these is safe enough to be spoken; name one of {}", names.join(", ")));
+        return Err(format!("none of these cipher suites is supported; name one of {}", names.join(", ")));
     }
     Ok(suites)
 }

@@ -70,7 +70,7 @@ fn no_strace() -> Option<String> {
     let powerful = nix::unistd::geteuid().is_root();
     match scope.trim() {
         "" | "0" => None,
-        "3" => Some("nobody may trace here (kernel.yama.ptrace_scope is 3)".into()),
+        "3" => Some("tracing is disabled (kernel.yama.ptrace_scope is 3)".into()),
         _ if powerful => None,
         scope => Some(format!(
             "strace may not attach to processes (kernel.yama.ptrace_scope is {scope}); run as root, use --cluster \

@@ -25,7 +25,7 @@ pub fn bench_html(results: &BenchResults) -> String {
                 h1 { (results.target) }
                 p { (results.started) ", " (results.machine.cpu) ", " (results.machine.cores) " cores, Linux " (results.machine.kernel) }
                 @for reason in &results.invalid { p.bad { "INVALID: " (reason) } }
-                @if results.partial { p.bad { "partial: the run was told to stop before its time" } }
+                @if results.partial { p.bad { "partial: the run was interrupted" } }
                 (numbers(results))
                 (strain(results))
                 (over_time(results))

@@ -106,7 +106,7 @@ fn write(
         writeln!(out, "{red}INVALID{plain}    {reason}")?;
     }
     if results.partial {
-        writeln!(out, "{red}partial{plain}    the run was told to stop before its time")?;
+        writeln!(out, "{red}partial{plain}    the run was interrupted")?;
     }
     if let Some(dir) = dir {
         writeln!(out, "\nreport     {}", dir.join("report.html").display())?;

@@ -23,7 +23,7 @@ impl Scenario {
     pub const ALL: [Scenario; 8] = [
         Scenario {
             name: "everything",
-            catches: "what nobody thought of: all workloads under all faults",
+            catches: "bugs of any kind: all workloads under all faults",
             workloads: "all",
             faults: "all",
         },
@@ -48,7 +48,7 @@ impl Scenario {
         },
         Scenario {
             name: "split",
-            catches: "two leaders at a time, votes counted twice, a majority that is none",
+            catches: "two leaders at a time, votes counted twice, decisions without a majority",
             workloads: "register,append",
             faults: "partition",
         },

@@ -205,7 +205,7 @@ impl Bounds {
         }
         if self.learners >= self.nodes.max(1) {
             errors.push(format!(
-                "{} learners of {} nodes: somebody must have a vote",
+                "{} learners of {} nodes: at least one node must be a voter",
                 self.learners, self.nodes
             ));
         }

@@ -129,7 +129,7 @@ words! {
         Lagging = "lagging",
         /// One random node.
         One = "one",
-        /// As many nodes as possible that leave a majority.
+        /// A random number of nodes that leaves a majority, and at least one.
         Minority = "minority",
         /// As few nodes as possible that leave no majority.
         Majority = "majority",

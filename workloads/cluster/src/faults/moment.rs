@@ -168,7 +168,7 @@ async fn after_election(
         match scene.leader().await.filter(|&leader| leader != first) {
             Some(leader) => break leader,
             None if start.elapsed() > ELECTION_TIMEOUT.max(testbed.database().limits().start / 2) => {
-                return Err(FaultError::NotProved(format!("nobody is elected after {first}")));
+                return Err(FaultError::NotProved(format!("no leader was elected after {first}")));
             }
             None => sleep(Duration::from_millis(5)).await,
         }

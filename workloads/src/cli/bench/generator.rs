@@ -92,7 +92,7 @@ fn other_client(named: Option<&Path>) -> Result<Option<PathBuf>, Failure> {
 
 fn told_to_stop(stop: &AtomicBool) -> Result<(), Failure> {
     match stop.load(Ordering::Relaxed) {
-        true => Err(Failure::Unknown("told to stop before the suite was over".into())),
+        true => Err(Failure::Unknown("interrupted before the suite had finished".into())),
         false => Ok(()),
     }
 }
@@ -230,8 +230,8 @@ mod tests {
             assert!(text.contains(say), "{text}");
         }
         stop.store(true, Ordering::Relaxed);
-        let Err(Failure::Unknown(text)) = run("exec sleep 60") else { panic!("it was told to stop") };
-        assert!(text.contains("told to stop"), "{text}");
+        let Err(Failure::Unknown(text)) = run("exec sleep 60") else { panic!("it was interrupted") };
+        assert!(text.contains("interrupted"), "{text}");
     }
 
     #[test]

@@ -50,7 +50,7 @@ pub(super) fn closed(
 /// Returns an error if the suite was stopped.
 pub(super) fn stopped(stop: &AtomicBool) -> Result<(), Failure> {
     match stop.load(Ordering::Relaxed) {
-        true => Err(Failure::Unknown("told to stop before the suite was over".into())),
+        true => Err(Failure::Unknown("interrupted before the suite had finished".into())),
         false => Ok(()),
     }
 }

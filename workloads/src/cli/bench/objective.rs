@@ -39,7 +39,7 @@ impl Session<'_> {
             }
             let tried =
                 self.drive(&self.target, &place, None, bench).and_then(|results| match results.partial {
-                    true => Err(Failure::Unknown("told to stop before the search was over".into())),
+                    true => Err(Failure::Unknown("interrupted before the search had finished".into())),
                     false => Ok(Probe::of(rate, &results)),
                 });
             match tried {

@@ -236,7 +236,7 @@ pub(super) async fn stop_on_signals(flag: &Arc<AtomicBool>) -> Result<(), Failur
     let (stop, flag) = (Stop::default(), Arc::clone(flag));
     stop.on_signals(move |_| {
         flag.store(true, Ordering::Relaxed);
-        let _ = writeln!(std::io::stderr(), "\nassay: told to stop: writing what there is");
+        let _ = writeln!(std::io::stderr(), "\nassay: interrupted; writing the partial results");
     })?;
     Ok(())
 }

@@ -165,7 +165,7 @@ impl Place {
             while !stop.load(Ordering::Relaxed) {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
-            Failure::Unknown("told to stop before the cluster had started".into())
+            Failure::Unknown("interrupted before the cluster had started".into())
         };
         let (system, nodes) = match target {
             Target::Running(endpoints) => return Ok(Place::Running(endpoints.clone())),

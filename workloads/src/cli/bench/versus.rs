@@ -37,7 +37,7 @@ impl Session<'_> {
             let target = if is_first { &self.target } else { second };
             let results = self.measure(target, &dir, self.load.clone())?;
             if results.partial {
-                return Err(Failure::Unknown("told to stop: there is nothing to compare yet".into()));
+                return Err(Failure::Unknown("interrupted before there was anything to compare".into()));
             }
             notes
                 .extend(results.invalid.iter().map(|reason| format!("{}: INVALID: {reason}", dir.display())));

@@ -190,7 +190,7 @@ fn legend(results: &Results, roles: &Roles) -> Markup {
                 "Of a node: a thick bar while it leads, a thin line while it follows, dots while it knows of no leader, "
                 "a gap while it does not answer. "
             }
-            "Of operations: a full bar ended in ok, a low bar in fail, a hollow one in info (nobody knows); a frame marks "
+            "Of operations: a full bar ended in ok, a low bar in fail, a hollow one in info (unknown); a frame marks "
             "those of a witness. Latency (ms) is that of what ended in ok, from sending."
         }
     }

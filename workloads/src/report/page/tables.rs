@@ -100,7 +100,7 @@ pub(super) fn faults(results: &Results) -> Markup {
             h2 { "Faults" }
             p.note {
                 "Served: answers that came meanwhile, of the operations that were due, as clients spread over all members "
-                "saw it. Outage: the longest time in which nobody at all was served, until the next fault. "
+                "saw it. Outage: the longest time in which no client was served, until the next fault. "
                 "Recovery: from the fault's undoing until 90 % of a second's operations were served."
             }
             div.wide { table.faults {

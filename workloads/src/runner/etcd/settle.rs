@@ -90,7 +90,7 @@ pub(super) async fn settle_with(
             return Err(format!("after {:.0} s {missing}", within.as_secs_f64()));
         }
         if stop.is_stopped() {
-            return Err(format!("told to stop while {missing}"));
+            return Err(format!("interrupted while {missing}"));
         }
         tokio::time::sleep(POLL).await;
     }

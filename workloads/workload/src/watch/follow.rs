@@ -193,7 +193,7 @@ fn not_reached(goal: i64, stopped: StopReason) -> DriverError {
         StopReason::Broke(text) => DriverError::Lost { text },
         StopReason::Compacted(revision) => DriverError::Malformed {
             text: format!(
-                "a watch up to revision {goal} ended for a compaction at {revision} that nobody asked for"
+                "a watch up to revision {goal} ended for a compaction at {revision} that no client requested"
             ),
         },
     }
