@@ -223,8 +223,10 @@ impl JepsenReader {
             {
                 *answer
             }
-            // The result is no total, and the repeated amount must not pass for one.
-            Some(_) if f == "add" && value.as_i64().is_some() && repeats_argument() => Json::default(),
+            // The result is no total or offset, and the repeated argument must not pass for one.
+            Some(_) if matches!(f, "add" | "append") && value.as_i64().is_some() && repeats_argument() => {
+                Json::default()
+            }
             Some(_) | None => value,
         };
         if kind == Kind::Ok
