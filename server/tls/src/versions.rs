@@ -139,7 +139,7 @@ mod tests {
             (&[], "TLS1.3", "TLS1.2", "tls-max-version: it is below"),
             (&[GCM], "TLS1.3", "", "cipher-suites: those of TLS 1.3"),
             (&["TLS_MAGIC"], "", "", "cipher-suites: \"TLS_MAGIC\" is no"),
-            (&["TLS_RSA_WITH_RC4_128_SHA"], "", "", "cipher-suites: none of these is safe"),
+            (&["TLS_RSA_WITH_RC4_128_SHA"], "", "", "cipher-suites: none of these cipher suites"),
         ] {
             let error = parse(suites, min, max).unwrap_err();
             assert!(error.starts_with(problem), "{error} is not {problem}");
