@@ -18,6 +18,8 @@ mod error;
 pub mod etcd;
 pub mod faults;
 mod iptables;
+#[doc(hidden)]
+pub mod kubernetes;
 mod layout;
 mod links;
 pub mod local;

@@ -1,0 +1,8 @@
+//! Kubernetes, through the user's `kubectl` and a context that the user has named.
+
+mod kubectl;
+mod namespace;
+mod waiting;
+
+pub use kubectl::Kubectl;
+pub use namespace::Namespace;
