@@ -1,7 +1,10 @@
 //! The addresses that a network gives to a node.
 
 use super::{Node, NodeIndex};
-use std::path::{Path, PathBuf};
+use std::{
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket},
+    path::{Path, PathBuf},
+};
 
 /// The addresses of a node.
 #[derive(Clone, Debug)]
@@ -28,4 +31,12 @@ impl Address {
             name,
         }
     }
+}
+
+/// The address from which this machine sends to another one. No packet is sent to find it.
+pub(crate) fn own_address(to: IpAddr) -> Option<IpAddr> {
+    let any: IpAddr = if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    let socket = UdpSocket::bind((any, 0)).ok()?;
+    socket.connect((to, 1)).ok()?;
+    Some(socket.local_addr().ok()?.ip())
 }

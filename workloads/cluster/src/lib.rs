@@ -30,6 +30,8 @@ mod place;
 mod preflight;
 mod probe;
 mod process;
+#[doc(hidden)]
+pub mod remote;
 mod shape;
 mod spec;
 mod system;

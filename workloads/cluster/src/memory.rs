@@ -6,10 +6,11 @@
 
 use super::ClusterError;
 use nix::libc;
+use serde::{Deserialize, Serialize};
 use std::{fs, io};
 
 /// A memory limit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemoryLimit {
     /// Maximum memory in bytes.
     pub limit: u64,

@@ -29,6 +29,7 @@ mod journal;
 mod links;
 mod loan;
 mod message;
+mod named_files;
 mod network;
 mod output;
 mod program;

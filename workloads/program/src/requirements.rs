@@ -19,17 +19,31 @@ use std::{
 #[serde(deny_unknown_fields)]
 pub(crate) struct Requirement {
     name: String,
-    check: String,
+    pub(crate) check: String,
     install: String,
+}
+
+impl Requirement {
+    pub(crate) fn remedy(&self, place: &str, variables: &BTreeMap<String, String>) -> String {
+        format!("{place} lacks {}; install with `{}`", self.name, expanded(&self.install, variables))
+    }
 }
 
 /// The folder for servers and libraries that the system's package manager does not install. That of root is readable for
 /// the users that servers run as.
 pub(crate) fn packages() -> PathBuf {
-    let named = |name| env::var_os(name).filter(|path| !path.is_empty()).map(PathBuf::from);
     let own = named("HOME").filter(|_| !is_real_root()).map(|home| home.join(".local/share/assay"));
-    let folder = named("ASSAY_PACKAGES").or(own).unwrap_or_else(|| "/opt/assay".into());
+    let folder = named("ASSAY_PACKAGES").or(own).unwrap_or_else(packages_on_hosts);
     std::path::absolute(&folder).unwrap_or(folder)
+}
+
+/// The same on other machines, where the home of this user means nothing.
+pub(crate) fn packages_on_hosts() -> PathBuf {
+    named("ASSAY_PACKAGES").unwrap_or_else(|| "/opt/assay".into())
+}
+
+fn named(variable: &str) -> Option<PathBuf> {
+    env::var_os(variable).filter(|path| !path.is_empty()).map(PathBuf::from)
 }
 
 /// An ordinary user is root in the user namespace of a run, but does not own the root folder there.

@@ -51,11 +51,7 @@ impl Scripted {
 #[async_trait]
 impl Database for Scripted {
     fn launch(&self, node: &Node) -> Result<Launch, ClusterError> {
-        Ok(self
-            .scripts
-            .script(node.index, self.file().role(node.index, self.scripts.members).start)
-            .command()
-            .into())
+        Ok(self.scripts.script(node.index, self.file().role(node.index, self.scripts.members).start).into())
     }
 
     async fn answers(&self, node: &Node) -> Result<(), String> {
@@ -84,7 +80,10 @@ impl Database for Scripted {
             let joins = [("JOINS".to_owned(), "yes".to_owned())].into();
             return containers.switch(node.index, None, &joins).await.map_err(|error| error.to_string());
         }
-        self.scripts.make_data_folder(node).map_err(|error| format!("{}: {error}", node.data.display()))?;
+        self.scripts
+            .make_data_folder(node)
+            .await
+            .map_err(|error| format!("{}: {error}", node.data.display()))?;
         if let Some(text) = self.file().role(node.index, self.scripts.members).prepare {
             self.scripts.run(node.index, "prepare", &self.scripts.logged(node.index, text)).await?;
         }

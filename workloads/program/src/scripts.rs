@@ -1,6 +1,6 @@
 //! Gives the scripts of a system file their variables, user and time limit, and runs them on the nodes.
 
-use crate::{SystemFile, compose_file};
+use crate::{SystemFile, compose_file, requirements::packages_on_hosts};
 use cluster::{
     Kind, Node, NodeIndex,
     testbed::{Hosts, Layout, RunAs, Script},
@@ -8,9 +8,13 @@ use cluster::{
 use nix::unistd::{User, chown, geteuid};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs, io,
+    fs,
+    net::IpAddr,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
+
+const MAKE_DATA_FOLDER: &str =
+    r#"mkdir -p "$DATA"; test -z "$OWNER" || test "$(id -u)" -ne 0 || chown "$OWNER" "$DATA""#;
 
 #[derive(Debug)]
 pub(crate) struct Scripts {
@@ -20,6 +24,8 @@ pub(crate) struct Scripts {
     pub(crate) members: usize,
     nodes: Vec<Node>,
     kind: Kind,
+    /// Whether the servers run on other machines.
+    is_remote: bool,
     /// For each node; set if this process runs as root and the server must not.
     users: Vec<Option<RunAs>>,
     state: Mutex<State>,
@@ -36,9 +42,17 @@ pub(crate) struct State {
 }
 
 impl Scripts {
-    pub(crate) fn new(file: Arc<SystemFile>, kind: Kind, layout: &Layout) -> Result<Scripts, String> {
+    pub(crate) fn new(
+        file: Arc<SystemFile>,
+        kind: Kind,
+        is_remote: bool,
+        layout: &Layout,
+    ) -> Result<Scripts, String> {
         let user = |node: &Node| {
             let name = file.role(node.index, layout.members).user;
+            if is_remote {
+                return Ok(name.map(|name| RunAs::OnHost(name.to_owned())));
+            }
             let Some(name) = name.filter(|_| geteuid().is_root() && kind != Kind::Compose) else {
                 return Ok(None);
             };
@@ -49,16 +63,24 @@ impl Scripts {
         };
         let users = layout.nodes.iter().map(user).collect::<Result<_, String>>()?;
         let (hosts, nodes) = (Arc::clone(&layout.hosts), layout.nodes.clone());
-        Ok(Scripts { file, hosts, members: layout.members, nodes, kind, users, state: Mutex::default() })
+        Ok(Scripts {
+            file,
+            hosts,
+            members: layout.members,
+            nodes,
+            kind,
+            is_remote,
+            users,
+            state: Mutex::default(),
+        })
     }
 
     pub(crate) fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn variables(&self, node: NodeIndex) -> BTreeMap<String, String> {
-        let addresses: Vec<String> =
-            self.nodes.iter().map(|node| self.hosts.address(node.index).to_string()).collect();
+    fn variables(&self, node: NodeIndex, address: impl Fn(NodeIndex) -> IpAddr) -> BTreeMap<String, String> {
+        let addresses: Vec<String> = self.nodes.iter().map(|node| address(node.index).to_string()).collect();
         let (mut variables, state) = (self.file.variables(node, self.members, &addresses), self.state());
         let upgrade = self.file.upgrade.iter().filter(|_| state.upgraded.contains(&node));
         variables.extend(upgrade.flat_map(|upgrade| upgrade.environment.clone()));
@@ -68,11 +90,15 @@ impl Scripts {
         variables
     }
 
-    /// A script that runs on this machine, as the user of the harness.
-    pub(crate) fn beside(&self, node: NodeIndex, text: &str) -> Script {
+    /// A node's adapter. It runs on this machine, as the user of the harness.
+    pub(crate) fn adapter(&self, node: NodeIndex) -> Script {
+        self.plain(node, &self.file.adapter, |node| self.hosts.client_address(node))
+    }
+
+    fn plain(&self, node: NodeIndex, text: &str, address: impl Fn(NodeIndex) -> IpAddr) -> Script {
         let mut script = Script::default();
         (script.text, script.folder) = (self.file.with_path(text), self.file.folder().to_owned());
-        (script.variables, script.limit) = (self.variables(node), self.file.start_limit());
+        (script.variables, script.limit) = (self.variables(node, address), self.file.start_limit());
         script.variables.insert("DATA".to_owned(), self.nodes[node.0].data.display().to_string());
         let program =
             std::env::current_exe().map(|program| ("ASSAY".to_owned(), program.display().to_string()));
@@ -82,12 +108,15 @@ impl Scripts {
 
     /// A script that runs where the node's server does, as its user.
     pub(crate) fn script(&self, node: NodeIndex, text: &str) -> Script {
-        let mut script = self.beside(node, text);
+        let mut script = self.plain(node, text, |node| self.hosts.address(node));
         script.user.clone_from(&self.users[node.0]);
         if self.kind == Kind::Compose {
             text.clone_into(&mut script.text);
             script.variables.insert("DATA".to_owned(), compose_file::DATA.to_owned());
             script.variables.remove("ASSAY");
+        }
+        if self.is_remote && !self.file.environment.contains_key("PACKAGES") {
+            script.variables.insert("PACKAGES".to_owned(), packages_on_hosts().display().to_string());
         }
         script
     }
@@ -119,11 +148,30 @@ impl Scripts {
         self.run(node, key, &script).await
     }
 
-    pub(crate) fn make_data_folder(&self, node: &Node) -> io::Result<()> {
-        fs::create_dir_all(&node.data)?;
-        if let Some(RunAs::User(user)) = &self.users[node.index.0] {
-            chown(&node.data, Some(user.uid), Some(user.gid))?;
+    pub(crate) async fn make_data_folder(&self, node: &Node) -> Result<(), String> {
+        let user = &self.users[node.index.0];
+        if self.is_remote {
+            let mut script = self.of_fault(node.index, MAKE_DATA_FOLDER);
+            let owner = self.file.role(node.index, self.members).user.unwrap_or_default();
+            script.variables.insert("OWNER".to_owned(), owner.to_owned());
+            return self.hosts.run(node.index, &script).await.map(drop);
         }
-        Ok(())
+        fs::create_dir_all(&node.data).map_err(|error| error.to_string())?;
+        let Some(RunAs::User(user)) = user else { return Ok(()) };
+        chown(&node.data, Some(user.uid), Some(user.gid)).map_err(|error| error.to_string())
+    }
+
+    /// A sentence for each requirement that a node's host lacks. On this machine they are checked before the start.
+    pub(crate) async fn missing(&self, node: NodeIndex) -> Vec<String> {
+        let mut missing = Vec::new();
+        for requirement in self.file.requires.iter().filter(|_| self.is_remote) {
+            let check = self.of_fault(node, &requirement.check);
+            if self.hosts.run(node, &check).await.is_err() {
+                missing.push(
+                    requirement.remedy(&format!("the host of {}", self.nodes[node.0].name), &check.variables),
+                );
+            }
+        }
+        missing
     }
 }

@@ -5,6 +5,7 @@ use cluster::{
     ClusterError, NodeIndex, ProcessState,
     testbed::{Server, last_lines},
 };
+use futures_util::future::join_all;
 use std::{
     fs,
     time::{Duration, Instant},
@@ -21,7 +22,11 @@ impl Store {
     /// # Errors
     /// If a program cannot be run, or a script of the system file fails.
     pub async fn start(&self) -> Result<bool, RunError> {
-        let failed = |why: String| RunError::Program(self.subject.name.clone().into(), why);
+        // A requirement may be the adapter's alone, so it only explains a failure.
+        let missing = self.missing_on_hosts().await;
+        let failed = |why: String| {
+            RunError::Program(self.subject.name.clone().into(), [&[why], &missing[..]].concat().join("; "))
+        };
         for node in self.testbed.nodes() {
             self.testbed.database().prepare(node).await.map_err(failed)?;
         }
@@ -54,6 +59,14 @@ impl Store {
             disk.sync().await.map_err(|error| RunError::Setting(error.to_string()))?;
         }
         Ok(is_ready)
+    }
+
+    /// The requirements of the system file that are missing on the first remote host that lacks any.
+    #[doc(hidden)]
+    pub async fn missing_on_hosts(&self) -> Vec<String> {
+        let Some(scripts) = &self.scripts else { return Vec::new() };
+        let all = join_all(self.testbed.indexes().map(|node| scripts.missing(node))).await;
+        all.into_iter().find(|missing| !missing.is_empty()).unwrap_or_default()
     }
 
     async fn wait_for_servers(&self, nodes: &[NodeIndex]) -> Result<(), String> {

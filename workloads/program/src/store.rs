@@ -1,10 +1,11 @@
 //! A subject that runs: its testbed, and the processes that speak the protocol.
 
 use crate::{
-    Complaint, ComplaintKind, Loan, Mix, Program, RunError, Subject, WorkloadName, console,
+    Complaint, ComplaintKind, Loan, Mix, Program, RunError, Subject, SystemFile, WorkloadName, console,
     containers::{self, Services},
     crash_patterns, first_reads,
     journal::Journal,
+    named_files,
     network::Network,
     programs::{Programs, Routed},
     requests::Requests,
@@ -18,6 +19,7 @@ use async_trait::async_trait;
 use cluster::{
     Ability, Crash, Kind, Node, NodeIndex,
     faults::{Fault, Target},
+    remote::{self, Order, Site},
     testbed::{Database, Layout, Need, Process, Server, Testbed, last_lines},
 };
 use harness::{Clients, Driver, Job, Settings};
@@ -136,10 +138,18 @@ impl Store {
                     .await
                     .map(with_containers)
             }
-            Form::System(file, kind) => {
-                lay_out(*kind, &file.roles(members).map(|role| role.port).collect::<Vec<_>>(), folder, disks)
+            Form::System(file, kind) => match &subject.site {
+                Some(site) => lay_out_on(&**site, file, members, folder, disks).await,
+                None => {
+                    lay_out(
+                        *kind,
+                        &file.roles(members).map(|role| role.port).collect::<Vec<_>>(),
+                        folder,
+                        disks,
+                    )
                     .await
-            }
+                }
+            },
             Form::Compose(compose) => {
                 containers::of_compose(compose, folder, volumes).await.map(with_containers)
             }
@@ -158,20 +168,22 @@ impl Store {
         }
         let served = layout.nodes[..members].to_vec();
         let adapter = |node: &Node, command| {
-            let node = Node { log: folder.join(format!("{}.adapter.log", node.name)), ..node.clone() };
+            let mut node = Node { log: folder.join(format!("{}.adapter.log", node.name)), ..node.clone() };
+            if subject.site.is_some() {
+                node.data = folder.join(format!("{}.data", node.name));
+            }
             Adapter { node, command, process: Arc::default() }
         };
         let (mut scripts, mut adapters, mut carrier) = (None, Vec::new(), JoinSet::new());
         let database: Arc<dyn Database> = match (&subject.form, containers) {
             (Form::System(file, kind), containers) => {
-                let all =
-                    Arc::new(Scripts::new(Arc::clone(file), *kind, &layout).map_err(RunError::Setting)?);
+                let all = Arc::new(
+                    Scripts::new(Arc::clone(file), *kind, subject.site.is_some(), &layout)
+                        .map_err(RunError::Setting)?,
+                );
                 for node in &served {
                     let (all, index) = (Arc::clone(&all), node.index);
-                    adapters.push(adapter(
-                        node,
-                        Arc::new(move || all.beside(index, &all.file.adapter).command()),
-                    ));
+                    adapters.push(adapter(node, Arc::new(move || all.adapter(index).command())));
                 }
                 Arc::new(Scripted::new(Arc::clone(scripts.insert(all)), containers))
             }
@@ -331,6 +343,19 @@ type Hosted = (Option<Arc<cluster::compose::Containers>>, Layout);
 
 async fn lay_out(kind: Kind, ports: &[Option<u16>], folder: &Path, disks: bool) -> Result<Hosted, String> {
     Ok((None, cluster::lay_out(kind, ports, folder, disks).await.map_err(|error| error.to_string())?))
+}
+
+async fn lay_out_on(
+    site: &dyn Site,
+    file: &SystemFile,
+    members: usize,
+    folder: &Path,
+    disks: bool,
+) -> Result<Hosted, String> {
+    let nodes = file.roles(members).map(|role| (role.name, Vec::from_iter(role.port))).collect();
+    let files = named_files::find(file).map_err(|error| format!("{}: {error}", file.path.display()))?;
+    let order = Order { nodes, disks, files, ..Order::default() };
+    Ok((None, remote::lay_out(site, &order, folder).await.map_err(|error| error.to_string())?))
 }
 
 fn with_containers((containers, layout): (Arc<cluster::compose::Containers>, Layout)) -> Hosted {

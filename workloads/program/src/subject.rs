@@ -7,6 +7,7 @@ use cluster::{
     Ability, Kind, Lack, Spec,
     compose::{Containers, Replica},
     faults::{Family, Fault, FaultSet, Shape, Target, Turns, UnknownFault},
+    remote::Site,
     testbed::Need,
 };
 use std::{
@@ -23,6 +24,8 @@ pub struct Subject {
     /// The names of all nodes. The first `members` serve clients.
     pub(crate) ids: Vec<String>,
     pub(crate) members: usize,
+    /// Set if the servers of a system file run on other machines. Its kind is [`Kind::Local`] then.
+    pub(crate) site: Option<Arc<dyn Site>>,
 }
 
 #[derive(Clone, Debug)]
@@ -120,7 +123,28 @@ impl Subject {
             let nodes = members.max(ids.len());
             return Err(RunError::Setting(format!("{nodes} nodes: choose 1 to {}", Spec::NODES_MAX)));
         }
-        Ok(Subject { form, name: path.display().to_string(), ids, members })
+        Ok(Subject { form, name: path.display().to_string(), ids, members, site: None })
+    }
+
+    /// The store of a system file on the hosts of a site.
+    ///
+    /// # Errors
+    /// If the number of nodes is impossible there.
+    #[doc(hidden)]
+    pub fn system_on(
+        path: &Path,
+        file: SystemFile,
+        site: Arc<dyn Site>,
+        nodes: usize,
+    ) -> Result<Subject, RunError> {
+        let subject = Subject::system(path, file, Kind::Local, nodes)?;
+        if let Some(hosts) = site.size().filter(|hosts| *hosts < subject.ids.len()) {
+            let nodes = subject.ids.join(", ");
+            return Err(RunError::Setting(format!(
+                "each of {nodes} needs a host, but --hosts names {hosts}"
+            )));
+        }
+        Ok(Subject { site: Some(site), ..subject })
     }
 
     /// The file that names it.
@@ -155,7 +179,9 @@ impl Subject {
     pub fn hosts_name(&self) -> String {
         match &self.form {
             Form::Program(..) => "a simulated network".to_owned(),
-            Form::System(_, kind) => kind.to_string(),
+            Form::System(_, kind) => {
+                self.site.as_ref().map_or(kind.to_string(), |site| site.name().to_owned())
+            }
             Form::Compose(_) => "docker".to_owned(),
         }
     }
@@ -166,13 +192,14 @@ impl Subject {
             Form::Program(..) => programs::lack(need),
             Form::System(file, kind) => file.lack(need).or_else(|| match (need, kind) {
                 (_, Kind::Compose) => Containers::lack(need),
-                (Need::Links, Kind::Local) => {
-                    Lack::always("a partition needs a network namespace for every node; use --cluster netns")
-                }
                 (Need::Upgrade, _)
                     if file.upgrade.as_ref().is_some_and(|upgrade| upgrade.environment.is_empty()) =>
                 {
                     Lack::always("[upgrade] has only an `image`, and these nodes are no containers")
+                }
+                _ if self.site.is_some() => self.site.as_ref()?.lack(need),
+                (Need::Links, Kind::Local) => {
+                    Lack::always("a partition needs a network namespace for every node; use --cluster netns")
                 }
                 (Need::Hosts(ability), _) => ability.lack_of_hosts(*kind),
                 _ => None,

@@ -241,6 +241,20 @@ impl SystemFile {
         self.fault_time
     }
 
+    /// Everything that can name a file on the host of a server.
+    pub(crate) fn texts_for_hosts(&self) -> Vec<&str> {
+        let roles = self.roles(1).flat_map(|role| [Some(role.start), role.prepare, role.ready]);
+        let others =
+            [&self.setup, &self.leader, &self.join, &self.leave, &self.repair, &self.clock, &self.version];
+        let faults = self.custom_faults.values().flat_map(|own| [&own.start, &own.prove, &own.end]);
+        let upgrade =
+            self.upgrade.iter().flat_map(|upgrade| upgrade.environment.values().chain(&upgrade.version));
+        let texts =
+            others.into_iter().flatten().chain(faults).chain(upgrade).chain(self.environment.values());
+        let folders = self.search_path.iter().map(|folder| &*folder.0);
+        roles.flatten().chain(texts.map(String::as_str)).chain(folders).collect()
+    }
+
     pub(crate) fn own_faults(&self) -> Vec<Fault> {
         self.custom_faults.keys().map(|name| Fault::Custom(name.0)).collect()
     }

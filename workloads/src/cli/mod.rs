@@ -19,6 +19,7 @@ mod model;
 mod mutants;
 mod out;
 mod output;
+mod remote;
 mod replay;
 mod report;
 mod requirements;
@@ -101,6 +102,9 @@ enum Command {
     Completions { shell: clap_complete::Shell },
     /// Print the manual page; read it with `assay manual | man -l -`.
     Manual,
+    /// Do what a run asks on standard input, on another machine.
+    #[command(hide = true)]
+    Agent,
     /// Run as a machine of a compose cluster.
     #[command(hide = true)]
     Machine,
@@ -143,6 +147,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Mutants(args)) => mutants::mutants(&args),
         Some(Command::Completions { shell }) => help::completions(definition(), shell),
         Some(Command::Manual) => help::manual(definition()),
+        Some(Command::Agent) => remote::agent(),
         Some(Command::Machine) => containers::machine(),
         Some(Command::Watchdog { compose, project }) => containers::watch(&compose, &project),
     };

@@ -52,7 +52,7 @@ pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
     if let Tested::Protocol(subject) = &tested {
         isolate(subject, &faults)?;
     }
-    if let Tested::Etcd(Target::Start { kind: Kind::Compose, system, nodes }, _) = &tested
+    if let Tested::Etcd(Target::Start { kind: Kind::Compose, system, nodes }, ..) = &tested
         && !compose::inside()
     {
         let store = args.out.as_deref().unwrap_or(Path::new(out::STORE));

@@ -91,8 +91,16 @@ impl Config {
 #[deprecated = "run `assay run` through `cli::main`, which knows all faults"]
 pub async fn run(config: Config, stop: Stop) -> Result<Results, RunError> {
     let Config { target, workloads, txn_revisions, txn_rewrites, tuning, auth, .. } = config;
-    let store =
-        EtcdStore { target, upgrade_from: None, workloads, txn_revisions, txn_rewrites, tuning, auth };
+    let store = EtcdStore {
+        target,
+        site: None,
+        upgrade_from: None,
+        workloads,
+        txn_revisions,
+        txn_rewrites,
+        tuning,
+        auth,
+    };
     let spec = RunSpec {
         faults: config.faults.iter().map(faults::Fault::from).collect(),
         faults_named: config.faults_named,

@@ -26,6 +26,8 @@ pub(crate) struct Known {
     pub(super) lacks_answers: bool,
     /// Whether the store was made for another workload, and reads values that this one never wrote.
     pub(super) is_foreign: bool,
+    /// Whether a host was lost, with its server and its data. No plan had that, so nothing is judged.
+    pub(super) has_lost_host: bool,
 }
 
 /// One workload in a phase.

@@ -10,7 +10,10 @@ use super::{
     yardstick::Yardstick,
 };
 use crate::{
-    cluster::faults::{Plan, PlanFile},
+    cluster::{
+        faults::{Plan, PlanFile},
+        testbed::Testbed,
+    },
     report::{self, Conclusion, Doubt, DoubtKind, Progress, Results, Run},
 };
 use harness::duration;
@@ -59,13 +62,16 @@ pub(crate) async fn run_store(store: Arc<dyn Store>, spec: RunSpec, stop: Stop) 
         (Arc::clone(&spec), plans),
         start,
         Arc::clone(&progress),
-        stop.clone(),
+        Stop::of(&stop.flag().child_token()),
         Arc::clone(&known),
     ));
     if let Err(error) = body.await {
         lock(&known).doubts.push(Doubt::new(DoubtKind::HarnessError, format!("the harness failed: {error}")));
     }
-    let known = std::mem::take(&mut *lock(&known));
+    let mut known = std::mem::take(&mut *lock(&known));
+    if known.has_lost_host {
+        known.checks.clear();
+    }
     if let Some(usage) = known.usage {
         return Err(RunError::Usage(usage));
     }
@@ -75,7 +81,8 @@ pub(crate) async fn run_store(store: Arc<dyn Store>, spec: RunSpec, stop: Stop) 
     write_early(&spec.out, &results, &[]);
     let cancel = checker::Cancel::default();
     let checking = tokio::task::spawn_blocking({
-        let (spec, cancel, stopped) = (Arc::clone(&spec), cancel.clone(), stop.is_stopped());
+        let (spec, cancel, stopped) =
+            (Arc::clone(&spec), cancel.clone(), stop.is_stopped() || known.has_lost_host);
         move || {
             judge_all(&*store, &spec, known, &cancel, stopped, &mut results);
             results
@@ -173,26 +180,52 @@ async fn body(
     // Even a run without a phase can be repeated from its folder.
     phases.write_plan();
     let yardstick = Yardstick::start(&spec.out);
-    for ((number, workloads), plan) in (1..).zip(store.phases()).zip(plans) {
-        if stop.is_stopped() {
-            break;
-        }
-        match phases.run(number, &workloads, plan).await {
-            Ok(outcome) => lock(&known).phases.push(outcome),
-            Err(error) => {
-                lock(&known).doubts.push(Doubt::new(DoubtKind::NoStore, format!("phase {number}: {error}")));
+    let all_phases = async {
+        for ((number, workloads), plan) in (1..).zip(store.phases()).zip(plans) {
+            if stop.is_stopped() {
+                break;
+            }
+            match phases.run(number, &workloads, plan).await {
+                Ok(outcome) => lock(&known).phases.push(outcome),
+                Err(error) => {
+                    lock(&known)
+                        .doubts
+                        .push(Doubt::new(DoubtKind::NoStore, format!("phase {number}: {error}")));
+                }
+            }
+            // After a crash, further phases would show little.
+            if let Some(testbed) = running.testbed()
+                && !testbed.crashes().await.is_empty()
+            {
+                break;
             }
         }
-        // After a crash, further phases would show little.
-        if let Some(testbed) = running.testbed()
-            && !testbed.crashes().await.is_empty()
-        {
-            break;
-        }
-    }
+    };
+    while_hosts_last(all_phases, running.testbed(), &known, &stop).await;
     progress.phase(if running.testbed().is_some() { "ending the cluster" } else { "ending" }, Vec::new());
     lock(&known).yardstick_ms = tokio::task::spawn_blocking(|| yardstick.stop()).await.ok().flatten();
     running.end(&known, &progress).await;
+}
+
+/// Does the work, and asks it to stop if a host is lost.
+async fn while_hosts_last(
+    work: impl Future<Output = ()>,
+    testbed: Option<&Arc<Testbed>>,
+    known: &SharedKnown,
+    stop: &Stop,
+) {
+    let mut work = std::pin::pin!(work);
+    let loss = tokio::select! {
+        biased;
+        Some(loss) = async { Some(testbed?.hosts().lost().await) } => loss,
+        () = &mut work => return,
+    };
+    lock(known).has_lost_host = true;
+    lock(known)
+        .doubts
+        .push(Doubt::new(DoubtKind::NoStore, format!("a host was lost, so nothing is judged: {loss}")));
+    stop.stop();
+    work.await;
 }
 
 fn fault_names(store: &dyn Store, spec: &RunSpec) -> Vec<String> {

@@ -3,9 +3,9 @@
 use super::{
     MemberStatus,
     database::Etcd,
-    layout::{lay_out, version_of},
+    layout::{lay_out, lay_out_on, version_of},
 };
-use crate::{ClusterError, Kind, NodeIndex, ProcessState, Spec, System, testbed::Testbed};
+use crate::{ClusterError, Kind, NodeIndex, ProcessState, Spec, System, remote::Site, testbed::Testbed};
 use std::{
     collections::BTreeMap,
     sync::Arc,
@@ -44,13 +44,26 @@ impl Cluster {
     /// # Errors
     /// As [`Cluster::start`].
     pub async fn start_from(spec: Spec, first: System) -> Result<Cluster, ClusterError> {
+        Cluster::start_on(None, spec, first).await
+    }
+
+    /// The same on the hosts of a site, if there is one. [`Spec::kind`] must be [`Kind::Local`] then.
+    #[doc(hidden)]
+    pub async fn start_on(
+        site: Option<&dyn Site>,
+        spec: Spec,
+        first: System,
+    ) -> Result<Cluster, ClusterError> {
         if !(1..=Spec::NODES_MAX).contains(&spec.nodes) {
             let text = format!("a cluster has 1 to {} nodes, not {}", Spec::NODES_MAX, spec.nodes);
             return Err(ClusterError::Spec(text));
         }
-        let (layout, version) = lay_out(&spec, &first).await?;
+        let (layout, version) = match site {
+            Some(site) => lay_out_on(site, &spec, &first).await?,
+            None => lay_out(&spec, &first).await?,
+        };
         let upgraded = if first == spec.system { version.clone() } else { version_of(&spec.system).await? };
-        let etcd = Arc::new(Etcd::new(spec, first, [version.clone(), upgraded], layout.nodes.clone())?);
+        let etcd = Arc::new(Etcd::new(spec, first, [version.clone(), upgraded], &layout)?);
         let cluster = Cluster { testbed: Arc::new(Testbed::new(layout, etcd.clone())), etcd, version };
         match cluster.bring_up().await {
             Ok(()) => Ok(cluster),

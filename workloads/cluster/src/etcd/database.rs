@@ -1,9 +1,12 @@
 //! The members of a cluster, as the nemesis sees them.
 
-use super::status::{MemberClient, MemberStatus};
+use super::{
+    layout::listen_urls,
+    status::{MemberClient, MemberStatus},
+};
 use crate::{
     ClusterError, Node, NodeIndex, Spec, System,
-    testbed::{Admin, Database, Launch, Members, SnapshotParts, View},
+    testbed::{Admin, Database, Launch, Layout, Members, SnapshotParts, View},
 };
 use async_trait::async_trait;
 use serde_json::{Value, json};
@@ -39,6 +42,7 @@ pub(super) struct Etcd {
     /// The versions of `first` and of the program of `spec`.
     versions: [String; 2],
     nodes: Vec<Node>,
+    listen_urls: Vec<String>,
     pub(super) clients: Vec<MemberClient>,
     known: Mutex<Known>,
 }
@@ -57,8 +61,9 @@ impl Etcd {
         spec: Spec,
         first: System,
         versions: [String; 2],
-        nodes: Vec<Node>,
+        layout: &Layout,
     ) -> Result<Etcd, ClusterError> {
+        let nodes = layout.nodes.clone();
         let clients =
             nodes.iter().map(|node| MemberClient::new(&node.client_url).map_err(ClusterError::Spec));
         Ok(Etcd {
@@ -67,6 +72,7 @@ impl Etcd {
             versions,
             clients: clients.collect::<Result<_, _>>()?,
             nodes,
+            listen_urls: listen_urls(layout),
             known: Mutex::default(),
         })
     }
@@ -111,6 +117,7 @@ impl Database for Etcd {
             true => (&self.spec.system, &self.versions[1]),
             false => (&self.first, &self.versions[0]),
         };
+        let node = &Node { client_url: self.listen_urls[node.index.0].clone(), ..node.clone() };
         Ok(system
             .node_command_for(version, node, &self.nodes, token, tuning, known.joined.contains(&node.index))
             .into())

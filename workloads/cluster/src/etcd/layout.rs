@@ -1,16 +1,21 @@
 //! The hosts of a cluster, and the URLs of its members.
 
 use crate::{
-    ClusterError, Kind, NodeIndex, Spec, System,
+    ClusterError, Kind, Node, NodeIndex, SERVER_ARGV0, Spec, System,
     address::Address,
     compose::Fleet,
     disk::Disk,
     layout::{make_disks, make_folder},
     local::Loopback,
     netns::{Clients, Lab},
+    remote::{self, Order, Site},
     testbed::{Hosts, Layout},
 };
-use std::{io, sync::Arc};
+use std::{
+    io,
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+};
 
 const CLIENT_PORT: u16 = 2379;
 const PEER_PORT: u16 = 2380;
@@ -24,7 +29,7 @@ pub(super) async fn lay_out(spec: &Spec, first: &System) -> Result<(Layout, Stri
             let disks = make_disks(spec.disks, &spec.dir, spec.nodes).await?;
             let lab = Lab::build(vec![CLIENT_PORT; spec.nodes], Clients::InHub, disks).await?;
             let address = |index| {
-                let url = |port| format!("http://{}:{port}", lab.address(index));
+                let url = |port| url(lab.address(index), port);
                 let (client_url, data) = (url(CLIENT_PORT), lab.disk(index).map(Disk::data));
                 Address { index, client_url, peer_url: url(PEER_PORT), peer_listen_url: url(PEER_PORT), data }
             };
@@ -43,6 +48,41 @@ pub(super) async fn lay_out(spec: &Spec, first: &System) -> Result<(Layout, Stri
     };
     layout.clocks = spec.clocks;
     Ok((layout, version_of(first).await?))
+}
+
+/// The same on the hosts of a site.
+pub(super) async fn lay_out_on(
+    site: &dyn Site,
+    spec: &Spec,
+    first: &System,
+) -> Result<(Layout, String), ClusterError> {
+    let (version, own) = (version_of(first).await?, std::env::current_exe().ok());
+    let name = |system: &System| if matches!(system, System::Etcd { .. }) { "etcd" } else { SERVER_ARGV0 };
+    let mut programs = Vec::from([first, &spec.system].map(|system| (system.program(), name(system))));
+    programs.dedup();
+    programs.retain(|(program, _)| Some(program) != own.as_ref());
+    let nodes = (0..spec.nodes).map(|node| (NodeIndex(node).to_string(), vec![CLIENT_PORT])).collect();
+    let order = Order { nodes, disks: spec.disks, programs, files: Vec::new() };
+    let mut layout = remote::lay_out(site, &order, &spec.dir).await?;
+    for node in &mut layout.nodes {
+        node.client_url = url(layout.hosts.client_address(node.index), CLIENT_PORT);
+        node.peer_url = url(layout.hosts.address(node.index), PEER_PORT);
+        node.peer_listen_url.clone_from(&node.peer_url);
+    }
+    Ok((layout, version))
+}
+
+/// The URL on which each member listens for clients. It differs from theirs if they take a tunnel.
+pub(super) fn listen_urls(layout: &Layout) -> Vec<String> {
+    let listen_url = |node: &Node| match layout.hosts.address(node.index) {
+        address if address == layout.hosts.client_address(node.index) => node.client_url.clone(),
+        address => url(address, CLIENT_PORT),
+    };
+    layout.nodes.iter().map(listen_url).collect()
+}
+
+fn url(address: IpAddr, port: u16) -> String {
+    format!("http://{}", SocketAddr::new(address, port))
 }
 
 pub(super) async fn version_of(system: &System) -> Result<String, ClusterError> {

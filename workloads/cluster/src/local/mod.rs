@@ -9,5 +9,5 @@ mod owner;
 mod plain;
 mod proxy;
 
-pub(super) use plain::Plain;
+pub(super) use plain::{Plain, loopback_address};
 pub(super) use proxy::Loopback;

@@ -25,16 +25,20 @@ impl Plain {
     }
 }
 
+/// It depends on the process id, so that two runs may use the same ports.
+pub(crate) fn loopback_address(node: NodeIndex) -> IpAddr {
+    let [low, high, ..] = std::process::id().to_le_bytes();
+    Ipv4Addr::new(127, high, low, netns::address(node).octets()[3]).into()
+}
+
 fn no_links() -> ClusterError {
     ClusterError::Spec("links between loopback addresses cannot be cut".to_owned())
 }
 
 #[async_trait]
 impl Hosts for Plain {
-    /// It depends on the process id, so that two runs may use the same ports.
     fn address(&self, node: NodeIndex) -> IpAddr {
-        let [low, high, ..] = std::process::id().to_le_bytes();
-        Ipv4Addr::new(127, high, low, netns::address(node).octets()[3]).into()
+        loopback_address(node)
     }
 
     async fn spawn(&self, _node: NodeIndex, command: Command) -> io::Result<Child> {

@@ -1,9 +1,9 @@
 //! The states of a server, and how it ended.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// State of a node's process.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ProcessState {
     /// The process runs.
     Running {
@@ -25,7 +25,7 @@ pub enum ProcessState {
 }
 
 /// A process that the harness ended.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ended {
     /// Process id.
     pub pid: u32,
@@ -34,7 +34,7 @@ pub struct Ended {
 }
 
 /// A process that ended by itself.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Crash {
     /// Name of the node.
     pub node: String,

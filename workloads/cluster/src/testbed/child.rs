@@ -96,7 +96,7 @@ impl Server for Process {
             return Ok(pid);
         }
         self.note_crash(node).await;
-        let Launch { mut command, talk } = launch()?;
+        let Launch { mut command, talk, .. } = launch()?;
         self.starts += 1;
         let open = |command: &mut Command| {
             let mut log = TimedLog::open(&node.log)?;

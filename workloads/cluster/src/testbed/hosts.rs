@@ -6,6 +6,7 @@ use crate::{
     ProcessState, disk::Disk,
 };
 use async_trait::async_trait;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::{collections::BTreeMap, fmt::Debug, fs, io, net::IpAddr, process::Command, time::Duration};
 use tokio::{net::TcpStream, process::Child, time::timeout};
@@ -18,6 +19,11 @@ const KNOCK_TIMEOUT: Duration = Duration::from_millis(400);
 pub trait Hosts: Send + Sync + Debug {
     /// The current address of a node.
     fn address(&self, node: NodeIndex) -> IpAddr;
+
+    /// The address at which a process of [`Hosts::spawn`] reaches a node.
+    fn client_address(&self, node: NodeIndex) -> IpAddr {
+        self.address(node)
+    }
 
     /// Starts a process that reaches the node as its clients do, as the leader of a new process group.
     async fn spawn(&self, node: NodeIndex, command: Command) -> io::Result<Child>;
@@ -69,6 +75,11 @@ pub trait Hosts: Send + Sync + Debug {
         }
     }
 
+    /// Waits until the harness has lost a host. The run proves nothing from then on.
+    async fn lost(&self) -> ClusterError {
+        std::future::pending().await
+    }
+
     /// Removes whatever would outlive this value, after all servers have ended. Returns remarks for the user.
     async fn remove(&self) -> Vec<String> {
         Vec::new()
@@ -76,7 +87,7 @@ pub trait Hosts: Send + Sync + Debug {
 }
 
 /// The reaction of a client port to a new connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Port {
     Accepts,

@@ -1,5 +1,6 @@
 //! How a server starts.
 
+use super::Script;
 use std::{fmt, pin::Pin, process::Command};
 use tokio::process::{ChildStdin, ChildStdout};
 
@@ -12,11 +13,19 @@ pub struct Launch {
     pub command: Command,
     /// Takes standard input and output. Without it there is no input, and all output goes to the log.
     pub talk: Option<Talk>,
+    /// The user on another machine; see [`RunAs::OnHost`](super::RunAs::OnHost).
+    pub(crate) user: Option<String>,
 }
 
 impl From<Command> for Launch {
     fn from(command: Command) -> Launch {
-        Launch { command, talk: None }
+        Launch { command, talk: None, user: None }
+    }
+}
+
+impl From<Script> for Launch {
+    fn from(script: Script) -> Launch {
+        Launch { user: script.user_on_host(), ..script.command().into() }
     }
 }
 

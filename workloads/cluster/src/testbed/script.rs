@@ -38,6 +38,8 @@ pub enum RunAs {
     User(User),
     /// In a user namespace. Its files belong to root, so the user needs no access to the folders of the run.
     Mapped(User),
+    /// A name that the agent of another machine looks up, if it runs as root.
+    OnHost(String),
 }
 
 impl Script {
@@ -45,7 +47,7 @@ impl Script {
     pub fn command(&self) -> Command {
         let mut command = Command::new("sh");
         match &self.user {
-            None => {}
+            None | Some(RunAs::OnHost(_)) => {}
             Some(RunAs::User(user)) => drop(command.gid(user.gid.as_raw()).uid(user.uid.as_raw())),
             Some(RunAs::Mapped(User { uid, gid, .. })) => {
                 command = Command::new("unshare");
@@ -61,6 +63,13 @@ impl Script {
         // A variable that does not exist is a typo.
         command.args(["-euc", &self.text]).current_dir(&self.folder).envs(&self.variables);
         command
+    }
+
+    pub(crate) fn user_on_host(&self) -> Option<String> {
+        match &self.user {
+            Some(RunAs::OnHost(name)) => Some(name.clone()),
+            Some(RunAs::User(_) | RunAs::Mapped(_)) | None => None,
+        }
     }
 
     /// Runs the script, and returns the end of its output. Whatever it leaves running is killed.
@@ -91,7 +100,7 @@ impl Script {
                     self.folder.display()
                 )
             }
-            Some(RunAs::Mapped(_)) | None => format!("it cannot be run: {error}"),
+            Some(RunAs::Mapped(_) | RunAs::OnHost(_)) | None => format!("it cannot be run: {error}"),
         })?;
         let begun = Instant::now();
         let failure = loop {

@@ -7,7 +7,7 @@ use super::{
     program_args::ProgramArgs,
 };
 use crate::{
-    cli::{Failure, Format, access::AccessArgs, settings::Settings},
+    cli::{Failure, Format, access::AccessArgs, remote::RemoteArgs, settings::Settings},
     cluster::{SERVER_ARGV0, Spec, System, compose, etcd_dir},
     generator::Rate,
     report,
@@ -28,7 +28,7 @@ use std::{
 #[derive(Clone, Debug, PartialEq, clap::Args)]
 #[command(args_override_self = true)]
 pub(in crate::cli) struct RunArgs {
-    /// Kind of cluster: how the traffic between nodes is carried; auto: netns if it works, otherwise local.
+    /// Kind of cluster: where the nodes run; auto: netns if it works, otherwise local.
     #[arg(long, value_enum, value_name = "KIND", default_value = "auto")]
     pub(super) cluster: ClusterArg,
     /// System that the nodes run.
@@ -40,7 +40,7 @@ pub(in crate::cli) struct RunArgs {
     /// Begin with this older program, of etcd or of Assay as in --system, and upgrade the members one by one under load.
     #[arg(long, value_name = "PATH", conflicts_with = "endpoints")]
     pub(super) upgrade_from: Option<PathBuf>,
-    /// Number of nodes, or the names of a program's nodes [default: 3, or as in the --system-file].
+    /// Number of nodes, or the names of a program's nodes [default: 3, one for each of --hosts, or as in the --system-file].
     #[arg(long, value_name = "N")]
     pub(super) nodes: Option<Nodes>,
     /// Workloads, separated by commas, or `all`.
@@ -129,7 +129,7 @@ pub(in crate::cli) struct RunArgs {
     pub(super) plant: Option<String>,
     /// Test a running store: the endpoints of its members, separated by commas. No faults are injected. The run writes
     /// only below its own prefix, and removes its keys at the end.
-    #[arg(long, value_name = "URLS", value_delimiter = ',', conflicts_with_all = ["cluster", "system", "etcd_bin", "nodes", "plant"])]
+    #[arg(long, value_name = "URLS", value_delimiter = ',', conflicts_with_all = ["cluster", "hosts", "system", "etcd_bin", "nodes", "plant"])]
     pub(super) endpoints: Vec<String>,
     /// Leave the run's keys in a running store.
     #[arg(long, requires = "endpoints")]
@@ -139,6 +139,8 @@ pub(in crate::cli) struct RunArgs {
     pub(super) allow_compaction: bool,
     #[command(flatten)]
     pub(super) access: AccessArgs,
+    #[command(flatten)]
+    pub(in crate::cli) remote: RemoteArgs,
     #[command(flatten)]
     pub(super) of_program: ProgramArgs,
     #[command(flatten)]
@@ -187,6 +189,7 @@ pub(in crate::cli) enum ClusterArg {
     Netns,
     Local,
     Compose,
+    Ssh,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -436,7 +439,11 @@ impl RunArgs {
         let refuse = |text: String| Err(Failure::Usage(text));
         let nodes_max = match self.cluster {
             ClusterArg::Compose if self.of_program.subject().is_none() => compose::NODES_MAX,
-            ClusterArg::Compose | ClusterArg::Auto | ClusterArg::Netns | ClusterArg::Local => Spec::NODES_MAX,
+            ClusterArg::Compose
+            | ClusterArg::Auto
+            | ClusterArg::Netns
+            | ClusterArg::Local
+            | ClusterArg::Ssh => Spec::NODES_MAX,
         };
         if !(1..=nodes_max).contains(&self.nodes()) {
             return refuse(format!("--nodes {}: such a cluster has 1 to {nodes_max} nodes", self.nodes()));

@@ -51,7 +51,7 @@ impl RunArgs {
         let asked: FaultSet = sets.iter().flat_map(FaultSet::iter).collect();
         let single: FaultSet =
             sets.iter().filter(|set| set.iter().count() == 1).flat_map(FaultSet::iter).collect();
-        if matches!(tested, Tested::Etcd(Target::Running { .. }, _)) && !asked.is_empty() {
+        if matches!(tested, Tested::Etcd(Target::Running { .. }, ..)) && !asked.is_empty() {
             let remedy = match self.scenario {
                 Some(_) => "choose the workloads with --workload instead of --scenario",
                 None => "leave --faults out",

@@ -71,6 +71,11 @@ impl RunArgs {
                 "Assay carries the messages of a program itself",
             ),
             (!compose_file.is_empty() && self.cluster != ClusterArg::Auto, "--cluster", what_runs),
+            (
+                !self.of_program.has_system_file() && !self.remote.hosts.is_empty(),
+                "--hosts",
+                "describe the store in a system file",
+            ),
             (!compose_file.is_empty() && self.nodes.is_some(), "--nodes", "--nodes-from names the nodes"),
             (self.system != SystemArg::Assay, "--system", what_runs),
             (self.etcd_bin.is_some(), "--etcd-bin", what_runs),

@@ -132,7 +132,7 @@ impl ProgramArgs {
             ("nodes-from", list(&self.nodes_from)),
             ("adapter", self.adapter.as_ref().map(path)),
             ("nodes", self.compose_file.is_empty().then(|| subject.members().to_string())),
-            ("cluster", subject.system_file().map(|(_, kind)| kind.to_string())),
+            ("cluster", subject.system_file().map(|_| subject.hosts_name())),
             ("targets", list(&self.targets)),
             ("data-folder", self.data_folder.clone()),
             ("workload-file", self.workload_file.as_ref().map(path)),

@@ -27,8 +27,8 @@ pub(super) fn words(args: &RunArgs, tested: &Tested, seed: u64) -> Vec<String> {
                 flag(name, &value);
             }
         }
-        Tested::Etcd(Target::Start { kind, system, nodes }, _) => {
-            flag("cluster", &kind.to_string());
+        Tested::Etcd(Target::Start { kind, system, nodes }, _, site) => {
+            flag("cluster", &site.as_ref().map_or(kind.to_string(), |site| site.name().to_owned()));
             flag("system", &system.to_string());
             match system {
                 System::Etcd { .. } if *kind == Kind::Compose => {}
@@ -39,11 +39,12 @@ pub(super) fn words(args: &RunArgs, tested: &Tested, seed: u64) -> Vec<String> {
             flag("nodes", &nodes.to_string());
             args.upgrade_from.iter().for_each(|path| flag("upgrade-from", &path.display().to_string()));
         }
-        Tested::Etcd(Target::Running { .. }, _) => {
+        Tested::Etcd(Target::Running { .. }, ..) => {
             flag("endpoints", &args.endpoints.join(","));
             args.access.flags().iter().for_each(|(name, value)| flag(name, value));
         }
     }
+    args.remote.words().for_each(|(name, value)| flag(name, &value));
     for (given, switch) in [
         (args.access.insecure_skip_tls_verify, "--insecure-skip-tls-verify"),
         (args.keep_keys, "--keep-keys"),
@@ -116,7 +117,7 @@ mod tests {
         let system = System::Etcd { dir: PathBuf::from("/opt/my etcd") };
         let target = Target::Start { kind: Kind::Local, system, nodes: 5 };
         assert_eq!(
-            command("assay", &words(&args, &Tested::Etcd(target, false), 7)),
+            command("assay", &words(&args, &Tested::Etcd(target, false, None), 7)),
             "assay run --cluster local --system etcd --etcd-bin '/opt/my etcd' --nodes 5 --workload register,kv \
              --time-limit 25s --rate 300 --concurrency 9 --deadline 1s --seed 7"
         );

@@ -87,7 +87,10 @@ impl Setting {
         let (mut tested, mut notes, mut left_out) = (self.tested.clone(), self.notes.clone(), Vec::new());
         let mut baseline = self.baseline.clone();
         let store: Arc<dyn Store> = match &mut tested {
-            Tested::Etcd(target, _) => Arc::new(etcd(args, target, seed, &mut notes, &mut left_out)?),
+            Tested::Etcd(target, _, site) => Arc::new(EtcdStore {
+                site: site.clone(),
+                ..etcd(args, target, seed, &mut notes, &mut left_out)?
+            }),
             Tested::Protocol(subject) => {
                 let (workload, mix) = args.protocol_workloads(subject)?.swap_remove(0);
                 // The folder of an earlier command holds a run for each workload.
@@ -167,6 +170,7 @@ fn etcd(
     let txn_rewrites = args.txn_rewrites == Some(TxnRewritesArg::Any);
     Ok(EtcdStore {
         target: target.clone(),
+        site: None,
         upgrade_from,
         workloads,
         txn_revisions,

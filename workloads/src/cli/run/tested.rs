@@ -7,20 +7,23 @@ use crate::{
         Kind, Lack, etcd,
         faults::{Fault, FaultSet, UnknownFault},
         netns,
+        remote::Site,
+        testbed::Need,
     },
     runner::Target,
 };
 use program::{RunError, Subject, SystemFile};
 use std::{
     path::Path,
+    sync::Arc,
     time::{SystemTime, UNIX_EPOCH},
 };
 
 /// The store of all runs of one command.
 #[derive(Clone, Debug)]
 pub(in crate::cli) enum Tested {
-    /// A store with etcd's API, and whether it has an older version to begin with.
-    Etcd(Target, bool),
+    /// A store with etcd's API, whether it has an older version to begin with, and its hosts if they are other machines.
+    Etcd(Target, bool, Option<Arc<dyn Site>>),
     /// A program, or a store behind adapters.
     Protocol(Subject),
 }
@@ -30,6 +33,11 @@ pub(super) fn kind(arg: ClusterArg, notes: &mut Vec<String>) -> Result<Kind, Fai
     match arg {
         ClusterArg::Local => return Ok(Kind::Local),
         ClusterArg::Compose => return Ok(Kind::Compose),
+        ClusterArg::Ssh => {
+            return Err(Failure::Usage(
+                "--cluster: this command takes only hosts on this machine".to_owned(),
+            ));
+        }
         ClusterArg::Auto => {
             if let Err(why) = netns::available() {
                 notes
@@ -100,6 +108,44 @@ impl ProgramArgs {
             error => Failure::Usage(format!("{}: {error}", self.flag())),
         })
     }
+
+    /// The same for a system file whose servers run on other machines.
+    pub(in crate::cli) fn open_on(
+        &self,
+        site: Arc<dyn Site>,
+        nodes: Option<usize>,
+        notes: &mut Vec<String>,
+    ) -> Result<Subject, Failure> {
+        let refusal =
+            || Failure::Usage(format!("--cluster {} does not apply to {}", site.name(), self.flag()));
+        let (mut file, name) = self.read_system_file()?.ok_or_else(refusal)?;
+        set_variables(&mut file, &self.env)?;
+        // This machine needs only what the adapter uses, which the file does not tell.
+        let note = |(name, command)| {
+            format!("this machine lacks {name}; if the adapter needs that, install with `{command}`")
+        };
+        notes.extend(file.missing().into_iter().map(note));
+        let nodes = nodes.unwrap_or(file.nodes);
+        Subject::system_on(name, file, site, nodes)
+            .map_err(|error| Failure::Usage(format!("{}: {error}", name.display())))
+    }
+}
+
+/// The number of nodes of a store with etcd's API on other machines.
+fn nodes_on(site: &dyn Site, args: &RunArgs) -> Result<usize, Failure> {
+    let nodes = args.given_nodes().or(site.size()).unwrap_or(args.nodes());
+    match site.size() {
+        _ if args.trace => Err(Failure::Usage("--trace: only nodes on this machine write traces".to_owned())),
+        Some(hosts) if hosts < nodes => {
+            Err(Failure::Usage(format!("--nodes {nodes}: each needs a host, but --hosts names {hosts}")))
+        }
+        Some(_) | None => Ok(nodes),
+    }
+}
+
+fn set_variables(file: &mut SystemFile, variables: &[(String, String)]) -> Result<(), Failure> {
+    let set = variables.iter().try_for_each(|(name, value)| file.set(name, value));
+    set.map_err(|error| Failure::Usage(format!("--env: {error}")))
 }
 
 /// The store of a system file, with other values of its variables. The process may move into namespaces.
@@ -111,9 +157,7 @@ pub(in crate::cli) fn system(
     nodes: Option<usize>,
     notes: &mut Vec<String>,
 ) -> Result<Subject, Failure> {
-    for (name, value) in variables {
-        file.set(name, value).map_err(|error| Failure::Usage(format!("--env: {error}")))?;
-    }
+    set_variables(&mut file, variables)?;
     let kind = if file.image.is_some() && cluster == ClusterArg::Auto {
         Kind::Compose
     } else {
@@ -141,14 +185,22 @@ impl Tested {
             let refuse = |error| Failure::Usage(format!("--program: {error}"));
             return Ok(Tested::Protocol(match args.program() {
                 Some(program) => Subject::of_program(program).map_err(refuse)?,
-                None => args.of_program.open(args.cluster, args.given_nodes(), notes)?,
+                None => match args.remote.site(args.cluster)? {
+                    Some(site) => args.of_program.open_on(site, args.given_nodes(), notes)?,
+                    None => args.of_program.open(args.cluster, args.given_nodes(), notes)?,
+                },
             }));
         }
         // All argument errors must be reported before any files are created.
         args.workloads()?;
+        let mut site = None;
         let target = if args.endpoints.is_empty() {
             let system = args.system()?;
-            Target::Start { kind: kind(args.cluster, notes)?, system, nodes: args.nodes() }
+            site = args.remote.site(args.cluster)?;
+            match &site {
+                Some(site) => Target::Start { kind: Kind::Local, system, nodes: nodes_on(&**site, args)? },
+                None => Target::Start { kind: kind(args.cluster, notes)?, system, nodes: args.nodes() },
+            }
         } else {
             Target::Running {
                 members: args.access.members(&args.endpoints)?,
@@ -157,14 +209,14 @@ impl Tested {
                 may_compact: args.allow_compaction,
             }
         };
-        Ok(Tested::Etcd(target, args.upgrade_from()?.is_some()))
+        Ok(Tested::Etcd(target, args.upgrade_from()?.is_some(), site))
     }
 
     /// Number of nodes that serve clients.
     pub(super) fn members(&self) -> usize {
         match self {
-            Tested::Etcd(Target::Start { nodes, .. }, _) => *nodes,
-            Tested::Etcd(Target::Running { members, .. }, _) => members.len(),
+            Tested::Etcd(Target::Start { nodes, .. }, ..) => *nodes,
+            Tested::Etcd(Target::Running { members, .. }, ..) => members.len(),
             Tested::Protocol(subject) => subject.members(),
         }
     }
@@ -172,8 +224,8 @@ impl Tested {
     /// The faults of a run that names none.
     pub(super) fn default_faults(&self) -> String {
         match self {
-            Tested::Etcd(Target::Start { .. }, _) => "kill,pause,partition".to_owned(),
-            Tested::Etcd(Target::Running { .. }, _) => "none".to_owned(),
+            Tested::Etcd(Target::Start { .. }, ..) => "kill,pause,partition".to_owned(),
+            Tested::Etcd(Target::Running { .. }, ..) => "none".to_owned(),
             Tested::Protocol(subject) => subject
                 .system_file()
                 .and_then(|(file, _)| file.default_faults())
@@ -211,10 +263,11 @@ impl Tested {
     /// Splits faults into those that the store can have on this machine, and the others.
     pub(in crate::cli) fn possible(&self, faults: FaultSet) -> (FaultSet, Vec<(Fault, Lack)>) {
         faults.possible(|need| match self {
-            Tested::Etcd(Target::Start { kind, system, .. }, upgrades) => {
-                etcd::lack(need, *kind, system, *upgrades)
-            }
-            Tested::Etcd(Target::Running { .. }, _) => {
+            Tested::Etcd(Target::Start { kind, system, .. }, upgrades, site) => match (site, need) {
+                (Some(site), Need::Hosts(_) | Need::Links | Need::DataFiles) => site.lack(need),
+                _ => etcd::lack(need, *kind, system, *upgrades),
+            },
+            Tested::Etcd(Target::Running { .. }, ..) => {
                 Lack::always("a store that was not started here gets no faults")
             }
             Tested::Protocol(subject) => subject.lack(need),

@@ -185,7 +185,8 @@ impl Running for RunningEtcd {
         let mut crashes = Vec::new();
         if let Some(cluster) = self.cluster.take() {
             crashes = cluster.crashes().await;
-            cluster.testbed().stop().await;
+            let remarks = cluster.testbed().stop().await;
+            lock(known).notes.extend(remarks);
         }
         lock(known).checks.push(members_stay_up(&crashes, &self.spec.faults));
     }

@@ -5,6 +5,7 @@ use crate::{
     cluster::{
         Cluster, Spec, System, Tuning, etcd,
         faults::{self, Plan, Planned},
+        remote::Site,
     },
     report::{Conclusion, Doubt, DoubtKind, FaultResult, NodeResult, Progress, Results, WorkloadResult},
     runner::{
@@ -24,6 +25,8 @@ use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 #[derive(Clone, Debug)]
 pub(crate) struct EtcdStore {
     pub target: Target,
+    /// Set if the nodes run on other machines.
+    pub site: Option<Arc<dyn Site>>,
     /// The program that the nodes run until they are upgraded; `None` for that of the target.
     pub upgrade_from: Option<System>,
     /// At least one.
@@ -40,7 +43,7 @@ pub(crate) struct EtcdStore {
 #[async_trait]
 impl Store for EtcdStore {
     fn hosts_name(&self) -> String {
-        self.target.cluster_name()
+        self.site.as_ref().map_or_else(|| self.target.cluster_name(), |site| site.name().to_owned())
     }
 
     fn phases(&self) -> Vec<Vec<Workload>> {
@@ -142,14 +145,19 @@ impl EtcdStore {
                 return known.usage.is_none().then(|| (None, members.clone()));
             }
         };
-        progress.phase(&format!("starting {nodes} nodes of {system} ({kind})"), Vec::new());
+        progress.phase(&format!("starting {nodes} nodes of {system} ({})", self.hosts_name()), Vec::new());
         let dir = run.out.join("nodes");
         // The paths become arguments of the nodes' programs, so they must not depend on the working directory.
         let mut spec = Spec::new(kind, system.clone(), nodes, std::path::absolute(&dir).unwrap_or(dir));
         spec.tuning = self.tuning;
         etcd::prepare(&mut spec, run.faults_to_inject());
         lock(known).system = Some(system.to_string());
-        let started = Cluster::start_from(spec, self.upgrade_from.as_ref().unwrap_or(system).clone()).await;
+        let started = Cluster::start_on(
+            self.site.as_deref(),
+            spec,
+            self.upgrade_from.as_ref().unwrap_or(system).clone(),
+        )
+        .await;
         let mut known = lock(known);
         match started {
             Ok(cluster) => {

@@ -2,12 +2,8 @@
 //! ends have.
 
 use super::firewall::{Blocked, Firewall};
-use crate::{Block, ClusterError, Hindrance, Link, NodeIndex, Probe};
-use std::{
-    collections::BTreeMap,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket},
-    sync::Arc,
-};
+use crate::{Block, ClusterError, Hindrance, Link, NodeIndex, Probe, address::own_address};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 use tokio::{sync::Mutex, task::JoinSet};
 
 /// The links between all nodes.
@@ -116,12 +112,4 @@ impl Links {
         let unexpected = probes.iter().find(|probe| (**probe == Probe::Arrived) == is_blocked);
         Ok(unexpected.or(probes.first()).copied().unwrap_or(Probe::NotConnected))
     }
-}
-
-/// The address from which this machine sends to another one. No packet is sent to find it.
-fn own_address(to: IpAddr) -> Option<IpAddr> {
-    let any: IpAddr = if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-    let socket = UdpSocket::bind((any, 0)).ok()?;
-    socket.connect((to, 1)).ok()?;
-    Some(socket.local_addr().ok()?.ip())
 }

@@ -1,0 +1,35 @@
+//! The host of one node.
+
+use super::{Agent, RemoteError, protocol::Request};
+use crate::testbed::Port;
+use std::{
+    net::{IpAddr, SocketAddr},
+    sync::{Arc, Mutex, PoisonError},
+};
+
+/// An agent, and the address at which other nodes reach its host. Both change if a pod is replaced.
+#[derive(Debug)]
+pub struct Host(Mutex<(Arc<Agent>, IpAddr)>);
+
+impl Host {
+    pub fn new(agent: Agent, address: IpAddr) -> Host {
+        Host(Mutex::new((Arc::new(agent), address)))
+    }
+
+    pub fn replace(&self, agent: Agent, address: IpAddr) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = (Arc::new(agent), address);
+    }
+
+    pub fn agent(&self) -> Arc<Agent> {
+        Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner).0)
+    }
+
+    pub fn address(&self) -> IpAddr {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).1
+    }
+
+    /// Connects from this host to a port of `other`, which may be the same.
+    pub(crate) async fn knock(&self, other: &Host, port: u16) -> Result<Port, RemoteError> {
+        self.agent().call(&Request::Knock(SocketAddr::new(other.address(), port))).await
+    }
+}

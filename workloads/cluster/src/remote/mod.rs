@@ -1,0 +1,31 @@
+//! Nodes on other machines: SSH hosts and pods. A part of the program `assay`, without a promise of compatibility.
+//!
+//! A [`Shell`] runs commands on a host. One of them is the agent ([`serve`]), this same program, which does everything else
+//! there for as long as its input stays open; [`Agent`] is the harness's end of that stream. A [`Site`] provides hosts, and
+//! [`lay_out`] makes them the [`Hosts`](crate::testbed::Hosts) of a testbed.
+
+mod agent;
+mod error;
+mod host;
+mod hosts;
+mod install;
+mod network;
+mod protocol;
+mod server;
+mod service;
+mod shell;
+mod site;
+mod ssh;
+mod stream;
+mod tunnel;
+
+pub use agent::Agent;
+pub use error::RemoteError;
+pub use host::Host;
+pub use hosts::{Order, lay_out};
+pub use network::Network;
+pub use protocol::Powers;
+pub use service::serve;
+pub use shell::Shell;
+pub use site::{Reservation, Seat, Site};
+pub use ssh::SshHosts;

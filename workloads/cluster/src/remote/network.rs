@@ -1,0 +1,178 @@
+//! The links between hosts with agents, and the clients' way to each node.
+
+use super::{
+    Agent, Host, RemoteError,
+    protocol::{Request, Rule},
+    tunnel,
+};
+use crate::{
+    Block, ClusterError, Hindrance, Link, NodeIndex, Probe, address::own_address, local::loopback_address,
+    testbed::Port,
+};
+use futures_util::future::{join_all, select_all, try_join_all};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+};
+use tokio::task::JoinSet;
+
+/// The port of the discard service. A host refuses or accepts a connection there; both show that packets pass.
+const DISCARD_PORT: u16 = 9;
+
+#[derive(Debug)]
+pub struct Network {
+    ends: Vec<End>,
+    /// The ports of the SSH servers. One host may be the way to another.
+    spared: BTreeSet<u16>,
+    _tunnels: JoinSet<()>,
+}
+
+#[derive(Debug)]
+struct End {
+    host: Arc<Host>,
+    /// The ports for clients, the main one first.
+    ports: Vec<u16>,
+    /// This machine's address, if clients connect directly.
+    direct_from: Option<IpAddr>,
+    probe_port: u16,
+}
+
+impl Network {
+    /// Finds a way to these client ports of each host. No port is opened on a host.
+    ///
+    /// # Errors
+    /// If an agent is lost, or a port of a tunnel is taken.
+    pub async fn open(hosts: Vec<Arc<Host>>, ports: Vec<Vec<u16>>) -> Result<Network, RemoteError> {
+        let ends = hosts.iter().zip(ports).map(|(host, ports)| End::find(host, ports, &hosts));
+        let (ends, mut tunnels) = (try_join_all(ends).await?, JoinSet::new());
+        for (node, end) in ends.iter().enumerate().filter(|(_, end)| end.direct_from.is_none()) {
+            for &port in &end.ports {
+                let near = SocketAddr::new(loopback_address(NodeIndex(node)), port);
+                tunnels.spawn(tunnel::open(near, Arc::clone(&end.host)).await.map_err(|error| {
+                    let cause = format!("the tunnel to it cannot listen on {near}: {error}");
+                    let remedy = format!(
+                        "stop the program that uses port {port} on this machine, or take another port"
+                    );
+                    RemoteError::new(end.host.agent().host(), cause, remedy)
+                })?);
+            }
+        }
+        let spared = hosts.iter().filter_map(|host| Some(host.agent().connection?.1.port())).collect();
+        Ok(Network { ends, spared, _tunnels: tunnels })
+    }
+
+    pub fn host(&self, node: NodeIndex) -> &Arc<Host> {
+        &self.ends[node.0].host
+    }
+
+    /// The address at which clients on this machine reach a node.
+    pub fn client_address(&self, node: NodeIndex) -> IpAddr {
+        self.ends[node.0].direct_from.map_or(loopback_address(node), |_| self.host(node).address())
+    }
+
+    /// Connects to a node's main port as its clients do.
+    pub async fn knock(&self, node: NodeIndex) -> Port {
+        let End { host, ports, direct_from, .. } = &self.ends[node.0];
+        match (ports.first(), direct_from) {
+            (None, _) => Port::Unknown,
+            (Some(&port), Some(_)) => Port::of(tokio::net::TcpStream::connect((host.address(), port))).await,
+            (Some(&port), None) => host.knock(host, port).await.unwrap_or(Port::Silent),
+        }
+    }
+
+    /// Changes the rules of all hosts in parallel, even if one fails. Each host drops what arrives on a blocked link.
+    ///
+    /// # Errors
+    /// The first failure.
+    pub async fn apply(&self, all: &Hindrance) -> Result<(), ClusterError> {
+        if !all.disturbed.is_empty() || all.links.values().any(|block| *block == Block::Payload) {
+            return Err(ClusterError::Spec("agents drop whole links only".to_owned()));
+        }
+        let change = async |(to, end): (usize, &End)| {
+            let arriving = all.links.iter().filter(|(link, _)| link.to.0 == to);
+            let rule = |(link, block): (&Link, &Block)| Rule {
+                from: self.host(link.from).address(),
+                port: end.ports.first().copied().filter(|_| *block == Block::ClientPort),
+            };
+            let mut rules: BTreeSet<Rule> = arriving.map(rule).collect();
+            if all.unreachable.contains(&NodeIndex(to)) {
+                let from = end.direct_from.unwrap_or(end.host.address());
+                rules.extend(end.ports.iter().map(|&port| Rule { from, port: Some(port) }));
+            }
+            end.host.agent().call::<()>(&Request::Block { rules, spared: self.spared.clone() }).await
+        };
+        let mut changes = Vec::new();
+        changes.extend(self.ends.iter().enumerate().map(&change));
+        Ok(join_all(changes).await.into_iter().collect::<Result<(), RemoteError>>()?)
+    }
+
+    /// # Errors
+    /// If the sender's agent is lost.
+    pub async fn probe(&self, link: Link) -> Result<Probe, ClusterError> {
+        let to = &self.ends[link.to.0];
+        let port = self.host(link.from).knock(&to.host, to.probe_port).await?;
+        Ok(if answers(port) { Probe::Arrived } else { Probe::NotConnected })
+    }
+
+    /// # Errors
+    /// If an agent is lost.
+    pub async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {
+        let agents = self.agents();
+        let readings = agents.iter().map(|agent| agent.call::<BTreeMap<IpAddr, u64>>(&Request::Dropped));
+        let (readings, mut all) = (try_join_all(readings.collect::<Vec<_>>()).await?, BTreeMap::new());
+        for (to, counters) in readings.iter().enumerate() {
+            for (from, end) in self.ends.iter().enumerate().filter(|(from, _)| *from != to) {
+                let link = Link::new(NodeIndex(from), NodeIndex(to));
+                all.extend(counters.get(&end.host.address()).map(|packets| (link, *packets)));
+            }
+        }
+        Ok(all)
+    }
+
+    /// Waits until one of the present agents is lost.
+    pub async fn lost(&self) -> RemoteError {
+        select_all(self.agents().into_iter().map(|agent| Box::pin(async move { agent.lost().await }))).await.0
+    }
+
+    /// Ends all agents, and returns a remark for each that did not confirm it.
+    pub async fn end(&self) -> Vec<String> {
+        let ends = join_all(self.agents().into_iter().map(|agent| async move { agent.end().await })).await;
+        ends.into_iter()
+            .filter_map(|end| Some(format!("cleaning up was not confirmed: {}", end.err()?)))
+            .collect()
+    }
+
+    fn agents(&self) -> Vec<Arc<Agent>> {
+        self.ends.iter().map(|end| end.host.agent()).collect()
+    }
+}
+
+impl End {
+    async fn find(host: &Arc<Host>, ports: Vec<u16>, all: &[Arc<Host>]) -> Result<End, RemoteError> {
+        // Behind a proxy, the node's address may name a stranger's machine here. From a node, partitions would hit clients.
+        let mut direct_from = host.agent().connection.and_then(|(client, server)| {
+            let is_plain = server.ip() == host.address() && own_address(server.ip()) == Some(client.ip());
+            (is_plain && all.iter().all(|node| node.address() != client.ip())).then_some(client.ip())
+        });
+        for &port in &ports {
+            if direct_from.is_some()
+                && !answers(Port::of(tokio::net::TcpStream::connect((host.address(), port))).await)
+            {
+                direct_from = None;
+            }
+        }
+        // Some stores count connections without a request against the sender, so their port is the second choice.
+        let mut probe_port = DISCARD_PORT;
+        for other in all {
+            if probe_port == DISCARD_PORT && !answers(other.knock(host, DISCARD_PORT).await?) {
+                probe_port = ports.first().copied().unwrap_or(DISCARD_PORT);
+            }
+        }
+        Ok(End { host: Arc::clone(host), ports, direct_from, probe_port })
+    }
+}
+
+fn answers(port: Port) -> bool {
+    matches!(port, Port::Accepts | Port::Refuses)
+}

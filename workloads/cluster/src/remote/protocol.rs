@@ -1,0 +1,127 @@
+//! The agent's protocol. The agent prints [`GREETING`] and its version in a line; then both ends speak HTTP/2, which
+//! provides independent streams with flow control. Each stream begins with one [`Request`] and its reply, as a line of JSON
+//! each. A reply is `{"Ok": VALUE}` or `{"Err": TEXT}`. Some requests or replies are followed by plain bytes.
+//!
+//! No message holds a time of day, so the hosts' clocks do not matter.
+
+use crate::ProcessState;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::{IpAddr, SocketAddr},
+    path::PathBuf,
+    time::Duration,
+};
+
+pub(super) const GREETING: &str = "assay-agent-protocol";
+pub(super) const VERSION: u32 = 1;
+
+/// Time between two pings of the harness.
+pub(super) const PING_INTERVAL: Duration = Duration::from_secs(1);
+/// Time without a message after which each end gives the other up.
+pub(super) const SILENCE_LIMIT: Duration = Duration::from_secs(6);
+
+/// The comment of each request gives the value of its reply.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Request {
+    /// [`Facts`].
+    Hello,
+    Ping,
+    /// The agent heals and ends everything, replies, and exits.
+    End,
+    /// [`Paths`]. Gives the agent a node, with a folder and, if asked, a disk.
+    Prepare {
+        name: String,
+        disk: bool,
+    },
+    /// Writes the bytes after the request to a file below the working directory of scripts.
+    File {
+        path: PathBuf,
+        mode: u32,
+        bytes: u64,
+    },
+    /// A `Result` with the script's output or the reason of its failure.
+    Script {
+        text: String,
+        variables: BTreeMap<String, String>,
+        user: Option<String>,
+        limit: Duration,
+        is_logged: bool,
+    },
+    /// [`ServerReply`]. `expects_end` applies before the action.
+    Server {
+        expects_end: bool,
+        action: Action,
+    },
+    /// The bytes of the node's log from this offset on follow the reply. With `waits`, the reply waits a while for some.
+    Log {
+        offset: u64,
+        waits: bool,
+    },
+    /// Replaces the rules of the agent's chain. TCP on the `spared` ports always passes.
+    Block {
+        rules: BTreeSet<Rule>,
+        spared: BTreeSet<u16>,
+    },
+    /// Dropped packets since the start, by their sender.
+    Dropped,
+    /// [`Port`](crate::testbed::Port).
+    Knock(SocketAddr),
+    /// The same. If the port accepts, the stream carries the connection from then on.
+    Connect(SocketAddr),
+}
+
+/// What an agent finds on its host.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Facts {
+    /// Those of the host's interfaces, without loopback and link-local ones.
+    pub(crate) addresses: Vec<IpAddr>,
+    pub(crate) powers: Powers,
+}
+
+/// Paths on a host.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Paths {
+    pub(crate) data: PathBuf,
+    /// The agent's program under the name that makes it Assay's server.
+    pub(crate) server: PathBuf,
+}
+
+/// For each kind of fault, why an agent cannot inject it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Powers {
+    pub no_links: Option<String>,
+    pub no_disks: Option<String>,
+    pub no_slow_disks: Option<String>,
+}
+
+/// Drops the packets that arrive from an address: all, or those to a TCP port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Rule {
+    pub(crate) from: IpAddr,
+    pub(crate) port: Option<u16>,
+}
+
+/// A call of [`Server`](crate::testbed::Server).
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Action {
+    State,
+    ExpectedEnd,
+    Crashes,
+    Start { words: Vec<String>, variables: BTreeMap<String, String>, user: Option<String> },
+    Kill,
+    Terminate(Duration),
+    Pause,
+    Resume,
+    LimitMemory,
+    UnlimitMemory,
+}
+
+/// The result of an action, and the server after it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ServerReply {
+    pub(crate) value: Value,
+    pub(crate) state: ProcessState,
+    pub(crate) evidence: Value,
+}

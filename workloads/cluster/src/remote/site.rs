@@ -1,0 +1,56 @@
+//! Where the hosts of a run come from.
+
+use super::{Powers, RemoteError, Shell};
+use crate::{Ability, Lack, testbed::Need};
+use async_trait::async_trait;
+use futures_util::future::BoxFuture;
+use std::{fmt::Debug, net::IpAddr};
+
+/// A provider of hosts, whose powers are known.
+#[async_trait]
+pub trait Site: Send + Sync + Debug {
+    /// The value of `--cluster`.
+    fn name(&self) -> &'static str;
+
+    /// Number of hosts; `None` if they are created as needed.
+    fn size(&self) -> Option<usize>;
+
+    /// What the agents of all hosts can do.
+    fn powers(&self) -> &Powers;
+
+    /// Provides a host for each node of one run.
+    async fn reserve(&self, nodes: usize) -> Result<Reservation, RemoteError>;
+
+    /// Why the hosts cannot meet a need.
+    fn lack(&self, need: Need) -> Option<Lack> {
+        let Powers { no_links, no_disks, no_slow_disks } = self.powers();
+        let text = match need {
+            Need::Links | Need::Hosts(Ability::ClientLinks) => no_links,
+            Need::Hosts(Ability::Disks) => no_disks,
+            Need::Hosts(Ability::SlowDisks) => no_slow_disks,
+            Need::DataFiles | Need::Hosts(_) => {
+                return Lack::always("only nodes on this machine get that fault; use --cluster netns");
+            }
+            Need::Leader | Need::LogFiles | Need::Members | Need::Admin | Need::Upgrade | Need::Custom(_) => {
+                &None
+            }
+        };
+        text.clone().map(|text| Lack { text, of_machine: true })
+    }
+}
+
+pub struct Reservation {
+    pub seats: Vec<Seat>,
+    /// Gives the hosts back after their agents have ended, and returns remarks for the user.
+    pub release: BoxFuture<'static, Vec<String>>,
+}
+
+/// A host that is ready for an agent.
+#[derive(Clone, Debug)]
+pub struct Seat {
+    pub shell: Shell,
+    /// The path of `assay` there.
+    pub program: String,
+    /// The address at which the other hosts reach it.
+    pub address: IpAddr,
+}

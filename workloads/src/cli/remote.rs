@@ -1,0 +1,60 @@
+//! The flags for other machines: SSH hosts and Kubernetes.
+
+use super::{Failure, run::ClusterArg};
+use crate::cluster::remote::{RemoteError, Site, SshHosts};
+use std::{path::PathBuf, sync::Arc};
+
+#[derive(Clone, Debug, Default, PartialEq, clap::Args)]
+pub(super) struct RemoteArgs {
+    /// Hosts of --cluster ssh, separated by commas, as `ssh` takes them. HOST=ADDRESS names the address at which the other
+    /// hosts reach one [default: the address of the login].
+    #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
+    pub(super) hosts: Vec<String>,
+    /// Configuration file for `ssh` [default: your own].
+    #[arg(long, value_name = "FILE")]
+    pub(super) ssh_config: Option<PathBuf>,
+    /// Context of `kubectl`.
+    #[arg(long, value_name = "NAME")]
+    pub(super) context: Option<String>,
+    /// Image of the containers that Assay creates in Kubernetes.
+    #[arg(long, value_name = "IMAGE")]
+    pub(super) image: Option<String>,
+}
+
+impl RemoteArgs {
+    /// Reaches the hosts of a kind of cluster; `None` for the kinds on this machine.
+    pub(super) fn site(&self, cluster: ClusterArg) -> Result<Option<Arc<dyn Site>>, Failure> {
+        let usage = |text: &str| Err(Failure::Usage(text.to_owned()));
+        match (cluster, self.hosts.is_empty()) {
+            (ClusterArg::Ssh, true) => usage("--cluster ssh needs --hosts, such as --hosts db1,db2,db3"),
+            (ClusterArg::Ssh | ClusterArg::Auto, false) => {
+                survey(SshHosts::survey(&self.hosts, self.ssh_config.as_deref()))
+            }
+            (_, false) => usage("--hosts belongs to --cluster ssh"),
+            (_, true) => Ok(None),
+        }
+    }
+
+    /// The flags that were given, each with its value.
+    pub(super) fn words(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let flags = [
+            ("hosts", (!self.hosts.is_empty()).then(|| self.hosts.join(","))),
+            ("ssh-config", self.ssh_config.as_ref().map(|path| path.display().to_string())),
+            ("context", self.context.clone()),
+            ("image", self.image.clone()),
+        ];
+        flags.into_iter().filter_map(|(flag, value)| Some((flag, value?)))
+    }
+}
+
+fn survey<S: Site + 'static>(
+    site: impl Future<Output = Result<S, RemoteError>>,
+) -> Result<Option<Arc<dyn Site>>, Failure> {
+    let site = tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(site);
+    Ok(Some(Arc::new(site.map_err(|error| Failure::Usage(error.to_string()))?)))
+}
+
+/// `assay agent`.
+pub(super) fn agent() -> Result<u8, Failure> {
+    crate::cluster::remote::serve().map(|()| 0).map_err(|error| Failure::Unknown(error.to_string()))
+}
