@@ -1,6 +1,6 @@
 //! A node's disk loses power, is full, is read-only, or is slow.
 //!
-//! `power-loss`: the file system stops abruptly, then the process is killed and the disk is mounted again. Synced data
+//! `power-loss`: the process is killed, then the file system stops abruptly and the disk is mounted again. Synced data
 //! is still there. Unsynced data is lost, including files and directory entries that were never synced. `full`: no
 //! block is free. A server may end, and must recover once there is space. `read-only`: the file system rejects writes,
 //! as it does after disk errors. `slow`: the kernel limits the process to 10 to 100 writes per second, with a control
@@ -14,10 +14,10 @@ use super::{
     injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged},
     kill,
     kinds::words,
-    lost_disk,
+    lost_disk, power,
 };
 use crate::{
-    Ability, NodeIndex,
+    Ability, NodeIndex, ProcessState,
     testbed::{Need, Testbed},
 };
 use rand::RngExt;
@@ -128,22 +128,32 @@ async fn start(
     let testbed = &scene.testbed;
     let mut proof = json!({});
     match trouble {
-        DiskTrouble::PowerLoss => testbed.cut_disk_power(node)?,
+        DiskTrouble::PowerLoss => {
+            // In this order, because a machine without power cannot react to errors of its disk.
+            proof = json!({"ended": power::end(testbed, node).await?});
+            testbed.cut_disk_power(node)?;
+        }
         DiskTrouble::Full => proof = json!({"filled_bytes": testbed.fill_disk(node)?}),
-        DiskTrouble::ReadOnly => testbed.make_disk_read_only(node).await?,
+        DiskTrouble::ReadOnly => make_read_only(testbed, node).await?,
         DiskTrouble::Slow => return slow(testbed, node, writes_per_s).await,
         DiskTrouble::Lost => return Ok(proof),
     }
     let Some(complaint) = testbed.disk_complaint(node)? else {
         return Err(FaultError::NotProved(format!("{node}'s disk still takes writes")));
     };
-    proof = merged(proof, json!({"disk": complaint}));
-    if trouble == DiskTrouble::PowerLoss {
-        // Simulates that the machine is off. The server may have ended by itself just before.
-        let end = testbed.kill(node).await?;
-        proof = merged(proof, json!({"ended": end.map(|end| end.status)}));
+    Ok(json!({ node.to_string(): merged(proof, json!({"disk": complaint})) }))
+}
+
+/// Makes a disk read-only while its server is frozen: ext4 may report success for a sync that the change cuts short.
+async fn make_read_only(testbed: &Testbed, node: NodeIndex) -> Result<(), FaultError> {
+    let frozen = testbed.pause(node).await;
+    let changed = testbed.make_disk_read_only(node).await;
+    let state = testbed.resume(node).await?;
+    // A server that has ended needs no freezing.
+    if let ProcessState::Running { .. } = state {
+        frozen?;
     }
-    Ok(json!({ node.to_string(): proof }))
+    Ok(changed?)
 }
 
 /// Limits the disk speed of a node.

@@ -1,6 +1,9 @@
 //! Power losses that are worse than that of one node: of all nodes at once, or in the middle of a write.
 //!
-//! `power-loss-all`: all disks stop before the first process is killed, so no node can flush what another has lost.
+//! The processes end before their disks stop. A server that outlived its disk could still answer clients, and ext4 may
+//! report success for a sync that its shutdown cuts short. A sync in progress may complete, but no process sees its result.
+//!
+//! `power-loss-all`: all nodes are frozen before the first is killed, so no node flushes because another has ended.
 //! `torn-write`: some unsynced sectors reach the disk. A store that syncs at once has hardly any, so its server is killed
 //! right before a sync if strace can do that.
 //!
@@ -21,8 +24,11 @@ use crate::{
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Map, Value, json};
-use std::time::{Duration, Instant};
-use tokio::time::sleep;
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+use tokio::{task::JoinSet, time::sleep};
 
 /// Time that a server has to reach a sync.
 const SYNC_TIMEOUT: Duration = Duration::from_millis(500);
@@ -56,19 +62,22 @@ impl Active for Off {
 }
 
 impl Off {
-    /// Stops all disks, and then all processes.
-    async fn cut(&mut self, testbed: &Testbed) -> Result<Map<String, Value>, FaultError> {
+    /// Ends all processes, and then stops all disks.
+    async fn cut(&mut self, testbed: &Arc<Testbed>) -> Result<Map<String, Value>, FaultError> {
         for &node in &self.nodes {
             testbed.expect_end(node).await;
+        }
+        if self.nodes.len() > 1 {
+            freeze(testbed, &self.nodes).await;
+        }
+        let mut proof = Map::new();
+        for &node in &self.nodes {
+            proof.insert(node.to_string(), json!({"ended": end(testbed, node).await?}));
         }
         // Routers and monitors may have no disk.
         for &node in self.nodes.iter().filter(|node| testbed.disk(**node).is_ok()) {
             testbed.cut_disk_power(node)?;
             self.unplugged.push(node);
-        }
-        let mut proof = Map::new();
-        for &node in &self.nodes {
-            proof.insert(node.to_string(), json!({"ended": end(testbed, node).await?}));
         }
         for node in &self.unplugged {
             let complaint = testbed.disk_complaint(*node)?;
@@ -107,8 +116,18 @@ impl Off {
     }
 }
 
+/// Freezes the servers at the same time. An error is ignored: the server has ended, or the kill that follows ends it.
+async fn freeze(testbed: &Arc<Testbed>, nodes: &[NodeIndex]) {
+    let mut pauses = JoinSet::new();
+    for &node in nodes {
+        let testbed = Arc::clone(testbed);
+        pauses.spawn(async move { testbed.pause(node).await.ok() });
+    }
+    pauses.join_all().await;
+}
+
 /// Kills a server unless it has ended by itself, and returns how it ended.
-async fn end(testbed: &Testbed, node: NodeIndex) -> Result<Option<String>, FaultError> {
+pub(super) async fn end(testbed: &Testbed, node: NodeIndex) -> Result<Option<String>, FaultError> {
     let earlier = testbed.expected_end(node).await;
     Ok(testbed.kill(node).await?.or(earlier).map(|end| end.status))
 }

@@ -99,11 +99,13 @@ impl Tree {
         let all = if pause { self.stop_all() } else { self.signal_all(Signal::SIGCONT) };
         let begun = Instant::now();
         // A parent of `vfork` waits in the state `D` for its child, which is stopped too.
-        let fits = |pid: Pid| match state(pid) {
-            None | Some('Z') => true,
+        let fits_thread = |pid: Pid, thread: Pid| match state(thread) {
+            None | Some('Z' | 'X') => true,
             Some('D') if pause => all.iter().any(|child| stat(*child).is_some_and(|stat| stat.parent == pid)),
             Some(state) => (state == 'T') == pause,
         };
+        // A thread stops only after its system call, such as a sync.
+        let fits = |pid: Pid| ids_in(&format!("/proc/{pid}/task")).all(|thread| fits_thread(pid, thread));
         while let Some(other) = all.iter().find(|pid| !fits(**pid)) {
             if begun.elapsed() > SIGNAL_TIMEOUT {
                 let text = format!("process {other} stays in the state {}", state(*other).unwrap_or('?'));
@@ -125,9 +127,7 @@ impl Tree {
         if self.status.is_some() {
             return BTreeSet::new();
         }
-        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-        let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok().map(Pid::from_raw));
-        let all = pids.filter_map(|pid| Some((pid, stat(pid)?)));
+        let all = ids_in("/proc").filter_map(|pid| Some((pid, stat(pid)?)));
         let all: Vec<(Pid, Stat)> = all.filter(|(_, stat)| stat.started >= self.started).collect();
         let own =
             all.iter().filter(|(pid, stat)| *pid == self.pid || stat.group == self.pid || self.marks(*pid));
@@ -183,6 +183,12 @@ impl Drop for Tree {
             self.kill_all();
         }
     }
+}
+
+/// The processes or threads that a folder of `/proc` lists.
+fn ids_in(folder: &str) -> impl Iterator<Item = Pid> + use<> {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok().map(Pid::from_raw))
 }
 
 /// Sends a signal. It fails only if the process has ended.
