@@ -88,8 +88,7 @@ impl Database for Scripted {
             self.scripts.run(node.index, "prepare", &self.scripts.logged(node.index, text)).await?;
         }
         // A power loss must not undo it.
-        let Some(disk) = self.scripts.hosts.disk(node.index) else { return Ok(()) };
-        disk.sync().await.map_err(|error| error.to_string())
+        self.scripts.hosts.sync(node.index).await.map_err(|error| error.to_string())
     }
 
     async fn view(&self) -> Option<View> {

@@ -55,8 +55,8 @@ impl Store {
         }
         let is_ready = self.wait_for_speakers().await;
         // A power loss must not undo the setup.
-        for disk in all.iter().filter_map(|node| self.testbed.hosts().disk(*node)) {
-            disk.sync().await.map_err(|error| RunError::Setting(error.to_string()))?;
+        for &node in &all {
+            self.testbed.hosts().sync(node).await.map_err(|error| RunError::Setting(error.to_string()))?;
         }
         Ok(is_ready)
     }

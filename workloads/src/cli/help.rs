@@ -28,7 +28,7 @@ const RUN: Groups = &[
         "workload workload-file time-limit rate concurrency deadline impatient seed profile scenario replay",
     ),
     ("Faults", "faults fault-time overlap upgrade-from latency loss duplication"),
-    ("Other machines", "hosts ssh-config context image"),
+    ("Other machines", "hosts ssh-config context image storage-class"),
     ("Checks", "model availability no-online baseline baseline-tolerance"),
     ("Output", "out format verbose"),
     (

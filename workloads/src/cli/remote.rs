@@ -1,8 +1,18 @@
 //! The flags for other machines: SSH hosts and Kubernetes.
 
 use super::{Failure, run::ClusterArg};
-use crate::cluster::remote::{RemoteError, Site, SshHosts};
-use std::{path::PathBuf, sync::Arc};
+use crate::cluster::{
+    ClusterError,
+    kubernetes::{Kubectl, Pods},
+    remote::{Site, SshHosts},
+};
+use checker::render::visible;
+use std::{
+    fmt::Display,
+    io::{self, Write},
+    path::PathBuf,
+    sync::Arc,
+};
 
 #[derive(Clone, Debug, Default, PartialEq, clap::Args)]
 pub(super) struct RemoteArgs {
@@ -19,6 +29,9 @@ pub(super) struct RemoteArgs {
     /// Image of the containers that Assay creates in Kubernetes.
     #[arg(long, value_name = "IMAGE")]
     pub(super) image: Option<String>,
+    /// Class of the volumes of --cluster kubernetes [default: a folder on the disk of each pod's node].
+    #[arg(long, value_name = "CLASS")]
+    pub(super) storage_class: Option<String>,
 }
 
 impl RemoteArgs {
@@ -31,8 +44,23 @@ impl RemoteArgs {
                 survey(SshHosts::survey(&self.hosts, self.ssh_config.as_deref()))
             }
             (_, false) => usage("--hosts belongs to --cluster ssh"),
+            (ClusterArg::Kubernetes, true) => match &self.image {
+                Some(image) => survey(self.pods(image)),
+                None => usage(
+                    "--cluster kubernetes needs --image, with a shell, iptables and the store's programs",
+                ),
+            },
             (_, true) => Ok(None),
         }
+    }
+
+    async fn pods(&self, image: &str) -> Result<Pods, ClusterError> {
+        let context = match &self.context {
+            Some(context) => context.clone(),
+            None => Kubectl::current_context().await?,
+        };
+        let _ = writeln!(io::stderr(), "creating a namespace in the context {}", visible(&context));
+        Pods::survey(&Kubectl::connect(&context).await?, image, self.storage_class.clone()).await
     }
 
     /// The flags that were given, each with its value.
@@ -42,13 +70,14 @@ impl RemoteArgs {
             ("ssh-config", self.ssh_config.as_ref().map(|path| path.display().to_string())),
             ("context", self.context.clone()),
             ("image", self.image.clone()),
+            ("storage-class", self.storage_class.clone()),
         ];
         flags.into_iter().filter_map(|(flag, value)| Some((flag, value?)))
     }
 }
 
 fn survey<S: Site + 'static>(
-    site: impl Future<Output = Result<S, RemoteError>>,
+    site: impl Future<Output = Result<S, impl Display>>,
 ) -> Result<Option<Arc<dyn Site>>, Failure> {
     let site = tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(site);
     Ok(Some(Arc::new(site.map_err(|error| Failure::Usage(error.to_string()))?)))

@@ -7,9 +7,10 @@ pub(crate) mod damage;
 pub(crate) mod files;
 mod throttle;
 mod torn;
+pub(crate) mod work;
 
 pub(crate) use throttle::Throttle;
-pub(crate) use torn::Cached;
+use torn::Cached;
 
 use crate::{ClusterError, NodeIndex, process::Cleanup, tool::run};
 use nix::{
@@ -197,7 +198,7 @@ impl Disk {
 }
 
 /// Works on the files of a node without holding up the load. `doing` and the node's name describe an error.
-pub(crate) async fn blocking<T: Send + 'static>(
+async fn blocking<T: Send + 'static>(
     doing: &str,
     node: NodeIndex,
     work: impl FnOnce() -> std::io::Result<T> + Send + 'static,

@@ -49,16 +49,31 @@ impl Cluster {
         fn set_time_of_day(index: NodeIndex, seconds: i64) -> Done;
         /// Sets the additional uptime that a node sees from its next start on.
         fn set_uptime(index: NodeIndex, longer: Option<Duration>) -> ();
-        /// Drops the unsynced data of a node's disk, which then fails until [`Cluster::replug_disk`].
-        fn cut_disk_power(index: NodeIndex) -> Done;
-        /// Fills a node's disk, and returns the number of bytes written.
-        fn fill_disk(index: NodeIndex) -> Done<u64>;
-        /// Frees the space taken by [`Cluster::fill_disk`].
-        fn unfill_disk(index: NodeIndex) -> Done;
-        /// Removes the limit set by [`Cluster::slow_disk`].
-        fn speed_up_disk(index: NodeIndex) -> Done;
-        /// The system's error for a test write to a node's disk; `None` if the write succeeds.
-        fn disk_complaint(index: NodeIndex) -> Done<Option<String>>;
+    }
+
+    /// Drops the unsynced data of a node's disk, which then fails until [`Cluster::replug_disk`].
+    pub fn cut_disk_power(&self, index: NodeIndex) -> Done {
+        self.testbed.disk(index)?.cut_power()
+    }
+
+    /// Fills a node's disk, and returns the number of bytes written.
+    pub fn fill_disk(&self, index: NodeIndex) -> Done<u64> {
+        self.testbed.disk(index)?.fill()
+    }
+
+    /// Frees the space taken by [`Cluster::fill_disk`].
+    pub fn unfill_disk(&self, index: NodeIndex) -> Done {
+        self.testbed.disk(index)?.unfill()
+    }
+
+    /// Removes the limit set by [`Cluster::slow_disk`].
+    pub fn speed_up_disk(&self, index: NodeIndex) -> Done {
+        self.testbed.disk(index)?.speed_up()
+    }
+
+    /// The system's error for a test write to a node's disk; `None` if the write succeeds.
+    pub fn disk_complaint(&self, index: NodeIndex) -> Done<Option<String>> {
+        Ok(self.testbed.disk(index)?.trial().err().map(|error| error.to_string()))
     }
 
     forward! {

@@ -18,6 +18,7 @@ use super::{
 };
 use crate::{
     Ability, NodeIndex, ProcessState,
+    disk::work::OnDisk,
     testbed::{Need, Testbed},
 };
 use rand::RngExt;
@@ -47,11 +48,11 @@ impl Active for Troubled {
                     testbed.kill(node).await?;
                     testbed.replug_disk(node).await?;
                 }
-                DiskTrouble::Full => testbed.unfill_disk(node)?,
-                DiskTrouble::Slow => testbed.speed_up_disk(node)?,
+                DiskTrouble::Full => testbed.on_disk(node, OnDisk::Unfill).await?,
+                DiskTrouble::Slow => testbed.on_disk(node, OnDisk::SpeedUp).await?,
                 DiskTrouble::Lost => {}
             }
-            if let Some(complaint) = testbed.disk_complaint(node)? {
+            if let Some(complaint) = testbed.disk_complaint(node).await? {
                 return Err(FaultError::NotUndone(format!("{node}'s disk still says: {complaint}")));
             }
             let revived = kill::revive_or_restart(scene, node).await?;
@@ -131,14 +132,16 @@ async fn start(
         DiskTrouble::PowerLoss => {
             // In this order, because a machine without power cannot react to errors of its disk.
             proof = json!({"ended": power::end(testbed, node).await?});
-            testbed.cut_disk_power(node)?;
+            testbed.on_disk::<()>(node, OnDisk::CutPower).await?;
         }
-        DiskTrouble::Full => proof = json!({"filled_bytes": testbed.fill_disk(node)?}),
+        DiskTrouble::Full => {
+            proof = json!({"filled_bytes": testbed.on_disk::<u64>(node, OnDisk::Fill).await?})
+        }
         DiskTrouble::ReadOnly => make_read_only(testbed, node).await?,
         DiskTrouble::Slow => return slow(testbed, node, writes_per_s).await,
         DiskTrouble::Lost => return Ok(proof),
     }
-    let Some(complaint) = testbed.disk_complaint(node)? else {
+    let Some(complaint) = testbed.disk_complaint(node).await? else {
         return Err(FaultError::NotProved(format!("{node}'s disk still takes writes")));
     };
     Ok(json!({ node.to_string(): merged(proof, json!({"disk": complaint})) }))

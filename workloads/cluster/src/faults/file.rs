@@ -15,11 +15,7 @@ use super::{
 };
 use crate::{
     ClusterError, NodeIndex,
-    disk::{
-        blocking,
-        damage::{self, Change, Flips},
-        files,
-    },
+    disk::work::{Harm, OnFiles, Stamp},
     testbed::{Need, Testbed},
 };
 use rand::{RngExt, SeedableRng};
@@ -27,8 +23,7 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::{
     collections::BTreeMap,
-    fs, io,
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -76,13 +71,12 @@ impl Definition for File {
         if scene.testbed.members() < 3 {
             return Err(FaultError::NotProved("damaged files need three nodes that hold data".to_owned()));
         }
-        let node = take_node_with_data(scene)?;
-        let older = match damage {
-            Damage::Stale => Some(OlderCopy::make(&scene.testbed, node).await?),
-            Damage::Flip | Damage::Truncate | Damage::Remove => None,
-        };
-        let (act_at, mut damaged) = (Instant::now(), Damaged { node, flips: None });
-        let proof = start(scene, &mut damaged, damage, older).await;
+        let node = take_node_with_data(scene).await?;
+        if damage == Damage::Stale {
+            make_older_copy(&scene.testbed, node).await?;
+        }
+        let (act_at, mut damaged) = (Instant::now(), Damaged { node, has_flips: false });
+        let proof = start(scene, &mut damaged, damage).await;
         Ok(Some(Injection {
             active: Box::new(damaged),
             detail: json!({"nodes": [node.to_string()]}),
@@ -93,9 +87,9 @@ impl Definition for File {
 }
 
 /// Takes the next node in turn. Nodes without data, such as arbiters, are passed over.
-fn take_node_with_data(scene: &mut Scene) -> Result<NodeIndex, FaultError> {
+async fn take_node_with_data(scene: &mut Scene) -> Result<NodeIndex, FaultError> {
     while let Some(node) = scene.take_in_turn() {
-        if data_files(&scene.testbed, node, &scene.testbed.node(node).data).any(|(_, file)| file.len() > 0) {
+        if data_files(&scene.testbed, node, false).await?.iter().any(|file| file.bytes > 0) {
             return Ok(node);
         }
         scene.named.clear();
@@ -106,18 +100,12 @@ fn take_node_with_data(scene: &mut Scene) -> Result<NodeIndex, FaultError> {
     )))
 }
 
-async fn start(
-    scene: &mut Scene,
-    damaged: &mut Damaged,
-    damage: Damage,
-    older: Option<OlderCopy>,
-) -> Result<Value, FaultError> {
+async fn start(scene: &mut Scene, damaged: &mut Damaged, damage: Damage) -> Result<Value, FaultError> {
     let (testbed, node) = (Arc::clone(&scene.testbed), damaged.node);
     kill::start(&testbed, &[node]).await?;
     let mut rng = ChaCha8Rng::seed_from_u64(scene.rng.random());
-    let work = move || apply(&testbed, node, damage, older.as_ref(), &mut rng);
-    let (changes, flips) = blocking("damaging the files of", node, work).await?;
-    damaged.flips = flips;
+    let changes = apply(&testbed, node, damage, &mut rng).await?;
+    damaged.has_flips = damage == Damage::Flip && !changes.is_empty();
     if changes.is_empty() {
         let folder = scene.testbed.node(node).data.display();
         return Err(FaultError::NotProved(format!(
@@ -126,7 +114,7 @@ async fn start(
     }
     await_takeover(scene, node).await;
     let reaction = Reaction::to_start(scene, node).await?;
-    let shown: Vec<String> = changes.iter().take(CHANGES_SHOWN).map(Change::to_string).collect();
+    let shown = &changes[..changes.len().min(CHANGES_SHOWN)];
     let mut proof = json!({"at_its_start": reaction.to_string(), "damage": shown.join("; ")});
     if changes.len() > CHANGES_SHOWN {
         proof["files_changed"] = changes.len().into();
@@ -137,50 +125,44 @@ async fn start(
     Ok(json!({node.to_string(): proof}))
 }
 
-fn apply(
+/// Returns a sentence for each changed file.
+async fn apply(
     testbed: &Testbed,
     node: NodeIndex,
     damage: Damage,
-    older: Option<&OlderCopy>,
     rng: &mut ChaCha8Rng,
-) -> io::Result<(Vec<Change>, Option<Flips>)> {
-    let (folder, database) = (&testbed.node(node).data, testbed.database());
-    let mut candidates = match older {
-        Some(older) => older.changed(testbed, node),
-        None => data_files(testbed, node, folder).map(|(file, _)| file).collect(),
+) -> Result<Vec<String>, ClusterError> {
+    let harm = match damage {
+        Damage::Flip => Harm::Flip,
+        Damage::Truncate => Harm::Truncate,
+        Damage::Remove => Harm::Remove,
+        Damage::Stale => Harm::PutBack,
     };
-    let is_whole_folder = older.is_some() && rng.random();
+    let mut candidates = match damage == Damage::Stale {
+        true => changed_files(testbed, node).await?,
+        false => data_files(testbed, node, false).await?.into_iter().map(|file| file.path).collect(),
+    };
+    let is_whole_folder = damage == Damage::Stale && rng.random();
     if !candidates.is_empty() && !is_whole_folder {
         // Files that changed last are likely to be read again, and logs hold what is nowhere else on this node.
         if rng.random() {
-            candidates.sort_by_key(|file| !database.is_log(file));
+            candidates.sort_by_key(|file| !testbed.database().is_log(file));
         }
         let skipped = (0..).take_while(|_| rng.random()).count() % candidates.len();
         candidates.rotate_left(skipped);
     }
-    let (mut changes, mut flips) = (Vec::new(), None);
-    for file in candidates.iter().filter(|file| older.is_some() || damage::holds_data(&folder.join(file))) {
-        changes.extend(damage::observe(folder, file, |path| match (damage, older) {
-            (_, Some(older)) => damage::put_back(path, &older.0.join(file)),
-            (Damage::Flip, None) => Flips::make(path, rng).map(|made| flips = Some(made)),
-            (Damage::Truncate, None) => damage::truncate(path, rng),
-            (Damage::Remove | Damage::Stale, None) => fs::remove_file(path),
-        })?);
-        if !changes.is_empty() && !is_whole_folder {
-            break;
-        }
-    }
-    Ok((changes, flips))
+    testbed
+        .on_files(
+            node,
+            OnFiles::Damage { harm, files: candidates, hits_all: is_whole_folder, seed: rng.random() },
+        )
+        .await
 }
 
-fn data_files(
-    testbed: &Testbed,
-    node: NodeIndex,
-    folder: &Path,
-) -> impl Iterator<Item = (PathBuf, fs::Metadata)> {
-    files::list(folder).into_iter().filter(move |(file, metadata)| {
-        testbed.database().is_data(file) && testbed.has_written(node, metadata)
-    })
+/// The files with data that the server has written, the latest one first; in the older copy, if asked.
+async fn data_files(testbed: &Testbed, node: NodeIndex, is_older: bool) -> Result<Vec<Stamp>, ClusterError> {
+    let all: Vec<Stamp> = testbed.on_files(node, OnFiles::List { is_older }).await?;
+    Ok(all.into_iter().filter(|file| testbed.database().is_data(&file.path)).collect())
 }
 
 /// Waits until the other nodes hold everything that the killed one has acknowledged. Otherwise it could help to elect a
@@ -207,42 +189,28 @@ async fn await_takeover(scene: &Scene, node: NodeIndex) {
     }
 }
 
-/// A copy of a data folder, beside the node's log. It is removed when dropped.
-struct OlderCopy(PathBuf);
-
-impl OlderCopy {
-    /// Copies the folder of a paused server, and lets the server continue until the copy is out of date.
-    async fn make(testbed: &Testbed, node: NodeIndex) -> Result<OlderCopy, ClusterError> {
-        let (from, to) = (testbed.node(node).data.clone(), testbed.node(node).log.with_extension("older"));
-        let older = OlderCopy(to.clone());
-        testbed.pause(node).await?;
-        blocking("copying the files of", node, move || damage::copy(&from, &to)).await?;
-        testbed.resume(node).await?;
-        let start = Instant::now();
-        loop {
-            sleep(STALE_AGE.0).await;
-            if !older.changed(testbed, node).is_empty() || start.elapsed() > STALE_AGE.1 {
-                return Ok(older);
-            }
+/// Copies the folder of a paused server, and lets the server continue until the copy is out of date.
+async fn make_older_copy(testbed: &Testbed, node: NodeIndex) -> Result<(), ClusterError> {
+    testbed.pause(node).await?;
+    testbed.on_files::<()>(node, OnFiles::Copy).await?;
+    testbed.resume(node).await?;
+    let start = Instant::now();
+    loop {
+        sleep(STALE_AGE.0).await;
+        if !changed_files(testbed, node).await?.is_empty() || start.elapsed() > STALE_AGE.1 {
+            return Ok(());
         }
-    }
-
-    /// The data files that were written, created or removed since, the most recently written one first.
-    fn changed(&self, testbed: &Testbed, node: NodeIndex) -> Vec<PathBuf> {
-        let stamp =
-            |(file, metadata): (PathBuf, fs::Metadata)| (file, (metadata.len(), metadata.modified().ok()));
-        let mut then: BTreeMap<_, _> = data_files(testbed, node, &self.0).map(stamp).collect();
-        let now = data_files(testbed, node, &testbed.node(node).data).map(stamp);
-        let mut changed: Vec<PathBuf> =
-            now.filter(|(file, stamp)| then.remove(file) != Some(*stamp)).map(|(file, _)| file).collect();
-        changed.extend(then.into_keys());
-        changed
     }
 }
 
-impl Drop for OlderCopy {
-    fn drop(&mut self) {
-        // There is none if the copy failed at once.
-        let _ = fs::remove_dir_all(&self.0);
-    }
+/// The data files that were written, created or removed since the older copy, the most recently written one first.
+async fn changed_files(testbed: &Testbed, node: NodeIndex) -> Result<Vec<PathBuf>, ClusterError> {
+    let older = data_files(testbed, node, true).await?;
+    let mut then: BTreeMap<PathBuf, Stamp> =
+        older.into_iter().map(|file| (file.path.clone(), file)).collect();
+    let now = data_files(testbed, node, false).await?.into_iter();
+    let mut changed: Vec<PathBuf> =
+        now.filter(|file| then.remove(&file.path).as_ref() != Some(file)).map(|file| file.path).collect();
+    changed.extend(then.into_keys());
+    Ok(changed)
 }

@@ -18,11 +18,10 @@ use super::{
 };
 use crate::{
     Ability, Failpoint, NodeIndex, Tampering,
-    disk::{Cached, blocking},
+    disk::work::{OnDisk, OnFiles},
     testbed::{Need, Testbed},
 };
-use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
+use rand::RngExt;
 use serde_json::{Map, Value, json};
 use std::{
     sync::Arc,
@@ -75,12 +74,12 @@ impl Off {
             proof.insert(node.to_string(), json!({"ended": end(testbed, node).await?}));
         }
         // Routers and monitors may have no disk.
-        for &node in self.nodes.iter().filter(|node| testbed.disk(**node).is_ok()) {
-            testbed.cut_disk_power(node)?;
+        for &node in self.nodes.iter().filter(|node| testbed.hosts().has_disk(**node)) {
+            testbed.on_disk::<()>(node, OnDisk::CutPower).await?;
             self.unplugged.push(node);
         }
         for node in &self.unplugged {
-            let complaint = testbed.disk_complaint(*node)?;
+            let complaint = testbed.disk_complaint(*node).await?;
             let complaint =
                 complaint.ok_or_else(|| FaultError::NotProved(format!("{node}'s disk still takes writes")));
             proof[&node.to_string()]["disk"] = complaint?.into();
@@ -92,7 +91,7 @@ impl Off {
         for node in std::mem::take(&mut self.unplugged) {
             testbed.kill(node).await?;
             testbed.replug_disk(node).await?;
-            if let Some(complaint) = testbed.disk_complaint(node)? {
+            if let Some(complaint) = testbed.disk_complaint(node).await? {
                 return Err(FaultError::NotUndone(format!("{node}'s disk still says: {complaint}")));
             }
         }
@@ -103,14 +102,13 @@ impl Off {
         let testbed = &scene.testbed;
         let (before_sync, ended) = kill_before_sync(testbed, node).await?;
         // The page cache outlives the process.
-        let data = testbed.node(node).data.clone();
-        let cached = blocking("reading the files of", node, move || Cached::read(&data)).await?;
+        testbed.on_files::<()>(node, OnFiles::ReadCache).await?;
         let cut = self.cut(testbed).await?.remove(&node.to_string()).unwrap_or_default();
         self.replug(testbed).await?;
-        let mut rng = ChaCha8Rng::seed_from_u64(scene.rng.random());
-        let torn = blocking("tearing the files of", node, move || cached.tear(&mut rng)).await?;
+        let [unsynced, kept]: [usize; 2] =
+            testbed.on_files(node, OnFiles::Tear { seed: scene.rng.random() }).await?;
         let proof = json!({
-            "ended": ended, "before_a_sync": before_sync, "sectors_unsynced": torn.unsynced, "sectors_kept": torn.kept,
+            "ended": ended, "before_a_sync": before_sync, "sectors_unsynced": unsynced, "sectors_kept": kept,
         });
         Ok(json!({node.to_string(): merged(cut, proof)}))
     }

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     NodeIndex, ProcessState,
-    disk::{blocking, damage::Flips},
+    disk::work::OnFiles,
     process::{is_panic, last_lines},
 };
 use serde_json::{Value, json};
@@ -99,7 +99,7 @@ fn reason(log: &str) -> String {
 #[derive(Debug)]
 pub(super) struct Damaged {
     pub(super) node: NodeIndex,
-    pub(super) flips: Option<Flips>,
+    pub(super) has_flips: bool,
 }
 
 impl Active for Damaged {
@@ -127,14 +127,13 @@ impl Damaged {
     async fn make_whole(&mut self, scene: &Scene, serves: bool) -> Result<Value, FaultError> {
         let (testbed, node) = (&scene.testbed, self.node);
         let has_members = testbed.database().members().is_some();
-        if serves && (scene.is_last || !has_members && self.flips.is_none()) {
+        if serves && (scene.is_last || !has_members && !self.has_flips) {
             return Ok(json!({}));
         }
         testbed.kill(node).await?;
         let mut proof = json!({});
-        if let Some(flips) = self.flips.take().filter(|_| serves && !has_members) {
-            let restored = blocking("restoring the files of", node, move || flips.take_back()).await?;
-            proof["sectors_restored"] = restored.into();
+        if std::mem::take(&mut self.has_flips) && serves && !has_members {
+            proof["sectors_restored"] = testbed.on_files(node, OnFiles::TakeBackFlips).await?;
             if let Reaction::Serves = Reaction::to_start(scene, node).await? {
                 return Ok(proof);
             }

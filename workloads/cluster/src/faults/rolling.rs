@@ -124,5 +124,9 @@ async fn upgrade(
 }
 
 async fn version(testbed: &Testbed, node: NodeIndex) -> Value {
-    testbed.database().version(testbed.node(node), &testbed.pids(node).await).await
+    let version = testbed.database().version(testbed.node(node), &testbed.pids(node).await).await;
+    match testbed.program(node).await {
+        Some(program) => merged(version, json!({ "program": program.display().to_string() })),
+        None => version,
+    }
 }

@@ -2,7 +2,9 @@
 
 mod kubectl;
 mod namespace;
+mod pods;
 mod waiting;
 
 pub use kubectl::Kubectl;
 pub use namespace::Namespace;
+pub use pods::Pods;

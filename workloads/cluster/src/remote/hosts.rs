@@ -1,33 +1,31 @@
 //! The hosts of a site as those of a testbed. Each has one node, whose server is a child of the host's agent.
 
 use super::{
-    Agent, Host, Network, RemoteError, Reservation, Seat, Site,
+    Agent, Host, Network, RemoteError, Seat, Site,
     protocol::{Paths, Request},
     server::{LogCopy, RemoteServer},
 };
 use crate::{
     ClusterError, Hindrance, Link, Node, NodeIndex, Probe,
+    disk::work::Work,
     layout::make_folder,
     place::Place,
     process::TimedLog,
     testbed::{Hosts, Layout, Port, Script, Server},
 };
 use async_trait::async_trait;
-use futures_util::future::{BoxFuture, try_join_all};
+use futures_util::future::try_join_all;
+use serde_json::Value;
 use std::{
     collections::BTreeMap,
-    fmt, fs, io,
+    fs, io,
     net::{IpAddr, SocketAddr},
     os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
     process::Command,
     sync::Arc,
-    time::Duration,
 };
-use tokio::{process::Child, sync::Mutex, task::JoinSet};
-
-/// Time limit for removing a node's data.
-const WIPE_LIMIT: Duration = Duration::from_secs(60);
+use tokio::{process::Child, task::JoinSet};
 
 /// What a store needs on its hosts.
 #[derive(Debug, Default)]
@@ -42,12 +40,13 @@ pub struct Order {
     pub files: Vec<(PathBuf, PathBuf)>,
 }
 
+#[derive(Debug)]
 struct RemoteHosts {
     network: Network,
     logs: Vec<Arc<LogCopy>>,
     /// Starts adapters, which run on this machine.
     here: Place,
-    release: Mutex<Option<BoxFuture<'static, Vec<String>>>>,
+    has_disks: bool,
     _log_followers: JoinSet<()>,
 }
 
@@ -57,22 +56,7 @@ struct RemoteHosts {
 /// If a host is of no use. Nothing is left on any then.
 pub async fn lay_out(site: &dyn Site, order: &Order, dir: &Path) -> Result<Layout, ClusterError> {
     make_folder(dir)?;
-    let Reservation { seats, release } = site.reserve(order.nodes.len()).await?;
-    match equip_all(&seats, order, dir).await {
-        Ok((mut hosts, nodes, servers)) => {
-            hosts.release = Mutex::new(Some(release));
-            Ok(Layout::new(Arc::new(hosts), nodes, servers))
-        }
-        Err(error) => {
-            release.await;
-            Err(error)
-        }
-    }
-}
-
-type Equipped = (RemoteHosts, Vec<Node>, Vec<Box<dyn Server>>);
-
-async fn equip_all(seats: &[Seat], order: &Order, dir: &Path) -> Result<Equipped, ClusterError> {
+    let seats = site.reserve(order.nodes.len()).await?;
     let equipped =
         try_join_all(seats.iter().enumerate().map(|(node, seat)| equip(seat, order, node))).await?;
     let hosts: Vec<Arc<Host>> = equipped.iter().map(|(host, ..)| Arc::clone(host)).collect();
@@ -92,11 +76,8 @@ async fn equip_all(seats: &[Seat], order: &Order, dir: &Path) -> Result<Equipped
         followers.spawn(async move { while copy.update(true).await.is_ok() {} });
     }
     let here = Place::here("adapters").map_err(ClusterError::io("starting a thread"))?;
-    Ok((
-        RemoteHosts { network, logs, here, release: Mutex::default(), _log_followers: followers },
-        nodes,
-        servers,
-    ))
+    let hosts = RemoteHosts { network, logs, here, has_disks: order.disks, _log_followers: followers };
+    Ok(Layout::new(Arc::new(hosts), nodes, servers))
 }
 
 /// Returns the host, the node's data folder, and the paths of the programs there.
@@ -129,12 +110,6 @@ async fn equip(
             .await?;
     }
     Ok((host, data, programs))
-}
-
-impl fmt::Debug for RemoteHosts {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.network.fmt(f)
-    }
 }
 
 #[async_trait]
@@ -174,15 +149,15 @@ impl Hosts for RemoteHosts {
     }
 
     async fn wipe(&self, node: &Node) -> Result<(), ClusterError> {
-        let variables = [("DATA".to_owned(), node.data.display().to_string())].into();
-        let script = Script {
-            text: r#"rm -rf "$DATA""#.to_owned(),
-            variables,
-            limit: WIPE_LIMIT,
-            ..Script::default()
-        };
-        let failed = ClusterError::io(format!("clearing the data of {}", node.name));
-        self.run(node.index, &script).await.map(drop).map_err(|why| failed(io::Error::other(why)))
+        Ok(self.network.host(node.index).agent().call(&Request::Wipe).await?)
+    }
+
+    fn has_disk(&self, _node: NodeIndex) -> bool {
+        self.has_disks
+    }
+
+    async fn delegate(&self, node: NodeIndex, work: &Work) -> Option<Result<Value, ClusterError>> {
+        Some(self.network.host(node).agent().call(&Request::Work(work.clone())).await.map_err(Into::into))
     }
 
     async fn lost(&self) -> ClusterError {
@@ -190,11 +165,10 @@ impl Hosts for RemoteHosts {
     }
 
     async fn remove(&self) -> Vec<String> {
-        let Some(release) = self.release.lock().await.take() else { return Vec::new() };
         for log in &self.logs {
             // The next step reports a lost agent.
             let _ = log.update(false).await;
         }
-        [self.network.end().await, release.await].concat()
+        self.network.end().await
     }
 }

@@ -27,5 +27,5 @@ pub use network::Network;
 pub use protocol::Powers;
 pub use service::serve;
 pub use shell::Shell;
-pub use site::{Reservation, Seat, Site};
+pub use site::{Seat, Site};
 pub use ssh::SshHosts;

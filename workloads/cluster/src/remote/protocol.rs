@@ -4,7 +4,7 @@
 //!
 //! No message holds a time of day, so the hosts' clocks do not matter.
 
-use crate::ProcessState;
+use crate::{ProcessState, disk::work::Work};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::{
@@ -59,6 +59,10 @@ pub(crate) enum Request {
         offset: u64,
         waits: bool,
     },
+    /// Removes the node's data.
+    Wipe,
+    /// The result of the work.
+    Work(Work),
     /// Replaces the rules of the agent's chain. TCP on the `spared` ports always passes.
     Block {
         rules: BTreeSet<Rule>,
@@ -124,4 +128,6 @@ pub(crate) struct ServerReply {
     pub(crate) value: Value,
     pub(crate) state: ProcessState,
     pub(crate) evidence: Value,
+    /// The file that its first process runs.
+    pub(crate) program: Option<PathBuf>,
 }

@@ -100,6 +100,10 @@ impl Server for RemoteServer {
         self.latest.as_ref().map(|latest| latest.evidence.clone()).unwrap_or_default()
     }
 
+    fn program(&self) -> Option<PathBuf> {
+        self.latest.as_ref()?.program.clone()
+    }
+
     async fn kill(&mut self, _: &Node) -> Result<Option<Ended>, ClusterError> {
         self.act(Action::Kill).await
     }

@@ -1,9 +1,8 @@
 //! Where the hosts of a run come from.
 
-use super::{Powers, RemoteError, Shell};
-use crate::{Ability, Lack, testbed::Need};
+use super::{Powers, Shell};
+use crate::{Ability, ClusterError, Lack, testbed::Need};
 use async_trait::async_trait;
-use futures_util::future::BoxFuture;
 use std::{fmt::Debug, net::IpAddr};
 
 /// A provider of hosts, whose powers are known.
@@ -19,7 +18,7 @@ pub trait Site: Send + Sync + Debug {
     fn powers(&self) -> &Powers;
 
     /// Provides a host for each node of one run.
-    async fn reserve(&self, nodes: usize) -> Result<Reservation, RemoteError>;
+    async fn reserve(&self, nodes: usize) -> Result<Vec<Seat>, ClusterError>;
 
     /// Why the hosts cannot meet a need.
     fn lack(&self, need: Need) -> Option<Lack> {
@@ -28,21 +27,19 @@ pub trait Site: Send + Sync + Debug {
             Need::Links | Need::Hosts(Ability::ClientLinks) => no_links,
             Need::Hosts(Ability::Disks) => no_disks,
             Need::Hosts(Ability::SlowDisks) => no_slow_disks,
-            Need::DataFiles | Need::Hosts(_) => {
+            Need::Hosts(_) => {
                 return Lack::always("only nodes on this machine get that fault; use --cluster netns");
             }
-            Need::Leader | Need::LogFiles | Need::Members | Need::Admin | Need::Upgrade | Need::Custom(_) => {
-                &None
-            }
+            Need::DataFiles
+            | Need::Leader
+            | Need::LogFiles
+            | Need::Members
+            | Need::Admin
+            | Need::Upgrade
+            | Need::Custom(_) => &None,
         };
         text.clone().map(|text| Lack { text, of_machine: true })
     }
-}
-
-pub struct Reservation {
-    pub seats: Vec<Seat>,
-    /// Gives the hosts back after their agents have ended, and returns remarks for the user.
-    pub release: BoxFuture<'static, Vec<String>>,
 }
 
 /// A host that is ready for an agent.

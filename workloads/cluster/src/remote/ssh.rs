@@ -1,6 +1,7 @@
 //! Hosts that the user reaches with `ssh`.
 
-use super::{Agent, Powers, RemoteError, Reservation, Seat, Shell, Site};
+use super::{Agent, Powers, RemoteError, Seat, Shell, Site};
+use crate::ClusterError;
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
 use std::{net::IpAddr, path::Path};
@@ -69,9 +70,9 @@ impl Site for SshHosts {
         &self.powers
     }
 
-    async fn reserve(&self, nodes: usize) -> Result<Reservation, RemoteError> {
+    async fn reserve(&self, nodes: usize) -> Result<Vec<Seat>, ClusterError> {
         let cause = format!("{nodes} nodes need as many hosts, not {}", self.seats.len());
         let seats = self.seats.get(..nodes).ok_or_else(|| RemoteError::new("--hosts", cause, "name more"))?;
-        Ok(Reservation { seats: seats.to_vec(), release: Box::pin(async { Vec::new() }) })
+        Ok(seats.to_vec())
     }
 }

@@ -3,13 +3,13 @@
 use super::{Database, Hosts, Launch, Port, Process, Server};
 use crate::{
     Block, ClusterError, Crash, Cuts, Disturbed, Ended, Hindrance, Link, Node, NodeIndex, Probe,
-    ProcessState, clocks, process::log_tail,
+    ProcessState, clocks, disk::work::Storage, process::log_tail,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
     sync::{Arc, Mutex as StdMutex, MutexGuard, PoisonError},
-    time::{Duration, SystemTime},
+    time::Duration,
 };
 use tokio::sync::Mutex;
 
@@ -59,8 +59,7 @@ pub struct Testbed {
     pub(super) uptimes: StdMutex<BTreeMap<NodeIndex, Duration>>,
     cuts: Mutex<Cuts>,
     excused: StdMutex<Vec<(NodeIndex, Range<u64>)>>,
-    /// When each server first started on its present data folder.
-    first_starts: StdMutex<BTreeMap<NodeIndex, SystemTime>>,
+    pub(super) storages: Vec<Arc<Storage>>,
 }
 
 impl Testbed {
@@ -68,7 +67,8 @@ impl Testbed {
     pub fn new(layout: Layout, database: Arc<dyn Database>) -> Testbed {
         let Layout { hosts, nodes, servers, members, clocks } = layout;
         let servers = servers.into_iter().map(Mutex::new).collect();
-        let (uptimes, cuts, excused, first_starts) = Default::default();
+        let (uptimes, cuts, excused) = Default::default();
+        let storages = nodes.iter().map(Storage::of).collect();
         Testbed {
             nodes,
             members,
@@ -79,7 +79,7 @@ impl Testbed {
             uptimes,
             cuts,
             excused,
-            first_starts,
+            storages,
         }
     }
 
@@ -133,7 +133,7 @@ impl Testbed {
     }
 
     fn launch(&self, node: &Node) -> Result<Launch, ClusterError> {
-        lock(&self.first_starts).entry(node.index).or_insert_with(SystemTime::now);
+        self.storages[node.index.0].note_start();
         let mut launch = self.database.launch(node)?;
         if self.has_clocks {
             clocks::follow_file(&mut launch.command, node)?;
@@ -152,6 +152,10 @@ impl Testbed {
         self.servers[index.0].lock().await.pids()
     }
 
+    pub(crate) async fn program(&self, index: NodeIndex) -> Option<std::path::PathBuf> {
+        self.servers[index.0].lock().await.program()
+    }
+
     /// The last lines of a node's log.
     pub fn log_tail(&self, index: NodeIndex) -> String {
         log_tail(&self.node(index).log)
@@ -164,11 +168,6 @@ impl Testbed {
     /// The parts of a node's log, in bytes, from the times when a fault was meant to end its server.
     pub fn excused(&self, index: NodeIndex) -> Vec<Range<u64>> {
         lock(&self.excused).iter().filter(|(of, _)| *of == index).map(|(_, bytes)| bytes.clone()).collect()
-    }
-
-    /// Whether a file in a node's data folder has changed since its server first started. Other files are settings.
-    pub(crate) fn has_written(&self, index: NodeIndex, file: &std::fs::Metadata) -> bool {
-        file.modified().ok() >= lock(&self.first_starts).get(&index).copied()
     }
 
     /// Every server that has ended by itself since the start, even if it was started again.
@@ -253,7 +252,7 @@ impl Testbed {
 
     /// Removes the data of a node whose server does not run, and prepares it as for its first start.
     pub(crate) async fn wipe(&self, index: NodeIndex) -> Result<(), ClusterError> {
-        lock(&self.first_starts).remove(&index);
+        self.storages[index.0].note_wipe();
         self.hosts.wipe(self.node(index)).await?;
         self.database.prepare(self.node(index)).await.map_err(ClusterError::Spec)?;
         self.sync_disk(index).await

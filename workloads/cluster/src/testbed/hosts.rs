@@ -3,12 +3,18 @@
 use super::{Launch, Script};
 use crate::{
     ClusterError, Crash, Disturbed, Ended, Hindrance, Link, MemoryLimit, Node, NodeIndex, Probe,
-    ProcessState, disk::Disk,
+    ProcessState,
+    disk::{
+        Disk,
+        work::{OnDisk, Work},
+    },
 };
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::{collections::BTreeMap, fmt::Debug, fs, io, net::IpAddr, process::Command, time::Duration};
+use std::{
+    collections::BTreeMap, fmt::Debug, fs, io, net::IpAddr, path::PathBuf, process::Command, time::Duration,
+};
 use tokio::{net::TcpStream, process::Child, time::timeout};
 
 /// Time after which a port that neither accepts nor refuses a connection counts as silent.
@@ -63,6 +69,26 @@ pub trait Hosts: Send + Sync + Debug {
     /// The disk of a node, if it has one of its own.
     fn disk(&self, _node: NodeIndex) -> Option<&Disk> {
         None
+    }
+
+    #[doc(hidden)]
+    fn has_disk(&self, node: NodeIndex) -> bool {
+        self.disk(node).is_some()
+    }
+
+    /// Has another machine do the work on a node's disk or files; `None` if they are on this one.
+    #[doc(hidden)]
+    async fn delegate(&self, _node: NodeIndex, _work: &Work) -> Option<Result<Value, ClusterError>> {
+        None
+    }
+
+    /// Flushes a node's disk if it has one, so that a power loss does not take what the harness or a script has written.
+    async fn sync(&self, node: NodeIndex) -> Result<(), ClusterError> {
+        match (self.delegate(node, &Work::Disk(OnDisk::Sync)).await, self.disk(node)) {
+            (Some(synced), _) => synced.map(drop),
+            (None, Some(disk)) => disk.sync().await,
+            (None, None) => Ok(()),
+        }
     }
 
     /// Removes a node's data. Its server does not run.
@@ -133,6 +159,11 @@ pub trait Server: Send + Debug {
     /// The ids of all its processes on this machine, the first one first; empty if they are out of reach.
     fn pids(&self) -> Vec<u32> {
         Vec::new()
+    }
+
+    /// The file that it runs, if its processes are out of reach but its host tells that.
+    fn program(&self) -> Option<PathBuf> {
+        None
     }
 
     /// Sends SIGKILL, and waits for the end. Returns `None` if the server did not run.

@@ -1,42 +1,59 @@
 //! Faults on the disk and the memory of a node. Those on disks fail if nodes have no disks of their own.
 
 use super::Testbed;
-use crate::{ClusterError, MemoryLimit, NodeIndex, ProcessState, disk::Disk};
+use crate::{
+    ClusterError, MemoryLimit, NodeIndex, ProcessState,
+    disk::{
+        Disk,
+        work::{OnDisk, OnFiles, Work, no_disk},
+    },
+};
+use serde::de::DeserializeOwned;
 use std::time::Duration;
 
 impl Testbed {
-    /// Simulates a power loss of a node's disk. Unsynced data is lost, and all operations on the disk fail until
-    /// [`Testbed::replug_disk`].
-    pub(crate) fn cut_disk_power(&self, index: NodeIndex) -> Result<(), ClusterError> {
-        self.disk(index)?.cut_power()
+    pub(crate) async fn on_disk<T: DeserializeOwned>(
+        &self,
+        index: NodeIndex,
+        work: OnDisk,
+    ) -> Result<T, ClusterError> {
+        self.work(index, Work::Disk(work)).await
+    }
+
+    pub(crate) async fn on_files<T: DeserializeOwned>(
+        &self,
+        index: NodeIndex,
+        work: OnFiles,
+    ) -> Result<T, ClusterError> {
+        self.work(index, Work::Files(work)).await
+    }
+
+    async fn work<T: DeserializeOwned>(&self, index: NodeIndex, work: Work) -> Result<T, ClusterError> {
+        let result = match self.hosts().delegate(index, &work).await {
+            Some(result) => result,
+            None => self.storages[index.0].execute(work, self.hosts().disk(index), self.pids(index)).await,
+        };
+        let unreadable = ClusterError::io(format!("reading a result from the host of {index}"));
+        serde_json::from_value(result?).map_err(|error| unreadable(error.into()))
+    }
+
+    pub(crate) async fn sync_disk(&self, index: NodeIndex) -> Result<(), ClusterError> {
+        self.hosts().sync(index).await
+    }
+
+    /// The system's error for a test write to a node's disk; `None` if the write succeeds.
+    pub(crate) async fn disk_complaint(&self, index: NodeIndex) -> Result<Option<String>, ClusterError> {
+        self.on_disk(index, OnDisk::Trial).await
     }
 
     /// Mounts a node's disk again. The node's process must not run.
     pub(crate) async fn replug_disk(&self, index: NodeIndex) -> Result<(), ClusterError> {
-        self.disk(index)?.replug().await
-    }
-
-    /// Flushes a node's disk if it has one, so that a power loss does not take what the harness or a script has written.
-    pub(crate) async fn sync_disk(&self, index: NodeIndex) -> Result<(), ClusterError> {
-        match self.hosts().disk(index) {
-            Some(disk) => disk.sync().await,
-            None => Ok(()),
-        }
-    }
-
-    /// Fills a node's disk, and returns the number of bytes written.
-    pub(crate) fn fill_disk(&self, index: NodeIndex) -> Result<u64, ClusterError> {
-        self.disk(index)?.fill()
-    }
-
-    /// Frees the space taken by [`Testbed::fill_disk`].
-    pub(crate) fn unfill_disk(&self, index: NodeIndex) -> Result<(), ClusterError> {
-        self.disk(index)?.unfill()
+        self.on_disk(index, OnDisk::Replug).await
     }
 
     /// Makes a node's disk read-only, until [`Testbed::replug_disk`].
     pub(crate) async fn make_disk_read_only(&self, index: NodeIndex) -> Result<(), ClusterError> {
-        self.disk(index)?.make_read_only().await
+        self.on_disk(index, OnDisk::MakeReadOnly).await
     }
 
     /// Limits the writes of a node's process to its disk to `writes_per_s` per second.
@@ -45,7 +62,7 @@ impl Testbed {
             let error = std::io::Error::other("its process does not run");
             return Err(ClusterError::io(format!("slowing the disk of {index}"))(error));
         };
-        self.disk(index)?.slow(&self.pids(index).await, writes_per_s)
+        self.on_disk(index, OnDisk::Slow { writes_per_s }).await
     }
 
     /// Duration of `writes` synced writes to a slow disk.
@@ -54,23 +71,12 @@ impl Testbed {
         index: NodeIndex,
         writes: u32,
     ) -> Result<Duration, ClusterError> {
-        self.disk(index)?.time(writes).await
+        self.on_disk(index, OnDisk::Time { writes }).await
     }
 
-    /// Removes the limit set by [`Testbed::slow_disk`].
-    pub(crate) fn speed_up_disk(&self, index: NodeIndex) -> Result<(), ClusterError> {
-        self.disk(index)?.speed_up()
-    }
-
-    /// The system's error for a test write to a node's disk; `None` if the write succeeds.
-    pub(crate) fn disk_complaint(&self, index: NodeIndex) -> Result<Option<String>, ClusterError> {
-        Ok(self.disk(index)?.trial().err().map(|error| error.to_string()))
-    }
-
+    /// The disk of a node on this machine.
     pub(crate) fn disk(&self, index: NodeIndex) -> Result<&Disk, ClusterError> {
-        self.hosts()
-            .disk(index)
-            .ok_or_else(|| ClusterError::Spec("nodes of this cluster have no disks of their own".to_owned()))
+        self.hosts().disk(index).ok_or_else(no_disk)
     }
 
     /// Limits a node's process to its current memory.

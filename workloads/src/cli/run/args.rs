@@ -190,6 +190,7 @@ pub(in crate::cli) enum ClusterArg {
     Local,
     Compose,
     Ssh,
+    Kubernetes,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -443,7 +444,8 @@ impl RunArgs {
             | ClusterArg::Auto
             | ClusterArg::Netns
             | ClusterArg::Local
-            | ClusterArg::Ssh => Spec::NODES_MAX,
+            | ClusterArg::Ssh
+            | ClusterArg::Kubernetes => Spec::NODES_MAX,
         };
         if !(1..=nodes_max).contains(&self.nodes()) {
             return refuse(format!("--nodes {}: such a cluster has 1 to {nodes_max} nodes", self.nodes()));

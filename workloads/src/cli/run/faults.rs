@@ -1,11 +1,12 @@
 //! The faults of a run: those that its flags name, as far as the store can have them.
 
-use super::{RunArgs, tested::Tested};
+use super::{ClusterArg, RunArgs, tested::Tested};
 use crate::{
     cli::Failure,
     cluster::{
         Lack,
         faults::{Fault, FaultSet},
+        testbed::Need,
     },
     runner::Target,
 };
@@ -68,9 +69,14 @@ impl RunArgs {
             )));
         }
         let (possible, left_out) = tested.possible(fitting);
-        // A ready store runs for a user without root too, with a note on the faults that this leaves out.
-        let takes_any = self.of_program.store.is_some() && self.faults.is_none();
-        let is_essential = |(fault, _): &&(Fault, Lack)| {
+        // Ready stores and other machines serve a user without root too, with a note on the faults that this leaves out.
+        let in_pods = self.cluster == ClusterArg::Kubernetes;
+        let is_remote = in_pods || !self.remote.hosts.is_empty();
+        let is_essential = |(fault, lack): &&(Fault, Lack)| {
+            // For pods that cannot cut links, the user can change the image or the cluster's policy.
+            let is_remediable = in_pods && lack.of_machine && fault.needs().contains(&Need::Links);
+            let takes_any =
+                (self.of_program.store.is_some() || is_remote) && self.faults.is_none() && !is_remediable;
             let loses_family = !self.asks_for_all() && !possible.families().contains(&fault.family());
             !takes_any && (single.contains(*fault) || loses_family)
         };

@@ -33,7 +33,7 @@ pub(super) fn kind(arg: ClusterArg, notes: &mut Vec<String>) -> Result<Kind, Fai
     match arg {
         ClusterArg::Local => return Ok(Kind::Local),
         ClusterArg::Compose => return Ok(Kind::Compose),
-        ClusterArg::Ssh => {
+        ClusterArg::Ssh | ClusterArg::Kubernetes => {
             return Err(Failure::Usage(
                 "--cluster: this command takes only hosts on this machine".to_owned(),
             ));

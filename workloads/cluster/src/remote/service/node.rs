@@ -2,15 +2,18 @@
 
 use super::super::protocol::{Action, Paths, ServerReply};
 use crate::{
-    ClusterError, Node, NodeIndex, SERVER_ARGV0,
+    ClusterError, Node, NodeIndex, ProcessState, SERVER_ARGV0,
     address::Address,
-    disk::Disk,
+    disk::{
+        Disk,
+        work::{Storage, Work},
+    },
     local::Plain,
     process::Cleanup,
     testbed::{Hosts, Process, RunAs, Script, Server},
 };
 use nix::unistd::{User, geteuid, mkdtemp};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::{
     collections::BTreeMap,
     env,
@@ -19,6 +22,7 @@ use std::{
     os::unix::{fs::PermissionsExt, process::CommandExt},
     path::{Component, Path, PathBuf},
     process::Command,
+    sync::Arc,
     time::{Duration, Instant},
 };
 use tokio::{sync::Mutex, time::sleep};
@@ -34,6 +38,7 @@ pub(super) struct OwnNode {
     node: Node,
     server: Mutex<Process>,
     hosts: Plain,
+    storage: Arc<Storage>,
     disk: Mutex<Option<Disk>>,
     folder: Folder,
 }
@@ -98,6 +103,7 @@ impl OwnNode {
             Address { index, client_url, peer_url, peer_listen_url, data: disk.as_ref().map(Disk::data) };
         let node = Node { name, ..address.into_node(&folder.path) };
         Ok(OwnNode {
+            storage: Storage::of(&node),
             node,
             server: Mutex::default(),
             hosts: Plain::new(Vec::new())?,
@@ -114,6 +120,16 @@ impl OwnNode {
         let killed = self.server.lock().await.kill(&self.node).await;
         self.disk.lock().await.take();
         killed.and(self.folder.remove())
+    }
+
+    pub(super) async fn wipe(&self) -> Result<(), ClusterError> {
+        self.storage.note_wipe();
+        self.hosts.wipe(&self.node).await
+    }
+
+    pub(super) async fn work(&self, work: Work) -> Result<Value, ClusterError> {
+        let disk = self.disk.lock().await;
+        self.storage.execute(work, disk.as_ref(), async { self.server.lock().await.pids() }).await
     }
 
     pub(super) fn store(&self, path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
@@ -157,6 +173,7 @@ impl OwnNode {
             Action::Start { words, variables, user } => {
                 let (user, variables) = (find_user(user)?, self.with_program(variables));
                 let launch = || {
+                    self.storage.note_start();
                     let mut command = Command::new(words.first().map_or("", String::as_str));
                     command.args(words.iter().skip(1)).envs(&variables).current_dir(self.folder.files());
                     if let Some(user) = &user {
@@ -174,7 +191,13 @@ impl OwnNode {
             Action::UnlimitMemory => json!(server.unlimit_memory().await?),
         };
         let state = server.state().await;
-        Ok(ServerReply { value, evidence: server.evidence(&state), state })
+        let program = match state {
+            ProcessState::Running { pid } | ProcessState::Paused { pid } => {
+                fs::read_link(format!("/proc/{pid}/exe")).ok()
+            }
+            ProcessState::Killed | ProcessState::Exited { .. } => None,
+        };
+        Ok(ServerReply { value, program, evidence: server.evidence(&state), state })
     }
 
     /// The log from `offset` on; empty if there is none yet.

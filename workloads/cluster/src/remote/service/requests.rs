@@ -90,6 +90,8 @@ impl Service {
                 json(node()?.run(text, variables, user, limit, is_logged).await?)
             }
             Request::Server { expects_end, action } => json(node()?.act(expects_end, action).await?),
+            Request::Wipe => node()?.wipe().await.map(json)?,
+            Request::Work(work) => node()?.work(work).await?,
             Request::Log { offset, waits } => return Ok((Value::Null, node()?.log(offset, waits).await)),
         };
         Ok((value, Vec::new()))
