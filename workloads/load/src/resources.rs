@@ -260,17 +260,43 @@ const MIB: f64 = 1024.0 * 1024.0;
 
 /// Reads the usage of a process and all its descendants. Shared memory counts once for each of them.
 fn read_tree(pid: u32) -> Reading {
-    let mut reading = read_proc(pid);
-    for thread in fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten() {
-        let children = fs::read_to_string(thread.path().join("children")).unwrap_or_default();
-        for child in children.split_whitespace().filter_map(|child| child.parse().ok()).map(read_tree) {
-            let add = |own: Option<f64>, more: Option<f64>| Some(own? + more.unwrap_or(0.0));
-            reading.cpu_s = add(reading.cpu_s, child.cpu_s);
-            reading.memory_mib = add(reading.memory_mib, child.memory_mib);
-            reading.written_mib = add(reading.written_mib, child.written_mib);
-        }
+    let (mut reading, mut others) = (read_proc(pid), [children(pid), detached(pid)].concat());
+    while let Some(other) = others.pop() {
+        others.extend(children(other));
+        let (other, add) =
+            (read_proc(other), |own: Option<f64>, more: Option<f64>| Some(own? + more.unwrap_or(0.0)));
+        reading.cpu_s = add(reading.cpu_s, other.cpu_s);
+        reading.memory_mib = add(reading.memory_mib, other.memory_mib);
+        reading.written_mib = add(reading.written_mib, other.written_mib);
     }
     reading
+}
+
+fn children(pid: u32) -> Vec<u32> {
+    let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    let lists: String =
+        threads.filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok()).collect();
+    lists.split_whitespace().filter_map(|child| child.parse().ok()).collect()
+}
+
+/// The daemons that a server has started, such as PostgreSQL under Patroni. An ancestor of the server has adopted them, and
+/// they have inherited the variable with which the harness marks each server.
+fn detached(pid: u32) -> Vec<u32> {
+    let mark = |pid: u32| {
+        let environment = fs::read(format!("/proc/{pid}/environ")).ok()?;
+        environment
+            .split(|byte| *byte == 0)
+            .find(|entry| entry.starts_with(b"ASSAY_PROCESS="))
+            .map(<[u8]>::to_vec)
+    };
+    let parent = |pid: &u32| {
+        let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+        status.lines().find_map(|line| line.strip_prefix("PPid:"))?.trim().parse().ok()
+    };
+    let Some(own) = mark(pid) else { return Vec::new() };
+    let line: Vec<u32> = std::iter::successors(Some(pid), parent).collect();
+    let adopted = line[1..].iter().flat_map(|ancestor| children(*ancestor));
+    adopted.filter(|other| !line.contains(other) && mark(*other).as_ref() == Some(&own)).collect()
 }
 
 /// Reads the usage of a process from /proc, with the CPU time of its ended children. Source: proc(5).
@@ -406,5 +432,26 @@ mod tests {
         assert_eq!((reading.fsyncs, reading.fsync_s), (Some(12.0), Some(0.5)));
         assert_eq!((reading.cpu_s, reading.written_mib), (Some(3.0), Some(2.0)));
         assert_eq!(reading.memory_mib, None, "not on the page");
+    }
+
+    #[test]
+    fn daemon_of_a_server_is_found() {
+        use std::{io::BufRead, process::Stdio};
+        // The server and its daemon end with their input.
+        let mut server = std::process::Command::new("sh")
+            .args(["-c", "exec 3<&0; daemon=$(cat <&3 > /dev/null & echo $!); echo $daemon; read -r _"])
+            .env("ASSAY_PROCESS", format!("test-{}", std::process::id()))
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let line = std::io::BufReader::new(server.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+        let (daemon, start) = (line.parse::<u32>().unwrap(), Instant::now());
+        // The environment is unreadable during `exec`.
+        while detached(server.id()) != [daemon] {
+            assert!(start.elapsed() < Duration::from_secs(60), "{:?}", detached(server.id()));
+            std::thread::yield_now();
+        }
+        server.wait().unwrap();
     }
 }
