@@ -1,25 +1,50 @@
 """Passes transactions on to PostgreSQL. A list is a row, and its elements are an array. The set is a table."""
 
 import os
+import select
 import threading
 
 import psycopg2
 from maelstrom import Json, Node
-from psycopg2 import errors
+from psycopg2 import errors, extensions
+
+HOSTS = os.environ["IPS"].split()
+SILENCE_MAX_S = 2
 
 node = Node()
 own = threading.local()
+latest: dict[str, str] = {}
+
+
+def wait(connection: extensions.connection) -> None:
+    """Waits for a server, but not forever: the kernel of a paused one keeps its connections alive."""
+    while (state := connection.poll()) != extensions.POLL_OK:
+        readers, writers = ([connection], []) if state == extensions.POLL_READ else ([], [connection])
+        if not any(select.select(readers, writers, [], SILENCE_MAX_S)):
+            raise psycopg2.OperationalError(f"the server was silent for {SILENCE_MAX_S} s")
+
+
+def find(role: str) -> extensions.connection:
+    """Connects to a server with this role. Tries the one that had it last, then the own node, then the others."""
+    reasons = []
+    for host in sorted(HOSTS, key=lambda host: (host != latest.get(role), host != os.environ["IP"])):
+        try:
+            connection = psycopg2.connect(
+                host=host, port=os.environ["PORT"], user="postgres", target_session_attrs=role,
+                connect_timeout=SILENCE_MAX_S)
+        except psycopg2.OperationalError as error:
+            reasons.append(str(error))
+        else:
+            latest[role] = host
+            return connection
+    raise psycopg2.OperationalError(" ".join(reasons))
 
 
 def connect(role="primary"):
     """Returns the connection of this thread to a server with this role. A lost one is replaced."""
     connection = getattr(own, role, None)
     if connection is None or connection.closed:
-        # The library takes the first server that has the role. The timeouts end a connection across a cut link.
-        hosts = sorted(os.environ["IPS"].split(), key=lambda host: host != os.environ["IP"])
-        connection = psycopg2.connect(
-            host=",".join(hosts), port=os.environ["PORT"], user="postgres", target_session_attrs=role,
-            connect_timeout=2, tcp_user_timeout=2000, keepalives_idle=1, keepalives_interval=1)
+        connection = find(role)
         connection.set_session(isolation_level=os.environ["ISOLATION"])
         setattr(own, role, connection)
     return connection
@@ -72,4 +97,6 @@ def read(request: Json) -> None:
     node.reply(request, {"type": "read_ok", "value": elements})
 
 
+if len(HOSTS) > 1:
+    extensions.set_wait_callback(wait)
 node.run(threads=20)

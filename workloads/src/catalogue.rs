@@ -35,7 +35,7 @@ stores! {
     "mongodb": "admin.py";
     "mysql": "my.cnf" "schema.sql";
     "nats": "create_stream.py";
-    "patroni": "schema.sql";
+    "patroni": "can-fail-over.sh" "schema.sql";
     "postgresql": "schema.sql";
     "rabbitmq": "holds.sh";
     "redis";

@@ -9,7 +9,7 @@ use std::{
     io,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicU64, Ordering::Relaxed},
     },
     time::Duration,
 };
@@ -63,8 +63,8 @@ pub struct Clients<L> {
     pub settings: Settings,
     /// Above the numbers of all processes so far.
     next_process: AtomicU64,
-    /// Whether each node has served a recorded operation.
-    served: Vec<AtomicBool>,
+    /// Number of recorded operations that each node has served.
+    served: Vec<AtomicU64>,
 }
 
 /// A client that sends one operation at a time to one node.
@@ -77,7 +77,7 @@ pub struct Process<L: Load> {
 
 impl<L: Load> Clients<L> {
     pub fn new(load: L, settings: Settings) -> Clients<L> {
-        let served = settings.nodes.iter().map(|_| AtomicBool::new(false)).collect();
+        let served = settings.nodes.iter().map(|_| AtomicU64::new(0)).collect();
         Clients { load, settings, next_process: AtomicU64::new(0), served }
     }
 
@@ -131,7 +131,7 @@ impl<L: Load> Clients<L> {
         completion: Completion,
     ) -> io::Result<()> {
         if is_service(&completion) {
-            self.served[process.node].store(true, Relaxed);
+            self.served[process.node].fetch_add(1, Relaxed);
         }
         let (p, f) = (process.id, f.to_owned());
         self.record(match completion {
@@ -146,7 +146,7 @@ impl<L: Load> Clients<L> {
         self.settings.recorder.append(what).map(drop)
     }
 
-    pub(crate) fn has_served(&self, node: usize) -> bool {
+    pub(crate) fn served_by(&self, node: usize) -> u64 {
         self.served[node].load(Relaxed)
     }
 }

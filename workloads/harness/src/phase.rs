@@ -1,6 +1,6 @@
 //! One phase of a run: some workloads at the same time, faults during their load, then healing and final reads.
 
-use crate::{Clients, Flag, Gap, GapKind, Load, Sent, Show, open_loop::finished};
+use crate::{Clients, Flag, Gap, GapKind, Load, Sent, Show, duration, open_loop::finished};
 use async_trait::async_trait;
 use checker::history::{
     event::What,
@@ -13,7 +13,10 @@ use cluster::{
 };
 use futures_util::future::join_all;
 use std::{io, sync::Arc, time::Duration};
-use tokio::time::{sleep, timeout};
+use tokio::{
+    sync::Mutex,
+    time::{Instant, sleep, timeout},
+};
 
 /// Time limit for every node to serve, before the first fault begins anyway.
 const FIRST_SERVICE_LIMIT: Duration = Duration::from_secs(10);
@@ -23,6 +26,8 @@ const RECOVERY_MAX: Duration = Duration::from_secs(10);
 const CRASHED_LIMIT: Duration = Duration::from_secs(2);
 /// ...and if the nodes have already failed to agree. Nodes that still work answer quickly.
 const UNSETTLED_LIMIT: Duration = Duration::from_secs(5);
+/// Interval between checks whether the store has recovered from a fault.
+const RECOVERY_POLL: Duration = Duration::from_millis(100);
 /// Interval between checks for crashed servers.
 const CRASH_POLL: Duration = Duration::from_millis(250);
 
@@ -34,6 +39,17 @@ pub trait Driver: Send + Sync {
 
     /// Time limit for the store to answer after healing.
     fn final_limit(&self, had_faults: bool) -> Duration;
+
+    /// Time for which the next fault waits until every node serves again and [`Driver::recovered`] succeeds; `None` if
+    /// it does not wait.
+    fn recovery_limit(&self) -> Option<Duration> {
+        None
+    }
+
+    /// Succeeds if the store could survive another fault. The error tells what it lacks.
+    async fn recovered(&self) -> Result<(), String> {
+        Ok(())
+    }
 
     /// The name of a fault's events in the history.
     fn event_name(&self, fault: Fault) -> String {
@@ -57,6 +73,11 @@ pub trait Job: Send + Sync {
     /// Each node, and whether it has served.
     fn served(&self) -> Vec<(&str, bool)>;
 
+    /// The number of operations that each node has served; empty if they are not counted.
+    fn served_counts(&self) -> Vec<u64> {
+        Vec::new()
+    }
+
     async fn load(self: Arc<Self>, duration: Duration, may_end: Flag) -> io::Result<Sent>;
 
     async fn finish(self: Arc<Self>, limit: Duration) -> io::Result<Vec<Gap>>;
@@ -69,7 +90,16 @@ impl<L: Load> Job for Clients<L> {
     }
 
     fn served(&self) -> Vec<(&str, bool)> {
-        self.settings.nodes.iter().enumerate().map(|(node, name)| (&**name, self.has_served(node))).collect()
+        self.settings
+            .nodes
+            .iter()
+            .enumerate()
+            .map(|(node, name)| (&**name, self.served_by(node) > 0))
+            .collect()
+    }
+
+    fn served_counts(&self) -> Vec<u64> {
+        (0..self.settings.nodes.len()).map(|node| self.served_by(node)).collect()
     }
 
     async fn load(self: Arc<Self>, duration: Duration, may_end: Flag) -> io::Result<Sent> {
@@ -107,6 +137,8 @@ pub struct PhaseResult {
     pub gaps: Vec<Gap>,
     /// Whether the nodes agreed at the end.
     pub is_settled: bool,
+    /// A sentence for each fault from which the store had not recovered within [`Driver::recovery_limit`].
+    pub slow_recoveries: Vec<String>,
 }
 
 impl Phase<'_> {
@@ -171,9 +203,9 @@ impl Phase<'_> {
             loaded.cancel();
             done
         };
-        let mut unserved = None;
+        let (mut unserved, slow_recoveries) = (None, Mutex::default());
         let faults = async {
-            let summary = self.faults(&mut unserved, &loaded).await;
+            let summary = self.faults(&mut unserved, &slow_recoveries, &loaded).await;
             let planned_end = self.plan.faults.iter().map(|planned| planned.end_ms()).max();
             let rest = planned_end.map(|end| self.duration.saturating_sub(Duration::from_millis(end)));
             loaded.run_until_cancelled(sleep(rest.unwrap_or_default().min(RECOVERY_MAX))).await;
@@ -197,6 +229,7 @@ impl Phase<'_> {
             }
         }
         self.note_faults(summary, outcome);
+        outcome.slow_recoveries = slow_recoveries.into_inner();
         let mut errors = Vec::new();
         outcome.sent =
             done.into_iter().map(|sent| finished(sent).map_err(|error| errors.push(error)).ok()).collect();
@@ -204,7 +237,12 @@ impl Phase<'_> {
     }
 
     /// Injects every fault of the plan, unless the load is stopped. Notes the nodes that had not served before the first.
-    async fn faults(&self, unserved: &mut Option<Vec<String>>, loaded: &Flag) -> Summary {
+    async fn faults(
+        &self,
+        unserved: &mut Option<Vec<String>>,
+        slow_recoveries: &Mutex<Vec<String>>,
+        loaded: &Flag,
+    ) -> Summary {
         let Some(testbed) = self.driver.testbed().filter(|_| !self.plan.faults.is_empty()) else {
             return Summary::default();
         };
@@ -220,10 +258,40 @@ impl Phase<'_> {
             *unserved = Some(self.unserved());
         };
         let stop = self.stop.run_until_cancelled(loaded.cancelled());
-        faults::run(&plan, Arc::clone(testbed), self.sink(), all_serve, async {
+        let recovery = |fault| async move {
+            if let Err(why) = self.recover().await {
+                slow_recoveries.lock().await.push(format!("after {fault}, {why}"));
+            }
+        };
+        faults::run_with_recovery(&plan, Arc::clone(testbed), self.sink(), all_serve, recovery, async {
             stop.await.unwrap_or_default()
         })
         .await
+    }
+
+    /// Waits until the store has recovered from the fault that has just ended. A crashed server would never do so.
+    async fn recover(&self) -> Result<(), String> {
+        let Some(limit) = self.driver.recovery_limit() else { return Ok(()) };
+        let (begun, before) = (Instant::now(), self.served_counts());
+        while self.crashed().await.is_empty() {
+            sleep(RECOVERY_POLL).await;
+            let lack = match self.served_counts().iter().zip(&before).position(|(now, then)| now == then) {
+                Some(node) => Err(format!("{} served no request", self.jobs[0].served()[node].0)),
+                None => self.driver.recovered().await,
+            };
+            let Err(lack) = lack else { break };
+            if begun.elapsed() >= limit {
+                return Err(format!("the next fault waited {} in vain: {lack}", duration::format(limit)));
+            }
+        }
+        Ok(())
+    }
+
+    /// The number of operations of all workloads that each node has served.
+    fn served_counts(&self) -> Vec<u64> {
+        let add =
+            |sum: Vec<u64>, more: Vec<u64>| sum.iter().zip(more).map(|(sum, more)| sum + more).collect();
+        self.jobs.iter().map(|job| job.served_counts()).reduce(add).unwrap_or_default()
     }
 
     fn sink(&self) -> faults::Sink {

@@ -36,6 +36,8 @@ const INIT_LIMIT: Duration = Duration::from_secs(20);
 /// Time limits for an answer after the load: without faults, for a program, and for servers.
 const FINAL_LIMITS: [Duration; 3] =
     [Duration::from_secs(5), Duration::from_secs(10), Duration::from_secs(30)];
+/// Time for which the next fault waits for the recovery of servers.
+const RECOVERY_LIMIT: Duration = Duration::from_secs(20);
 /// Number of requests in a row without an answer from which on a node counts as silent.
 const OPEN_MAX: u64 = 3;
 
@@ -332,6 +334,19 @@ impl Driver for Store {
     fn final_limit(&self, had_faults: bool) -> Duration {
         let usual = FINAL_LIMITS[if had_faults { 2 - usize::from(self.subject.is_program()) } else { 0 }];
         self.subject.system_file().and_then(|(file, _)| file.time_limits.final_reads).unwrap_or(usual)
+    }
+
+    fn recovery_limit(&self) -> Option<Duration> {
+        self.subject.system_file().map(|(file, _)| file.time_limits.recovery.unwrap_or(RECOVERY_LIMIT))
+    }
+
+    async fn recovered(&self) -> Result<(), String> {
+        let Some(scripts) = &self.scripts else { return Ok(()) };
+        let Some(text) = &scripts.file.recovered else { return Ok(()) };
+        for node in (0..scripts.members).map(NodeIndex) {
+            scripts.look(node, "recovered", text).await?;
+        }
+        Ok(())
     }
 
     fn event_name(&self, fault: Fault) -> String {

@@ -50,6 +50,7 @@ pub struct SystemFile {
     pub(crate) start_in_turn: bool,
     pub(crate) setup: Option<String>,
     pub(crate) leader: Option<String>,
+    pub(crate) recovered: Option<String>,
     pub(crate) join: Option<String>,
     pub(crate) leave: Option<String>,
     pub(crate) repair: Option<String>,
@@ -117,6 +118,8 @@ pub(crate) struct TimeLimits {
     pub(crate) stop: Option<Duration>,
     #[serde(deserialize_with = "duration")]
     pub(crate) final_reads: Option<Duration>,
+    #[serde(deserialize_with = "duration")]
+    pub(crate) recovery: Option<Duration>,
 }
 
 /// Nodes that run another program than the store's own, and hold none of its data.

@@ -144,6 +144,7 @@ struct RunningProtocol {
     stop: Flag,
 }
 
+#[async_trait]
 impl Driver for RunningProtocol {
     fn testbed(&self) -> Option<&Arc<Testbed>> {
         self.store.testbed()
@@ -151,6 +152,14 @@ impl Driver for RunningProtocol {
 
     fn final_limit(&self, had_faults: bool) -> Duration {
         self.store.final_limit(had_faults)
+    }
+
+    fn recovery_limit(&self) -> Option<Duration> {
+        self.store.recovery_limit()
+    }
+
+    async fn recovered(&self) -> Result<(), String> {
+        self.store.recovered().await
     }
 
     fn event_name(&self, fault: Fault) -> String {

@@ -88,6 +88,7 @@ pub(super) fn judge_all(
         results.faults.extend(faults);
         results.availability = results.availability.plus(service.availability(not_begun));
         possible += service.possible(not_begun);
+        results.notes.extend_from_slice(&outcome.slow_recoveries);
         outcome.gaps.iter().for_each(|gap| results.doubt(doubt_of(number, gap)));
     }
     if !stopped {

@@ -37,7 +37,10 @@ fn assay(file: &str, arguments: &str) -> Option<(TempDir, Output)> {
     fs::write(dir.path().join("adapter.py"), ADAPTER).unwrap();
     fs::write(dir.path().join("store.toml"), format!("{file}\n[environment]\nVERSION = 'one'\n")).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
-    command.args(arguments.split(' ')).args(["--system-file", "store.toml", "--cluster", "local"]);
+    command.args(arguments.split(' ')).args(["--system-file", "store.toml"]);
+    if !arguments.contains("--cluster") {
+        command.args(["--cluster", "local"]);
+    }
     let output = command.current_dir(dir.path()).output().unwrap();
     Some((dir, output))
 }
@@ -80,8 +83,7 @@ fn every_key_gives_its_faults() {
         return;
     };
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
-    let results: Value =
-        serde_json::from_slice(&fs::read(dir.path().join("out/results.json")).unwrap()).unwrap();
+    let results = results(dir.path());
     let hit = |name: &str| {
         let faults = results["faults"].as_array().unwrap();
         faults.iter().find(|fault| fault["value"]["fault"] == name).expect(name)["value"]["nodes"].clone()
@@ -149,8 +151,7 @@ fn results_have_the_version_and_the_fault_time_of_the_file() {
     let file = format!("{SERVER}version = 'echo store $VERSION'\nfault-time = '300ms'\n");
     let Some((dir, output)) = run(&file, "--faults pause --time-limit 3s") else { return };
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
-    let results: Value =
-        serde_json::from_slice(&fs::read(dir.path().join("out/results.json")).unwrap()).unwrap();
+    let results = results(dir.path());
     assert_eq!(results["run"]["system"], "store.toml (store one)");
     assert!(results["run"]["command"].as_str().unwrap().contains("--fault-time 300ms"), "{}", results["run"]);
 }
@@ -160,4 +161,47 @@ fn test_count_repeats_the_run() {
     let Some((dir, output)) = run(SERVER, "--time-limit 1s --test-count 2") else { return };
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     assert!(dir.path().join("out/2/results.json").is_file());
+}
+
+fn results(dir: &Path) -> Value {
+    serde_json::from_slice(&fs::read(dir.join("out/results.json")).unwrap()).unwrap()
+}
+
+#[test]
+fn server_never_sees_its_disk_lose_power() {
+    if !nix::unistd::geteuid().is_root() || !Path::new("/dev/loop-control").exists() {
+        return eprintln!("SKIPPED: disks need root and loop devices");
+    }
+    let writes = r#"; echo starts; while echo >> "$DATA/written"; do :; done; echo failed; exec"#;
+    let file = SERVER.replace("; exec", writes).replace("port = 7001", "port = 7001\nnodes = 2");
+    let faults = "--cluster netns --faults disk-power-loss,disk-power-loss-all --time-limit 3s";
+    let Some((dir, output)) = run(&file, faults) else { return };
+    let logs = log(dir.path(), "n1") + &log(dir.path(), "n2");
+    let lines = |word: &str| logs.lines().filter(|line| line.ends_with(word)).count();
+    assert_eq!((lines("starts"), lines("failed")), (5, 0), "{logs}{}", text(&output));
+}
+
+#[test]
+fn next_fault_waits_for_recovery() {
+    // The third look after a start succeeds.
+    let file = SERVER.replace("; exec", r#"; : > "$DATA/looks"; exec"#)
+        + r#"recovered = 'echo >> "$DATA/looks"; test "$(wc -l < "$DATA/looks")" = 3 && echo >> recoveries'"#;
+    let arguments = "--nodes 1 --faults kill,stop-one --time-limit 1s";
+    let Some((dir, output)) = run(&file, arguments) else { return };
+    assert_eq!(fs::read_to_string(dir.path().join("recoveries")).unwrap(), "\n", "{}", text(&output));
+    assert!(!text(&output).contains("in vain"), "{}", text(&output));
+
+    let file = format!("{SERVER}recovered = 'echo behind; false'\n[time-limits]\nrecovery = 2");
+    let Some((dir, output)) = run(&file, arguments) else { return };
+    assert!(text(&output).contains("the next fault waited 2s in vain"), "{}", text(&output));
+    assert_eq!(results(dir.path())["faults"].as_array().unwrap().len(), 2);
+}
+
+#[test]
+fn short_run_takes_the_default_faults_that_fit() {
+    let file = format!("{SERVER}faults = ['kill', 'pause']\nfault-time = '1s'\n");
+    let Some((dir, output)) = run(&file, "--time-limit 2s") else { return };
+    assert!(text(&output).contains("room for 1 of the store's 2 faults of 1s each"), "{}", text(&output));
+    let command = results(dir.path())["run"]["command"].to_string();
+    assert!(command.contains("--faults pause") && command.contains("--fault-time 1s"), "{command}");
 }

@@ -57,7 +57,7 @@ pub use packet::Effect;
 pub use plan::{Options, Pace, Plan, Planned};
 pub use plan_file::{PlanFile, PlanHeader, PlanLine};
 pub use power::PowerLoss;
-pub use run::{Sink, run};
+pub use run::{Sink, run, run_with_recovery};
 pub use set::FaultSet;
 pub use shape::Shape;
 pub use summary::{FaultRecord, Result, Summary};

@@ -1,7 +1,7 @@
 //! Executes a plan.
 
 use super::{
-    FaultRecord, Plan, Planned, Result as FaultResult, Summary, begin,
+    Fault, FaultRecord, Plan, Planned, Result as FaultResult, Summary, begin,
     injection::{FaultError, Held},
     rename,
 };
@@ -36,7 +36,7 @@ struct Shared {
     last: Option<u64>,
     /// Number of active faults.
     active: Arc<AtomicUsize>,
-    /// When the latest fault was undone.
+    /// When the latest fault was undone, or the store had recovered from it.
     last_end: Mutex<Option<Instant>>,
 }
 
@@ -51,6 +51,19 @@ pub async fn run(
     testbed: Arc<Testbed>,
     sink: Sink,
     ready: impl Future<Output = ()>,
+    stop: impl Future<Output = ()>,
+) -> Summary {
+    run_with_recovery(plan, testbed, sink, ready, |_| async {}, stop).await
+}
+
+/// Like [`run`]. In a plan without overlap, the pause before a fault begins only when `recovery` of the previous fault has
+/// completed. The caller must bound its time.
+pub async fn run_with_recovery<F: Future<Output = ()>>(
+    plan: &Plan,
+    testbed: Arc<Testbed>,
+    sink: Sink,
+    ready: impl Future<Output = ()>,
+    recovery: impl Fn(Fault) -> F,
     stop: impl Future<Output = ()>,
 ) -> Summary {
     let shared = Arc::new(Shared {
@@ -69,15 +82,25 @@ pub async fn run(
     let mut under_way = JoinSet::new();
     let mut stop = std::pin::pin!(stop);
     let mut ready = Some(ready);
+    let mut previous = None;
     for planned in plan.faults.iter().cloned() {
+        let turn = async {
+            if let Some(fault) = previous.take().filter(|_| plan.overlap == 1) {
+                drop(lanes.acquire().await);
+                recovery(fault).await;
+                shared.begin_pause();
+            }
+            shared.turn(plan, &planned, &lanes, ready.take()).await
+        };
         let turn = tokio::select! {
             biased;
             () = &mut stop, if !summary.stopped => { summary.stopped = true; None }
-            turn = shared.turn(plan, &planned, &lanes, ready.take()), if !summary.stopped => turn,
+            turn = turn, if !summary.stopped => turn,
             else => None,
         };
         match turn {
             Some(lane) => {
+                previous = Some(planned.fault);
                 let (shared, stopped) = (Arc::clone(&shared), stopping.subscribe());
                 under_way.spawn(async move {
                     let outcome = shared.carry_out(planned, stopped).await;
@@ -204,9 +227,13 @@ impl Shared {
                 }
             }
         };
-        *self.last_end.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        self.begin_pause();
         self.active.fetch_sub(1, Ordering::SeqCst);
         FaultRecord { planned, result }
+    }
+
+    fn begin_pause(&self) {
+        *self.last_end.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
     }
 
     fn now_ms(&self) -> u64 {

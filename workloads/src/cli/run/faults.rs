@@ -10,6 +10,7 @@ use crate::{
     },
     runner::Target,
 };
+use harness::duration;
 use std::collections::BTreeMap;
 
 impl RunArgs {
@@ -89,6 +90,44 @@ impl RunArgs {
         notes.extend(by_reason(&left_out));
         let required = single.iter().filter(|fault| possible.contains(*fault)).collect();
         Ok((possible, required))
+    }
+
+    /// Leaves out the default faults of a system file for which the time limit has no room at the file's `fault-time`, since
+    /// shorter ones would end before a failover. Consecutive seeds take different faults. Changes nothing if none fits.
+    pub(super) fn with_faults_that_fit(
+        &self,
+        tested: &Tested,
+        seed: u64,
+        notes: &mut Vec<String>,
+    ) -> Result<RunArgs, Failure> {
+        let mut args = self.clone();
+        let Tested::Protocol(subject) = tested else { return Ok(args) };
+        let is_default = self.fault_names().is_none() && self.fault_time.is_none() && self.replay.is_none();
+        let of_file = subject.system_file().and_then(|(file, _)| file.default_fault_time());
+        let Some(fault_time) = of_file.filter(|_| is_default) else { return Ok(args) };
+        let (mut turns, mut of_faults) = (subject.turns(), Vec::new());
+        (turns.faults, turns.required) = self.faults(tested, &mut of_faults)?;
+        (turns.time_limit, turns.fault_time, turns.overlap) = (self.time_limit(), of_file, self.overlap);
+        let Err(needed) = turns.plan() else { return Ok(args) };
+        let all: Vec<Fault> = turns.faults.iter().collect();
+        for room in (1..all.len()).rev() {
+            let first = (seed % all.len() as u64) as usize * room;
+            turns.faults = all.iter().copied().cycle().skip(first).take(room).collect();
+            turns.required = turns.faults.clone();
+            if turns.plan().is_ok() {
+                let names: Vec<String> = turns.faults.iter().map(|fault| subject.fault_name(fault)).collect();
+                (args.faults, args.fault_time) = (Some(names.join(",")), of_file);
+                notes.append(&mut of_faults);
+                notes.push(format!(
+                    "the time limit has room for {room} of the store's {} faults of {} each; --time-limit {} gives all",
+                    all.len(),
+                    duration::format(fault_time),
+                    duration::format(needed)
+                ));
+                break;
+            }
+        }
+        Ok(args)
     }
 
     fn runs_alone(&self, tested: &Tested) -> Result<bool, Failure> {

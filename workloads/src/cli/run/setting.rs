@@ -62,8 +62,8 @@ impl Setting {
         Ok(workloads.iter().map(one).collect())
     }
 
-    /// Applies the `fault-time` of a system file. The default time limit grows until every fault fits; with a given one that
-    /// is too short, the faults keep their usual length.
+    /// Applies the `fault-time` of a system file. The default time limit grows until every fault fits. For a given one that
+    /// is too short, see [`RunArgs::with_faults_that_fit`].
     fn lengthen_faults(&self, args: &mut RunArgs, subject: &Subject) -> Result<(), Failure> {
         let of_file = subject.system_file().and_then(|(file, _)| file.default_fault_time());
         if of_file.is_none() || args.fault_time.is_some() || args.replay.is_some() {
@@ -86,6 +86,7 @@ impl Setting {
     pub(super) fn run(&self, args: &RunArgs, seed: u64, out: PathBuf) -> Result<Run, Failure> {
         let (mut tested, mut notes, mut left_out) = (self.tested.clone(), self.notes.clone(), Vec::new());
         let mut baseline = self.baseline.clone();
+        let args = &args.with_faults_that_fit(&tested, seed, &mut notes)?;
         let store: Arc<dyn Store> = match &mut tested {
             Tested::Etcd(target, _, site) => Arc::new(EtcdStore {
                 site: site.clone(),
