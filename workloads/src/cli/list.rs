@@ -214,5 +214,9 @@ fn clusters() -> Vec<Item> {
             };
             Item::new(kind.to_string(), about)
         })
+        .chain([
+            Item::new("ssh", "a host of --hosts for every node; cutting links needs root or sudo there"),
+            Item::new("kubernetes", "a pod with --image for every node, in a namespace of the run's own"),
+        ])
         .collect()
 }

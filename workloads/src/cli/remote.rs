@@ -59,8 +59,15 @@ impl RemoteArgs {
             Some(context) => context.clone(),
             None => Kubectl::current_context().await?,
         };
-        let _ = writeln!(io::stderr(), "creating a namespace in the context {}", visible(&context));
-        Pods::survey(&Kubectl::connect(&context).await?, image, self.storage_class.clone()).await
+        let pods =
+            Pods::survey(&Kubectl::connect(&context).await?, image, self.storage_class.clone()).await?;
+        let _ = writeln!(
+            io::stderr(),
+            "pods in the namespace {} of the context {}",
+            pods.namespace(),
+            visible(&context)
+        );
+        Ok(pods)
     }
 
     /// The flags that were given, each with its value.

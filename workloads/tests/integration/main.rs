@@ -1,6 +1,7 @@
 //! Tests of the program and of the harness. They are one program, since each would be linked with the whole harness.
 
 mod adapter_load;
+mod agent;
 mod broken_nodes;
 mod browser;
 mod cli;

@@ -14,6 +14,7 @@ use crate::{
     Ended, NodeIndex, ProcessState,
     testbed::{Port, Testbed, last_lines},
 };
+use futures_util::future::join_all;
 use serde_json::{Map, Value, json};
 use std::{
     sync::Arc,
@@ -56,16 +57,11 @@ impl NodeFault for Kill {
 
 /// Kills the processes of `nodes`, and proves it.
 pub(super) async fn start(testbed: &Testbed, nodes: &[NodeIndex]) -> Result<Value, FaultError> {
-    let mut ended = Vec::new();
-    // All processes are killed in quick succession, so that the remaining ones have little time to react.
-    for &node in nodes {
-        let Some(end) = testbed.kill(node).await? else {
-            return Err(FaultError::NotProved(format!("{node} did not run when it was to be killed")));
-        };
-        ended.push((node, end));
-    }
-    let mut proof = Map::new();
-    for (node, end) in ended {
+    // At the same time, so that the remaining ones have little time to react.
+    let (ends, mut proof) = (join_all(nodes.iter().map(|&node| testbed.kill(node))).await, Map::new());
+    for (&node, end) in nodes.iter().zip(ends) {
+        let end = end?
+            .ok_or_else(|| FaultError::NotProved(format!("{node} did not run when it was to be killed")))?;
         proof.insert(node.to_string(), prove_end(testbed, node, &end).await?);
     }
     Ok(Value::Object(proof))

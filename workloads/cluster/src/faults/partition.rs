@@ -149,10 +149,15 @@ pub(super) async fn start(
     number: u64,
     links: BTreeMap<Link, Block>,
 ) -> Result<(Active, Result<Value, FaultError>), FaultError> {
-    let dropped_before = testbed.dropped().await?;
-    testbed.cut(number, links.clone()).await?;
-    let active = Active { links, dropped_before };
-    let proof = prove(testbed, &active).await;
+    // Together, so that the cut does not wait for a round trip to the hosts. The probes raise the counters later.
+    let (cut, dropped) = tokio::join!(testbed.cut(number, links.clone()), testbed.dropped());
+    cut?;
+    let mut active = Active { links, dropped_before: BTreeMap::new() };
+    let proof = async {
+        active.dropped_before = dropped?;
+        prove(testbed, &active).await
+    };
+    let proof = proof.await;
     Ok((active, proof))
 }
 

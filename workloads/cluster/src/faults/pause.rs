@@ -14,6 +14,7 @@ use super::{
     injection::{Active, FaultError, NodeFault, Scene, Started, Undoing},
 };
 use crate::{NodeIndex, ProcessState, testbed::Testbed};
+use futures_util::future::join_all;
 use serde_json::{Map, Value};
 
 #[derive(Debug)]
@@ -41,9 +42,9 @@ impl NodeFault for Pause {
 
 /// Pauses the processes of `nodes`, and proves it.
 pub(super) async fn start(testbed: &Testbed, nodes: &[NodeIndex]) -> Result<Value, FaultError> {
-    let mut proof = Map::new();
-    for &node in nodes {
-        match testbed.pause(node).await? {
+    let (states, mut proof) = (join_all(nodes.iter().map(|&node| testbed.pause(node))).await, Map::new());
+    for (&node, state) in nodes.iter().zip(states) {
+        match state? {
             state @ ProcessState::Paused { .. } => {
                 proof.insert(node.to_string(), testbed.evidence(node, &state).await);
             }

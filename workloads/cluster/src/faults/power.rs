@@ -21,13 +21,11 @@ use crate::{
     disk::work::{OnDisk, OnFiles},
     testbed::{Need, Testbed},
 };
+use futures_util::future::join_all;
 use rand::RngExt;
 use serde_json::{Map, Value, json};
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
-use tokio::{task::JoinSet, time::sleep};
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
 
 /// Time that a server has to reach a sync.
 const SYNC_TIMEOUT: Duration = Duration::from_millis(500);
@@ -62,12 +60,13 @@ impl Active for Off {
 
 impl Off {
     /// Ends all processes, and then stops all disks.
-    async fn cut(&mut self, testbed: &Arc<Testbed>) -> Result<Map<String, Value>, FaultError> {
+    async fn cut(&mut self, testbed: &Testbed) -> Result<Map<String, Value>, FaultError> {
         for &node in &self.nodes {
             testbed.expect_end(node).await;
         }
         if self.nodes.len() > 1 {
-            freeze(testbed, &self.nodes).await;
+            // After an error, the server has ended, or the kill that follows ends it.
+            join_all(self.nodes.iter().map(|&node| testbed.pause(node))).await;
         }
         let mut proof = Map::new();
         for &node in &self.nodes {
@@ -112,16 +111,6 @@ impl Off {
         });
         Ok(json!({node.to_string(): merged(cut, proof)}))
     }
-}
-
-/// Freezes the servers at the same time. An error is ignored: the server has ended, or the kill that follows ends it.
-async fn freeze(testbed: &Arc<Testbed>, nodes: &[NodeIndex]) {
-    let mut pauses = JoinSet::new();
-    for &node in nodes {
-        let testbed = Arc::clone(testbed);
-        pauses.spawn(async move { testbed.pause(node).await.ok() });
-    }
-    pauses.join_all().await;
 }
 
 /// Kills a server unless it has ended by itself, and returns how it ended.

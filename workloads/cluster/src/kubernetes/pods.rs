@@ -70,6 +70,10 @@ impl Pods {
         Ok(pods)
     }
 
+    pub fn namespace(&self) -> &str {
+        self.namespace.name()
+    }
+
     async fn seat(&self, pod: &Value) -> Result<Seat, ClusterError> {
         let name = text(&pod["metadata"]["name"]);
         let shell = Shell::new(&format!("pod {name}"), self.namespace.exec_words(name, CONTAINER));

@@ -14,6 +14,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     net::{IpAddr, SocketAddr},
     sync::Arc,
+    time::Instant,
 };
 use tokio::task::JoinSet;
 
@@ -102,9 +103,10 @@ impl Network {
             }
             end.host.agent().call::<()>(&Request::Block { rules, spared: self.spared.clone() }).await
         };
-        let mut changes = Vec::new();
-        changes.extend(self.ends.iter().enumerate().map(&change));
-        Ok(join_all(changes).await.into_iter().collect::<Result<(), RemoteError>>()?)
+        let begun = Instant::now();
+        let changes = join_all(Vec::from_iter(self.ends.iter().enumerate().map(&change))).await;
+        tracing::debug!(took = ?begun.elapsed(), links = all.links.len(), "changed the rules of all hosts");
+        Ok(changes.into_iter().collect::<Result<(), RemoteError>>()?)
     }
 
     /// # Errors

@@ -21,7 +21,7 @@ use std::{
 use tokio::{
     signal::unix::{SignalKind, signal},
     task::JoinSet,
-    time::timeout,
+    time::{Instant, timeout, timeout_at},
 };
 
 /// Runs as the agent on standard input and output.
@@ -54,9 +54,11 @@ async fn converse(service: &Arc<Service>) -> io::Result<()> {
         .handshake(greet()?);
     let mut connection = timeout(SILENCE_LIMIT, handshake).await?.map_err(io::Error::other)?;
     let mut requests: JoinSet<Option<Stream>> = JoinSet::new();
+    let mut heard = Instant::now();
     let asker = loop {
         tokio::select! {
-            next = timeout(SILENCE_LIMIT, connection.accept()) => {
+            next = timeout_at(heard + SILENCE_LIMIT, connection.accept()) => {
+                heard = Instant::now();
                 let Ok(Some(Ok((request, mut respond)))) = next else { break None };
                 if let Ok(send) = respond.send_response(hyper::Response::new(()), false) {
                     requests.spawn(Arc::clone(service).answer(stream::open(send, async { Ok(request.into_body()) })));
