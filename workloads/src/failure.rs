@@ -1,6 +1,8 @@
 //! The errors of commands, and their exit status.
 
-use std::io;
+use crate::cluster::ClusterError;
+use serde::{Deserialize, Serialize};
+use std::{fmt, io};
 
 /// Exit status for an anomaly.
 pub(crate) const ANOMALY: u8 = 1;
@@ -12,12 +14,38 @@ pub(crate) const USAGE: u8 = 2;
 pub(crate) const UNKNOWN: u8 = 3;
 
 /// Why a command ended without a verdict.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Failure {
     /// An error that the user must fix.
     Usage(String),
     /// The command failed, or its result is unknown.
     Unknown(String),
+}
+
+impl Failure {
+    /// The same kind of failure with another message.
+    pub(crate) fn map(self, change: impl FnOnce(String) -> String) -> Failure {
+        match self {
+            Failure::Usage(text) => Failure::Usage(change(text)),
+            Failure::Unknown(text) => Failure::Unknown(change(text)),
+        }
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (Failure::Usage(text) | Failure::Unknown(text)) = self;
+        f.write_str(text)
+    }
+}
+
+impl From<ClusterError> for Failure {
+    fn from(error: ClusterError) -> Failure {
+        match error.is_usage() {
+            true => Failure::Usage(error.to_string()),
+            false => Failure::Unknown(error.to_string()),
+        }
+    }
 }
 
 impl From<io::Error> for Failure {

@@ -18,6 +18,7 @@ mod traces;
 mod trial;
 mod usage;
 mod words;
+mod workers;
 
 pub use checker::history::recorder;
 #[expect(deprecated, reason = "a released name")]

@@ -6,7 +6,7 @@
 
 use crate::report::{self, Anomaly, Check, Conclusion, Results};
 use harness::duration;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::{
     fs,
     io::{self, Write},
@@ -16,6 +16,10 @@ use std::{
 
 /// Number of the latest valid runs of a soak that are kept completely. Of older ones, only the results are kept.
 const KEPT_WHOLE: usize = 3;
+pub(crate) const FILE: &str = "series.json";
+/// The files of a run that `assay serve` and comparisons need.
+pub(crate) const RESULTS: [&str; 3] = [report::RESULTS, report::SUMMARY, report::JUNIT];
+
 /// Several runs with their results.
 #[derive(Debug, Serialize)]
 pub(crate) struct Series {
@@ -30,6 +34,9 @@ pub(crate) struct Series {
     /// Total duration so far, in s.
     duration_s: f64,
     runs: Vec<Done>,
+    /// The reasons that no run shows.
+    #[serde(skip)]
+    doubts: Vec<(Conclusion, String)>,
     #[serde(skip)]
     out: PathBuf,
     #[serde(skip)]
@@ -37,8 +44,8 @@ pub(crate) struct Series {
 }
 
 /// A completed run.
-#[derive(Debug, Serialize)]
-struct Done {
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Done {
     name: String,
     /// Its folder, relative to that of the series.
     folder: String,
@@ -68,6 +75,7 @@ impl Series {
             command,
             duration_s: 0.0,
             runs,
+            doubts: Vec::new(),
             out,
             began,
         }
@@ -96,11 +104,28 @@ impl Series {
         self.write()
     }
 
+    pub(crate) fn out(&self) -> &Path {
+        &self.out
+    }
+
+    /// Adds a run of another series, whose folder is `below` this one's.
+    pub(crate) fn adopt(&mut self, run: Done, below: &Path) {
+        let folder = below.join(&run.folder).display().to_string();
+        self.take(Done { name: folder.clone(), folder, ..run });
+        self.duration_s = self.began.elapsed().as_secs_f64();
+    }
+
+    /// Worsens the verdict for a reason that no run shows.
+    pub(crate) fn doubt(&mut self, verdict: Conclusion, reason: String) {
+        self.verdict = self.verdict.max(verdict);
+        self.reasons.push(reason.clone());
+        self.doubts.push((verdict, reason));
+    }
+
     /// Writes the files for the last time, and returns the verdict.
     pub(crate) fn end(&mut self) -> io::Result<Conclusion> {
         if self.runs.is_empty() {
-            self.verdict = Conclusion::Unknown;
-            self.reasons.push("nothing was run".into());
+            self.doubt(Conclusion::Unknown, "nothing was run".into());
         }
         self.write().map(|()| self.verdict)
     }
@@ -116,7 +141,7 @@ impl Series {
     fn write(&self) -> io::Result<()> {
         let mut json = serde_json::to_string_pretty(self)?;
         json.push('\n');
-        fs::write(self.out.join("series.json"), json)?;
+        fs::write(self.out.join(FILE), json)?;
         let junit = report::junit(&self.as_results()).map_err(io::Error::other)?;
         fs::write(self.out.join(report::JUNIT), junit)?;
         fs::write(self.out.join(report::SUMMARY), self.summary())
@@ -124,11 +149,9 @@ impl Series {
 
     /// Represents the series as a single run, with a check for each of its runs.
     fn as_results(&self) -> Results {
-        let check = |done: &Done| {
-            let (verdict, reason) = done.judged();
-            let reason = reason.unwrap_or_default();
-            let mut check = Check { name: done.name.clone(), verdict, ..Check::default() };
-            check.elapsed_ms = (done.duration_s * 1000.0) as u64;
+        let check = |name: &str, verdict, reason, duration_s: f64| {
+            let mut check = Check { name: name.to_owned(), verdict, ..Check::default() };
+            check.elapsed_ms = (duration_s * 1000.0) as u64;
             match verdict {
                 Conclusion::Valid => {}
                 Conclusion::Unknown => check.reasons.push(reason),
@@ -139,17 +162,23 @@ impl Series {
             }
             check
         };
-        let mut results = Results { checks: self.runs.iter().map(check).collect(), ..Results::default() };
+        let of_runs = self.runs.iter().map(|done| {
+            let (verdict, reason) = done.judged();
+            check(&done.name, verdict, reason.unwrap_or_default(), done.duration_s)
+        });
+        let of_doubts =
+            self.doubts.iter().map(|(verdict, reason)| check(self.profile, *verdict, reason.clone(), 0.0));
+        let mut results = Results { checks: of_runs.chain(of_doubts).collect(), ..Results::default() };
         results.run.duration_s = self.duration_s;
         results
     }
 
-    /// Deletes the data of an older valid run, except what `assay serve` and comparisons need.
+    /// Deletes the data of an older valid run, except its [`RESULTS`].
     pub(crate) fn thin_out(&self) {
         let valid: Vec<&Done> = self.runs.iter().filter(|done| done.verdict == Conclusion::Valid).collect();
         if let Some(old) = valid.len().checked_sub(KEPT_WHOLE + 1).and_then(|n| valid.get(n)) {
             let dir = self.out.join(&old.folder);
-            if let Err(error) = leave_only(&dir, &[report::RESULTS, report::SUMMARY, report::JUNIT]) {
+            if let Err(error) = leave_only(&dir, &RESULTS) {
                 tracing::warn!(dir = %dir.display(), %error, "the files of an old run stay");
             }
         }
@@ -172,7 +201,7 @@ impl Series {
             text.push_str(&format!("  {reason}\n"));
         }
         let file = |name: &str| self.out.join(name).display().to_string();
-        text.push_str(&format!("\nresults   {}\n", file("series.json")));
+        text.push_str(&format!("\nresults   {}\n", file(FILE)));
         text.push_str(&format!("reports   assay serve {}\n", self.out.display()));
         text.push_str(&format!("repeat    {}\n", self.command));
         text
@@ -203,7 +232,24 @@ impl Series {
     }
 }
 
+/// Reads the runs of the series in a folder.
+pub(crate) fn runs(dir: &Path) -> io::Result<Vec<Done>> {
+    #[derive(Deserialize)]
+    struct Stored {
+        runs: Vec<Done>,
+    }
+    Ok(serde_json::from_slice::<Stored>(&fs::read(dir.join(FILE))?)?.runs)
+}
+
 impl Done {
+    pub(crate) fn verdict(&self) -> Conclusion {
+        self.verdict
+    }
+
+    pub(crate) fn folder(&self) -> &Path {
+        Path::new(&self.folder)
+    }
+
     /// The run's verdict for the series, and the reason. If a planted bug is missed, the harness has failed, and not
     /// the store.
     fn judged(&self) -> (Conclusion, Option<String>) {

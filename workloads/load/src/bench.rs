@@ -3,13 +3,14 @@
 use super::{
     adapter::{ADAPTER_SUFFIX, Adapters},
     compactor::{Compactions, Compactor},
-    drive::{Load, Plan, drive},
+    drive::{Load, Plan, drive, drive_part},
     files::{Journal, write_results},
     interval::{Interval, Tally},
     mix::{Action, Kind, Workload},
+    part::{Part, PartResults},
     resources::{MachineUse, MonitoredServer, Sampler, Usage},
     store_drive,
-    summary::{ADAPTER_CLIENT, BenchResults, Collected, Row},
+    summary::{ADAPTER_CLIENT, BenchResults, Collected, Machine, Row},
     tasks,
     watchers::Watchers,
 };
@@ -21,7 +22,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    time::{Duration, SystemTime},
+    time::{Duration, Instant, SystemTime},
 };
 
 /// Clients that write the initial keys.
@@ -131,7 +132,10 @@ impl Bench {
     ) -> Result<(BenchResults, Interval), BenchError> {
         let mut prepared = self.clone();
         prepared.prepare_through(adapters, stop)?;
-        prepared.measure(adapters, dir, results, stop, each)
+        prepared.measure(adapters, dir, results, stop, each, |take| match adapters {
+            Some(adapters) => adapters.drive(&prepared.plan, stop, take),
+            None => prepared.drive(stop, take),
+        })
     }
 
     /// Writes the initial keys. A later [`Bench::run`] does not write them again.
@@ -152,11 +156,78 @@ impl Bench {
         stop: &AtomicBool,
     ) -> Result<(), BenchError> {
         if self.plan.workload.preload {
-            self.preload(adapters, stop)?;
+            self.preload(adapters, Part::WHOLE, stop)?;
             let workload = Workload { preload: false, ..(*self.plan.workload).clone() };
             self.plan.workload = Arc::new(workload);
         }
         Ok(())
+    }
+
+    /// Writes one part of the initial keys, if the workload has any.
+    ///
+    /// # Errors
+    /// See [`BenchError`].
+    #[doc(hidden)]
+    pub fn prepare_part(&self, part: Part, stop: &AtomicBool) -> Result<(), BenchError> {
+        let workload = &self.plan.workload;
+        if !workload.preload || workload.key_count <= part.index as u64 {
+            return Ok(());
+        }
+        self.preload(None, Part { checked_keys: 0, ..part }, stop)
+    }
+
+    /// Generates one part of a load of [`Kind::Calls`], without watches. `begin` waits for time 0 of the schedule, and
+    /// returns it. The first part does the compactions.
+    ///
+    /// # Errors
+    /// See [`BenchError`].
+    #[doc(hidden)]
+    pub fn run_part(
+        &self,
+        part: Part,
+        begin: impl FnOnce() -> Instant,
+        stop: &AtomicBool,
+        mut each: impl FnMut(Interval),
+    ) -> Result<PartResults, BenchError> {
+        let background = (part.index == 0).then(|| BackgroundTasks::start(&self.plan)).transpose()?;
+        let mut collected = self.collector(self.names(None));
+        drive_part(&self.plan, part, begin, stop, |interval| {
+            collected.count(&interval);
+            each(interval);
+        });
+        let results = BenchResults { machine: Machine::here(), ..BenchResults::default() };
+        Ok(PartResults {
+            compactions: background.map(|background| background.stop(0).1).unwrap_or_default(),
+            generator: collected.finish(results, &self.client.to_string()).generator,
+        })
+    }
+
+    /// Like [`Bench::run`], for a load that other processes generate in `parts` parts. `drive` passes on the sums of
+    /// their intervals, in order.
+    ///
+    /// # Errors
+    /// See [`BenchError`].
+    #[doc(hidden)]
+    pub fn record_parts(
+        &self,
+        parts: usize,
+        dir: Option<&Path>,
+        results: BenchResults,
+        stop: &AtomicBool,
+        each: impl FnMut(&Row),
+        drive: impl FnOnce(&mut dyn FnMut(Interval)),
+    ) -> Result<BenchResults, BenchError> {
+        let mut all = self.clone();
+        all.plan.workers *= parts;
+        Arc::make_mut(&mut all.plan.workload).compact_every = None;
+        Ok(all.measure(None, dir, results, stop, each, drive)?.0)
+    }
+
+    fn collector(&self, names: Vec<&'static str>) -> Collected {
+        let length_s = self.plan.interval.as_secs_f64();
+        let first = (self.warmup.as_secs_f64() / length_s).ceil() as u64;
+        let end = (self.plan.duration.as_secs_f64() / length_s) as u64;
+        Collected::new(names, length_s, first, end, self.plan.workers)
     }
 
     fn measure(
@@ -166,22 +237,20 @@ impl Bench {
         results: BenchResults,
         stop: &AtomicBool,
         mut each: impl FnMut(&Row),
+        drive: impl FnOnce(&mut dyn FnMut(Interval)),
     ) -> Result<(BenchResults, Interval), BenchError> {
         let names = self.names(adapters);
-        let length_s = self.plan.interval.as_secs_f64();
-        let first = (self.warmup.as_secs_f64() / length_s).ceil() as u64;
-        let end = (self.plan.duration.as_secs_f64() / length_s) as u64;
         let mut journal = match dir {
             Some(dir) => Some(Journal::create(dir, names.clone(), SystemTime::now(), &results.started)?),
             None => None,
         };
-        let mut collected = Collected::new(names.clone(), length_s, first, end, self.plan.workers);
+        let mut collected = self.collector(names.clone());
         let mut written = Ok(());
         let mut stamped = 0;
         let background = BackgroundTasks::start(&self.plan)?;
         let sampler = Sampler::follow(self.watched.clone(), adapters.map(Adapters::find_process));
         let machine = MachineUse::now();
-        let take = |mut interval: Interval| {
+        let mut take = |mut interval: Interval| {
             if let Some(watchers) = &background.watchers {
                 interval.push_watch_tally(watchers.take());
             }
@@ -194,10 +263,7 @@ impl Bench {
                 written = journal.add(&interval, row);
             }
         };
-        match adapters {
-            Some(adapters) => adapters.drive(&self.plan, stop, take),
-            None => self.drive(stop, take),
-        }
+        drive(&mut take);
         let machine = machine.since();
         let servers = sampler.stop();
         let (late_events, compactions, error) = background.stop(stamped);
@@ -205,11 +271,8 @@ impl Bench {
         let sum = collected.sum.clone();
         let client = adapters.map_or_else(|| self.client.to_string(), |_| ADAPTER_CLIENT.to_owned());
         let mut results = collected.finish(results, &client);
-        results.compactions = compactions.done;
         results.invalid.extend(error);
-        if let Some(error) = compactions.error {
-            results.invalid.push(format!("{} compactions failed: {error}", compactions.failed));
-        }
+        results.add_compactions(&compactions);
         results.partial = stop.load(Ordering::Relaxed);
         results.target_per_s = match &self.plan.load {
             Load::Open { shape, .. } => {
@@ -241,11 +304,13 @@ impl Bench {
     }
 
     /// Writes every initial key once.
-    fn preload(&self, adapters: Option<&Adapters>, stop: &AtomicBool) -> Result<(), BenchError> {
+    fn preload(&self, adapters: Option<&Adapters>, part: Part, stop: &AtomicBool) -> Result<(), BenchError> {
         if let Some(adapters) = adapters {
             adapters.wait_for_service(&self.plan, stop).map_err(BenchError::Preload)?;
         }
-        let clients = adapters.map_or(PRELOAD_CLIENTS, Adapters::sweep_clients);
+        // Every thread needs a client.
+        let clients =
+            adapters.map_or(PRELOAD_CLIENTS.max(self.plan.workers * part.of), Adapters::sweep_clients);
         let mut plan = self.plan.sweep(Action::Put, self.plan.workload.key_count, clients);
         plan.trace = adapters.and(plan.trace);
         let (mut ok, mut failed, mut error) = (0, 0, None);
@@ -262,7 +327,7 @@ impl Bench {
         };
         match adapters {
             Some(adapters) => adapters.drive(&plan, &failing, take),
-            None => drive(&plan, &failing, take),
+            None => drive_part(&plan, part, Instant::now, &failing, take),
         }
         if ok == 0 || failed * 100 > ok || idle >= PRELOAD_IDLE_MAX {
             let text = error.unwrap_or_else(|| "no answers".to_owned());

@@ -16,7 +16,7 @@ const KEPT: i64 = 1000;
 const CALL_LIMIT: Duration = Duration::from_secs(5);
 
 /// Counters of the compactions.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(super) struct Compactions {
     pub done: u64,
     pub failed: u64,

@@ -7,6 +7,7 @@ use super::{
     interval::Interval,
     keys::Distribution,
     mix::{Action, Kind, Mix, Workload},
+    part::Part,
     schedule::{Arrivals, Schedule, Shape},
     source::{KeySpace, Source},
     trace::Trace,
@@ -25,7 +26,7 @@ use std::{
 };
 
 /// How operations are generated.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub enum Load {
     /// Open loop: operations follow a schedule, independent of the server's speed.
     Open {
@@ -119,21 +120,46 @@ impl Plan {
 /// # Panics
 /// If there is no endpoint.
 pub fn drive(plan: &Plan, stop: &AtomicBool, each: impl FnMut(Interval)) {
+    drive_part(plan, Part::WHOLE, Instant::now, stop, each);
+}
+
+/// Like [`drive`], for one part of the load. Each part has the plan's workers and connections. `begin` is called after
+/// all preparation; it waits for time 0 of the schedule, and returns it.
+pub(super) fn drive_part(
+    plan: &Plan,
+    part: Part,
+    begin: impl FnOnce() -> Instant,
+    stop: &AtomicBool,
+    each: impl FnMut(Interval),
+) {
     assert!(!plan.endpoints.is_empty(), "a load needs an endpoint");
-    let space = Arc::new(KeySpace::new(plan.workload.key_count));
+    let space = Arc::new(KeySpace::of_part(plan.workload.key_count, part));
     let workers = plan.workers.max(1);
+    let connections = plan.connections.max(workers);
     let transport = |number| {
-        let own = (0..plan.connections.max(workers)).filter(|at| at % workers == number);
+        let own =
+            (0..connections).filter(|at| at % workers == number).map(|at| part.index * connections + at);
         let endpoints = own.map(|at| plan.endpoints[at % plan.endpoints.len()].clone()).collect();
-        let source = Source::new(Arc::clone(&plan.workload), Arc::clone(&space), plan.seed, number, workers);
+        let (number, all) = (number * part.of + part.index, workers * part.of);
+        let source = Source::new(Arc::clone(&plan.workload), Arc::clone(&space), plan.seed, number, all);
         Grpc::new(endpoints, source, plan.trace.clone())
     };
-    run_workers(plan, (0..workers).map(transport).collect(), plan.workload.names().len(), stop, each);
+    run_workers(
+        plan,
+        part,
+        begin,
+        (0..workers).map(transport).collect(),
+        plan.workload.names().len(),
+        stop,
+        each,
+    );
 }
 
 /// Runs a worker for each transport. `ops` is the number of kinds of operations.
 pub(super) fn run_workers<T: Transport + Send>(
     plan: &Plan,
+    part: Part,
+    begin: impl FnOnce() -> Instant,
     transports: Vec<T>,
     ops: usize,
     stop: &AtomicBool,
@@ -143,12 +169,12 @@ pub(super) fn run_workers<T: Transport + Send>(
     let (totals, count) = (Totals::default(), transports.len());
     for (number, transport) in transports.into_iter().enumerate() {
         let (sender, inbox) = mpsc::channel();
-        let (settings, pace) = plan.share(number, count, &totals);
+        let (settings, pace) = plan.share(number * part.of + part.index, count * part.of, &totals);
         workers.push(Worker::new(settings, transport, pace, ops, sender, stop));
         inboxes.push(inbox);
     }
     // Taken after all preparation. Generating the values takes time, in which no operation may be due.
-    let start = Instant::now();
+    let start = begin();
     // If a plan is driven again, the time of its first load stays.
     let _ = plan.began.set(start);
     thread::scope(|scope| {

@@ -6,22 +6,27 @@ use std::collections::BTreeMap;
 
 /// Upper limit of the histograms, in ns. Longer times count as this.
 pub const LATENCY_NS_MAX: u64 = 600_000_000_000;
+/// Significant digits of the histograms.
+pub(super) const DIGITS: u8 = 3;
 
 /// A histogram of times in ns, with three significant digits.
 pub fn histogram() -> Histogram<u64> {
-    Histogram::new_with_bounds(1, LATENCY_NS_MAX, 3).expect("constant bounds that hdrhistogram takes")
+    Histogram::new_with_bounds(1, LATENCY_NS_MAX, DIGITS).expect("constant bounds that hdrhistogram takes")
 }
 
 /// Results of the operations of one kind.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 pub struct Tally {
     /// Number of successful operations.
     pub ok: u64,
     /// Number of failed operations, by error.
+    #[serde(with = "crate::coded::failures")]
     pub errors: BTreeMap<Failure, u64>,
     /// Time from the due time to the outcome, including errors.
+    #[serde(with = "crate::coded::histogram")]
     pub response: Histogram<u64>,
     /// Time from sending the first call to the outcome. Operations that were never sent are not included.
+    #[serde(with = "crate::coded::histogram")]
     pub service: Histogram<u64>,
     /// Total size of the response messages, in bytes.
     pub answer_bytes: u64,
@@ -64,7 +69,7 @@ pub fn add(to: &mut Histogram<u64>, from: &Histogram<u64>) {
 }
 
 /// Measurements of one interval, from one worker or from all.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 pub struct Interval {
     /// Number of the interval, from 0. It starts this many interval lengths after the start.
     pub index: u64,
@@ -73,6 +78,7 @@ pub struct Interval {
     /// Number of tallies at the end that are not operations of the mix.
     pub extra_tallies: usize,
     /// Delay of the generator itself: time from an operation's due time until the generator noticed it.
+    #[serde(with = "crate::coded::histogram")]
     pub lag: Histogram<u64>,
     /// Maximum number of operations that were due but not sent.
     pub backlog_max: u64,
@@ -108,6 +114,15 @@ impl Interval {
         // Every worker already sees the total over all workers.
         self.backlog_max = self.backlog_max.max(other.backlog_max);
         self.in_flight_max = self.in_flight_max.max(other.in_flight_max);
+    }
+
+    /// Adds another process's measurements of the same interval. The maxima become upper bounds, because the processes
+    /// may have reached theirs at different moments.
+    #[doc(hidden)]
+    pub fn add_part(&mut self, other: &Interval) {
+        self.add(other);
+        self.backlog_max += other.backlog_max;
+        self.in_flight_max += other.in_flight_max;
     }
 
     /// Adds the measurements of another interval.

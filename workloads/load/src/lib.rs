@@ -11,6 +11,7 @@
 mod adapter;
 mod bench;
 mod clock;
+mod coded;
 mod compactor;
 mod drive;
 mod endpoint;
@@ -24,6 +25,7 @@ mod mix;
 mod mix_file;
 mod null_server;
 mod outage;
+mod part;
 mod request;
 mod resources;
 mod schedule;
@@ -54,6 +56,8 @@ pub use keys::Distribution;
 pub use mix::{Action, Kind, Mix, Workload};
 pub use null_server::{Behaviour, NullServer};
 pub use outage::Outage;
+#[doc(hidden)]
+pub use part::{Part, PartResults};
 pub use resources::{MonitoredServer, Sampler, Usage, folder_bytes};
 pub use schedule::{Arrivals, Shape};
 pub use slo::{Found, Probe, Slo, search};

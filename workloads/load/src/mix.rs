@@ -151,7 +151,7 @@ impl FromStr for Mix {
 }
 
 /// The kinds of load.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
     /// Executes the operations of the mix.
     #[default]
@@ -168,7 +168,7 @@ pub enum Kind {
 }
 
 /// A load without its rate.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Workload {
     /// Name of the workload.
     pub name: String,

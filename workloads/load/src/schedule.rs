@@ -12,7 +12,7 @@ use std::{f64::consts::TAU, fmt, path::Path, str::FromStr, sync::Arc};
 const NS_PER_S: f64 = 1e9;
 
 /// The rate over time.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub enum Shape {
     /// A constant rate.
     Constant {
@@ -49,6 +49,7 @@ pub enum Shape {
         /// Name of the file.
         name: String,
         /// Due time of each operation, in ns from the start, ascending.
+        #[serde(with = "crate::coded::shared")]
         due_ns: Arc<Vec<u64>>,
     },
 }

@@ -4,6 +4,7 @@ use super::{
     http2::{Answer, Method},
     keys::Keys,
     mix::{Action, Workload},
+    part::Part,
     request::{self, RangeOptions},
     stamp::Stamp,
     trace::Act,
@@ -60,11 +61,16 @@ pub(super) struct KeySpace {
     next: AtomicU64,
     /// Number of acknowledged keys.
     count: AtomicU64,
+    part: Part,
 }
 
 impl KeySpace {
     pub(super) fn new(count: u64) -> KeySpace {
-        KeySpace { next: AtomicU64::new(count), count: AtomicU64::new(count) }
+        KeySpace::of_part(count, Part::WHOLE)
+    }
+
+    pub(super) fn of_part(count: u64, part: Part) -> KeySpace {
+        KeySpace { next: AtomicU64::new(count), count: AtomicU64::new(count), part }
     }
 }
 
@@ -139,7 +145,7 @@ impl Source {
             Action::Insert | Action::Event => self.space.next.fetch_add(1, Ordering::Relaxed),
             _ => self.keys.draw(self.space.count.load(Ordering::Relaxed), &mut self.rng),
         };
-        (u8::try_from(op).unwrap_or(u8::MAX), key)
+        (u8::try_from(op).unwrap_or(u8::MAX), self.space.part.key(key, self.workload.key_count))
     }
 
     pub(super) fn action(&self, op: u8) -> Action {

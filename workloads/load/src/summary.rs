@@ -1,6 +1,7 @@
 //! The results of a benchmark, as stored in `results.json`, and checks whether the generator was fast enough.
 
 use super::{
+    compactor::Compactions,
     http2::Failure,
     interval::{Interval, LATENCY_NS_MAX, Tally},
     outage::Outage,
@@ -214,6 +215,34 @@ pub struct Generator {
     pub lag: Quantiles,
 }
 
+impl Generator {
+    /// Whether it was late, was too busy, and used too much of the machine. `response` is the 99th percentile of the
+    /// response time, in ms.
+    pub(super) fn doubts(&self, response: f64) -> [Option<String>; 3] {
+        let or_workers = if self.client == ADAPTER_CLIENT { "" } else { " or add --workers" };
+        let lag = self.lag.p99_ms;
+        let late = (lag > LAG_MS_FREE && lag > LAG_SHARE_MAX * response).then(|| {
+            format!(
+                "the generator was late: its lag has a p99 of {lag:.2} ms, where the response time has {response:.2} ms; \
+                 free the machine, or lower the rate{or_workers}"
+            )
+        });
+        let busy = (self.busy_max > BUSY_MAX).then(|| {
+            format!(
+                "the generator's threads were busy {:.0} % of the time: it measured itself; lower the load{or_workers}",
+                self.busy_max * 100.0
+            )
+        });
+        let machine = (self.machine_share > MACHINE_SHARE_MAX).then(|| {
+            format!(
+                "the generator took {:.0} % of the machine's CPU; run it on another machine than the servers",
+                self.machine_share * 100.0
+            )
+        });
+        [late, busy, machine]
+    }
+}
+
 /// Result of the consistency check on a sample of keys.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Checked {
@@ -294,6 +323,13 @@ pub struct BenchResults {
 const MET_MIN: f64 = 0.98;
 
 impl BenchResults {
+    pub(super) fn add_compactions(&mut self, compactions: &Compactions) {
+        self.compactions += compactions.done;
+        if let Some(error) = &compactions.error {
+            self.invalid.push(format!("{} compactions failed: {error}", compactions.failed));
+        }
+    }
+
     /// A message if the rate was not reached; `None` if it was, and in a closed loop.
     pub fn shortfall(&self) -> Option<String> {
         let due = self.target_per_s.filter(|due| self.per_s < due * MET_MIN)?;
@@ -346,6 +382,13 @@ impl Collected {
     /// Operations that end after the last measured interval are still included in the sum, because leaving out the
     /// slowest ones would make the results look better. Their rows are marked as outside.
     pub fn add(&mut self, interval: &Interval) -> &Row {
+        let outside = self.count(interval);
+        self.rows.push(Row::of(interval, &self.names, self.length_s, outside));
+        self.rows.last().expect("a row was added")
+    }
+
+    /// Adds an interval to the sums only. Returns whether it is outside of the measurement.
+    pub(super) fn count(&mut self, interval: &Interval) -> bool {
         let outside = interval.index < self.first || interval.index >= self.end;
         if interval.index >= self.first {
             self.sum.add_serial(interval);
@@ -355,8 +398,7 @@ impl Collected {
             let busy = interval.cpu_ns as f64 / 1e9 / self.length_s / self.workers.max(1) as f64;
             self.busy_max = self.busy_max.max(busy);
         }
-        self.rows.push(Row::of(interval, &self.names, self.length_s, outside));
-        self.rows.last().expect("a row was added")
+        outside
     }
 
     /// Adds outcomes of the last operation in the list that arrived after the last interval.
@@ -422,28 +464,8 @@ fn curve(histogram: &Histogram<u64>) -> Vec<(f64, f64)> {
 
 /// Reasons why the run is invalid.
 fn invalid(results: &BenchResults) -> Vec<String> {
-    let generator = &results.generator;
-    let mut reasons = Vec::new();
-    let or_workers = if generator.client == ADAPTER_CLIENT { "" } else { " or add --workers" };
-    let (lag, response) = (generator.lag.p99_ms, results.all.response.p99_ms);
-    if lag > LAG_MS_FREE && lag > LAG_SHARE_MAX * response {
-        reasons.push(format!(
-            "the generator was late: its lag has a p99 of {lag:.2} ms, where the response time has {response:.2} ms; \
-             free the machine, or lower the rate{or_workers}"
-        ));
-    }
-    if generator.busy_max > BUSY_MAX {
-        reasons.push(format!(
-            "the generator's threads were busy {:.0} % of the time: it measured itself; lower the load{or_workers}",
-            generator.busy_max * 100.0
-        ));
-    }
-    if generator.machine_share > MACHINE_SHARE_MAX {
-        reasons.push(format!(
-            "the generator took {:.0} % of the machine's CPU; run it on another machine than the servers",
-            generator.machine_share * 100.0
-        ));
-    }
+    let doubts = results.generator.doubts(results.all.response.p99_ms);
+    let mut reasons: Vec<String> = doubts.into_iter().flatten().collect();
     if results.all.ok == 0 {
         let kinds = results.all.errors.iter().map(|(kind, count)| format!("{count} x {kind}"));
         let kinds = kinds.collect::<Vec<_>>().join(", ");

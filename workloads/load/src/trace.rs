@@ -5,6 +5,7 @@
 
 use super::{
     http2::{Answer, Failure},
+    part::Part,
     source::Token,
 };
 use checker::history::event::{OpError, ProcessId, What};
@@ -23,6 +24,8 @@ pub struct Trace {
     recorder: Arc<Recorder>,
     /// Keys with lower numbers than this are recorded.
     keys: u64,
+    /// The part of the load that this process generates.
+    pub(super) part: Part,
     /// Whether the store has revisions, as etcd does.
     has_revisions: bool,
     process: AtomicU64,
@@ -69,10 +72,17 @@ impl Trace {
     /// Records the keys with numbers below `keys`.
     pub fn new(recorder: Arc<Recorder>, keys: u64) -> Trace {
         let (process, value) = (AtomicU64::new(0), AtomicU64::new(1));
-        Trace { recorder, keys, has_revisions: true, process, value, failed: Mutex::new(None) }
+        let part = Part { checked_keys: keys, ..Part::WHOLE };
+        Trace { recorder, keys, part, has_revisions: true, process, value, failed: Mutex::new(None) }
     }
 
-    /// The same for a store behind adapters, whose answers have no revisions.
+    /// Records the checked keys of one part of a load.
+    #[doc(hidden)]
+    pub fn of_part(recorder: Arc<Recorder>, part: Part) -> Trace {
+        Trace { part, ..Trace::new(recorder, part.checked_keys) }
+    }
+
+    /// Like [`Trace::new`], for a store behind adapters, whose answers have no revisions.
     pub fn without_revisions(recorder: Arc<Recorder>, keys: u64) -> Trace {
         Trace { has_revisions: false, ..Trace::new(recorder, keys) }
     }

@@ -56,7 +56,10 @@ impl Trace {
                 value_bytes: plan.workload.values.min().max(Stamp::BYTES),
                 process: self.process(),
             };
-            let keys: Vec<String> = (number..self.keys())
+            let keys: Vec<String> = self
+                .part
+                .own_keys()
+                .skip(number as usize)
                 .step_by(CLIENTS as usize)
                 .map(|key| {
                     let mut name = Vec::new();

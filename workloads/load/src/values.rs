@@ -13,7 +13,7 @@ const POOL_BYTES: usize = 4 << 20;
 const CHUNK_BYTES: usize = 64;
 
 /// Size distribution of values, in bytes.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub enum Size {
     /// A fixed size.
     Constant(usize),
@@ -27,6 +27,7 @@ pub enum Size {
         /// Name of the file.
         name: String,
         /// Sizes with their cumulative counts.
+        #[serde(with = "crate::coded::shared")]
         buckets: Arc<Vec<(usize, u64)>>,
     },
 }

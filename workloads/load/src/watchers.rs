@@ -33,7 +33,7 @@ const LAST_EVENTS_LIMIT: Duration = Duration::from_secs(5);
 const LOOK: Duration = Duration::from_millis(5);
 
 /// The watches during a load.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Watching {
     /// Number of streams, spread over the servers.
     pub streams: usize,

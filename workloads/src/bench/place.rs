@@ -1,15 +1,20 @@
 //! The target of a benchmark: a new cluster, a running store, or any store behind adapters.
 
-use super::started::{Protocol, Started};
+use super::{
+    running::leader,
+    started::{Protocol, Started},
+};
 use crate::{
     cluster::{
         Cluster, Kind, ProcessState, Spec, System, etcd,
         faults::{Fault, FaultSet},
+        remote::Site,
         testbed::Testbed,
     },
     failure::Failure,
     load::{Adapters, Endpoint, MonitoredServer},
 };
+use futures_util::FutureExt;
 use std::{
     path::Path,
     sync::{
@@ -22,24 +27,30 @@ use std::{
 /// The target of a benchmark.
 #[derive(Clone, Debug)]
 pub(crate) enum Target {
-    /// A cluster to start on this machine.
+    /// A cluster to start.
     Start {
         /// The system that its nodes run.
         system: System,
         /// Number of nodes.
         nodes: usize,
+        /// Their hosts; `None` for this machine.
+        site: Option<Arc<dyn Site>>,
     },
     /// A running store.
     Running(Vec<Endpoint>),
+    /// The URLs of a running store that only the workers need to reach.
+    Distant(Vec<String>),
     Protocol(Box<Protocol>),
 }
 
 /// A running target.
 pub(crate) enum Place {
-    /// A cluster that this program started.
-    Cluster(Arc<Cluster>),
+    /// A cluster that this program started, with the name of its site if it is on other machines.
+    Cluster(Arc<Cluster>, Option<&'static str>),
     /// A store that was already running.
     Running(Vec<Endpoint>),
+    /// See [`Target::Distant`].
+    Distant(Vec<String>),
     Started(Box<Started>),
 }
 
@@ -61,49 +72,55 @@ impl Place {
             }
             Failure::Unknown("interrupted before the cluster had started".into())
         };
-        let (system, nodes) = match target {
+        let (system, nodes, site) = match target {
             Target::Running(endpoints) => return Ok(Place::Running(endpoints.clone())),
+            Target::Distant(urls) => return Ok(Place::Distant(urls.clone())),
             Target::Protocol(protocol) => {
                 return Ok(Place::Started(Box::new(
                     Started::start(protocol, &all, &nodes_dir, stopped).await?,
                 )));
             }
-            Target::Start { system, nodes } => (system, *nodes),
+            Target::Start { system, nodes, site } => (system, *nodes, site.as_deref()),
         };
         let kind = faults.map_or(Kind::Local, |(kind, _)| kind);
         let mut spec = Spec { direct: faults.is_none(), ..Spec::new(kind, system.clone(), nodes, nodes_dir) };
         etcd::prepare(&mut spec, all);
         let cluster = tokio::select! {
-            cluster = Cluster::start(spec) => cluster,
+            cluster = Cluster::start_on(site, spec, system.clone()) => cluster,
             failure = stopped => return Err(failure),
         };
         let cluster = cluster.map_err(|error| Failure::Unknown(error.to_string()))?;
-        Ok(Place::Cluster(Arc::new(cluster)))
+        Ok(Place::Cluster(Arc::new(cluster), site.map(Site::name)))
     }
 
     /// The cluster, if this program started it.
     pub(crate) fn cluster(&self) -> Result<&Cluster, Failure> {
         match self {
-            Place::Cluster(cluster) => Ok(cluster),
-            Place::Running(_) | Place::Started(_) => {
+            Place::Cluster(cluster, _) => Ok(cluster),
+            Place::Running(_) | Place::Distant(_) | Place::Started(_) => {
                 Err(Failure::Unknown("this measurement needs a cluster of its own".into()))
             }
         }
     }
 
+    /// Whether the load is a guest in a store that was already running.
+    pub(crate) fn is_guest(&self) -> bool {
+        matches!(self, Place::Running(_) | Place::Distant(_)) && !self.urls(false).is_empty()
+    }
+
     /// The hosts and servers that faults hit.
     pub(crate) fn testbed(&self) -> Option<&Arc<Testbed>> {
         match self {
-            Place::Cluster(cluster) => Some(cluster.testbed()),
+            Place::Cluster(cluster, _) => Some(cluster.testbed()),
             Place::Started(started) => Some(started.testbed()),
-            Place::Running(_) => None,
+            Place::Running(_) | Place::Distant(_) => None,
         }
     }
 
     pub(crate) fn adapters(&self) -> Option<&Adapters> {
         match self {
             Place::Started(started) => Some(&started.adapters),
-            Place::Cluster(_) | Place::Running(_) => None,
+            Place::Cluster(..) | Place::Running(_) | Place::Distant(_) => None,
         }
     }
 
@@ -111,44 +128,46 @@ impl Place {
     pub(crate) fn name(&self) -> String {
         match self {
             Place::Started(started) => started.name.clone(),
-            Place::Cluster(cluster) => {
+            Place::Cluster(cluster, site) => {
+                let hosts = site.map_or("this machine".to_owned(), |site| format!("other machines ({site})"));
                 let (system, nodes) = (&cluster.spec().system, cluster.spec().nodes);
-                format!("{system} {}, {nodes} node(s) on this machine", cluster.version())
+                format!("{system} {}, {nodes} node(s) on {hosts}", cluster.version())
             }
-            Place::Running(endpoints) => {
-                endpoints.iter().map(|endpoint| &*endpoint.url).collect::<Vec<_>>().join(",")
+            Place::Running(_) | Place::Distant(_) => self.urls(false).join(","),
+        }
+    }
+
+    /// The URLs of all nodes with etcd's API: for this machine, which may take a tunnel, or `for_others`.
+    pub(crate) fn urls(&self, for_others: bool) -> Vec<String> {
+        match self {
+            Place::Started(_) => Vec::new(),
+            Place::Cluster(cluster, Some(_)) if for_others => cluster.listen_urls().to_vec(),
+            Place::Cluster(cluster, _) => {
+                cluster.nodes().iter().map(|node| node.client_url.clone()).collect()
             }
+            Place::Running(endpoints) => endpoints.iter().map(|endpoint| endpoint.url.clone()).collect(),
+            Place::Distant(urls) => urls.clone(),
         }
     }
 
     /// The endpoints for the load: all nodes, or only the leader.
     pub(crate) async fn endpoints(&self, leader_only: bool) -> Result<Vec<Endpoint>, Failure> {
         let all: Vec<Endpoint> = match self {
-            Place::Started(_) => Vec::new(),
+            Place::Started(_) | Place::Distant(_) => Vec::new(),
             Place::Running(endpoints) => endpoints.clone(),
-            Place::Cluster(cluster) => {
+            Place::Cluster(cluster, _) => {
                 let parsed = cluster.nodes().iter().map(|node| Endpoint::parse(&node.client_url));
                 parsed.collect::<Result<_, _>>().map_err(Failure::Unknown)?
             }
         };
-        if !leader_only {
-            return Ok(all);
-        }
-        let mut found = None;
-        for endpoint in &all {
-            if endpoint.is_leader().await {
-                found = Some(endpoint.clone());
-            }
-        }
-        found
-            .map(|leader| vec![leader])
-            .ok_or_else(|| Failure::Unknown("--target-leader: no endpoint says that it is the leader".into()))
+        Ok(if leader_only { vec![leader(&all).await?] } else { all })
     }
 
     /// Servers whose resource usage is visible.
     pub(crate) async fn watched(&self) -> Vec<MonitoredServer> {
         match self {
             Place::Started(started) => started.watched(),
+            Place::Distant(_) => Vec::new(),
             Place::Running(endpoints) => endpoints
                 .iter()
                 .map(|endpoint| MonitoredServer {
@@ -159,7 +178,7 @@ impl Place {
                     data: None,
                 })
                 .collect(),
-            Place::Cluster(cluster) => {
+            Place::Cluster(cluster, site) => {
                 let mut watched = Vec::new();
                 for node in cluster.nodes() {
                     let pid = match cluster.state(node.index).await {
@@ -168,9 +187,9 @@ impl Place {
                     };
                     watched.push(MonitoredServer {
                         name: node.name.clone(),
-                        pid,
+                        pid: pid.filter(|_| site.is_none()),
                         address: Endpoint::parse(&node.client_url).ok().map(|endpoint| endpoint.address),
-                        data: Some(node.data.clone()),
+                        data: site.is_none().then(|| node.data.clone()),
                     });
                 }
                 watched
@@ -178,12 +197,17 @@ impl Place {
         }
     }
 
+    /// Why a host of the store is lost, if one is.
+    pub(crate) async fn lost_host(&self) -> Option<String> {
+        self.testbed()?.hosts().lost().now_or_never().map(|loss| format!("a host was lost: {loss}"))
+    }
+
     /// Stops the cluster, if this program started it. Returns its crashes and violations of the protocol.
     pub(crate) async fn end(self) -> Vec<String> {
         match self {
-            Place::Running(_) => Vec::new(),
+            Place::Running(_) | Place::Distant(_) => Vec::new(),
             Place::Started(started) => started.end().await,
-            Place::Cluster(cluster) => {
+            Place::Cluster(cluster, _) => {
                 let crashes = cluster.crashes().await;
                 // The faults, which also held a reference, have ended by now.
                 if let Some(cluster) = Arc::into_inner(cluster) {

@@ -2,6 +2,7 @@
 
 use super::Failure;
 use crate::{
+    bench::access,
     driver::{Access, Client, DriverError, Token},
     load::{Endpoint, Security},
     runner::Member,
@@ -97,18 +98,6 @@ impl AccessArgs {
         }
         Member::with_access(reached).map_err(usage)
     }
-}
-
-/// The driver's access settings for an endpoint of the load generator.
-pub(super) fn access(endpoint: &Endpoint) -> Result<Access, String> {
-    let mut access = Access::default();
-    if let Some(encryption) = &endpoint.encryption {
-        access = access.with_tls(encryption.config(), encryption.name());
-    }
-    if let Some(token) = &endpoint.peer.token {
-        access = access.with_token(Token::new(token)?);
-    }
-    Ok(access)
 }
 
 /// Sends a first request. Any response counts as success, even an error, and so does a store that is down, because the

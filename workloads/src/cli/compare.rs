@@ -107,7 +107,7 @@ pub(super) fn compare_dirs(args: &CompareArgs) -> Result<u8, Failure> {
 }
 
 /// Settings that may differ between compared benchmarks: the target, the connection to it, and the duration.
-const MAY_DIFFER: [&str; 20] = [
+const MAY_DIFFER: [&str; 24] = [
     "system",
     "store",
     "system-file",
@@ -118,6 +118,10 @@ const MAY_DIFFER: [&str; 20] = [
     "adapter",
     "env",
     "cluster",
+    "hosts",
+    "ssh-config",
+    "context",
+    "image",
     "nodes",
     "endpoints",
     "cacert",

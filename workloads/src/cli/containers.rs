@@ -2,7 +2,7 @@
 
 use super::Failure;
 use crate::{
-    cluster::{ClusterError, System, compose},
+    cluster::{System, compose},
     report,
 };
 use std::{
@@ -10,15 +10,6 @@ use std::{
     io::{self, Write},
     path::{Path, PathBuf},
 };
-
-impl From<ClusterError> for Failure {
-    fn from(error: ClusterError) -> Failure {
-        match error.is_usage() {
-            true => Failure::Usage(error.to_string()),
-            false => Failure::Unknown(error.to_string()),
-        }
-    }
-}
 
 /// Runs the same command in a container on the nodes' network, and returns its exit status.
 pub(super) fn front(system: &System, nodes: usize, store: &Path, program: &str) -> Result<u8, Failure> {

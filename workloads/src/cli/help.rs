@@ -28,7 +28,7 @@ const RUN: Groups = &[
         "workload workload-file time-limit rate concurrency deadline impatient seed profile scenario replay",
     ),
     ("Faults", "faults fault-time overlap upgrade-from latency loss duplication"),
-    ("Other machines", "hosts ssh-config context image storage-class"),
+    ("Other machines", "on hosts ssh-config context image storage-class"),
     ("Checks", "model availability no-online baseline baseline-tolerance"),
     ("Output", "out format verbose"),
     (
@@ -55,6 +55,7 @@ const BENCH: Groups = &[
     ("Keys and values", "keys key-distribution key-size prefix value-size compressible preload"),
     ("Objectives and comparisons", "slo vs rounds fail-on-regression fail-on-undecided"),
     ("Faults", "faults check latency loss duplication"),
+    ("Other machines", "on hosts ssh-config context image storage-class"),
     ("Output", "out format tui metrics"),
     ("A running store with etcd's API", "user cacert cert key insecure-skip-tls-verify keep-keys"),
     (

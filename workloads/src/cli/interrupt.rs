@@ -4,7 +4,10 @@ use super::UNKNOWN;
 use crate::runner::Stop;
 use std::{
     io::{self, IsTerminal, Write},
-    sync::{Mutex, PoisonError},
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
     thread,
 };
 
@@ -20,6 +23,17 @@ pub(super) fn catch(notice: impl Fn(u32) + Send + 'static) -> io::Result<Stop> {
         .name("signals".into())
         .spawn(move || runtime.block_on(std::future::pending::<()>()))?;
     Ok(stop)
+}
+
+/// From now on, Ctrl-C sets the returned flag, which stops workers.
+pub(super) fn flag() -> io::Result<Arc<AtomicBool>> {
+    let flag = Arc::new(AtomicBool::new(false));
+    let set = Arc::clone(&flag);
+    catch(move |_| {
+        set.store(true, Ordering::Relaxed);
+        let _ = writeln!(io::stderr(), "\nassay: interrupted; stopping the workers");
+    })?;
+    Ok(flag)
 }
 
 /// From now on, Ctrl-C ends this process with the last text of [`reached`], and the status `unknown`.

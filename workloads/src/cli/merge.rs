@@ -48,7 +48,13 @@ impl Shard {
         (self.count + of - this) / of.max(1)
     }
 
-    fn read(file: &Path) -> Result<Shard, Failure> {
+    pub(super) fn write(&self, file: &Path) -> Result<(), Failure> {
+        let json = serde_json::to_string(self).map_err(|error| Failure::Unknown(error.to_string()))?;
+        std::fs::write(file, format!("{json}\n"))
+            .map_err(|error| Failure::Unknown(format!("{}: {error}", file.display())))
+    }
+
+    pub(super) fn read(file: &Path) -> Result<Shard, Failure> {
         let text = text_file::read(file).map_err(|error| {
             Failure::Usage(format!("{}: {error}; name files of `assay sim --out`", file.display()))
         })?;
@@ -62,7 +68,7 @@ impl Shard {
 }
 
 /// Combines all shards. Also returns descriptions of missing parts.
-fn merged(shards: &[Shard]) -> Result<(Shard, Vec<String>), String> {
+pub(super) fn merged(shards: &[Shard]) -> Result<(Shard, Vec<String>), String> {
     let Some(first) = shards.first() else { return Err("there is nothing to merge".into()) };
     let mut sum = Shard { shard: (1, 1), failed: BTreeMap::new(), ..Shard::default() };
     (sum.version, sum.first, sum.count) = (first.version.clone(), first.first, first.count);
@@ -97,15 +103,22 @@ fn merged(shards: &[Shard]) -> Result<(Shard, Vec<String>), String> {
 pub(super) fn merge(args: &MergeArgs) -> Result<u8, Failure> {
     let shards = args.files.iter().map(|file| Shard::read(file)).collect::<Result<Vec<_>, _>>()?;
     let (sum, missing) = merged(&shards).map_err(Failure::Usage)?;
+    tell(&sum, shards.len(), &missing, |seed| format!("assay sim --seed {seed}"))
+}
+
+/// Prints the sum of some shards, and returns the exit status. `command` repeats a seed.
+pub(super) fn tell(
+    sum: &Shard,
+    shards: usize,
+    missing: &[String],
+    command: impl Fn(u64) -> String,
+) -> Result<u8, Failure> {
     let mut text = String::new();
     for (seed, found) in &sum.failed {
-        let _ = writeln!(
-            text,
-            "seed {seed}: {}\n  assay sim --seed {seed}",
-            found.lines().next().unwrap_or_default()
-        );
+        let _ =
+            writeln!(text, "seed {seed}: {}\n  {}", found.lines().next().unwrap_or_default(), command(*seed));
     }
-    for why in &missing {
+    for why in missing {
         let _ = writeln!(text, "{why}");
     }
     let hours = sum.virtual_us as f64 / 3.6e9;
@@ -114,7 +127,7 @@ pub(super) fn merge(args: &MergeArgs) -> Result<u8, Failure> {
         "{} seeds in {} shards and {:.1} CPU-seconds: {} failed; {hours:.1} simulated hours, {:.0} a CPU-hour; {} \
          operations succeeded, {} events",
         sum.seeds,
-        shards.len(),
+        shards,
         sum.cpu_s,
         sum.failed.len(),
         hours / (sum.cpu_s / 3600.0),

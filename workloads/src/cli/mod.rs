@@ -30,6 +30,7 @@ mod shrink;
 mod sim;
 mod stores;
 mod validate;
+mod workers;
 
 use crate::{
     cluster::compose,
@@ -108,6 +109,9 @@ enum Command {
     /// Run as a machine of a compose cluster.
     #[command(hide = true)]
     Machine,
+    /// Do a part of the work of a command with --on.
+    #[command(hide = true)]
+    Worker,
     /// Monitor a run in containers.
     #[command(hide = true, name = compose::WATCHDOG)]
     Watchdog { compose: String, project: String },
@@ -149,6 +153,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Manual) => help::manual(definition()),
         Some(Command::Agent) => remote::agent(),
         Some(Command::Machine) => containers::machine(),
+        Some(Command::Worker) => workers::worker(),
         Some(Command::Watchdog { compose, project }) => containers::watch(&compose, &project),
     };
     match outcome {

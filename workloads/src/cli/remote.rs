@@ -70,6 +70,13 @@ impl RemoteArgs {
         Ok(pods)
     }
 
+    /// Whether the nodes of a kind of cluster are on other machines.
+    pub(super) fn is_named(&self, cluster: ClusterArg) -> bool {
+        let is_here =
+            matches!(cluster, ClusterArg::Auto | ClusterArg::Netns | ClusterArg::Local | ClusterArg::Compose);
+        !is_here || !self.hosts.is_empty()
+    }
+
     /// The flags that were given, each with its value.
     pub(super) fn words(&self) -> impl Iterator<Item = (&'static str, String)> {
         let flags = [

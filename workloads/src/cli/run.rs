@@ -40,6 +40,9 @@ pub(super) fn network(notes: &mut Vec<String>) -> Result<Kind, Failure> {
 pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
     let mut args = args.clone().in_plain_flags()?;
     args.bounds()?;
+    if let Some(site) = args.of_workers.site(&args.remote)? {
+        return series::soak_on_workers(&args, &site, program);
+    }
     // The link `latest` will point to the new run.
     if let Some(path) = args.replay.as_ref().and_then(|path| path.canonicalize().ok()) {
         let folder = std::env::current_dir().unwrap_or_default();

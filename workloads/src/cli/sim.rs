@@ -1,12 +1,13 @@
 //! `assay sim`: simulates clusters, one per seed.
 
-use super::{Failure, UNKNOWN, interrupt, merge, print};
+use super::{Failure, UNKNOWN, interrupt, merge, print, remote::RemoteArgs, workers::WorkerArgs};
 use crate::{
-    report::Progress,
+    report::{Conclusion, Progress},
     scenario::WorkloadName,
     shrink::simulation::{Change, Less, shrink},
     sim::{EVENTS_SHOWN, Outcome, Plan, WORKLOADS, run, run_showing},
     usage::cpu_s,
+    workers::{self, Crew, Ending, Site},
 };
 use std::{
     collections::BTreeMap,
@@ -28,9 +29,10 @@ const FAILURES_MAX: usize = 5;
 
 /// Arguments of `assay sim`.
 #[derive(Debug, clap::Args)]
+#[command(mut_arg("hosts", |arg| arg.hide(true)), mut_arg("storage_class", |arg| arg.hide(true)))]
 pub(super) struct SimArgs {
     /// Simulate only this seed, and show its plan and events.
-    #[arg(long, conflicts_with_all = ["seeds", "shard"])]
+    #[arg(long, conflicts_with_all = ["seeds", "shard", "on"])]
     seed: Option<u64>,
     /// Number of seeds to simulate, starting at --first. Ends early after five failures.
     #[arg(long, value_name = "COUNT", default_value_t = 100)]
@@ -39,9 +41,16 @@ pub(super) struct SimArgs {
     #[arg(long, value_name = "SEED", default_value_t = 1)]
     first: u64,
     /// Simulate only every Nth seed, starting at the Ith (from 1): `I/N`.
-    #[arg(long, value_name = "I/N", default_value = "1/1")]
+    #[arg(long, value_name = "I/N", default_value = "1/1", conflicts_with = "on")]
     shard: Shard,
-    /// Number of threads [default: all cores].
+    #[command(flatten)]
+    of_workers: WorkerArgs,
+    #[command(flatten)]
+    remote: RemoteArgs,
+    /// Number of failures after which the simulation ends.
+    #[arg(long, hide = true, default_value_t = FAILURES_MAX)]
+    failures_max: usize,
+    /// Number of threads; with --on, of each worker [default: all cores].
     #[arg(long)]
     jobs: Option<usize>,
     /// Simulate each seed twice, and check that both runs are identical.
@@ -116,11 +125,17 @@ struct Total {
 }
 
 pub(super) fn sim(args: &SimArgs) -> Result<u8, Failure> {
+    if !args.remote.hosts.is_empty() {
+        return Err(Failure::Usage(
+            "--hosts: a simulation has no nodes on hosts; write --on ssh:HOST,HOST".into(),
+        ));
+    }
     // A failed assertion panics in the server, and is a finding here.
     std::panic::set_hook(Box::new(|_| {}));
-    match args.seed {
-        Some(seed) => one(args, seed),
-        None => many(args),
+    match (args.seed, args.of_workers.site(&args.remote)?) {
+        (Some(seed), _) => one(args, seed),
+        (None, Some(site)) => on_workers(args, &site),
+        (None, None) => many(args),
     }
 }
 
@@ -137,11 +152,23 @@ fn plan(args: &SimArgs, seed: u64) -> Plan {
     plan
 }
 
+/// The flags that change the plan of every seed.
+fn plan_flags(args: &SimArgs) -> Vec<String> {
+    let flags = [
+        args.workload.map(|workload| ("--workload", workload.name().to_owned())),
+        #[cfg(feature = "plant")]
+        args.plant.map(|plant| ("--plant", plant.to_string())),
+        #[cfg(feature = "plant")]
+        args.mutation.map(|mutation| ("--mutation", mutation.to_string())),
+    ];
+    flags.into_iter().flatten().flat_map(|(flag, value)| [flag.to_owned(), value]).collect()
+}
+
 /// The command that repeats the run.
 fn command(args: &SimArgs, seed: u64, less: &Less) -> String {
     let mut text = format!("assay sim --seed {seed}");
-    if let Some(workload) = args.workload {
-        let _ = write!(text, " --workload {}", workload.name());
+    for word in plan_flags(args) {
+        let _ = write!(text, " {word}");
     }
     if !less.without.is_empty() {
         let list: Vec<String> = less.without.iter().map(ToString::to_string).collect();
@@ -150,15 +177,6 @@ fn command(args: &SimArgs, seed: u64, less: &Less) -> String {
     if !less.changes.is_empty() {
         let list: Vec<String> = less.changes.iter().map(ToString::to_string).collect();
         let _ = write!(text, " --with {}", list.join(","));
-    }
-    #[cfg(feature = "plant")]
-    {
-        if let Some(plant) = args.plant {
-            let _ = write!(text, " --plant {plant}");
-        }
-        if let Some(mutation) = args.mutation {
-            let _ = write!(text, " --mutation {mutation}");
-        }
     }
     text
 }
@@ -228,7 +246,8 @@ fn many(args: &SimArgs) -> Result<u8, Failure> {
                     }
                     let found = simulate(args, seed);
                     let mut total = total.lock().unwrap_or_else(PoisonError::into_inner);
-                    if total.add(seed, found) {
+                    total.add(seed, found);
+                    if total.failed.len() >= args.failures_max {
                         over.store(true, Relaxed);
                     }
                     progress.update(format!(
@@ -249,8 +268,8 @@ fn many(args: &SimArgs) -> Result<u8, Failure> {
         let first: String = failure.lines().take(6).collect::<Vec<_>>().join("\n    ");
         let _ = writeln!(text, "seed {seed}: {first}\n  {}", command(args, *seed, &Less::default()));
     }
-    if total.failed.len() >= FAILURES_MAX {
-        let _ = writeln!(text, "ended early, after {FAILURES_MAX} failures");
+    if total.failed.len() >= args.failures_max {
+        let _ = writeln!(text, "ended early, after {} failures", args.failures_max);
     }
     if stop.is_stopped() {
         let _ = writeln!(text, "interrupted after {} of {count} seeds", total.seeds);
@@ -279,15 +298,70 @@ fn many(args: &SimArgs) -> Result<u8, Failure> {
             cpu_s: cpu,
             failed: total.failed.clone(),
         };
-        let json = serde_json::to_string(&shard).map_err(|error| Failure::Unknown(error.to_string()))?;
-        std::fs::write(file, format!("{json}\n"))
-            .map_err(|error| Failure::Unknown(format!("{}: {error}", file.display())))?;
+        shard.write(file)?;
     }
     match (total.failed.is_empty(), total.seeds) {
         (false, _) => Ok(ANOMALY),
         (true, seeds) if seeds == 0 || stop.is_stopped() => Ok(UNKNOWN),
         (true, _) => Ok(0),
     }
+}
+
+/// Simulates one shard on each worker, until the first failure.
+fn on_workers(args: &SimArgs, site: &Site) -> Result<u8, Failure> {
+    const OUT: &str = "shard.json";
+    let stop = interrupt::flag()?;
+    let mut crew = Crew::start(site, &stop)?;
+    let (count, cores) = (crew.len(), thread::available_parallelism().map_or(1, usize::from));
+    let jobs = args.jobs.or(site.is_local().then(|| cores.div_ceil(count)));
+    let words = |worker: usize| {
+        let (first, seeds, this) = (args.first, args.seeds, worker + 1);
+        let mut words = plan_flags(args);
+        words.extend([
+            format!("--first={first}"),
+            format!("--seeds={seeds}"),
+            format!("--shard={this}/{count}"),
+        ]);
+        words.push("--failures-max=1".to_owned());
+        words.extend(jobs.map(|jobs| format!("--jobs={jobs}")));
+        words.extend(args.check_determinism.then(|| "--check-determinism".to_owned()));
+        words
+    };
+    let endings = workers::search(&mut crew, ("sim", OUT), words, &stop)?;
+    let (folder, is_found) =
+        (tempfile::tempdir()?, endings.iter().any(|ending| ending.verdict() == Conclusion::Anomaly));
+    let mut unfetched = crew.fetch(folder.path(), |_| vec![OUT.into()]);
+    let (mut shards, mut lost) = (Vec::new(), Vec::new());
+    for (worker, ending) in endings.into_iter().enumerate() {
+        match (merge::Shard::read(&folder.path().join(Crew::folder(worker)).join(OUT)), ending) {
+            (Ok(shard), _) => shards.push(shard),
+            (Err(_), Ending::Stopped) => {}
+            (Err(_), Ending::Lost(why)) => lost.push(why),
+            (Err(_), Ending::Finished(verdict, last_line)) => lost.push(match unfetched.remove(&worker) {
+                Some(failure) => failure.to_string(),
+                None => {
+                    format!("{}: {verdict}, but no results; its last line: {last_line}", crew.name(worker))
+                }
+            }),
+        }
+    }
+    if shards.is_empty() && !is_found {
+        return Err(Failure::Unknown(format!("no worker has results\n{}", lost.join("\n"))));
+    }
+    let (sum, missing) = if shards.is_empty() {
+        Default::default()
+    } else {
+        merge::merged(&shards).map_err(Failure::Unknown)?
+    };
+    // After a failure, the other shards are incomplete on purpose.
+    lost.extend(missing.into_iter().filter(|_| !is_found));
+    let status = merge::tell(&sum, count, &lost, |seed| command(args, seed, &Less::default()))?;
+    args.out.iter().try_for_each(|file| sum.write(file))?;
+    Ok(match status {
+        _ if is_found => ANOMALY,
+        0 if sum.seeds == 0 => UNKNOWN,
+        status => status,
+    })
 }
 
 fn simulate(args: &SimArgs, seed: u64) -> Outcome {
@@ -304,8 +378,7 @@ fn simulate(args: &SimArgs, seed: u64) -> Outcome {
 }
 
 impl Total {
-    /// Adds a result. Returns whether the maximum number of failures is reached.
-    fn add(&mut self, seed: u64, outcome: Outcome) -> bool {
+    fn add(&mut self, seed: u64, outcome: Outcome) {
         self.seeds += 1;
         self.virtual_us += outcome.virtual_us;
         self.events += outcome.events;
@@ -313,6 +386,5 @@ impl Total {
         if let Some(failure) = outcome.failure {
             self.failed.insert(seed, failure.to_string());
         }
-        self.failed.len() >= FAILURES_MAX
     }
 }

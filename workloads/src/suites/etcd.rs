@@ -63,7 +63,7 @@ pub(crate) fn run(
         let mut places = Vec::new();
         let outcome: Result<(), Failure> = (|| {
             for system in systems {
-                let target = Target::Start { system: system.clone(), nodes };
+                let target = Target::Start { system: system.clone(), nodes, site: None };
                 let place_dir = dir.join(format!("{system}-{nodes}"));
                 places.push(runtime.block_on(Place::make(&target, &place_dir, None, stop))?);
             }

@@ -62,7 +62,7 @@ pub(crate) fn run(
     for value_bytes in VALUE_BYTES {
         for system in systems {
             let _ = writeln!(std::io::stderr(), "{system}: {KEYS} keys with values of {value_bytes} B");
-            let target = Target::Start { system: system.clone(), nodes: 1 };
+            let target = Target::Start { system: system.clone(), nodes: 1, site: None };
             let place = runtime.block_on(Place::make(
                 &target,
                 &dir.join(format!("{system}-{value_bytes}")),

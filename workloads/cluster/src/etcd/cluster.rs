@@ -188,6 +188,12 @@ impl Cluster {
         ClusterError::NotReady { node: index.to_string(), after, last_error, log_tail }
     }
 
+    /// The URL at which other hosts reach each member. That in [`Cluster::nodes`] may be a tunnel from this machine.
+    #[doc(hidden)]
+    pub fn listen_urls(&self) -> &[String] {
+        &self.etcd.listen_urls
+    }
+
     /// Ends every process and removes the network between them.
     pub async fn stop(self) {
         self.testbed.stop().await;

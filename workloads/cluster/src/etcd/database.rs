@@ -42,7 +42,7 @@ pub(super) struct Etcd {
     /// The versions of `first` and of the program of `spec`.
     versions: [String; 2],
     nodes: Vec<Node>,
-    listen_urls: Vec<String>,
+    pub(super) listen_urls: Vec<String>,
     pub(super) clients: Vec<MemberClient>,
     known: Mutex<Known>,
 }

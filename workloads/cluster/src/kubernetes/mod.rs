@@ -1,5 +1,6 @@
 //! Kubernetes, through the user's `kubectl` and a context that the user has named.
 
+mod job;
 mod kubectl;
 mod namespace;
 mod pods;

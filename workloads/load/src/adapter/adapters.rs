@@ -12,6 +12,7 @@ use crate::{
     http2::Failure,
     interval::Interval,
     mix::{Action, Workload},
+    part::Part,
     resources::FindProcess,
     source::{KeySpace, Source},
     summary::BenchResults,
@@ -94,7 +95,15 @@ impl Adapters {
             }
         };
         let tracer = plan.trace.clone().map(|trace| Tracer::new(trace, nodes));
-        run_workers(plan, vec![Lines::new(&*self.nodes, generator, ongoing, tracer)], ops, stop, each);
+        run_workers(
+            plan,
+            Part::WHOLE,
+            Instant::now,
+            vec![Lines::new(&*self.nodes, generator, ongoing, tracer)],
+            ops,
+            stop,
+            each,
+        );
     }
 
     /// Waits until the store takes a write, since it may still elect a leader.

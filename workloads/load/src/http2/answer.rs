@@ -18,7 +18,7 @@ pub struct Answer {
 }
 
 /// Why a call did not succeed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub enum Failure {
     /// The server returned a gRPC status other than 0, or an adapter returned an error.
     Status(u32),

@@ -5,7 +5,9 @@ use crate::{
         Failure, Format,
         access::AccessArgs,
         compare::share,
+        remote::RemoteArgs,
         run::{ClusterArg, ProgramArgs},
+        workers::WorkerArgs,
     },
     load::{
         Adapters, Arrivals, Bench, Client, Distribution, Endpoint, Kind, Load, Mix, Plan, Shape, Size, Slo,
@@ -35,7 +37,7 @@ pub(in crate::cli) struct BenchArgs {
     pub(super) endpoints: Vec<String>,
     #[command(flatten)]
     pub(super) of_program: ProgramArgs,
-    /// Where the nodes of a --system-file run, as in `assay run`.
+    /// Where the nodes run, as in `assay run`: on this machine for a --system-file, on others for etcd and Assay's server.
     #[arg(long, value_enum, default_value = "auto")]
     pub(super) cluster: ClusterArg,
     /// Number of nodes to start [default: 3, or as in the system file].
@@ -67,12 +69,16 @@ pub(in crate::cli) struct BenchArgs {
     /// Timeout of an operation.
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration::parse)]
     pub(super) deadline: Duration,
-    /// Number of connections, spread over the nodes.
+    /// Number of connections, spread over the nodes; with --on, of each worker.
     #[arg(long, value_name = "N", default_value_t = 8)]
     pub(super) connections: usize,
-    /// Number of threads that generate the load.
+    /// Number of threads that generate the load; with --on, in each worker.
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(super) workers: usize,
+    #[command(flatten)]
+    pub(super) of_workers: WorkerArgs,
+    #[command(flatten)]
+    pub(super) remote: RemoteArgs,
     /// Maximum number of in-flight calls in an open loop. Further due operations wait in the backlog.
     #[arg(long, value_name = "N", default_value_t = 100_000)]
     pub(super) in_flight: usize,
@@ -327,8 +333,15 @@ impl BenchArgs {
         }
         let second = self.second_flags()?;
         let has_system_file = second.iter().chain([&self.of_program]).any(ProgramArgs::has_system_file);
-        if self.cluster != ClusterArg::Auto && !has_system_file {
+        if self.remote.is_named(self.cluster) {
+            if self.has_adapters() || self.suite.is_some() || !self.starts_store() {
+                return refuse("--cluster, --hosts: a bench starts only etcd and Assay's server on other machines, and no --suite".into());
+            }
+        } else if self.cluster != ClusterArg::Auto && !has_system_file {
             return refuse("--cluster belongs to --system-file".into());
+        }
+        if self.of_workers.on.is_some() {
+            self.refuse_for_workers(&self.workload()?)?;
         }
         self.refuse_for_adapters()
     }

@@ -70,6 +70,13 @@ impl BenchArgs {
         if let Some(keys) = &self.check {
             set("check", keys.clone());
         }
+        if let Some(on) = &self.of_workers.on {
+            set("on", on.to_string());
+        }
+        if let Target::Start { site: Some(site), .. } = target {
+            set("cluster", site.name().to_owned());
+        }
+        self.remote.words().for_each(|(name, value)| set(name, value));
         self.access.flags().into_iter().for_each(|(name, value)| set(name, value));
         set("seed", self.seed.to_string());
         if self.own_workload().is_some() {
@@ -92,8 +99,9 @@ impl BenchArgs {
         let defaults = self.defaults().unwrap_or_default();
         let mut words = Words::new(program, "bench");
         for (name, value) in config {
-            // A system file has its own default number of nodes.
-            let is_needed = ALWAYS.contains(&name.as_str()) || (name == "nodes" && self.has_adapters());
+            // A system file and a list of hosts have their own default number of nodes.
+            let is_needed = ALWAYS.contains(&name.as_str())
+                || (name == "nodes" && (self.has_adapters() || !self.remote.hosts.is_empty()));
             if is_needed || defaults.get(name) != Some(value) {
                 // A repeated flag has a number after its name.
                 words.flag(name.split(' ').next().unwrap_or(name), value);
@@ -124,6 +132,7 @@ impl BenchArgs {
         let target = Target::Start {
             system: System::Assay { program: std::env::current_exe().ok()?, plant: None },
             nodes: args.nodes(),
+            site: None,
         };
         let (workload, load) = (args.workload().ok()?, args.load().ok()?);
         Some(args.config(&target, &workload, &load))

@@ -2,6 +2,7 @@
 
 mod args;
 mod config;
+mod finding;
 mod objective;
 mod protocol;
 mod session;
@@ -9,6 +10,7 @@ mod strain;
 mod suite;
 mod target;
 mod versus;
+mod workers;
 
 pub(super) use args::BenchArgs;
 
@@ -106,6 +108,13 @@ mod tests {
             (&["--program", "p", "--workload", "g-set", "--vs", "assay"], "only adapters know g-set"),
             (&["--program", "p", "--vs", "env:A=1"], "needs --system-file"),
             (&["--system-file", "f", "--vs", "env:A"], "env:NAME=VALUE"),
+            (&["--on", "local:2", "--program", "p"], "only etcd's API"),
+            (&["--on", "local:2", "--workload", "kubernetes"], "--watch 0x0"),
+            (&["--on", "local:2", "--workload", "lease-keepalive"], "another --workload"),
+            (&["--on", "local:2", "--keys", "1", "--check"], "raise --keys"),
+            (&["--on", "local:2", "--suite", "generator"], "--suite"),
+            (&["--on", "ssh:a"], "--endpoints"),
+            (&["--hosts", "a", "--program", "p"], "only etcd and Assay's server"),
         ] {
             let args = parse(words).unwrap();
             let outcome = args

@@ -2,14 +2,16 @@
 
 use super::{args::BenchArgs, strain::Strain};
 use crate::{
-    bench::{Place, Target},
-    cli::{Failure, access::access, out, run::own_prefix},
+    bench::{self, Place, Target},
+    cli::{Failure, out, run::own_prefix},
     cluster::{Kind, faults::FaultSet},
     load::{self, Bench, BenchResults, Endpoint, Load, Machine, Row, Workload},
     report::{self, BenchMetrics, Dashboard},
-    runner::{self, Member, Stop},
+    runner::Stop,
+    workers::{Recording, Team},
 };
 use std::{
+    cell::RefCell,
     io::{IsTerminal, Write},
     path::{Path, PathBuf},
     sync::{
@@ -35,6 +37,8 @@ pub(super) struct Session<'a> {
     own_prefix: String,
     metrics: Option<BenchMetrics>,
     strain: Option<Strain>,
+    /// The workers of `--on`.
+    pub(super) team: Option<RefCell<Team>>,
 }
 
 impl<'a> Session<'a> {
@@ -43,8 +47,12 @@ impl<'a> Session<'a> {
         if args.vs.is_some() && !(1..=100).contains(&args.rounds) {
             return Err(Failure::Usage("--rounds: choose 1 to 100".into()));
         }
+        let site = args.of_workers.site(&args.remote)?;
         // These may move the process into namespaces, so they must happen before any thread starts.
         let (target, second) = (args.target()?, args.second_target()?);
+        let hosts = args.remote.site(args.cluster)?;
+        let target = args.on_hosts(target, hosts.as_ref())?;
+        let second = second.map(|second| args.on_hosts(second, hosts.as_ref())).transpose()?;
         let strain = Strain::of(args, (&target, second.as_ref()), &workload)?;
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let stop = Arc::new(AtomicBool::new(false));
@@ -55,6 +63,7 @@ impl<'a> Session<'a> {
             })
         });
         let metrics = metrics.transpose()?;
+        let team = site.map(|site| Team::start(&site, &stop)).transpose()?.map(RefCell::new);
         let dir = out::make(args.out.as_deref(), "bench")?;
         if let Some(metrics) = &metrics {
             let _ = writeln!(std::io::stderr(), "metrics at http://{}/metrics", metrics.address());
@@ -73,6 +82,7 @@ impl<'a> Session<'a> {
             own_prefix,
             metrics,
             strain,
+            team,
         })
     }
 
@@ -105,16 +115,22 @@ impl<'a> Session<'a> {
 
     /// Removes the load's keys from a running store.
     pub(super) fn leave(&self, place: &Place) {
-        let Place::Running(endpoints) = place else { return };
-        if endpoints.is_empty() || self.args.keep_keys || self.args.prefix.is_some() {
+        if !place.is_guest() || self.args.keep_keys || self.args.prefix.is_some() {
             return;
         }
-        let removed = self.runtime.block_on(async {
-            let endpoints = self.endpoints(place).await.map_err(|_| "it does not answer".to_owned())?;
-            let reached = endpoints.iter().map(|one| Ok((one.url.clone(), access(one)?)));
-            let members = Member::with_access(reached.collect::<Result<Vec<_>, String>>()?)?;
-            runner::remove_keys(&members, &self.own_prefix).await
-        });
+        let removed = match (place, &self.team) {
+            (Place::Distant(urls), Some(team)) => {
+                let removed = self
+                    .args
+                    .store(urls.clone())
+                    .and_then(|store| team.borrow_mut().remove_keys(&store, &self.own_prefix));
+                removed.map_err(|why| format!("keys below {} may be left: {why}", self.own_prefix))
+            }
+            _ => self.runtime.block_on(async {
+                let endpoints = self.endpoints(place).await.map_err(|_| "it does not answer".to_owned())?;
+                bench::remove_keys(&endpoints, &self.own_prefix).await
+            }),
+        };
         if let Err(error) = removed {
             let _ = writeln!(std::io::stderr(), "assay: {error}");
         }
@@ -133,14 +149,40 @@ impl<'a> Session<'a> {
 
     /// The endpoints for the load, with the user's credentials.
     async fn endpoints(&self, place: &Place) -> Result<Vec<Endpoint>, Failure> {
-        let mut endpoints = place.endpoints(self.args.target_leader).await?;
-        if let Some((name, password)) = self.args.access.credentials()? {
-            for endpoint in &mut endpoints {
-                let logged_in = endpoint.log_in(&name, &password).await;
-                logged_in.map_err(|error| Failure::Usage(format!("--user: {error}")))?;
-            }
+        let endpoints = place.endpoints(self.args.target_leader).await?;
+        bench::log_in(endpoints, self.args.access.credentials()?.as_ref()).await
+    }
+
+    /// Has the workers, if there are any, write the initial keys and get ready for [`Session::generate`].
+    pub(super) fn assign(
+        &self,
+        place: &Place,
+        bench: &Bench,
+        recording: Option<Recording>,
+    ) -> Result<(), Failure> {
+        let Some(team) = &self.team else { return Ok(()) };
+        team.borrow_mut().prepare(
+            bench,
+            &self.args.store(place.urls(self.args.has_distant_workers()))?,
+            recording,
+            &self.stop,
+        )
+    }
+
+    /// Generates the load, here or on the workers.
+    pub(super) fn generate(
+        &self,
+        place: &Place,
+        bench: &Bench,
+        dir: Option<&Path>,
+        results: BenchResults,
+        each: impl FnMut(&Row),
+    ) -> Result<BenchResults, Failure> {
+        if let Some(team) = &self.team {
+            return team.borrow_mut().measure(bench, dir, results, &self.stop, each);
         }
-        Ok(endpoints)
+        let outcome = bench.run_through(place.adapters(), dir, results, &self.stop, each);
+        Ok(outcome.map_err(|error| Failure::Unknown(error.to_string()))?.0)
     }
 
     /// Runs the load on a running target.
@@ -151,11 +193,11 @@ impl<'a> Session<'a> {
         dir: Option<&Path>,
         mut bench: Bench,
     ) -> Result<BenchResults, Failure> {
-        bench.plan.endpoints = self.runtime.block_on(self.endpoints(place))?;
+        if self.team.is_none() {
+            bench.plan.endpoints = self.runtime.block_on(self.endpoints(place))?;
+        }
         bench.watched = self.runtime.block_on(place.watched());
-        if let Place::Running(endpoints) = place
-            && !endpoints.is_empty()
-        {
+        if place.is_guest() {
             let guest = self.args.as_guest(&bench.plan.workload, &self.own_prefix);
             bench.plan.workload = Arc::new(guest);
         }
@@ -185,8 +227,8 @@ impl<'a> Session<'a> {
         let mut results = match (&self.strain, dir) {
             (Some(strain), Some(dir)) => strain.drive(self, place, dir, bench, results, each)?,
             (None, _) | (_, None) => {
-                let outcome = bench.run_through(place.adapters(), dir, results, &self.stop, each);
-                outcome.map_err(|error| Failure::Unknown(error.to_string()))?.0
+                self.assign(place, &bench, None)?;
+                self.generate(place, &bench, dir, results, each)?
             }
         };
         if let Some(adapters) = place.adapters() {
@@ -194,6 +236,12 @@ impl<'a> Session<'a> {
             let doubts = adapters.doubts(&results);
             results.invalid.splice(..0, doubts);
         }
+        if !self.args.has_distant_workers() && place.urls(true) != place.urls(false) {
+            let text = "this machine reaches the nodes only through a tunnel, which is in every figure; generate the load near \
+                        them with --on";
+            results.invalid.push(text.to_owned());
+        }
+        results.invalid.splice(..0, self.runtime.block_on(place.lost_host()));
         if let Some(dir) = dir {
             keep(dir, &mut results, |results| load::rewrite_results(dir, results));
         }

@@ -1,23 +1,20 @@
 //! Faults during a benchmark, and a check of its history.
 
-use super::{args::BenchArgs, session::Session};
+use super::{args::BenchArgs, finding::Finding, session::Session};
 use crate::{
     bench::{Place, Target},
     cli::{Failure, run},
     cluster::{
-        Kind, etcd,
+        Ability, Kind, Lack, etcd,
         faults::{self, FaultSet, Plan, Summary, UnknownFault},
-        testbed::Testbed,
+        testbed::{Need, Testbed},
     },
-    load::{Action, Bench, BenchResults, Checked, Outage, Row, Trace, Workload},
+    load::{Action, Bench, BenchResults, Outage, Row, Trace, Workload},
     recorder::Recorder,
-    report::{Conclusion, WorkloadResult},
     runner::{self, Member, Stop},
+    workers::Seen,
 };
-use checker::{
-    History,
-    history::event::{Header, VERSION, What},
-};
+use checker::history::event::{Header, VERSION, What};
 use program::Subject;
 use serde_json::json;
 use std::{
@@ -33,8 +30,6 @@ type Recording = (Arc<Trace>, Arc<Recorder>);
 
 /// Length of the measurement intervals during faults, short enough to show short outages.
 const INTERVAL: Duration = Duration::from_millis(250);
-/// Time limit for the check.
-const CHECK_LIMIT: Duration = Duration::from_secs(120);
 /// Interval between checks whether the load has started.
 const BEGUN_POLL: Duration = Duration::from_millis(5);
 /// Time limit for the members to agree after the last fault.
@@ -88,17 +83,25 @@ impl Strain {
                 let text = "--faults: stores with and without adapters get other plans; measure each alone";
                 return Err(Failure::Usage(text.into()));
             }
-            (Target::Running(_), _) => {
+            (Target::Running(_) | Target::Distant(_), _) => {
                 let text =
                     "--faults: a store that was not started here gets no faults; leave --endpoints out";
                 return Err(Failure::Usage(text.into()));
             }
-            (Target::Start { nodes, system }, _) => {
+            (Target::Start { nodes, system, site }, _) => {
                 let (faults, few) =
                     FaultSet::parse(names, &[], etcd::fault_names).map_err(unknown_fault)?.for_nodes(*nodes);
-                kind = run::network(&mut notes)?;
+                if site.is_none() {
+                    kind = run::network(&mut notes)?;
+                }
                 notes.extend(few.iter().map(|fault| format!("{nodes} nodes are too few for {fault}")));
-                let (faults, left_out) = faults.possible(|need| etcd::lack(need, kind, system, false));
+                let (faults, left_out) = faults.possible(|need| match (site, need) {
+                    (_, Need::Hosts(Ability::ClientLinks)) if args.has_distant_workers() => {
+                        Lack::always("it cuts off only the clients on this machine")
+                    }
+                    (Some(site), Need::Hosts(_) | Need::Links | Need::DataFiles) => site.lack(need),
+                    _ => etcd::lack(need, kind, system, false),
+                });
                 notes.extend(left_out.iter().map(|(fault, lack)| format!("{fault} left out: {}", lack.text)));
                 faults
             }
@@ -130,15 +133,33 @@ impl Strain {
         let recording = self.prepare(session, place, dir, &mut bench)?;
         let faults =
             self.faults(session, place, &bench, recording.as_ref().map(|(_, recorder)| Arc::clone(recorder)));
-        let outcome = bench.run_through(place.adapters(), Some(dir), results, &session.stop, each);
+        let outcome = session.generate(place, &bench, Some(dir), results, each);
         let faults = session.runtime.block_on(faults.end());
-        let (mut results, _) = outcome.map_err(|error| unknown(error.to_string()))?;
+        let mut results = outcome?;
         let began = bench.plan.began.get().copied();
         faults.tell(began, &mut results);
-        if let Some((trace, recorder)) = recording
-            && !session.stop.load(Ordering::Relaxed)
-        {
-            settle(session, place, &recorder, &mut results)?;
+        let Some(keys) = self.keys.filter(|_| !session.stop.load(Ordering::Relaxed)) else {
+            return Ok(results);
+        };
+        // Its node's writes may be gone, which is not the store's fault.
+        if let Some(loss) = session.runtime.block_on(place.lost_host()) {
+            results.check = Some(Finding::unknown(loss).checked(keys));
+        } else if let Some(team) = &session.team {
+            let before_final = settle(session, place, &mut results);
+            let observe = || Seen {
+                faults: faults.events,
+                before_final,
+                after_final: settle(session, place, &mut results),
+            };
+            let histories = team.borrow_mut().histories(dir, &session.stop, observe);
+            results.check = Some(Finding::of_workers(histories).checked(keys));
+        } else if let Some((trace, recorder)) = recording {
+            let observe = |results: &mut BenchResults| {
+                settle(session, place, results)
+                    .into_iter()
+                    .try_for_each(|what| recorder.append(what).map(drop))
+            };
+            observe(&mut results)?;
             recorder.append(What::Phase { f: "final".into() })?;
             match place.adapters() {
                 Some(adapters) => {
@@ -146,12 +167,12 @@ impl Strain {
                 }
                 None => session.runtime.block_on(trace.read_final_values(&bench.plan)).map_err(unknown)?,
             }
-            settle(session, place, &recorder, &mut results)?;
+            observe(&mut results)?;
             if let Some(error) = trace.failure() {
                 return Err(unknown(format!("the history cannot be written: {error}")));
             }
             drop((bench, trace, recorder));
-            results.check = Some(check(dir, self.keys.unwrap_or_default())?);
+            results.check = Some(Finding::of(&dir.join(HISTORY))?.checked(keys));
         }
         Ok(results)
     }
@@ -164,13 +185,19 @@ impl Strain {
         dir: &Path,
         bench: &mut Bench,
     ) -> Result<Option<Recording>, Failure> {
+        if session.team.is_some() {
+            let recording =
+                self.keys.map(|keys| (self.header(session, place, place.urls(false).len()), keys));
+            return session.assign(place, bench, recording).map(|()| None);
+        }
         let preload = |bench: &mut Bench| {
             bench
                 .prepare_through(place.adapters(), &session.stop)
                 .map_err(|error| Failure::Unknown(error.to_string()))
         };
         let Some(keys) = self.keys else { return preload(bench).map(|()| None) };
-        let recorder = self.recorder(session, place, dir, bench)?;
+        let header = self.header(session, place, bench.plan.endpoints.len());
+        let recorder = Arc::new(Recorder::create(&dir.join(HISTORY), &header)?);
         let new = if place.adapters().is_some() { Trace::without_revisions } else { Trace::new };
         let trace = Arc::new(new(Arc::clone(&recorder), keys));
         bench.plan.trace = Some(Arc::clone(&trace));
@@ -190,23 +217,16 @@ impl Strain {
         Ok(Some((trace, recorder)))
     }
 
-    fn recorder(
-        &self,
-        session: &Session<'_>,
-        place: &Place,
-        dir: &Path,
-        bench: &Bench,
-    ) -> Result<Arc<Recorder>, Failure> {
-        let header = Header {
+    fn header(&self, session: &Session<'_>, place: &Place, nodes: usize) -> Header {
+        Header {
             v: VERSION,
             seed: session.args.seed,
             scenario: "register".into(),
             faults: self.faults.iter().map(|fault| fault.to_string()).collect(),
             system: place.name(),
-            nodes: bench.plan.endpoints.len(),
+            nodes,
             clock: "monotonic_ns".into(),
-        };
-        Ok(Arc::new(Recorder::create(&dir.join(HISTORY), &header)?))
+        }
     }
 
     /// Starts the faults after the warm-up.
@@ -230,7 +250,7 @@ impl Strain {
                     (session.args.seed, duration, self.faults.clone());
                 turns.plan().expect("faults without a fixed duration fit every time limit")
             }
-            Place::Cluster(_) | Place::Running(_) => {
+            Place::Cluster(..) | Place::Running(_) | Place::Distant(_) => {
                 Plan::draw(&faults::Options::new(session.args.seed, duration, self.faults.clone()))
             }
         };
@@ -327,9 +347,9 @@ impl Faults {
 
 impl Struck {
     /// Adds the cost of the faults to the results, and the reasons why they prove less than they should.
-    fn tell(self, began: Option<Instant>, results: &mut BenchResults) {
-        results.invalid.extend(self.error);
-        let Some(summary) = self.summary else { return };
+    fn tell(&self, began: Option<Instant>, results: &mut BenchResults) {
+        results.invalid.extend(self.error.clone());
+        let Some(summary) = &self.summary else { return };
         results.invalid.extend(summary.doubts().into_iter().map(|doubt| format!("faults: {doubt}")));
         if summary.proved().is_empty() {
             let text = "no fault took effect; a longer --time-limit has room for more";
@@ -373,21 +393,16 @@ fn outages(events: &[(Instant, What)], began: Instant) -> Vec<Outage> {
     outages
 }
 
-/// Waits until all members agree, and records their status and the hashes of their data.
-fn settle(
-    session: &Session<'_>,
-    place: &Place,
-    recorder: &Recorder,
-    results: &mut BenchResults,
-) -> Result<(), Failure> {
-    let Place::Cluster(cluster) = place else { return Ok(()) };
+/// Waits until all members agree. Returns their status and the hashes of their data.
+fn settle(session: &Session<'_>, place: &Place, results: &mut BenchResults) -> Vec<What> {
+    let Place::Cluster(cluster, _) = place else { return Vec::new() };
     let members: Vec<Member> =
         cluster.nodes().iter().map(|node| Member::new(&node.name, &node.client_url)).collect();
-    match session.runtime.block_on(runner::settle(&members, SETTLE_LIMIT, &Stop::default())) {
-        Ok(observations) => observations.into_iter().try_for_each(|what| recorder.append(what).map(drop))?,
-        Err(missing) => results.invalid.push(format!("the members did not come to agree: {missing}")),
-    }
-    Ok(())
+    let settled = session.runtime.block_on(runner::settle(&members, SETTLE_LIMIT, &Stop::default()));
+    settled.unwrap_or_else(|missing| {
+        results.invalid.push(format!("the members did not come to agree: {missing}"));
+        Vec::new()
+    })
 }
 
 /// Only operations that also occur in the workload `register` can be checked.
@@ -401,31 +416,4 @@ fn checkable(workload: &Workload) -> Result<(), Failure> {
     let text = "--check: only loads of put, get, get-serializable and rmw can be judged; ycsb-a, ycsb-b and ycsb-f are \
                 such, or --workload mix with a --mix of these";
     Err(Failure::Usage(text.into()))
-}
-
-/// Checks the history in a run's folder.
-fn check(dir: &Path, keys: u64) -> Result<Checked, Failure> {
-    let path = dir.join(HISTORY);
-    let history =
-        History::load(&path).map_err(|error| Failure::Unknown(format!("{}: {error}", path.display())))?;
-    let options = checker::Options { time_limit: CHECK_LIMIT, ..checker::Options::default() };
-    let mut result = WorkloadResult { name: String::new(), ..WorkloadResult::default() };
-    runner::judge(&history, &options, &mut result, Some(dir));
-    let mut reasons = Vec::new();
-    for check in &result.checks {
-        let anomalies = check.anomalies.iter().map(|anomaly| &anomaly.sentence);
-        reasons.extend(anomalies.chain(&check.reasons).map(|text| format!("{}: {text}", check.name)));
-    }
-    let verdict = match result.verdict {
-        Conclusion::Valid => "valid",
-        Conclusion::Unknown => "unknown",
-        Conclusion::Anomaly => "anomaly",
-    };
-    Ok(Checked {
-        verdict: verdict.to_owned(),
-        status: result.verdict.exit_code(),
-        keys,
-        operations: history.operations().len() as u64,
-        reasons,
-    })
 }

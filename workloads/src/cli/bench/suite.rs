@@ -26,7 +26,7 @@ pub(super) fn run(suite: Suite, args: &BenchArgs) -> Result<u8, Failure> {
                 System::Assay { program: std::env::current_exe()?, plant: None },
                 match Target::parse("--suite: --system", "etcd", args.etcd_bin.as_deref(), 1)? {
                     Target::Start { system, .. } => system,
-                    Target::Running(_) | Target::Protocol(_) => {
+                    Target::Running(_) | Target::Distant(_) | Target::Protocol(_) => {
                         return Err(Failure::Usage("--suite starts etcd itself".into()));
                     }
                 },

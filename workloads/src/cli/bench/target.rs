@@ -2,17 +2,15 @@
 
 use super::args::{BenchArgs, Suite};
 use crate::{
-    bench::Target,
-    cli::{
-        Failure,
-        access::{access, greet},
-    },
-    cluster::{System, etcd_dir},
+    bench::{Target, access},
+    cli::{Failure, access::greet},
+    cluster::{System, etcd_dir, remote::Site},
     load::{self, Endpoint, Security},
 };
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 impl BenchArgs {
@@ -21,7 +19,7 @@ impl BenchArgs {
         let Some(text) = &self.vs else { return Ok(None) };
         Ok(Some(match self.second_flags()? {
             Some(flags) => Target::Protocol(Box::new(self.protocol(&flags)?)),
-            None => Target::parse("--vs", text, self.etcd_bin.as_deref(), self.nodes())?,
+            None => self.named("--vs", text)?,
         }))
     }
 
@@ -35,10 +33,38 @@ impl BenchArgs {
         if self.of_program.subject().is_some() {
             return Ok(Target::Protocol(Box::new(self.protocol(&self.of_program)?)));
         }
+        if !self.endpoints.is_empty() && self.has_distant_workers() {
+            return Ok(Target::Distant(self.endpoints.clone()));
+        }
         if !self.endpoints.is_empty() {
             return Target::running(&self.endpoints, &self.access.security());
         }
-        Target::parse("--system", &self.system, self.etcd_bin.as_deref(), self.nodes())
+        self.named("--system", &self.system)
+    }
+
+    /// Whether this command starts a store.
+    pub(super) fn starts_store(&self) -> bool {
+        let is_started = |system: &str| !system.starts_with("endpoints:");
+        (self.endpoints.is_empty() && is_started(&self.system)) || self.vs.as_deref().is_some_and(is_started)
+    }
+
+    /// Moves a cluster that is to be started to the hosts of a site, if there is one.
+    pub(super) fn on_hosts(&self, target: Target, site: Option<&Arc<dyn Site>>) -> Result<Target, Failure> {
+        let (Target::Start { system, .. }, Some(site)) = (&target, site) else { return Ok(target) };
+        let nodes = self.nodes.or(site.size()).unwrap_or(self.nodes());
+        match site.size().filter(|hosts| *hosts < nodes) {
+            Some(hosts) => {
+                Err(Failure::Usage(format!("--nodes {nodes}: each needs a host, but --hosts names {hosts}")))
+            }
+            None => Ok(Target::Start { system: system.clone(), nodes, site: Some(Arc::clone(site)) }),
+        }
+    }
+
+    fn named(&self, flag: &str, text: &str) -> Result<Target, Failure> {
+        match text.strip_prefix("endpoints:").filter(|_| self.has_distant_workers()) {
+            Some(urls) => Ok(Target::Distant(urls.split(',').map(str::to_owned).collect())),
+            None => Target::parse(flag, text, self.etcd_bin.as_deref(), self.nodes()),
+        }
     }
 }
 
@@ -80,7 +106,7 @@ impl Target {
         };
         // Checks the program before any files are created.
         system.version().map_err(|error| Failure::Usage(error.to_string()))?;
-        Ok(Target::Start { system, nodes })
+        Ok(Target::Start { system, nodes, site: None })
     }
 
     /// A running store.
@@ -96,10 +122,10 @@ impl Target {
     pub(super) fn config(&self) -> BTreeMap<String, String> {
         let pairs = match self {
             Target::Protocol(protocol) => return protocol.config.clone(),
-            Target::Start { system: System::Etcd { dir }, nodes } => {
+            Target::Start { system: System::Etcd { dir }, nodes, .. } => {
                 vec![("system", format!("etcd:{}", dir.display())), ("nodes", nodes.to_string())]
             }
-            Target::Start { system: System::Assay { program, .. }, nodes } => {
+            Target::Start { system: System::Assay { program, .. }, nodes, .. } => {
                 let own = std::env::current_exe().is_ok_and(|own| own == *program);
                 let system = if own { "assay".to_owned() } else { format!("assay:{}", program.display()) };
                 vec![("system", system), ("nodes", nodes.to_string())]
@@ -108,6 +134,7 @@ impl Target {
                 let urls: Vec<&str> = endpoints.iter().map(|endpoint| &*endpoint.url).collect();
                 vec![("endpoints", urls.join(","))]
             }
+            Target::Distant(urls) => vec![("endpoints", urls.join(","))],
         };
         pairs.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
     }

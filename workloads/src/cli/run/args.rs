@@ -7,7 +7,7 @@ use super::{
     program_args::ProgramArgs,
 };
 use crate::{
-    cli::{Failure, Format, access::AccessArgs, remote::RemoteArgs, settings::Settings},
+    cli::{Failure, Format, access::AccessArgs, remote::RemoteArgs, settings::Settings, workers::WorkerArgs},
     cluster::{SERVER_ARGV0, Spec, System, compose, etcd_dir},
     generator::Rate,
     report,
@@ -86,6 +86,8 @@ pub(in crate::cli) struct RunArgs {
     /// Purpose of the run, which sets its duration, and whether there are several runs.
     #[arg(long, value_enum)]
     pub(super) profile: Option<Profile>,
+    #[command(flatten)]
+    pub(super) of_workers: WorkerArgs,
     /// Time under load, which goes on until the last fault has ended: 60s, 2m, 1m30s; default: 25s, or as set by the profile.
     #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
     pub(super) time_limit: Option<Duration>,

@@ -2,13 +2,14 @@
 
 use crate::{
     cli::{
-        Failure, Format, colour, log, out, print, print_json,
-        run::{self, RunArgs, Setting},
+        Failure, Format, colour, interrupt, log, out, print, print_json,
+        run::{self, Profile, RunArgs, Setting, repeat, tested::fresh_number},
     },
     report::Conclusion,
     runner::Stop,
     scenario::Scenario,
     series::Series,
+    workers::{self, Crew, Site},
 };
 use std::{
     path::PathBuf,
@@ -19,6 +20,8 @@ use std::{
 const ROUND: Duration = Duration::from_secs(120);
 /// A soak ends after this many consecutive runs without a verdict.
 const UNKNOWN_MAX: usize = 3;
+/// Flags that workers do not get.
+const OF_COORDINATOR: [&str; 6] = ["--on", "--ssh-config", "--context", "--image", "--seed", "--out"];
 /// Planted bugs that the profile `regression` must find, each with the scenario that must find it.
 #[cfg(feature = "plant")]
 const MUST_FIND: [(&str, &str); 5] = [
@@ -86,6 +89,49 @@ pub(super) fn soak(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, F
     end(series, args)
 }
 
+/// Has each worker do a soak with its own seeds. Only the workers check the flags that depend on their machines.
+pub(super) fn soak_on_workers(args: &RunArgs, site: &Site, program: &str) -> Result<u8, Failure> {
+    if args.profile != Some(Profile::Soak) || args.replay.is_some() {
+        return Err(Failure::Usage(
+            "--on divides the seeds of --profile soak; add that, and leave out --replay".into(),
+        ));
+    }
+    if args.remote.is_named(args.cluster) {
+        let text = "--on: each worker starts the nodes on its own machine; leave out --cluster and --hosts";
+        return Err(Failure::Usage(text.into()));
+    }
+    let typed = std::env::args_os().skip(1).map(|word| word.into_string());
+    let typed: Result<Vec<String>, _> = typed.collect();
+    let typed = typed.map_err(|word| Failure::Usage(format!("--on: {} is not UTF-8", word.display())))?;
+    let flags = typed.strip_prefix(&["run".to_owned()]).unwrap_or(&typed);
+    let seed = args.seed.unwrap_or_else(|| fresh_number() % 1_000_000_000);
+    let again = [vec!["run".into(), "--seed".into(), seed.to_string()], without(flags, &["--seed", "--out"])]
+        .concat();
+    log();
+    let stop = interrupt::flag()?;
+    let mut crew = Crew::start(site, &stop)?;
+    let out = out::make(args.out_folder(), "soak")?;
+    let mut series = Series::new("soak", repeat::command(program, &again), out.clone());
+    workers::soak(&mut crew, &without(flags, &OF_COORDINATOR), seed, &mut series, &stop)
+        // Only an empty folder is removed.
+        .inspect_err(|_| drop(std::fs::remove_dir(&out)))?;
+    end(series, args)
+}
+
+/// The words without these flags and their values.
+fn without(words: &[String], flags: &[&str]) -> Vec<String> {
+    let (mut words, mut kept) = (words.iter(), Vec::new());
+    while let Some(word) = words.next() {
+        match word.split_once('=') {
+            _ if word == "--" => kept.extend(std::iter::once(word).chain(&mut words).cloned()),
+            Some((flag, _)) if flags.contains(&flag) => {}
+            None if flags.contains(&word.as_str()) => drop(words.next()),
+            Some(_) | None => kept.push(word.clone()),
+        }
+    }
+    kept
+}
+
 fn begin(profile: &'static str, args: &RunArgs, setting: &Setting, seed: u64) -> Result<Series, Failure> {
     Ok(Series::new(profile, setting.command(args, seed), out::make(args.out_folder(), profile)?))
 }
@@ -120,6 +166,12 @@ fn end(mut series: Series, args: &RunArgs) -> Result<u8, Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn workers_get_the_other_flags_and_all_arguments_of_a_program() {
+        let typed = "--on local:2 --env A=--on --out=x -v --seed 7 -- --on x".split(' ').map(String::from);
+        assert_eq!(without(&Vec::from_iter(typed), &OF_COORDINATOR).join(" "), "--env A=--on -v -- --on x");
+    }
 
     #[test]
     fn every_bug_that_must_be_found_has_a_scenario() {

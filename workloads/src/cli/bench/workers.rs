@@ -1,0 +1,69 @@
+//! The flags of `assay bench` that go with `--on`.
+
+use super::args::{BenchArgs, ClientArg};
+use crate::{
+    cli::Failure,
+    load::{Kind, Workload},
+    workers::{On, Store},
+};
+use std::{fs, path::PathBuf};
+
+impl BenchArgs {
+    /// Whether the load comes from other machines. Then this one need not reach a running store.
+    pub(super) fn has_distant_workers(&self) -> bool {
+        self.of_workers.on.as_ref().is_some_and(|on| !on.is_local())
+    }
+
+    /// Refuses the loads that cannot be divided.
+    pub(super) fn refuse_for_workers(&self, workload: &Workload) -> Result<(), Failure> {
+        let Some(count) = self.of_workers.on.as_ref().map(On::count) else { return Ok(()) };
+        let refusals = [
+            (self.suite.is_some(), "a --suite measures this machine; leave out one of them"),
+            (self.has_adapters(), "workers speak only etcd's API, and start no adapters; leave it out"),
+            (self.client == ClientArg::Tonic, "workers have only --client raw"),
+            (
+                workload.kind != Kind::Calls,
+                "only a mix of operations can be divided; choose another --workload",
+            ),
+            (
+                workload.watching.is_some(),
+                "an event's latency would compare the clocks of two workers; add --watch 0x0",
+            ),
+            (
+                self.check.is_some() && workload.key_count < count as u64,
+                "with --check, every worker needs a key; raise --keys",
+            ),
+            (
+                self.clients.is_some_and(|clients| clients < count),
+                "every worker needs a client; raise --clients",
+            ),
+            (
+                self.has_distant_workers() && self.starts_store() && !self.remote.is_named(self.cluster),
+                "other hosts cannot reach a store that starts on this machine; name a running one with --endpoints, or hosts with --cluster",
+            ),
+        ];
+        match refusals.iter().find(|(applies, _)| *applies) {
+            Some((_, why)) => Err(Failure::Usage(format!("--on: {why}"))),
+            None => Ok(()),
+        }
+    }
+
+    /// What workers need to reach the store at these endpoints.
+    pub(super) fn store(&self, urls: Vec<String>) -> Result<Store, Failure> {
+        let read = |file: &PathBuf| {
+            fs::read_to_string(file).map_err(|error| Failure::Usage(format!("{}: {error}", file.display())))
+        };
+        let security = self.access.security();
+        Ok(Store {
+            urls,
+            leader_only: self.target_leader,
+            ca: security.ca.as_ref().map(read).transpose()?,
+            identity: match &security.identity {
+                Some((certificate, key)) => Some((read(certificate)?, read(key)?)),
+                None => None,
+            },
+            accept_any_certificate: security.accept_any_certificate,
+            user: self.access.credentials()?,
+        })
+    }
+}
