@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use cluster::{
     ClusterError, Node, NodeIndex,
     compose::{Containers, Setup, free_subnet},
-    testbed::{Database, Hosts, Launch, Layout, Limits, Server},
+    testbed::{Database, Hosts, Launch, Layout, Limits},
 };
 use std::{fs, path::Path, process::Command, sync::Arc, time::Duration};
 use tokio::time::sleep;

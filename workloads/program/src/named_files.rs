@@ -1,5 +1,5 @@
 //! The files beside a system file that other machines need. Its folder may be a whole project, so only those are sent that the
-//! servers' scripts name.
+//! scripts name, and the modules of the adapter.
 
 use crate::SystemFile;
 use regex_lite::Regex;
@@ -17,7 +17,15 @@ pub(crate) fn find(file: &SystemFile) -> io::Result<Vec<(PathBuf, PathBuf)>> {
     let (folder, texts) = (file.folder(), file.texts_for_hosts().join("\n"));
     let mut pending: Vec<PathBuf> =
         fs::read_dir(folder)?.flatten().map(|entry| entry.file_name().into()).collect();
-    pending.retain(|name| !file.built_in.is_empty() || names(&texts, name));
+    let endings: Vec<_> = pending
+        .iter()
+        .filter(|name| names(&file.adapter, name))
+        .filter_map(|name| Some(name.extension()?.to_owned()))
+        .collect();
+    let is_module = |name: &Path| endings.iter().any(|ending| name.extension() == Some(ending));
+    pending.retain(|name| {
+        !file.built_in.is_empty() || names(&texts, name) || names(&file.adapter, name) || is_module(name)
+    });
     let (mut found, mut bytes) = (Vec::new(), 0);
     while let Some(inner) = pending.pop() {
         let path = folder.join(&inner);
@@ -52,18 +60,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_files_that_servers_name_are_sent() {
+    fn only_files_that_scripts_name_are_sent() {
         let folder = tempfile::tempdir().unwrap();
-        for name in ["db.conf", "conf", "bin/db", "lib/a/b", "store/old", "secret.key", "adapter.py"] {
+        for name in ["db.conf", "conf", "bin/db", "lib/a/b", "store/old", "secret.key", "a.py", "module.py"] {
             let path = folder.path().join(name);
             fs::create_dir_all(path.parent().unwrap()).and_then(|()| fs::write(path, "")).unwrap();
         }
         let text = "port = 5\nstart = './bin/db -c db.conf \"$DATA/store\"'\nready = '\"$PWD\"/lib/a/b'\n\
-                    adapter = './adapter.py secret.key'";
+                    adapter = './a.py'";
         fs::write(folder.path().join("s.toml"), text).unwrap();
         let found = find(&SystemFile::read(&folder.path().join("s.toml")).unwrap()).unwrap();
         let mut names: Vec<PathBuf> = found.into_iter().map(|(_, name)| name).collect();
         names.sort();
-        assert_eq!(names, ["bin/db", "db.conf", "lib/a/b"].map(PathBuf::from));
+        assert_eq!(names, ["a.py", "bin/db", "db.conf", "lib/a/b", "module.py"].map(PathBuf::from));
     }
 }

@@ -11,6 +11,7 @@ use std::{
     fs,
     net::IpAddr,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Instant,
 };
 
 const MAKE_DATA_FOLDER: &str =
@@ -93,6 +94,18 @@ impl Scripts {
     /// A node's adapter. It runs on this machine, as the user of the harness.
     pub(crate) fn adapter(&self, node: NodeIndex) -> Script {
         self.plain(node, &self.file.adapter, |node| self.hosts.client_address(node))
+    }
+
+    /// The same for the node's host, if that is another machine and the file was not written for containers.
+    pub(crate) fn adapter_on_host(&self, node: NodeIndex) -> Option<Script> {
+        (self.is_remote && self.file.image.is_none()).then(|| self.of_fault(node, &self.file.adapter))
+    }
+
+    /// Why a node's host cannot run its adapter. One that can ends well when it gets no input, or goes on waiting.
+    pub(crate) async fn try_adapter(&self, node: NodeIndex) -> Option<String> {
+        let (mut script, begun) = (self.adapter_on_host(node)?, Instant::now());
+        script.limit = self.file.ready_limit();
+        self.run(node, "adapter", &script).await.err().filter(|_| begun.elapsed() < script.limit)
     }
 
     fn plain(&self, node: NodeIndex, text: &str, address: impl Fn(NodeIndex) -> IpAddr) -> Script {

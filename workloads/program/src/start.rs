@@ -1,10 +1,11 @@
 //! Starts a store: `prepare`, the servers, `setup`, and then the adapters.
 
-use crate::{ComplaintKind, RunError, Store, store::crash_text, subject::Form};
-use cluster::{
-    ClusterError, NodeIndex, ProcessState,
-    testbed::{Server, last_lines},
+use crate::{
+    ComplaintKind, RunError, Store,
+    store::{Adapter, crash_text},
+    subject::Form,
 };
+use cluster::{ClusterError, NodeIndex, ProcessState, testbed::last_lines};
 use futures_util::future::join_all;
 use std::{
     fs,
@@ -42,17 +43,7 @@ impl Store {
             }
         }
         self.set_up().await.map_err(failed)?;
-        for (at, adapter) in self.adapters.iter().enumerate() {
-            fs::create_dir_all(&adapter.node.data)?;
-            let launch = || Ok(self.speakers.launch(at, (adapter.command)(), &adapter.node.data));
-            adapter
-                .process
-                .lock()
-                .await
-                .start(&adapter.node, &launch, self.testbed.hosts())
-                .await
-                .map_err(cannot_run)?;
-        }
+        self.start_adapters().await?;
         let is_ready = self.wait_for_speakers().await;
         // A power loss must not undo the setup.
         for &node in &all {
@@ -61,9 +52,46 @@ impl Store {
         Ok(is_ready)
     }
 
-    /// The requirements of the system file that are missing on the first remote host that lacks any.
+    /// Adapters run beside their nodes, as on one machine. If other machines lack what they need, they run here.
+    async fn start_adapters(&self) -> Result<(), RunError> {
+        let (hosts, mut scripts) = (self.testbed.hosts(), self.scripts.as_ref());
+        if let Some(all) = scripts {
+            let trials =
+                join_all(self.adapters.iter().map(|adapter| all.try_adapter(adapter.node.index))).await;
+            if let Some(why) = trials.into_iter().flatten().next() {
+                let note = format!(
+                    "the adapters run on this machine, and reach each node's `port` through a tunnel: {why}"
+                );
+                self.adapters_note.get_or_init(|| note);
+                scripts = None;
+            }
+        }
+        for (at, Adapter { node, command, process }) in self.adapters.iter().enumerate() {
+            let mut process = process.lock().await;
+            let on_host = scripts.and_then(|scripts| scripts.adapter_on_host(node.index));
+            match on_host.as_ref().and_then(|_| hosts.adapter(node.index, &node.log)) {
+                Some(remote) => *process = remote?,
+                None => fs::create_dir_all(&node.data)?,
+            }
+            let launch = || match &on_host {
+                Some(script) => {
+                    Ok(self.speakers.launch(at, script.command(), &self.testbed.node(node.index).data))
+                }
+                None => Ok(self.speakers.launch(at, command(), &node.data)),
+            };
+            process.start(node, &launch, hosts).await.map_err(cannot_run)?;
+        }
+        Ok(())
+    }
+
+    /// What the user should know about other machines: missing requirements, and where the adapters run.
     #[doc(hidden)]
-    pub async fn missing_on_hosts(&self) -> Vec<String> {
+    pub async fn notes(&self) -> Vec<String> {
+        self.missing_on_hosts().await.into_iter().chain(self.adapters_note.get().cloned()).collect()
+    }
+
+    /// The requirements of the system file that are missing on the first remote host that lacks any.
+    async fn missing_on_hosts(&self) -> Vec<String> {
         let Some(scripts) = &self.scripts else { return Vec::new() };
         let all = join_all(self.testbed.indexes().map(|node| scripts.missing(node))).await;
         all.into_iter().find(|missing| !missing.is_empty()).unwrap_or_default()

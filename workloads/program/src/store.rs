@@ -26,7 +26,7 @@ use harness::{Clients, Driver, Job, Settings};
 use std::{
     path::{Path, PathBuf},
     process::Command,
-    sync::Arc,
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 use tokio::{sync::Mutex, task::JoinSet};
@@ -50,6 +50,8 @@ pub struct Store {
     pub(crate) scripts: Option<Arc<Scripts>>,
     /// Empty for a program.
     pub(crate) adapters: Vec<Adapter>,
+    /// Why they do not run beside their nodes.
+    pub(crate) adapters_note: OnceLock<String>,
     workload: WorkloadName,
     mix: Mix,
     seed: u64,
@@ -65,7 +67,7 @@ pub(crate) struct Adapter {
     /// The node, with the adapter's log.
     pub(crate) node: Node,
     pub(crate) command: Arc<dyn Fn() -> Command + Send + Sync>,
-    pub(crate) process: Arc<Mutex<Process>>,
+    pub(crate) process: Arc<Mutex<Box<dyn Server>>>,
 }
 
 /// What a store did besides answering.
@@ -174,7 +176,7 @@ impl Store {
             if subject.site.is_some() {
                 node.data = folder.join(format!("{}.data", node.name));
             }
-            Adapter { node, command, process: Arc::default() }
+            Adapter { node, command, process: Arc::new(Mutex::new(Box::new(Process::default()))) }
         };
         let (mut scripts, mut adapters, mut carrier) = (None, Vec::new(), JoinSet::new());
         let database: Arc<dyn Database> = match (&subject.form, containers) {
@@ -221,6 +223,7 @@ impl Store {
             speakers,
             scripts,
             adapters,
+            adapters_note: OnceLock::new(),
             workload,
             mix: mix.clone(),
             seed,

@@ -93,9 +93,9 @@ impl Store for ProtocolStore {
         let store = stop.run_until_cancelled(create).await?.map_err(refuse).ok()?;
         let is_up = stop.run_until_cancelled(store.start()).await.transpose().map_err(refuse);
         let is_up = is_up == Ok(Some(true)) && store.is_empty(spec.deadline).await;
-        if is_up {
-            let missing = store.missing_on_hosts().await;
-            lock(known).notes.extend(missing);
+        if !stop.is_cancelled() {
+            let notes = store.notes().await;
+            lock(known).notes.extend(notes);
         }
         if is_up && let Some(version) = store.version().await {
             lock(known).system = Some(format!("{} ({version})", subject.name()));

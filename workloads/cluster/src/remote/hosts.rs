@@ -2,15 +2,14 @@
 
 use super::{
     Agent, Host, Network, RemoteError, Seat, Site,
-    protocol::{Paths, Request},
-    server::{LogCopy, RemoteServer},
+    protocol::{Paths, Request, Role},
+    server::RemoteServer,
 };
 use crate::{
     ClusterError, Hindrance, Link, Node, NodeIndex, Probe,
     disk::work::Work,
     layout::make_folder,
     place::Place,
-    process::TimedLog,
     testbed::{Hosts, Layout, Port, Script, Server},
 };
 use async_trait::async_trait;
@@ -25,7 +24,7 @@ use std::{
     process::Command,
     sync::Arc,
 };
-use tokio::{process::Child, task::JoinSet};
+use tokio::process::Child;
 
 /// What a store needs on its hosts.
 #[derive(Debug, Default)]
@@ -34,6 +33,8 @@ pub struct Order {
     pub nodes: Vec<(String, Vec<u16>)>,
     /// Whether each node has its data on a disk of its own.
     pub disks: bool,
+    /// Whether clients may connect from this machine's address. Through a tunnel they come from the node's own.
+    pub may_connect_directly: bool,
     /// Programs of this machine that servers run, each with its file name on the hosts. This program is always there.
     pub programs: Vec<(PathBuf, &'static str)>,
     /// Files of this machine, each with its path below the working directory of scripts.
@@ -43,11 +44,9 @@ pub struct Order {
 #[derive(Debug)]
 struct RemoteHosts {
     network: Network,
-    logs: Vec<Arc<LogCopy>>,
-    /// Starts adapters, which run on this machine.
+    /// Starts adapters that run on this machine.
     here: Place,
     has_disks: bool,
-    _log_followers: JoinSet<()>,
 }
 
 /// Starts an agent for each node. The nodes' logs are copied to `dir`; their data folders are paths on the hosts.
@@ -60,23 +59,25 @@ pub async fn lay_out(site: &dyn Site, order: &Order, dir: &Path) -> Result<Layou
     let equipped =
         try_join_all(seats.iter().enumerate().map(|(node, seat)| equip(seat, order, node))).await?;
     let hosts: Vec<Arc<Host>> = equipped.iter().map(|(host, ..)| Arc::clone(host)).collect();
-    let network = Network::open(hosts, order.nodes.iter().map(|(_, ports)| ports.clone()).collect()).await?;
-    let (mut nodes, mut servers, mut logs, mut followers) =
-        (Vec::new(), Vec::new(), Vec::new(), JoinSet::new());
+    let network = Network::open_with(
+        hosts,
+        order.nodes.iter().map(|(_, ports)| ports.clone()).collect(),
+        order.may_connect_directly,
+    )
+    .await?;
+    let (mut nodes, mut servers) = (Vec::new(), Vec::new());
     for (index, (host, data, programs)) in (0..).map(NodeIndex).zip(equipped) {
         let (name, ports) = order.nodes[index.0].clone();
         let url = |port: &u16| format!("tcp://{}", SocketAddr::new(network.client_address(index), *port));
         let (client_url, log) = (ports.first().map(url).unwrap_or_default(), dir.join(format!("{name}.log")));
-        let file = TimedLog::open(&log).map_err(ClusterError::io(format!("opening {}", log.display())))?;
-        let copy = Arc::new(LogCopy { agent: host.agent(), file: (file, 0).into() });
+        let server = RemoteServer::new(host.agent(), Role::Server, &log, programs)
+            .map_err(ClusterError::io(format!("opening {}", log.display())))?;
         let (peer_url, peer_listen_url) = Default::default();
         nodes.push(Node { index, name, client_url, peer_url, peer_listen_url, log, data });
-        servers.push(Box::new(RemoteServer::new(Arc::clone(&copy), programs)) as Box<dyn Server>);
-        logs.push(Arc::clone(&copy));
-        followers.spawn(async move { while copy.update(true).await.is_ok() {} });
+        servers.push(Box::new(server) as Box<dyn Server>);
     }
     let here = Place::here("adapters").map_err(ClusterError::io("starting a thread"))?;
-    let hosts = RemoteHosts { network, logs, here, has_disks: order.disks, _log_followers: followers };
+    let hosts = RemoteHosts { network, here, has_disks: order.disks };
     Ok(Layout::new(Arc::new(hosts), nodes, servers))
 }
 
@@ -126,6 +127,11 @@ impl Hosts for RemoteHosts {
         self.here.spawn(command).await
     }
 
+    fn adapter(&self, node: NodeIndex, log: &Path) -> Option<io::Result<Box<dyn Server>>> {
+        let adapter = RemoteServer::new(self.network.host(node).agent(), Role::Adapter, log, BTreeMap::new());
+        Some(adapter.map(|adapter| Box::new(adapter) as _))
+    }
+
     async fn run(&self, node: NodeIndex, script: &Script) -> Result<String, String> {
         let (Script { text, variables, limit, .. }, is_logged) = (script.clone(), script.log.is_some());
         let request = Request::Script { text, variables, user: script.user_on_host(), limit, is_logged };
@@ -165,10 +171,6 @@ impl Hosts for RemoteHosts {
     }
 
     async fn remove(&self) -> Vec<String> {
-        for log in &self.logs {
-            // The next step reports a lost agent.
-            let _ = log.update(false).await;
-        }
         self.network.end().await
     }
 }

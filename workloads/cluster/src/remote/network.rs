@@ -40,12 +40,21 @@ struct End {
 }
 
 impl Network {
-    /// Finds a way to these client ports of each host. No port is opened on a host.
+    /// Opens tunnels to these client ports of each host. No port is opened on a host.
     ///
     /// # Errors
     /// If an agent is lost, or a port of a tunnel is taken.
     pub async fn open(hosts: Vec<Arc<Host>>, ports: Vec<Vec<u16>>) -> Result<Network, RemoteError> {
-        let ends = hosts.iter().zip(ports).map(|(host, ports)| End::find(host, ports, &hosts));
+        Network::open_with(hosts, ports, false).await
+    }
+
+    /// The same, but with `may_be_direct` only where this machine does not reach the ports.
+    pub(super) async fn open_with(
+        hosts: Vec<Arc<Host>>,
+        ports: Vec<Vec<u16>>,
+        may_be_direct: bool,
+    ) -> Result<Network, RemoteError> {
+        let ends = hosts.iter().zip(ports).map(|(host, ports)| End::find(host, ports, &hosts, may_be_direct));
         let (ends, mut tunnels) = (try_join_all(ends).await?, JoinSet::new());
         for (node, end) in ends.iter().enumerate().filter(|(_, end)| end.direct_from.is_none()) {
             for &port in &end.ports {
@@ -151,12 +160,18 @@ impl Network {
 }
 
 impl End {
-    async fn find(host: &Arc<Host>, ports: Vec<u16>, all: &[Arc<Host>]) -> Result<End, RemoteError> {
+    async fn find(
+        host: &Arc<Host>,
+        ports: Vec<u16>,
+        all: &[Arc<Host>],
+        may_be_direct: bool,
+    ) -> Result<End, RemoteError> {
         // Behind a proxy, the node's address may name a stranger's machine here. From a node, partitions would hit clients.
-        let mut direct_from = host.agent().connection.and_then(|(client, server)| {
-            let is_plain = server.ip() == host.address() && own_address(server.ip()) == Some(client.ip());
-            (is_plain && all.iter().all(|node| node.address() != client.ip())).then_some(client.ip())
-        });
+        let mut direct_from =
+            host.agent().connection.filter(|_| may_be_direct).and_then(|(client, server)| {
+                let is_plain = server.ip() == host.address() && own_address(server.ip()) == Some(client.ip());
+                (is_plain && all.iter().all(|node| node.address() != client.ip())).then_some(client.ip())
+            });
         for &port in &ports {
             if direct_from.is_some()
                 && !answers(Port::of(tokio::net::TcpStream::connect((host.address(), port))).await)

@@ -51,14 +51,18 @@ pub(crate) enum Request {
     },
     /// [`ServerReply`]. `expects_end` applies before the action.
     Server {
+        role: Role,
         expects_end: bool,
         action: Action,
     },
-    /// The bytes of the node's log from this offset on follow the reply. With `waits`, the reply waits a while for some.
+    /// The bytes of a log from this offset on follow the reply. With `waits`, the reply waits a while for some.
     Log {
+        role: Role,
         offset: u64,
         waits: bool,
     },
+    /// The stream carries standard input and output of the adapter that was started last.
+    Talk,
     /// Removes the node's data.
     Wipe,
     /// The result of the work.
@@ -105,6 +109,13 @@ pub struct Powers {
 pub(crate) struct Rule {
     pub(crate) from: IpAddr,
     pub(crate) port: Option<u16>,
+}
+
+/// The two processes of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Role {
+    Server,
+    Adapter,
 }
 
 /// A call of [`Server`](crate::testbed::Server).

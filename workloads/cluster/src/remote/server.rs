@@ -1,13 +1,14 @@
-//! A server that is the child of an agent, and the copy of its log on this machine.
+//! A server or an adapter that is the child of an agent, and the copy of its log on this machine.
 
 use super::{
     Agent, RemoteError,
-    protocol::{Action, Request, ServerReply},
+    protocol::{Action, Request, Role, ServerReply},
+    stream::Stream,
 };
 use crate::{
     ClusterError, Crash, Ended, MemoryLimit, Node, ProcessState,
     process::TimedLog,
-    testbed::{Hosts, Launch, Launcher, Server},
+    testbed::{Hosts, Launch, Launcher, Server, Talk},
 };
 use async_trait::async_trait;
 use serde::de::DeserializeOwned;
@@ -15,25 +16,32 @@ use serde_json::Value;
 use std::{
     collections::BTreeMap,
     ffi::OsStr,
-    path::PathBuf,
+    io,
+    path::{Path, PathBuf},
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
-use tokio::io::AsyncReadExt;
+use tokio::{
+    io::AsyncReadExt,
+    net::unix::pipe,
+    process::{ChildStdin, ChildStdout},
+    task::JoinSet,
+};
 
 /// The copy of a node's log. Its times are those of the arrival here, so they are on the clock of the history.
 #[derive(Debug)]
-pub(super) struct LogCopy {
-    pub(super) agent: Arc<Agent>,
+struct LogCopy {
+    agent: Arc<Agent>,
+    role: Role,
     /// The file, and the number of bytes that it has of the original.
-    pub(super) file: Mutex<(TimedLog, u64)>,
+    file: Mutex<(TimedLog, u64)>,
 }
 
 impl LogCopy {
     /// Fetches what the server has written since. With `waits`, waits a while if that is nothing.
-    pub(super) async fn update(&self, waits: bool) -> Result<(), RemoteError> {
+    async fn update(&self, waits: bool) -> Result<(), RemoteError> {
         let offset = self.file.lock().unwrap_or_else(PoisonError::into_inner).1;
-        let ((), mut stream) = self.agent.open(&Request::Log { offset, waits }, b"").await?;
+        let ((), mut stream) = self.agent.open(&Request::Log { role: self.role, offset, waits }, b"").await?;
         let mut bytes = Vec::new();
         // After an error, the next call fetches the rest.
         let _ = stream.read_to_end(&mut bytes).await;
@@ -56,16 +64,53 @@ pub(super) struct RemoteServer {
     /// Whether the agent has yet to hear of [`Server::expect_end`].
     expects_end: bool,
     latest: Option<ServerReply>,
+    talk: JoinSet<()>,
+    _log_follower: JoinSet<()>,
 }
 
 impl RemoteServer {
-    pub(super) fn new(log: Arc<LogCopy>, programs: BTreeMap<PathBuf, String>) -> RemoteServer {
-        RemoteServer { log, programs, expects_end: false, latest: None }
+    pub(super) fn new(
+        agent: Arc<Agent>,
+        role: Role,
+        log: &Path,
+        programs: BTreeMap<PathBuf, String>,
+    ) -> io::Result<RemoteServer> {
+        let log = Arc::new(LogCopy { agent, role, file: Mutex::new((TimedLog::open(log)?, 0)) });
+        let (mut follower, followed) = (JoinSet::new(), Arc::clone(&log));
+        follower.spawn(async move { while followed.update(true).await.is_ok() {} });
+        Ok(RemoteServer {
+            log,
+            programs,
+            expects_end: false,
+            latest: None,
+            talk: JoinSet::new(),
+            _log_follower: follower,
+        })
+    }
+
+    /// Gives `talk` two pipes, like those of a child, and joins them to the adapter's.
+    fn converse(&mut self, talk: Talk, mut stream: Stream) -> io::Result<()> {
+        let ((input, from_input), (to_output, output)) = (pipe::pipe()?, pipe::pipe()?);
+        let input = ChildStdin::from_std(input.into_nonblocking_fd()?.into())?;
+        let output = ChildStdout::from_std(output.into_nonblocking_fd()?.into())?;
+        self.talk.abort_all();
+        self.talk.spawn(talk(input, output));
+        self.talk.spawn(async move {
+            let (mut from, mut to) = tokio::io::split(&mut stream);
+            let (mut from_input, mut to_output) = (from_input, to_output);
+            // The pipes close as soon as the adapter's do.
+            tokio::select! {
+                _ = tokio::io::copy(&mut from_input, &mut to) => {}
+                _ = tokio::io::copy(&mut from, &mut to_output) => {}
+            }
+        });
+        Ok(())
     }
 
     async fn act<T: DeserializeOwned>(&mut self, action: Action) -> Result<T, ClusterError> {
         let agent = &self.log.agent;
-        let reply = agent.call(&Request::Server { expects_end: self.expects_end, action }).await;
+        let reply =
+            agent.call(&Request::Server { role: self.log.role, expects_end: self.expects_end, action }).await;
         self.expects_end = false;
         let reply: ServerReply = reply?;
         // The last words of a server explain its end.
@@ -81,14 +126,19 @@ impl RemoteServer {
 #[async_trait]
 impl Server for RemoteServer {
     async fn start(&mut self, _: &Node, launch: Launcher<'_>, _: &dyn Hosts) -> Result<u32, ClusterError> {
-        let Launch { command, user, .. } = launch()?;
+        let Launch { command, user, talk } = launch()?;
         let text = |word: &OsStr| word.to_string_lossy().into_owned();
         let copy = self.programs.get(&PathBuf::from(command.get_program())).cloned();
         let program = copy.unwrap_or_else(|| text(command.get_program()));
         let words = [program].into_iter().chain(command.get_args().map(text)).collect();
         let variables =
             command.get_envs().filter_map(|(name, value)| Some((text(name), text(value?)))).collect();
-        self.act(Action::Start { words, variables, user }).await
+        let pid = self.act(Action::Start { words, variables, user }).await?;
+        if let Some(talk) = talk {
+            let ((), stream) = self.log.agent.open(&Request::Talk, b"").await?;
+            self.converse(talk, stream).map_err(ClusterError::io("making pipes for an adapter"))?;
+        }
+        Ok(pid)
     }
 
     async fn state(&mut self) -> ProcessState {

@@ -29,6 +29,7 @@ pub struct Process {
     paused: bool,
     /// Whether it got SIGKILL, but the kernel has not removed it yet.
     killed: bool,
+    is_limited: bool,
     starts: u32,
     /// Whether the end of the current process is already in `crashes`.
     noted: bool,
@@ -198,6 +199,7 @@ impl Server for Process {
     async fn limit_memory(&mut self) -> Result<MemoryLimit, ClusterError> {
         let pids = self.running("limiting the memory of a process")?.pids();
         let first = memory::limit(pids[0])?;
+        self.is_limited = true;
         // The others may have ended since.
         let others = pids[1..].iter().filter_map(|pid| memory::limit(*pid).ok());
         Ok(others.fold(first, |sum, one| MemoryLimit {
@@ -207,6 +209,10 @@ impl Server for Process {
     }
 
     async fn unlimit_memory(&mut self) -> Result<(), ClusterError> {
+        // Even reading the limits of another user's process needs a capability.
+        if !std::mem::take(&mut self.is_limited) {
+            return Ok(());
+        }
         self.running("").map(Tree::pids).unwrap_or_default().into_iter().try_for_each(memory::unlimit)
     }
 }

@@ -13,7 +13,13 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::{
-    collections::BTreeMap, fmt::Debug, fs, io, net::IpAddr, path::PathBuf, process::Command, time::Duration,
+    collections::BTreeMap,
+    fmt::Debug,
+    fs, io,
+    net::IpAddr,
+    path::{Path, PathBuf},
+    process::Command,
+    time::Duration,
 };
 use tokio::{net::TcpStream, process::Child, time::timeout};
 
@@ -33,6 +39,12 @@ pub trait Hosts: Send + Sync + Debug {
 
     /// Starts a process that reaches the node as its clients do, as the leader of a new process group.
     async fn spawn(&self, node: NodeIndex, command: Command) -> io::Result<Child>;
+
+    /// A process beside a node on another machine, with its output in `log`; `None` if the node is on this one.
+    #[doc(hidden)]
+    fn adapter(&self, _node: NodeIndex, _log: &Path) -> Option<io::Result<Box<dyn Server>>> {
+        None
+    }
 
     /// Runs a script on the node's host, and returns its output. The error says how it ended, with its output.
     async fn run(&self, node: NodeIndex, script: &Script) -> Result<String, String> {

@@ -114,17 +114,11 @@ impl ProgramArgs {
         &self,
         site: Arc<dyn Site>,
         nodes: Option<usize>,
-        notes: &mut Vec<String>,
     ) -> Result<Subject, Failure> {
         let refusal =
             || Failure::Usage(format!("--cluster {} does not apply to {}", site.name(), self.flag()));
         let (mut file, name) = self.read_system_file()?.ok_or_else(refusal)?;
         set_variables(&mut file, &self.env)?;
-        // This machine needs only what the adapter uses, which the file does not tell.
-        let note = |(name, command)| {
-            format!("this machine lacks {name}; if the adapter needs that, install with `{command}`")
-        };
-        notes.extend(file.missing().into_iter().map(note));
         let nodes = nodes.unwrap_or(file.nodes);
         Subject::system_on(name, file, site, nodes)
             .map_err(|error| Failure::Usage(format!("{}: {error}", name.display())))
@@ -186,7 +180,7 @@ impl Tested {
             return Ok(Tested::Protocol(match args.program() {
                 Some(program) => Subject::of_program(program).map_err(refuse)?,
                 None => match args.remote.site(args.cluster)? {
-                    Some(site) => args.of_program.open_on(site, args.given_nodes(), notes)?,
+                    Some(site) => args.of_program.open_on(site, args.given_nodes())?,
                     None => args.of_program.open(args.cluster, args.given_nodes(), notes)?,
                 },
             }));

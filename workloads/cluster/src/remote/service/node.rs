@@ -1,6 +1,6 @@
-//! The node of an agent: its folder, its server and its scripts.
+//! The node of an agent: its folder, its server, its adapter and its scripts.
 
-use super::super::protocol::{Action, Paths, ServerReply};
+use super::super::protocol::{Action, Paths, Role, ServerReply};
 use crate::{
     ClusterError, Node, NodeIndex, ProcessState, SERVER_ARGV0,
     address::Address,
@@ -10,7 +10,7 @@ use crate::{
     },
     local::Plain,
     process::Cleanup,
-    testbed::{Hosts, Process, RunAs, Script, Server},
+    testbed::{Hosts, Launch, Process, RunAs, Script, Server},
 };
 use nix::unistd::{User, geteuid, mkdtemp};
 use serde_json::{Value, json};
@@ -22,10 +22,14 @@ use std::{
     os::unix::{fs::PermissionsExt, process::CommandExt},
     path::{Component, Path, PathBuf},
     process::Command,
-    sync::Arc,
+    sync::{Arc, Mutex as StdMutex, PoisonError},
     time::{Duration, Instant},
 };
-use tokio::{sync::Mutex, time::sleep};
+use tokio::{
+    process::{ChildStdin, ChildStdout},
+    sync::Mutex,
+    time::sleep,
+};
 
 /// Removes the folder `$0` after the agent was killed. The server and the disk go first.
 const REMOVE: &str = r#"sleep 2; rm -rf "$0""#;
@@ -37,6 +41,10 @@ const LOG_WAIT: Duration = Duration::from_secs(2);
 pub(super) struct OwnNode {
     node: Node,
     server: Mutex<Process>,
+    /// The node with the adapter's log, and the adapter.
+    adapter: (Node, Mutex<Process>),
+    /// Those of the adapter that was started last, until the harness asks for them.
+    pipes: Arc<StdMutex<Option<(ChildStdin, ChildStdout)>>>,
     hosts: Plain,
     storage: Arc<Storage>,
     disk: Mutex<Option<Disk>>,
@@ -104,6 +112,8 @@ impl OwnNode {
         let node = Node { name, ..address.into_node(&folder.path) };
         Ok(OwnNode {
             storage: Storage::of(&node),
+            adapter: (Node { log: folder.path.join("adapter.log"), ..node.clone() }, Mutex::default()),
+            pipes: Arc::default(),
             node,
             server: Mutex::default(),
             hosts: Plain::new(Vec::new())?,
@@ -118,6 +128,7 @@ impl OwnNode {
 
     pub(super) async fn remove(&self) -> Result<(), ClusterError> {
         let killed = self.server.lock().await.kill(&self.node).await;
+        let killed = killed.and(self.adapter.1.lock().await.kill(&self.adapter.0).await);
         self.disk.lock().await.take();
         killed.and(self.folder.remove())
     }
@@ -156,13 +167,30 @@ impl OwnNode {
         Ok(self.hosts.run(self.node.index, &script).await)
     }
 
+    fn process(&self, role: Role) -> (&Node, &Mutex<Process>) {
+        match role {
+            Role::Server => (&self.node, &self.server),
+            Role::Adapter => (&self.adapter.0, &self.adapter.1),
+        }
+    }
+
+    pub(super) fn take_pipes(&self) -> Option<(ChildStdin, ChildStdout)> {
+        self.pipes.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+
     fn with_program(&self, mut variables: BTreeMap<String, String>) -> BTreeMap<String, String> {
         variables.insert("ASSAY".to_owned(), self.folder.path.join("assay").display().to_string());
         variables
     }
 
-    pub(super) async fn act(&self, expects_end: bool, action: Action) -> Result<ServerReply, ClusterError> {
-        let (node, mut server) = (&self.node, self.server.lock().await);
+    pub(super) async fn act(
+        &self,
+        role: Role,
+        expects_end: bool,
+        action: Action,
+    ) -> Result<ServerReply, ClusterError> {
+        let (node, server) = self.process(role);
+        let mut server = server.lock().await;
         if expects_end {
             server.expect_end();
         }
@@ -173,13 +201,22 @@ impl OwnNode {
             Action::Start { words, variables, user } => {
                 let (user, variables) = (find_user(user)?, self.with_program(variables));
                 let launch = || {
-                    self.storage.note_start();
                     let mut command = Command::new(words.first().map_or("", String::as_str));
                     command.args(words.iter().skip(1)).envs(&variables).current_dir(self.folder.files());
                     if let Some(user) = &user {
                         command.gid(user.gid.as_raw()).uid(user.uid.as_raw());
                     }
-                    Ok(command.into())
+                    let (mut launch, pipes) = (Launch::from(command), Arc::clone(&self.pipes));
+                    match role {
+                        Role::Server => self.storage.note_start(),
+                        Role::Adapter => {
+                            launch.talk = Some(Box::new(move |input, output| {
+                                *pipes.lock().unwrap_or_else(PoisonError::into_inner) = Some((input, output));
+                                Box::pin(async {})
+                            }));
+                        }
+                    }
+                    Ok(launch)
                 };
                 json!(server.start(node, &launch, &self.hosts).await?)
             }
@@ -201,10 +238,10 @@ impl OwnNode {
     }
 
     /// The log from `offset` on; empty if there is none yet.
-    pub(super) async fn log(&self, offset: u64, waits: bool) -> Vec<u8> {
+    pub(super) async fn log(&self, role: Role, offset: u64, waits: bool) -> Vec<u8> {
         let (begun, mut bytes) = (Instant::now(), Vec::new());
         loop {
-            if let Ok(mut file) = File::open(&self.node.log) {
+            if let Ok(mut file) = File::open(&self.process(role).0.log) {
                 // After an error, the next request reads the rest.
                 let _ = file.seek(SeekFrom::Start(offset)).and_then(|_| file.read_to_end(&mut bytes));
             }

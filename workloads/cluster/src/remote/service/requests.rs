@@ -19,6 +19,7 @@ use std::{
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
+    process::{ChildStdin, ChildStdout},
     sync::{Mutex, OnceCell},
 };
 
@@ -48,6 +49,9 @@ impl Service {
         let reply = match stream::read(&mut stream).await {
             Ok(Request::End) => return Some(stream),
             Ok(Request::Connect(address)) => return connect(address, &mut stream).await.ok().and(None),
+            Ok(Request::Talk) => {
+                return talk(self.node.get()?.take_pipes()?, &mut stream).await.ok().and(None);
+            }
             Ok(request) => self.execute(request, &mut stream).await.map_err(|error| error.to_string()),
             Err(error) => Err(format!("the agent cannot read a request: {error}")),
         };
@@ -65,7 +69,7 @@ impl Service {
         let node = || self.node.get().ok_or_else(|| ClusterError::Spec("the agent has no node".to_owned()));
         let value = match request {
             Request::Hello => json(facts().await),
-            Request::Ping | Request::End | Request::Connect(_) => Value::Null,
+            Request::Ping | Request::End | Request::Connect(_) | Request::Talk => Value::Null,
             Request::Block { rules, spared } => {
                 self.firewall.lock().await.block(rules, &spared).await.map(json)?
             }
@@ -89,10 +93,14 @@ impl Service {
             Request::Script { text, variables, user, limit, is_logged } => {
                 json(node()?.run(text, variables, user, limit, is_logged).await?)
             }
-            Request::Server { expects_end, action } => json(node()?.act(expects_end, action).await?),
+            Request::Server { role, expects_end, action } => {
+                json(node()?.act(role, expects_end, action).await?)
+            }
             Request::Wipe => node()?.wipe().await.map(json)?,
             Request::Work(work) => node()?.work(work).await?,
-            Request::Log { offset, waits } => return Ok((Value::Null, node()?.log(offset, waits).await)),
+            Request::Log { role, offset, waits } => {
+                return Ok((Value::Null, node()?.log(role, offset, waits).await));
+            }
         };
         Ok((value, Vec::new()))
     }
@@ -126,4 +134,9 @@ async fn connect(address: SocketAddr, stream: &mut Stream) -> io::Result<()> {
     let mut server = connected?;
     server.set_nodelay(true)?;
     tokio::io::copy_bidirectional(stream, &mut server).await.map(drop)
+}
+
+async fn talk((input, output): (ChildStdin, ChildStdout), stream: &mut Stream) -> io::Result<()> {
+    stream::write(stream, &Ok::<(), String>(())).await?;
+    tokio::io::copy_bidirectional(stream, &mut tokio::io::join(output, input)).await.map(drop)
 }
