@@ -15,3 +15,4 @@ mod run;
 mod store;
 mod system_file;
 mod verdict;
+mod workers;

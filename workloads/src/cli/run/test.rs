@@ -46,7 +46,7 @@ pub(in crate::cli) fn as_in_maelstrom(arg: Arg) -> Arg {
         "program" => arg.long("bin").alias(None).alias("program").required(true),
         "faults" => arg.long("nemesis").alias(None).alias("faults"),
         "workload" => arg.short('w').short_alias(None).default_value("lin-kv"),
-        "replay" => arg.conflicts_with("program"),
+        "replay" | "on" => arg.conflicts_with("program"),
         "is_strict" => return arg.hide(true),
         _ => arg,
     };
