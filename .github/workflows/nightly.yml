@@ -60,6 +60,29 @@ jobs:
       - run: apt-get update && apt-get install -y iptables iproute2 e2fsprogs strace
       - run: bash .ci/nightly examples
 
+  # Runs on pods. The runners have cgroup v2, so the cluster is kind's.
+  kubernetes:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: sudo apt-get update && sudo apt-get install -y busybox-static iptables redis-server python3-redis
+      - run: cargo build --release --features plant
+      - run: |
+          curl -fsSL https://github.com/etcd-io/etcd/releases/download/v3.5.30/etcd-v3.5.30-linux-amd64.tar.gz |
+            tar xz -C "$RUNNER_TEMP" --strip-components 1
+          .ci/kube-image localhost/assay:1 busybox iptables redis-server redis-cli target/release/assay >"$RUNNER_TEMP/assay.tar"
+          .ci/kube-image localhost/etcd:1 "$RUNNER_TEMP/etcd" >"$RUNNER_TEMP/etcd.tar"
+      - run: |
+          kind create cluster --name assay --wait 120s --config - <<END
+          kind: Cluster
+          apiVersion: kind.x-k8s.io/v1alpha4
+          nodes: [{role: control-plane}, {role: worker}, {role: worker}, {role: worker}]
+          END
+          for image in assay etcd; do kind load image-archive --name assay "$RUNNER_TEMP/$image.tar"; done
+      - run: KUBE_CONTEXT=kind-assay IMAGE=localhost/assay:1 .ci/remote-runs target/release/assay kubernetes
+      - run: .ci/kube-test target/release/assay kind-assay
+
   # The judges of histories, against brute force and stateright, on many more histories than in the tests.
   judges:
     runs-on: ubuntu-latest

@@ -32,6 +32,7 @@ mod message;
 mod named_files;
 mod network;
 mod output;
+mod pods;
 mod program;
 mod programs;
 mod requests;

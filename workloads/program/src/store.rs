@@ -125,7 +125,7 @@ impl Store {
         let (program, limit) = match &subject.form {
             Form::Program(program) => (program.clone(), INIT_LIMIT),
             Form::System(file, _) => (Program::default(), file.start_limit()),
-            Form::Compose(_) => (Program::default(), containers::START_LIMIT),
+            Form::Compose(_) | Form::Pods(_) => (Program::default(), containers::START_LIMIT),
         };
         let ids = subject.ids[..members].to_vec();
         let (network, setup) =
@@ -135,6 +135,7 @@ impl Store {
         let disks = faults.iter().any(|fault| fault.needs_disks());
         // The files of a container are in reach only on a disk of ours.
         let volumes = disks || needs(Need::DataFiles);
+        let (mut of_pods, has_data) = (None, subject.stateful_set().is_some());
         let made = match &subject.form {
             Form::Program(..) => lay_out(Kind::Local, &vec![None; members], folder, disks).await,
             Form::System(file, Kind::Compose) => {
@@ -156,6 +157,12 @@ impl Store {
             },
             Form::Compose(compose) => {
                 containers::of_compose(compose, folder, volumes).await.map(with_containers)
+            }
+            Form::Pods(pods) => {
+                let made = pods.set.lay_out(faults, folder).await;
+                let (layout, database) = made.map_err(|error| RunError::Setting(error.to_string()))?;
+                of_pods = Some(database);
+                Ok((None, layout))
             }
         };
         let (containers, mut layout) = made.map_err(RunError::Setting)?;
@@ -210,6 +217,13 @@ impl Store {
                 }
                 Arc::new(Programs { program, speakers: Arc::clone(&speakers) })
             }
+            (Form::Pods(pods), _) => {
+                for node in &served {
+                    let (pods, hosts, index) = (Arc::clone(pods), Arc::clone(&layout.hosts), node.index);
+                    adapters.push(adapter(node, Arc::new(move || pods.adapter(&*hosts, index))));
+                }
+                of_pods.expect("pods have a database")
+            }
             (Form::Compose(_), None) => unreachable!("compose files have containers"),
         };
         if !adapters.is_empty() {
@@ -225,7 +239,8 @@ impl Store {
             adapters,
             adapters_note: OnceLock::new(),
             workload,
-            mix: mix.clone(),
+            // The pods hold the data of earlier runs.
+            mix: if has_data { mix.with_fresh_keys() } else { mix.clone() },
             seed,
             folder: folder.clone(),
             _carrier: carrier,
@@ -320,6 +335,7 @@ impl Store {
             let node = match self.subject.form {
                 Form::Program(..) => crash.node.clone(),
                 Form::System(..) => format!("{}'s server", crash.node),
+                Form::Pods(_) => format!("the store in {}", crash.node),
                 Form::Compose(_) => format!("the service {}", crash.node),
             };
             complaints.add(&node, ComplaintKind::Ended, None, &crash_text(crash));

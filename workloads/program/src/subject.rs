@@ -1,18 +1,24 @@
 //! What a run tests: a program, the servers of a system file, or services of compose files.
 
 use crate::{
-    Conditions, Program, RunError, SystemFile, executable, message::is_client, programs, services::is_service,
+    Conditions, Program, RunError, SystemFile, executable,
+    message::is_client,
+    pods::{self, Pods},
+    programs,
+    services::is_service,
 };
 use cluster::{
     Ability, Kind, Lack, Spec,
     compose::{Containers, Replica},
     faults::{Family, Fault, FaultSet, Shape, Target, Turns, UnknownFault},
+    kubernetes::StatefulSet,
     remote::Site,
     testbed::Need,
 };
 use std::{
     path::{Path, PathBuf},
     sync::Arc,
+    time::Duration,
 };
 
 /// A store behind Maelstrom's protocol, checked but not started.
@@ -33,6 +39,7 @@ pub(crate) enum Form {
     Program(Program),
     System(Arc<SystemFile>, Kind),
     Compose(Compose),
+    Pods(Arc<Pods>),
 }
 
 /// Services of compose files.
@@ -147,6 +154,31 @@ impl Subject {
         Ok(Subject { site: Some(site), ..subject })
     }
 
+    /// The pods of the StatefulSet `name`, each with an adapter.
+    ///
+    /// # Errors
+    /// If the adapter cannot be run.
+    #[doc(hidden)]
+    pub fn pods(name: &str, set: StatefulSet, adapter: &Path) -> Result<Subject, RunError> {
+        let (ids, members) = (set.pods().to_vec(), set.pods().len());
+        let form = Form::Pods(Arc::new(Pods { set, adapter: executable::check(adapter)? }));
+        Subject::new(form, &Path::new("statefulset").join(name), ids, members)
+    }
+
+    #[doc(hidden)]
+    pub fn stateful_set(&self) -> Option<&StatefulSet> {
+        match &self.form {
+            Form::Pods(pods) => Some(&pods.set),
+            Form::Program(..) | Form::System(..) | Form::Compose(_) => None,
+        }
+    }
+
+    /// The length of each fault, if the store needs another than the usual one.
+    #[doc(hidden)]
+    pub fn default_fault_time(&self) -> Option<Duration> {
+        self.stateful_set().map(|_| pods::FAULT_TIME).or_else(|| self.system_file()?.0.default_fault_time())
+    }
+
     /// The file that names it.
     pub fn name(&self) -> &str {
         &self.name
@@ -166,7 +198,7 @@ impl Subject {
     pub fn system_file(&self) -> Option<(&SystemFile, Kind)> {
         match &self.form {
             Form::System(file, kind) => Some((file, *kind)),
-            Form::Program(..) | Form::Compose(_) => None,
+            Form::Program(..) | Form::Compose(_) | Form::Pods(_) => None,
         }
     }
 
@@ -183,12 +215,15 @@ impl Subject {
                 self.site.as_ref().map_or(kind.to_string(), |site| site.name().to_owned())
             }
             Form::Compose(_) => "docker".to_owned(),
+            Form::Pods(_) => "kubernetes".to_owned(),
         }
     }
 
     /// Why the store cannot meet a need on this machine. On [`Kind::Netns`], the process must have entered its namespaces.
     pub fn lack(&self, need: Need) -> Option<Lack> {
         match &self.form {
+            Form::Pods(pods) => pods.set.lack(need),
+            _ if need == Need::Pods => Lack::always("only the pods of a --statefulset can be deleted"),
             Form::Program(..) => programs::lack(need),
             Form::System(file, kind) => file.lack(need).or_else(|| match (need, kind) {
                 (_, Kind::Compose) => Containers::lack(need),
@@ -223,7 +258,7 @@ impl Subject {
         (nodes < least).then(|| Lack { text: format!("it needs {least} nodes or more"), of_machine: false })
     }
 
-    /// Parses the value of `--faults`. The names `kill`, `pause` and `partition` stand for one fault each, on a minority.
+    /// Parses the value of `--faults`. The names `kill`, `pause`, `partition` and `delete` stand for one fault each, on a minority.
     ///
     /// # Errors
     /// The first unknown name.
@@ -234,8 +269,9 @@ impl Subject {
             let custom = || {
                 own.iter().copied().find(|fault| fault.to_string() == format!("{}-{name}", Family::Custom))
             };
-            let is_known = || FaultSet::parse(name, &[], |_| None).is_ok();
-            short.or_else(|| custom().filter(|_| !is_known())).map(|fault| vec![fault])
+            // System files could call a fault of their own `delete` before that was a family.
+            let is_known = || name != Family::Delete.name() && FaultSet::parse(name, &[], |_| None).is_ok();
+            custom().filter(|_| !is_known()).or(short).map(|fault| vec![fault])
         })
     }
 
@@ -245,10 +281,10 @@ impl Subject {
     }
 
     /// Of one or two nodes, one is hit.
-    fn on_minority(&self) -> [Fault; 3] {
+    fn on_minority(&self) -> [Fault; 4] {
         let (target, shape) =
             if self.members < 3 { (Target::One, Shape::One) } else { (Target::Minority, Shape::Minority) };
-        [Fault::Kill(target), Fault::Pause(target), Fault::Partition(shape)]
+        [Fault::Kill(target), Fault::Pause(target), Fault::Partition(shape), Fault::Delete(target)]
     }
 
     /// The parameters of a fault plan that follow from the nodes.

@@ -29,6 +29,7 @@ const RUN: Groups = &[
     ),
     ("Faults", "faults fault-time overlap upgrade-from latency loss duplication"),
     ("Other machines", "on hosts ssh-config context image storage-class"),
+    ("Pods that exist in Kubernetes", "statefulset namespace container ports dry-run"),
     ("Checks", "model availability no-online baseline baseline-tolerance"),
     ("Output", "out format verbose"),
     (

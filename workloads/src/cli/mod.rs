@@ -105,7 +105,11 @@ enum Command {
     Manual,
     /// Do what a run asks on standard input, on another machine.
     #[command(hide = true)]
-    Agent,
+    Agent {
+        /// Keep an ephemeral container running until its agent has ended.
+        #[arg(long)]
+        wait: bool,
+    },
     /// Run as a machine of a compose cluster.
     #[command(hide = true)]
     Machine,
@@ -151,7 +155,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Mutants(args)) => mutants::mutants(&args),
         Some(Command::Completions { shell }) => help::completions(definition(), shell),
         Some(Command::Manual) => help::manual(definition()),
-        Some(Command::Agent) => remote::agent(),
+        Some(Command::Agent { wait }) => remote::agent(wait),
         Some(Command::Machine) => containers::machine(),
         Some(Command::Worker) => workers::worker(),
         Some(Command::Watchdog { compose, project }) => containers::watch(&compose, &project),

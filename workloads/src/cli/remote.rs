@@ -4,7 +4,7 @@ use super::{Failure, run::ClusterArg};
 use crate::cluster::{
     ClusterError,
     kubernetes::{Kubectl, Pods},
-    remote::{Site, SshHosts},
+    remote::{Site, SshHosts, serve, wait_for_agent},
 };
 use checker::render::visible;
 use std::{
@@ -98,6 +98,7 @@ fn survey<S: Site + 'static>(
 }
 
 /// `assay agent`.
-pub(super) fn agent() -> Result<u8, Failure> {
-    crate::cluster::remote::serve().map(|()| 0).map_err(|error| Failure::Unknown(error.to_string()))
+pub(super) fn agent(waits: bool) -> Result<u8, Failure> {
+    let served = if waits { wait_for_agent() } else { serve() };
+    served.map(|()| 0).map_err(|error| Failure::Unknown(error.to_string()))
 }

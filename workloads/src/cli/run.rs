@@ -10,6 +10,7 @@ mod program_args;
 mod repeat;
 mod series;
 mod setting;
+mod statefulset;
 mod test;
 mod tested;
 
@@ -53,6 +54,10 @@ pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
     let tested = Tested::of(args, &mut notes)?;
     let (faults, _) = args.faults(&tested, &mut Vec::new())?;
     if let Tested::Protocol(subject) = &tested {
+        if args.pods.dry_run {
+            let workloads = args.protocol_workloads(subject)?.into_iter().map(|(name, _)| name);
+            return statefulset::dry_run(subject, workloads, &faults);
+        }
         isolate(subject, &faults)?;
     }
     if let Tested::Etcd(Target::Start { kind: Kind::Compose, system, nodes }, ..) = &tested

@@ -12,6 +12,7 @@ mod load;
 mod program;
 mod ready_stores;
 mod run;
+mod statefulset;
 mod store;
 mod system_file;
 mod verdict;

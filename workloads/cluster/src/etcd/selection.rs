@@ -29,6 +29,7 @@ pub fn lack(need: Need, kind: Kind, system: &System, upgrades: bool) -> Option<L
         }
         Need::Upgrade if !upgrades => Lack::always("name the older version with --upgrade-from"),
         Need::Custom(_) => Lack::always("faults of your own need a system file"),
+        Need::Pods => Lack::always("only the pods of a --statefulset can be deleted"),
         Need::Links
         | Need::DataFiles
         | Need::Leader

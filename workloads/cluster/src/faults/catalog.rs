@@ -2,7 +2,7 @@
 
 use super::{
     Call, Change, ClockTrouble, CustomName, Damage, DiskTrouble, Effect, Family, Laggard, Moment, PowerLoss,
-    Shape, Target, Task, admin, client, clock, cpu, custom, disk, file,
+    Shape, Target, Task, admin, client, clock, cpu, custom, delete, disk, file,
     injection::{Definition, FaultError, Injection, Scene},
     kill,
     kinds::Word,
@@ -132,6 +132,8 @@ faults! {
     File(damage: Damage) = file::File,
     /// Runs scripts of the user.
     Custom(name: CustomName) = custom::Scripted,
+    /// Deletes pods.
+    Delete(target: Target) = delete::Delete,
 }
 
 impl Fault {
@@ -147,7 +149,7 @@ impl Fault {
 
     /// Whether no other fault may be active at the same time.
     pub(super) fn runs_alone(self) -> bool {
-        self.family() == Family::File
+        matches!(self.family(), Family::File | Family::Delete)
     }
 
     /// Whether no store can serve during the fault.

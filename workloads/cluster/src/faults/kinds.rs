@@ -75,6 +75,8 @@ words! {
         File = "file",
         /// Faults that a system file defines.
         Custom = "custom",
+        /// Pods are deleted, and their StatefulSet creates them again.
+        Delete = "delete",
     }
 }
 
@@ -108,6 +110,7 @@ impl Family {
                 "a restart on a corrupted, truncated, missing or stale file; the node may refuse to start"
             }
             Family::Custom => "faults of your own, as scripts in a system file",
+            Family::Delete => "a pod of a --statefulset is deleted, and comes back with another address",
         }
     }
 }

@@ -12,6 +12,7 @@ mod client;
 mod clock;
 mod cpu;
 mod custom;
+mod delete;
 mod disk;
 mod file;
 mod injection;

@@ -135,9 +135,13 @@ impl Turns {
     /// The most nodes that the plan itself selects for a fault; `None` if the fault selects them at its start.
     fn hit_max(&self, fault: Fault) -> Option<usize> {
         match fault {
-            Fault::Kill(Target::One) | Fault::Pause(Target::One) | Fault::Partition(Shape::One) => Some(1),
+            Fault::Kill(Target::One)
+            | Fault::Pause(Target::One)
+            | Fault::Delete(Target::One)
+            | Fault::Partition(Shape::One) => Some(1),
             Fault::Kill(Target::Minority)
             | Fault::Pause(Target::Minority)
+            | Fault::Delete(Target::Minority)
             | Fault::Partition(Shape::Minority) => Some((self.members.saturating_sub(1) / 2).max(1)),
             _ => None,
         }

@@ -3,7 +3,7 @@
 use super::{
     RemoteError, Shell,
     install::marked,
-    protocol::{Facts, GREETING, PING_INTERVAL, Request, SILENCE_LIMIT, VERSION},
+    protocol::{Facts, GREETING, PING_INTERVAL, Request, SILENCE_LIMIT, Threads, VERSION},
     shell::{ANSWER_LIMIT, pipes},
     stream::{self, CONNECTION_WINDOW, STREAM_WINDOW, Stream},
 };
@@ -123,6 +123,14 @@ impl Agent {
     /// If it is lost, or something remains.
     pub async fn end(&self) -> Result<(), RemoteError> {
         self.call(&Request::End).await
+    }
+
+    pub(crate) async fn freeze(&self, container: &str, is_fatal: bool) -> Result<Threads, RemoteError> {
+        self.call(&Request::Freeze { container: container.to_owned(), is_fatal }).await
+    }
+
+    pub(crate) async fn release(&self, container: &str) -> Result<Threads, RemoteError> {
+        self.call(&Request::Release { container: container.to_owned() }).await
     }
 
     pub(crate) async fn call<T: DeserializeOwned>(&self, request: &Request) -> Result<T, RemoteError> {

@@ -78,6 +78,24 @@ pub(crate) enum Request {
     Knock(SocketAddr),
     /// The same. If the port accepts, the stream carries the connection from then on.
     Connect(SocketAddr),
+    /// [`Threads`]. Stops the processes of another container of the agent's pod. If `is_fatal`, they never go on.
+    Freeze {
+        container: String,
+        is_fatal: bool,
+    },
+    /// [`Threads`]. Lets them go on, or die, if they are stopped.
+    Release {
+        container: String,
+    },
+}
+
+/// The threads of a container, as `/proc` shows them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Threads {
+    /// The container's first process.
+    pub(crate) pid: u32,
+    pub(crate) all: usize,
+    pub(crate) stopped: usize,
 }
 
 /// What an agent finds on its host.

@@ -36,7 +36,8 @@ pub trait Site: Send + Sync + Debug {
             | Need::Members
             | Need::Admin
             | Need::Upgrade
-            | Need::Custom(_) => &None,
+            | Need::Custom(_)
+            | Need::Pods => &None,
         };
         text.clone().map(|text| Lack { text, of_machine: true })
     }

@@ -216,6 +216,14 @@ impl Testbed {
         self.database.answers(self.node(index)).await
     }
 
+    pub(crate) async fn delete(&self, index: NodeIndex) -> Result<serde_json::Value, ClusterError> {
+        self.servers[index.0].lock().await.delete().await
+    }
+
+    pub(crate) async fn identity(&self, index: NodeIndex) -> serde_json::Value {
+        self.servers[index.0].lock().await.identity()
+    }
+
     pub(crate) async fn kill(&self, index: NodeIndex) -> Result<Option<Ended>, ClusterError> {
         self.servers[index.0].lock().await.kill(self.node(index)).await
     }

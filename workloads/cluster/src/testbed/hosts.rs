@@ -178,6 +178,16 @@ pub trait Server: Send + Debug {
         None
     }
 
+    /// Deletes the server's pod, and returns the evidence that it is gone. [`Server::start`] waits for the next one.
+    async fn delete(&mut self) -> Result<Value, ClusterError> {
+        Err(ClusterError::Spec("the node is no pod of a StatefulSet".to_owned()))
+    }
+
+    /// What tells the server's pod from earlier ones.
+    fn identity(&self) -> Value {
+        Value::Null
+    }
+
     /// Sends SIGKILL, and waits for the end. Returns `None` if the server did not run.
     async fn kill(&mut self, node: &Node) -> Result<Option<Ended>, ClusterError>;
 

@@ -24,4 +24,6 @@ pub enum Need {
     Upgrade,
     /// The store defines the user's own fault of this name.
     Custom(&'static str),
+    /// The nodes are the pods of a StatefulSet.
+    Pods,
 }

@@ -16,6 +16,7 @@ pub(super) const BANK: Definition = Definition {
     settings: &["keys", "amount"],
     create: |mix| {
         Box::new(Bank {
+            first: mix.first_key as usize,
             amount_max: mix.amount(),
             weights: mix.weights(BANK.weights),
             changes: vec![(0, 0); mix.keys().max(2)],
@@ -27,6 +28,8 @@ pub(super) const BANK: Definition = Definition {
 const TRANSFERS_COVERED: i64 = 4;
 
 struct Bank {
+    /// The number of the first account.
+    first: usize,
     amount_max: i64,
     weights: Weights,
     /// For each account, the least and the greatest possible sum of its transfers.
@@ -41,19 +44,21 @@ impl Bank {
     fn count(&mut self, request: &Request, is_certain: bool) {
         let Some(amount) = request.value["amount"].as_i64() else { return };
         for (side, amount) in [("from", -amount), ("to", amount)] {
-            let (least, most) = &mut self.changes[request.value[side].as_u64().expect("an account") as usize];
+            let account = request.value[side].as_u64().expect("an account") as usize;
+            let (least, most) = &mut self.changes[account - self.first];
             *least += if is_certain { amount } else { amount.min(0) };
             *most += if is_certain { amount } else { amount.max(0) };
         }
     }
 
     fn transfer(&self, from: usize, to: usize, amount: i64) -> Request {
+        let (from, to) = (self.first + from, self.first + to);
         let message = json!({ "type": "transfer", "from": from, "to": to, "amount": amount, "initial": self.initial() });
         Request::new("transfer", None, json!({ "from": from, "to": to, "amount": amount }), message)
     }
 
     fn read(&self) -> Request {
-        let accounts: Vec<usize> = (0..self.changes.len()).collect();
+        let accounts: Vec<usize> = (self.first..self.first + self.changes.len()).collect();
         let message = json!({ "type": "balances", "accounts": accounts, "initial": self.initial() });
         Request { read_only: true, result: balances, ..Request::new("read", None, Value::Null, message) }
     }
@@ -98,7 +103,7 @@ impl Workload for Bank {
 
     fn has_converged(&self, answers: &[Vec<Value>]) -> Option<bool> {
         let is_explained = |balances: &Value| {
-            self.changes.iter().enumerate().all(|(account, (least, most))| {
+            (self.first..).zip(&self.changes).all(|(account, (least, most))| {
                 let possible = self.initial() + least..=self.initial() + most;
                 balances[account.to_string()].as_i64().is_some_and(|balance| possible.contains(&balance))
             })

@@ -91,7 +91,7 @@ impl Workload for Kafka {
     }
 
     fn last_write(&mut self) -> Request {
-        self.send(0)
+        self.send(self.keys.all().start)
     }
 
     fn on_ok(&mut self, request: &Request, result: &Value) {

@@ -9,6 +9,7 @@ use std::ops::Range;
 #[derive(Debug)]
 pub(super) struct Keys {
     active: Vec<(u64, u32)>,
+    first: u64,
     next: u64,
     uses_max: u32,
     counts_reads: bool,
@@ -17,9 +18,10 @@ pub(super) struct Keys {
 
 impl Keys {
     pub(super) fn new(mix: &Mix) -> Keys {
-        let next = mix.keys() as u64;
+        let (first, next) = (mix.first_key, mix.first_key + mix.keys() as u64);
         Keys {
-            active: (0..next).map(|key| (key, 0)).collect(),
+            active: (first..next).map(|key| (key, 0)).collect(),
+            first,
             next,
             uses_max: mix.writes_per_key.unwrap_or(mix.uses_per_key()),
             counts_reads: mix.writes_per_key.is_none(),
@@ -55,7 +57,7 @@ impl Keys {
 
     /// The keys in use, and those that they replaced.
     pub(super) fn all(&self) -> Range<u64> {
-        0..self.next
+        self.first..self.next
     }
 
     /// Returns a key that was never used.

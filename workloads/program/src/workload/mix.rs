@@ -6,7 +6,10 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde::Deserialize;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    time::{SystemTime, UNIX_EPOCH},
+};
 
 /// The settings of one workload. Each has a default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -29,12 +32,22 @@ pub struct Mix {
     pub(super) is_skewed: bool,
     #[serde(skip)]
     pub(super) topology: Topology,
+    /// The lowest key, account or queue.
+    #[serde(skip)]
+    pub(super) first_key: u64,
 }
 
 impl Mix {
     /// Requests per second, if the file names a rate.
     pub fn rate_per_s(&self) -> Option<u64> {
         self.rate.map(u64::from)
+    }
+
+    /// The same with keys that no run of the last three weeks has had, unless it took a thousand new ones a second. They fit
+    /// a signed integer of 32 bits.
+    pub(crate) fn with_fresh_keys(&self) -> Mix {
+        let seconds = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+        Mix { first_key: 1_000_000 + seconds % 2_000_000 * 1000, ..self.clone() }
     }
 
     /// Number of keys, logs, queues, accounts or locks in use at a time.

@@ -18,7 +18,12 @@ pub(super) const QUEUE: Definition = Definition {
     settings: &["keys", "value-bytes"],
     create: |mix| {
         let weights = mix.weights(QUEUE.weights);
-        Box::new(Queues { all: vec![Queue::default(); mix.keys()], values: mix.values(), weights })
+        Box::new(Queues {
+            first: mix.first_key as usize,
+            all: vec![Queue::default(); mix.keys()],
+            values: mix.values(),
+            weights,
+        })
     },
 };
 
@@ -30,6 +35,8 @@ pub(super) const TOTAL_QUEUE: Definition = Definition {
 };
 
 struct Queues {
+    /// The key of the first queue.
+    first: usize,
     all: Vec<Queue>,
     values: Values,
     weights: Weights,
@@ -44,7 +51,7 @@ struct Queue {
 
 impl Workload for Queues {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
-        let key = rng.random_range(0..self.all.len());
+        let key = self.first + rng.random_range(0..self.all.len());
         if self.weights.draw(rng) == "dequeue" {
             return dequeue(key);
         }
@@ -52,11 +59,12 @@ impl Workload for Queues {
     }
 
     fn last_write(&mut self) -> Request {
-        enqueue(0, self.values.next())
+        enqueue(self.first, self.values.next())
     }
 
     fn on_ok(&mut self, request: &Request, result: &Value) {
-        let queue = &mut self.all[request.body["key"].as_u64().expect("keys are numbers") as usize];
+        let queue =
+            &mut self.all[request.body["key"].as_u64().expect("keys are numbers") as usize - self.first];
         match request.f {
             "enqueue" => queue.enqueued.insert(request.value.to_string()),
             _ => queue.dequeued.insert(result.to_string()),
@@ -66,7 +74,7 @@ impl Workload for Queues {
     fn drains(&self) -> Vec<Request> {
         let incomplete =
             self.all.iter().enumerate().filter(|(_, queue)| !queue.enqueued.is_subset(&queue.dequeued));
-        incomplete.map(|(key, _)| dequeue(key)).collect()
+        incomplete.map(|(at, _)| dequeue(self.first + at)).collect()
     }
 }
 

@@ -111,3 +111,22 @@ fn lin_kv_is_checked_during_the_load() {
     let weak = checker::Options { model: Some("serializable"), ..Default::default() };
     assert!(WorkloadName::TxnListAppend.online(&weak).is_none());
 }
+
+#[test]
+fn fresh_keys_spare_those_of_earlier_runs() {
+    let mix = Mix::default().with_fresh_keys();
+    for name in WorkloadName::ALL {
+        let (mut workload, mut rng) = (name.create(&mix), ChaCha8Rng::seed_from_u64(1));
+        let mut requests: Vec<Request> = (0..100).map(|_| workload.next(&mut rng)).collect();
+        requests.iter().for_each(|request| workload.on_ok(request, &Value::Null));
+        requests.push(workload.last_write());
+        requests.extend([workload.final_reads(), workload.drains()].concat());
+        let accounts = requests
+            .iter()
+            .filter(|request| request.f == "transfer")
+            .map(|request| request.body["to"].to_string());
+        for key in keys(&requests).into_iter().chain(accounts) {
+            assert!(key.parse::<i32>().unwrap() >= 1_000_000, "{name}: {key}");
+        }
+    }
+}

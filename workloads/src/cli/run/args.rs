@@ -5,6 +5,7 @@ use super::{
     counts::{self, Concurrency, Nodes},
     maelstrom::MaelstromArgs,
     program_args::ProgramArgs,
+    statefulset::StatefulSetArgs,
 };
 use crate::{
     cli::{Failure, Format, access::AccessArgs, remote::RemoteArgs, settings::Settings, workers::WorkerArgs},
@@ -143,6 +144,8 @@ pub(in crate::cli) struct RunArgs {
     pub(super) access: AccessArgs,
     #[command(flatten)]
     pub(in crate::cli) remote: RemoteArgs,
+    #[command(flatten)]
+    pub(super) pods: StatefulSetArgs,
     #[command(flatten)]
     pub(super) of_program: ProgramArgs,
     #[command(flatten)]

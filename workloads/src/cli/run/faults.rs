@@ -159,6 +159,7 @@ impl RunArgs {
         };
         if is_refused {
             let remedy = match self.of_program.compose_file.is_empty() {
+                true if self.pods.statefulset.is_some() => "scale the StatefulSet".to_owned(),
                 true => format!("use --nodes {least}"),
                 false => "name more services in --nodes-from".to_owned(),
             };

@@ -62,6 +62,7 @@ impl RunArgs {
         let ProgramArgs { program, compose_file, .. } = &self.of_program;
         let what_runs = match program {
             Some(_) => "every node runs the program",
+            None if self.pods.statefulset.is_some() => "the pods say what the nodes run",
             None => "the file says what the nodes run",
         };
         for (given, flag, why) in [
@@ -75,6 +76,11 @@ impl RunArgs {
                 !self.of_program.has_system_file() && !self.remote.hosts.is_empty(),
                 "--hosts",
                 "describe the store in a system file",
+            ),
+            (
+                self.pods.statefulset.is_some() && self.cluster != ClusterArg::Auto,
+                "--cluster",
+                "the pods exist",
             ),
             (!compose_file.is_empty() && self.nodes.is_some(), "--nodes", "--nodes-from names the nodes"),
             (self.system != SystemArg::Assay, "--system", what_runs),

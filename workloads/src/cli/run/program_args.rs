@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 #[derive(Clone, Debug, PartialEq, clap::Args)]
 #[command(group(clap::ArgGroup::new("subject").args(["program", "store", "system_file", "compose_file"])))]
 #[command(group(clap::ArgGroup::new("described").args(["store", "system_file"])))]
+#[command(group(clap::ArgGroup::new("adapted").args(["compose_file"])))]
 pub(in crate::cli) struct ProgramArgs {
     /// Test a program that speaks Maelstrom's protocol: messages as lines of JSON on standard input and output. Every
     /// node runs it. --workload names some of the protocol's workloads.
@@ -42,8 +43,9 @@ pub(in crate::cli) struct ProgramArgs {
     /// --system-file and --compose-file.
     #[arg(long, value_name = "FILE", requires = "subject")]
     pub(super) workload_file: Option<PathBuf>,
-    /// Program that passes requests on to the services of the --compose-file. One runs for each of --nodes-from.
-    #[arg(long, value_name = "FILE", requires = "compose_file")]
+    /// Program that passes requests on to the services of the --compose-file. One runs for each of --nodes-from, or for
+    /// each pod of a StatefulSet.
+    #[arg(long, value_name = "FILE", requires = "adapted")]
     pub(in crate::cli) adapter: Option<PathBuf>,
     /// Replace a variable in the [environment] of the --store or --system-file.
     #[arg(long, value_name = "NAME=VALUE", requires = "described", conflicts_with_all = ["program", "compose_file"], value_parser = variable)]
@@ -106,6 +108,7 @@ impl ProgramArgs {
             (Some(_), _) => "--program",
             (None, Some(_)) => "--compose-file",
             (None, None) if self.store.is_some() => "--store",
+            (None, None) if self.system_file.is_none() && self.adapter.is_some() => "--statefulset",
             (None, None) => "--system-file",
         }
     }
@@ -131,7 +134,11 @@ impl ProgramArgs {
             ("system-file", self.system_file.as_ref().map(path)),
             ("nodes-from", list(&self.nodes_from)),
             ("adapter", self.adapter.as_ref().map(path)),
-            ("nodes", self.compose_file.is_empty().then(|| subject.members().to_string())),
+            (
+                "nodes",
+                (self.compose_file.is_empty() && subject.stateful_set().is_none())
+                    .then(|| subject.members().to_string()),
+            ),
             ("cluster", subject.system_file().map(|_| subject.hosts_name())),
             ("targets", list(&self.targets)),
             ("data-folder", self.data_folder.clone()),

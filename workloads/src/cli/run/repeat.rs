@@ -44,7 +44,7 @@ pub(super) fn words(args: &RunArgs, tested: &Tested, seed: u64) -> Vec<String> {
             args.access.flags().iter().for_each(|(name, value)| flag(name, value));
         }
     }
-    args.remote.words().for_each(|(name, value)| flag(name, &value));
+    args.remote.words().chain(args.pods.words()).for_each(|(name, value)| flag(name, &value));
     for (given, switch) in [
         (args.access.insecure_skip_tls_verify, "--insecure-skip-tls-verify"),
         (args.keep_keys, "--keep-keys"),

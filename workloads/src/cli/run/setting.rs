@@ -65,7 +65,7 @@ impl Setting {
     /// Applies the `fault-time` of a system file. The default time limit grows until every fault fits. For a given one that
     /// is too short, see [`RunArgs::with_faults_that_fit`].
     fn lengthen_faults(&self, args: &mut RunArgs, subject: &Subject) -> Result<(), Failure> {
-        let of_file = subject.system_file().and_then(|(file, _)| file.default_fault_time());
+        let of_file = subject.default_fault_time();
         if of_file.is_none() || args.fault_time.is_some() || args.replay.is_some() {
             return Ok(());
         }

@@ -176,6 +176,12 @@ impl Tested {
     pub(super) fn of(args: &RunArgs, notes: &mut Vec<String>) -> Result<Tested, Failure> {
         if args.of_program.subject().is_some() {
             args.refuse_flags_of_etcd()?;
+        }
+        let (context, image) = (args.remote.context.as_deref(), args.remote.image.as_deref());
+        if let Some(subject) = args.pods.open(context, image, args.of_program.adapter.as_deref())? {
+            return Ok(Tested::Protocol(subject));
+        }
+        if args.of_program.subject().is_some() {
             let refuse = |error| Failure::Usage(format!("--program: {error}"));
             return Ok(Tested::Protocol(match args.program() {
                 Some(program) => Subject::of_program(program).map_err(refuse)?,
@@ -256,6 +262,11 @@ impl Tested {
 
     /// Splits faults into those that the store can have on this machine, and the others.
     pub(in crate::cli) fn possible(&self, faults: FaultSet) -> (FaultSet, Vec<(Fault, Lack)>) {
+        if let Tested::Protocol(subject) = self
+            && let Some(set) = subject.stateful_set()
+        {
+            return set.possible(faults);
+        }
         faults.possible(|need| match self {
             Tested::Etcd(Target::Start { kind, system, .. }, upgrades, site) => match (site, need) {
                 (Some(site), Need::Hosts(_) | Need::Links | Need::DataFiles) => site.lack(need),

@@ -1,6 +1,8 @@
 //! The agent: does what the harness asks on its input, and leaves nothing behind when that ends or falls silent.
 
 mod firewall;
+mod freezer;
+mod keeper;
 mod node;
 mod requests;
 
@@ -9,6 +11,7 @@ use super::{
     stream::{self, CONNECTION_WINDOW, STREAM_WINDOW, Stream},
 };
 use crate::ClusterError;
+pub use keeper::wait_for_agent;
 use requests::Service;
 use std::{
     fs::File,

@@ -6,6 +6,7 @@ use super::{
         stream::{self, Stream},
     },
     firewall::Firewall,
+    freezer::{Freezer, await_release, of_container},
     node::OwnNode,
 };
 use crate::{ClusterError, disk::Throttle, preflight::no_loop_devices, testbed::Port};
@@ -28,15 +29,17 @@ pub(super) struct Service {
     firewall: Mutex<Firewall>,
     /// The agent of a pod that exists has none, and needs no writable folder.
     node: OnceCell<OwnNode>,
+    freezer: Mutex<Option<Freezer>>,
 }
 
 impl Service {
     pub(super) fn new() -> Service {
-        Service { firewall: Mutex::new(Firewall::new()), node: OnceCell::new() }
+        Service { firewall: Mutex::new(Firewall::new()), node: OnceCell::new(), freezer: Mutex::default() }
     }
 
     /// Heals the links first, since that is what others wait for. It may be called repeatedly.
     pub(super) async fn end(&self) -> Result<(), ClusterError> {
+        self.freezer.lock().await.take();
         let healed = self.firewall.lock().await.remove().await;
         match self.node.get() {
             Some(node) => healed.and(node.remove().await),
@@ -75,6 +78,18 @@ impl Service {
             }
             Request::Dropped => json(self.firewall.lock().await.dropped().await?),
             Request::Knock(address) => json(Port::of(TcpStream::connect(address)).await),
+            Request::Freeze { container, is_fatal } => {
+                let frozen = Freezer::start(of_container(&container), is_fatal).await;
+                let (freezer, threads) =
+                    frozen.map_err(ClusterError::io("stopping the store's container"))?;
+                *self.freezer.lock().await = Some(freezer);
+                json(threads)
+            }
+            Request::Release { container } => {
+                self.freezer.lock().await.take();
+                let threads = await_release(of_container(&container)).await;
+                json(threads.map_err(ClusterError::io("looking at the store's container"))?)
+            }
             Request::Prepare { name, disk } => {
                 json(self.node.get_or_try_init(|| OwnNode::create(name, disk)).await?.paths())
             }
