@@ -96,8 +96,8 @@ pub(super) fn soak_on_workers(args: &RunArgs, site: &Site, program: &str) -> Res
             "--on divides the seeds of --profile soak; add that, and leave out --replay".into(),
         ));
     }
-    if args.remote.is_named(args.cluster) {
-        let text = "--on: each worker starts the nodes on its own machine; leave out --cluster and --hosts";
+    if args.remote.is_named(args.cluster) || args.pods.statefulset.is_some() {
+        let text = "--on: each worker starts the nodes on its own machine; leave out --cluster, --hosts and --statefulset";
         return Err(Failure::Usage(text.into()));
     }
     let typed = std::env::args_os().skip(1).map(|word| word.into_string());
