@@ -5,7 +5,10 @@ use crate::{
     store::{Adapter, crash_text},
     subject::Form,
 };
-use cluster::{ClusterError, NodeIndex, ProcessState, testbed::last_lines};
+use cluster::{
+    ClusterError, Kind, NodeIndex, ProcessState,
+    testbed::{Port, last_lines},
+};
 use futures_util::future::join_all;
 use std::{
     fs,
@@ -23,6 +26,7 @@ impl Store {
     /// # Errors
     /// If a program cannot be run, or a script of the system file fails.
     pub async fn start(&self) -> Result<bool, RunError> {
+        self.check_ports().await?;
         // A requirement may be the adapter's alone, so it only explains a failure.
         let missing = self.missing_on_hosts().await;
         let failed = |why: String| {
@@ -95,6 +99,24 @@ impl Store {
         let Some(scripts) = &self.scripts else { return Vec::new() };
         let all = join_all(self.testbed.indexes().map(|node| scripts.missing(node))).await;
         all.into_iter().find(|missing| !missing.is_empty()).unwrap_or_default()
+    }
+
+    /// Another server on a node's port would pass for that node, and get the setup and the load. Namespaces and
+    /// containers are new, and remote hosts check their ports themselves.
+    async fn check_ports(&self) -> Result<(), RunError> {
+        if self.subject.system_file().is_none_or(|(_, kind)| kind != Kind::Local) {
+            return Ok(());
+        }
+        for node in self.testbed.nodes() {
+            if self.testbed.hosts().knock(node).await == Port::Accepts {
+                return Err(RunError::Setting(format!(
+                    "{}'s address {} is in use by another program; end that program, or change `port` in the system file",
+                    node.name,
+                    node.client_url.trim_start_matches("tcp://")
+                )));
+            }
+        }
+        Ok(())
     }
 
     async fn wait_for_servers(&self, nodes: &[NodeIndex]) -> Result<(), String> {

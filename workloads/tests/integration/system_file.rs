@@ -205,3 +205,14 @@ fn short_run_takes_the_default_faults_that_fit() {
     let command = results(dir.path())["run"]["command"].to_string();
     assert!(command.contains("--faults pause") && command.contains("--fault-time 1s"), "{command}");
 }
+
+#[test]
+fn port_in_use_is_refused_before_any_script_runs() {
+    let other = std::net::TcpListener::bind("0.0.0.0:0").unwrap();
+    let port = other.local_addr().unwrap().port().to_string();
+    let file = SERVER.replace("7001", &port) + "prepare = 'touch prepared'";
+    let Some((dir, output)) = run(&file, "--time-limit 1s") else { return };
+    assert_eq!(output.status.code(), Some(2), "{}", text(&output));
+    assert!(text(&output).contains(&format!(":{port} is in use by another program")), "{}", text(&output));
+    assert!(!dir.path().join("prepared").exists());
+}
