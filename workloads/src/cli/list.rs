@@ -1,8 +1,8 @@
 //! `assay list`: shows the available stores, workloads, faults and clusters.
 
 use super::{
-    Failure, Format, print,
-    run::{self, ClusterArg, Profile, Tested},
+    ClusterArg, Failure, Format, print,
+    run::{self, Profile, Tested},
     stores,
 };
 use crate::{

@@ -5,6 +5,7 @@
 mod access;
 mod bench;
 mod check;
+mod cluster_arg;
 mod compare;
 mod containers;
 mod gallery;
@@ -38,6 +39,7 @@ use crate::{
 };
 use checker::render::visible;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
+use cluster_arg::ClusterArg;
 use levels::level;
 use output::{Format, colour, log, print, print_json};
 use std::{

@@ -1,6 +1,6 @@
 //! The flags for other machines: SSH hosts and Kubernetes.
 
-use super::{Failure, run::ClusterArg};
+use super::{ClusterArg, Failure};
 use crate::cluster::{
     ClusterError,
     kubernetes::{Kubectl, Pods},

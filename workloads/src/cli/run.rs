@@ -14,14 +14,14 @@ mod statefulset;
 mod test;
 mod tested;
 
-use super::{Failure, Format, colour, containers, log, out, output::tell_ci, print, print_json};
+use super::{ClusterArg, Failure, Format, colour, containers, log, out, output::tell_ci, print, print_json};
 use crate::{
     cluster::{Kind, compose},
     report::{self, Conclusion, Results},
     runner::{self, RunError, Stop, Target},
     scenario::WorkloadName,
 };
-pub(super) use args::{ClusterArg, Profile, RunArgs};
+pub(super) use args::{Profile, RunArgs};
 pub(super) use program_args::ProgramArgs;
 use setting::Run;
 pub(super) use setting::Setting;

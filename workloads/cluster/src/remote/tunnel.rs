@@ -29,14 +29,14 @@ pub(super) async fn open(near: SocketAddr, host: Arc<Host>) -> io::Result<impl F
                 continue;
             };
             tokio::select! {
-                           accepted = open.accept() => match accepted {
-                               Ok((client, _)) => drop(connections.spawn(carry(client, Arc::clone(&host), near.port()))),
-                               Err(_) => sleep(ACCEPT_RETRY).await,
-                           },
-                           Some(ended) = connections.join_next() => {
-            listener.take_if(|_| matches!(ended, Ok(Port::Refuses)));
+                accepted = open.accept() => match accepted {
+                    Ok((client, _)) => drop(connections.spawn(carry(client, Arc::clone(&host), near.port()))),
+                    Err(_) => sleep(ACCEPT_RETRY).await,
+                },
+                Some(ended) = connections.join_next() => {
+                    listener.take_if(|_| matches!(ended, Ok(Port::Refuses)));
+                }
             }
-                       }
         }
     })
 }

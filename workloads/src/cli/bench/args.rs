@@ -2,12 +2,8 @@
 
 use crate::{
     cli::{
-        Failure, Format,
-        access::AccessArgs,
-        compare::share,
-        remote::RemoteArgs,
-        run::{ClusterArg, ProgramArgs},
-        workers::WorkerArgs,
+        ClusterArg, Failure, Format, access::AccessArgs, compare::share, remote::RemoteArgs,
+        run::ProgramArgs, workers::WorkerArgs,
     },
     load::{
         Adapters, Arrivals, Bench, Client, Distribution, Endpoint, Kind, Load, Mix, Plan, Shape, Size, Slo,

@@ -4,10 +4,7 @@ use super::args::{BenchArgs, ClientArg};
 use crate::{
     bench::Protocol,
     catalogue::Entry,
-    cli::{
-        Failure,
-        run::{ClusterArg, ProgramArgs},
-    },
+    cli::{ClusterArg, Failure, run::ProgramArgs},
     load::{Adapters, Size, Workload},
 };
 use program::{SystemFile, WorkloadName};

@@ -8,7 +8,10 @@ use super::{
     statefulset::StatefulSetArgs,
 };
 use crate::{
-    cli::{Failure, Format, access::AccessArgs, remote::RemoteArgs, settings::Settings, workers::WorkerArgs},
+    cli::{
+        ClusterArg, Failure, Format, access::AccessArgs, remote::RemoteArgs, settings::Settings,
+        workers::WorkerArgs,
+    },
     cluster::{SERVER_ARGV0, Spec, System, compose, etcd_dir},
     generator::Rate,
     report,
@@ -186,16 +189,6 @@ impl Profile {
             Profile::Soak => Duration::from_secs(7200),
         }
     }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(in crate::cli) enum ClusterArg {
-    Auto,
-    Netns,
-    Local,
-    Compose,
-    Ssh,
-    Kubernetes,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

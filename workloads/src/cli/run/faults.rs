@@ -1,8 +1,8 @@
 //! The faults of a run: those that its flags name, as far as the store can have them.
 
-use super::{ClusterArg, RunArgs, tested::Tested};
+use super::{RunArgs, tested::Tested};
 use crate::{
-    cli::Failure,
+    cli::{ClusterArg, Failure},
     cluster::{
         Lack,
         faults::{Fault, FaultSet},

@@ -2,10 +2,10 @@
 
 use super::{
     Profile,
-    args::{ClusterArg, RunArgs, SystemArg},
+    args::{RunArgs, SystemArg},
     program_args::ProgramArgs,
 };
-use crate::cli::{Failure, settings::Settings};
+use crate::cli::{ClusterArg, Failure, settings::Settings};
 use checker::isolation::levels::{STRONGEST, implies};
 use program::{Mix, Subject, WorkloadName, Workloads};
 use std::collections::BTreeSet;

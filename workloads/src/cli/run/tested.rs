@@ -1,8 +1,8 @@
 //! What the flags of a run name as its store.
 
-use super::{RunArgs, args::ClusterArg, program_args::ProgramArgs};
+use super::{RunArgs, program_args::ProgramArgs};
 use crate::{
-    cli::Failure,
+    cli::{ClusterArg, Failure},
     cluster::{
         Kind, Lack, etcd,
         faults::{Fault, FaultSet, UnknownFault},
