@@ -2,6 +2,7 @@
 
 use super::{access::Access, clock::Clock, connection::Connection, error::DriverError, watch::Responses};
 use http::Uri;
+use hyper::body::Bytes;
 use proto::etcdserverpb::{
     AuthRoleAddRequest, AuthRoleAddResponse, AuthRoleGetRequest, AuthRoleGetResponse,
     AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse, CompactionRequest, CompactionResponse,
@@ -13,7 +14,7 @@ use proto::etcdserverpb::{
 };
 use std::{future::Future, pin::Pin, time::Duration};
 use tokio::{sync::mpsc, time::Instant};
-use tonic::{Request, Response, Status};
+use tonic::{Code, Request, Response, Status};
 
 /// The future response to a call.
 pub type Answer<T> = Pin<Box<dyn Future<Output = Result<T, DriverError>> + Send>>;
@@ -52,6 +53,12 @@ pub trait Port: Send {
     /// Returns the permissions of a role.
     fn role_get(&self, _: AuthRoleGetRequest) -> Answer<AuthRoleGetResponse> {
         no_roles()
+    }
+    /// Sends one encoded request to the gRPC path `method`, such as `/etcdserverpb.Auth/UserAdd`, with the auth token
+    /// if there is one. Returns the first encoded response.
+    fn call(&self, method: &'static str, _request: Bytes, _token: Option<&str>) -> Answer<Bytes> {
+        let text = format!("this port does not implement {method}");
+        Box::pin(async { Err(DriverError::Rejected { code: Code::Unimplemented, text }) })
     }
     /// Opens a stream of watches.
     ///
