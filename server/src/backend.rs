@@ -8,13 +8,13 @@ use crate::{
     cluster::Roster,
     error::ApiError,
     proto::internal::command::Request,
+    runtime,
     state_machine::{Response, StateMachine},
     watch::Hub,
 };
 use raft::types::{LogIndex, Membership, NodeId, Role, Term};
 use std::{
     future::Future,
-    hash::{BuildHasher as _, RandomState},
     ops::Deref,
     pin::Pin,
     sync::Arc,
@@ -68,8 +68,8 @@ pub trait Backend: Clone + Send + Sync + 'static {
 
     /// A timer for `period` and up to a tenth more. The jitter spreads the work of timers that were started together.
     fn jittered_timer(&self, period: Duration) -> Timer {
-        let percent = u32::try_from(RandomState::new().hash_one(period) % 100).unwrap_or(0);
-        Box::pin(tokio::time::sleep(period + period / 10 * percent / 100))
+        let percent = u32::try_from(runtime::random() % 100).unwrap_or(0);
+        Box::pin(runtime::sleep(period + period / 10 * percent / 100))
     }
 
     /// Whether authentication is enabled, as far as this member knows.

@@ -28,6 +28,7 @@ pub mod node;
 mod plant_sites;
 pub mod replica;
 pub mod run;
+mod runtime;
 pub mod telemetry;
 pub mod trace;
 mod url;

@@ -3,18 +3,19 @@
 use std::{collections::BTreeMap, fs, path::Path};
 
 /// The files that name the feature outside of planted modules, and how often.
-const EXCEPTIONS: [(&str, usize); 12] = [
+const EXCEPTIONS: [(&str, usize); 13] = [
     // Fields that hold the chosen bug or its state, and their initial values.
     ("raft/src/config.rs", 3),
     ("raft/src/node.rs", 2),
     ("store/src/mvcc/store.rs", 2),
-    ("src/node/shared.rs", 1),
+    ("src/node/options.rs", 1),
     ("src/replica/apply.rs", 3),
     // The flag `--plant`, and its way to those fields.
     ("src/cli/program.rs", 1),
     ("src/config.rs", 5),
     ("src/run.rs", 2),
-    ("src/node/running.rs", 2),
+    ("src/node/parts.rs", 1),
+    ("src/node/tuning.rs", 1),
     ("src/node/apply_loop.rs", 1),
     // Exports.
     ("raft/src/lib.rs", 1),

@@ -155,10 +155,7 @@ pub async fn run(config: Config, shutdown: impl Future<Output = ()>) -> Result<(
 
 /// Waits until this member may show its state to clients.
 async fn wait_until_ready(config: &Config, node: &Node, commit: LogIndex) -> Result<(), RunError> {
-    // A restarted member must not show a state older than the one that it knew to be committed. A joining member must
-    // not show a state from before it was added, in which it would not exist.
-    let own = node.status().id;
-    while node.status().applied < commit || !node.roster().members.contains_key(&own) {
+    while !node.has_recovered(commit) {
         tokio::time::sleep(REPLAY_POLL).await;
     }
     if config.initial_corrupt_check {

@@ -26,18 +26,16 @@ use crate::{
             AuthUserSecret, auth_change::Change, command::Request,
         },
     },
+    runtime,
     state_machine::Response,
 };
-use rand::Rng as _;
 
 /// Length in bytes of the secret that signs tokens.
 const SECRET_BYTES: usize = 32;
 
 /// Enables authentication with a new secret. If it is already enabled, the secret is used only if there was none.
 fn enable() -> Change {
-    let mut secret = vec![0; SECRET_BYTES];
-    rand::rng().fill_bytes(&mut secret);
-    Change::Enable(AuthEnable { secret: secret.into() })
+    Change::Enable(AuthEnable { secret: runtime::random_bytes::<SECRET_BYTES>().to_vec().into() })
 }
 
 impl<B: Backend> Api<B> {
@@ -97,7 +95,7 @@ impl<B: Backend> Api<B> {
         // A missing user and a user without a password both have an empty hash here; they fail without a comparison.
         let password = request.password;
         let compare = move || !hash.is_empty() && bcrypt::verify(password, &hash).unwrap_or(false);
-        if !tokio::task::spawn_blocking(compare).await.map_err(|_| ApiError::Stopped)? {
+        if !runtime::blocking(compare).await.ok_or(ApiError::Stopped)? {
             return Err(ApiError::AuthFailed);
         }
         if !has_secret {
@@ -139,14 +137,14 @@ impl<B: Backend> Api<B> {
 
     async fn hash_password(&self, password: String) -> Result<String, ApiError> {
         let cost = self.limits.bcrypt_cost;
-        let hash = tokio::task::spawn_blocking(move || bcrypt::hash(password, cost));
-        match hash.await {
-            Ok(Ok(hash)) => Ok(hash),
-            Ok(Err(error)) => {
+        let salt = runtime::random_bytes();
+        match runtime::blocking(move || bcrypt::hash_with_salt(password, cost, salt)).await {
+            Some(Ok(hash)) => Ok(hash.format_for_version(bcrypt::Version::TwoB)),
+            Some(Err(error)) => {
                 tracing::warn!(%error, "cannot hash a password");
                 Err(ApiError::AuthFailed)
             }
-            Err(_) => Err(ApiError::Stopped),
+            None => Err(ApiError::Stopped),
         }
     }
 

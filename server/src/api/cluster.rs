@@ -17,9 +17,10 @@ use crate::{
         },
         internal::{MemberAdd, MemberPromote, MemberRemove, MemberUpdate, command::Request},
     },
+    runtime,
 };
 use raft::types::NodeId;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 /// Time for which a peer must have been connected to count as healthy. As in etcd.
 const HEALTHY_AFTER: Duration = Duration::from_secs(5);
@@ -59,7 +60,7 @@ impl<B: Backend> Api<B> {
                 return Err(ApiError::Unhealthy);
             }
         }
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let now = runtime::wall_clock().duration_since(UNIX_EPOCH).unwrap_or_default();
         let id = joining_member_id(&peer_urls, now.as_secs());
         let add = MemberAdd { member_id: id.0, peer_urls: peer_urls.clone(), is_learner };
         self.propose(Request::MemberAdd(add)).await?;
@@ -143,7 +144,7 @@ impl<B: Backend> Api<B> {
         let own = self.backend.status().id;
         let healthy = |id| {
             let since: Option<Instant> = self.backend.connected_since(id);
-            id == own || since.is_some_and(|since| since.elapsed() >= HEALTHY_AFTER)
+            id == own || since.is_some_and(|since| runtime::now() - since >= HEALTHY_AFTER)
         };
         self.backend.roster().voters().filter(|(id, _)| healthy(*id)).count()
     }

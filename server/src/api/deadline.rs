@@ -35,7 +35,7 @@ pub(crate) async fn run_within<T>(
 ) -> Result<T, Status> {
     match limit {
         None => Ok(call.await),
-        Some(limit) => tokio::time::timeout(limit, call).await.map_err(|_| exceeded()),
+        Some(limit) => crate::runtime::timeout(limit, call).await.ok_or_else(exceeded),
     }
 }
 

@@ -132,8 +132,9 @@ pub(crate) fn observe<B: Backend>(api: &Arc<Api<B>>, request: &LeaderRequest, en
     Box::pin(stream::unfold(Some((observer, end)), |state| async move {
         let (mut observer, mut end) = state?;
         let seen = tokio::select! {
-            seen = observer.next() => seen,
+            biased;
             error = end.wait() => Err(error),
+            seen = observer.next() => seen,
         };
         match seen {
             Ok(seen) => Some((Ok(seen), Some((observer, end)))),

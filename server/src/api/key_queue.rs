@@ -224,7 +224,7 @@ impl<B: Backend> Drop for QueueGuard<B> {
             success: vec![op(Request::RequestDeleteRange(delete))],
             failure: Vec::new(),
         };
-        tokio::spawn(async move {
+        crate::runtime::spawn(async move {
             if let Err(error) = api.txn(delete_if_unchanged).await {
                 tracing::debug!(?error, "a place in a queue is left to its lease");
             }

@@ -118,7 +118,7 @@ impl<B: Backend> Api<B> {
             other => panic!("a compaction was answered with {other:?}"),
         };
         while request.physical && !self.backend.state().kv().compaction_done() {
-            tokio::time::sleep(SCRUB_POLL).await;
+            crate::runtime::sleep(SCRUB_POLL).await;
         }
         self.complete(&mut response.header);
         Ok(response)

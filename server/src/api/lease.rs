@@ -1,6 +1,6 @@
 //! The Lease service.
 
-use super::{Api, Caller, random, streams::End};
+use super::{Api, Caller, streams::End};
 use crate::{
     auth::Needs,
     backend::{Backend, LeaseTime},
@@ -14,6 +14,7 @@ use crate::{
         },
         internal::command::Request,
     },
+    runtime,
     state_machine::Response,
 };
 use futures_util::{Stream, StreamExt as _, stream};
@@ -163,17 +164,19 @@ where
             }
             let end = state.end.as_mut()?;
             let renewed = tokio::select! {
+                biased;
+                error = end.wait() => Err(error.into()),
                 requests = state.requests.next() => {
                     let ids = requests?.into_iter().map(|request| request.map(|request| request.id));
                     match ids.collect::<Result<Vec<i64>, Status>>() {
                         Ok(ids) => tokio::select! {
+                            biased;
                             renewed = state.caller.clone().calls(state.api.lease_renew(ids)) => renewed.map_err(Status::from),
                             error = end.wait() => Err(error.into()),
                         },
                         Err(status) => Err(status),
                     }
                 }
-                error = end.wait() => Err(error.into()),
             };
             match renewed {
                 Ok(answers) => state.answers.extend(answers),
@@ -188,5 +191,5 @@ where
 
 /// An unpredictable positive number.
 fn random_id() -> i64 {
-    (random() >> 1).max(1).cast_signed()
+    (runtime::random() >> 1).max(1).cast_signed()
 }

@@ -114,11 +114,11 @@ impl<B: Backend> Api<B> {
     pub async fn hash(&self, _request: HashRequest) -> Result<HashResponse, ApiError> {
         self.authorize(Needs::Root)?;
         let backend = self.backend.clone();
-        let hashed = tokio::task::spawn_blocking(move || {
+        let hashed = crate::runtime::blocking(move || {
             let state = backend.state();
             (state.kv().revision(), state.kv().hash())
         });
-        let (revision, hash) = hashed.await.map_err(|_| ApiError::Stopped)?;
+        let (revision, hash) = hashed.await.ok_or(ApiError::Stopped)?;
         Ok(HashResponse { header: self.header(revision), hash })
     }
 

@@ -181,10 +181,3 @@ impl<B: Backend> Api<B> {
 fn unknown(error: ApiError) -> tonic::Status {
     tonic::Status::unknown(crate::error::text(error))
 }
-
-/// A random number from the operating system's generator.
-fn random() -> u64 {
-    use std::hash::{BuildHasher, RandomState};
-    // The hash keys are random once per thread and then incremented; hashing makes the results look independent.
-    RandomState::new().hash_one(std::time::Instant::now())
-}

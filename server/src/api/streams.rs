@@ -1,13 +1,10 @@
 //! Ends streams when the server stops or the leader is lost.
 
 use super::Api;
-use crate::{backend::Backend, error::ApiError};
+use crate::{backend::Backend, error::ApiError, runtime::timeout};
 use raft::types::NodeId;
 use std::{future::Future, pin::Pin, time::Duration};
-use tokio::{
-    sync::watch,
-    time::{error::Elapsed, timeout},
-};
+use tokio::sync::watch;
 use tonic::metadata::MetadataMap;
 
 /// Completes when a stream must end: the server stops, or there has been no leader for too long and the client requires
@@ -30,6 +27,7 @@ impl End {
                 let _ = closing.wait_for(|closing| *closing).await;
             };
             tokio::select! {
+                biased;
                 () = closed => ApiError::Stopped,
                 () = wait_until_leaderless(leader) => ApiError::NoLeader,
             }
@@ -50,7 +48,7 @@ async fn wait_until_leaderless(leader: Option<(watch::Receiver<Option<NodeId>>, 
             // The node has stopped, which ends the stream in another way.
             return std::future::pending().await;
         }
-        if let Err(Elapsed { .. }) = timeout(limit, leader.wait_for(Option::is_some)).await {
+        if timeout(limit, leader.wait_for(Option::is_some)).await.is_none() {
             return;
         }
     }

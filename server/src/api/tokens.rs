@@ -10,6 +10,7 @@ use super::jwt_key;
 use crate::{
     auth::{AuthStore, Principal},
     error::ApiError,
+    runtime,
 };
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation, decode, encode};
 use parking_lot::Mutex;
@@ -105,7 +106,7 @@ impl Tokens {
     /// # Errors
     /// [`ApiError::InvalidToken`] if this member has no signing key.
     pub fn issue(&self, user: &str, auth: &AuthStore) -> Result<String, ApiError> {
-        let exp = unix_s(SystemTime::now() + self.ttl);
+        let exp = unix_s(runtime::wall_clock() + self.ttl);
         let claims = Claims { username: user.into(), revision: auth.revision, exp };
         let signed = match &self.jwt {
             Some(JwtKeys { sign: None, .. }) => return Err(ApiError::InvalidToken),
@@ -130,7 +131,7 @@ impl Tokens {
             None => read(token, &DecodingKey::from_secret(&auth.secret), Algorithm::HS256),
         };
         let claims = claims.ok_or(ApiError::InvalidToken)?;
-        let is_expired = unix_s(SystemTime::now()) >= claims.exp;
+        let is_expired = unix_s(runtime::wall_clock()) >= claims.exp;
         let user = auth.user(&claims.username).ok_or(ApiError::InvalidToken)?;
         if claims.revision < user.since {
             return Err(ApiError::InvalidToken);
@@ -151,7 +152,7 @@ impl Tokens {
     /// Records the use of a simple token. Returns whether it is still valid. `is_expired`: its stated time of expiry
     /// has passed.
     fn record_use(&self, token: &str, is_expired: bool) -> bool {
-        let now = Instant::now();
+        let now = runtime::now();
         let mut last_used = self.last_used.lock();
         match last_used.get_mut(token) {
             Some(last) if now - *last < self.ttl => *last = now,

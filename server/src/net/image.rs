@@ -17,7 +17,7 @@ use raft::{
     types::NodeId,
 };
 use std::{
-    io::{self, Write},
+    io::{self, Read, Write},
     time::Duration,
 };
 
@@ -46,6 +46,21 @@ pub fn send(
     let own = settings.own;
     introduce::call(&mut stream, own, message.to, Purpose::Image, receiver).map_err(io::Error::other)?;
     stream.socket().set_read_timeout(Some(TRANSFER_TIMEOUT))?;
+    write(&mut stream, message, source)?;
+    let mut reader = FrameReader::new(stream, message.to, own.node);
+    match reader.frame().map_err(io::Error::other)? {
+        Frame::ImageStored(true) => Ok(()),
+        Frame::ImageStored(false) => Err(io::Error::other("the receiver could not store it")),
+        _ => Err(io::Error::other(FrameError::OutOfPlace)),
+    }
+}
+
+/// Writes the frames of an image.
+pub(crate) fn write(
+    stream: &mut impl Write,
+    message: &Message,
+    source: &mut dyn ImageSource,
+) -> io::Result<()> {
     let mut out = Vec::new();
     frame::put(&mut out, &Frame::ImageBegin(message.clone()));
     while let Some(chunk) = source.chunk()? {
@@ -54,13 +69,7 @@ pub fn send(
         out.clear();
     }
     frame::put(&mut out, &Frame::ImageEnd);
-    stream.write_all(&out)?;
-    let mut reader = FrameReader::new(stream, message.to, own.node);
-    match reader.frame().map_err(io::Error::other)? {
-        Frame::ImageStored(true) => Ok(()),
-        Frame::ImageStored(false) => Err(io::Error::other("the receiver could not store it")),
-        _ => Err(io::Error::other(FrameError::OutOfPlace)),
-    }
+    stream.write_all(&out)
 }
 
 /// Receives an image that `caller` sends over this connection.
@@ -70,6 +79,17 @@ pub fn receive(
     receiver: &dyn Receiver,
 ) -> Result<(), FrameError> {
     reader.get_ref().socket().set_read_timeout(Some(TRANSFER_TIMEOUT))?;
+    let mut out = Vec::new();
+    frame::put(&mut out, &Frame::ImageStored(store(&mut reader, caller, receiver)?));
+    Ok(reader.get_mut().write_all(&out)?)
+}
+
+/// Reads the frames of an image. Returns whether the image is stored.
+pub(crate) fn store(
+    reader: &mut FrameReader<impl Read>,
+    caller: NodeId,
+    receiver: &dyn Receiver,
+) -> Result<bool, FrameError> {
     let Frame::ImageBegin(message) = reader.frame()? else { return Err(FrameError::OutOfPlace) };
     let Body::InstallSnapshot { meta } = &message.body else { return Err(FrameError::OutOfPlace) };
     let index = meta.index;
@@ -96,8 +116,5 @@ pub fn receive(
         }
         Err(error) => tracing::error!(peer = %caller, %error, "cannot store a snapshot image"),
     }
-    let mut out = Vec::new();
-    frame::put(&mut out, &Frame::ImageStored(stored.is_ok()));
-    reader.get_mut().write_all(&out)?;
-    Ok(())
+    Ok(stored.is_ok())
 }

@@ -4,10 +4,10 @@
 //! lost, because Raft repeats the important ones. The protocol guarantees that no message is duplicated, that damaged
 //! or foreign messages are never accepted, that nothing waits for a slow peer, and that traffic resumes within a second
 //! after a partition ends. For https URLs, all of this is encrypted (`stream`).
-mod frame;
+pub(crate) mod frame;
 mod fuzz;
 mod handshake;
-mod image;
+pub(crate) mod image;
 mod introduce;
 mod link;
 mod listener;

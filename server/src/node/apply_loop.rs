@@ -3,6 +3,7 @@
 
 use super::{
     images,
+    outside::Step,
     queue::Queue,
     shared::{Event, Shared},
 };
@@ -12,20 +13,17 @@ use crate::{
     lease::Change,
     mvcc::Scrub,
     replica::{Answers, Applier, Batch, Decided, ImagePolicy, command_bytes},
+    runtime::Thread,
     state_machine::StateMachine,
 };
 use parking_lot::{Mutex, RwLockWriteGuard};
 use raft::{Entry, LogIndex, Message, SnapshotMeta};
 use std::{
     sync::{Arc, atomic::Ordering::Relaxed},
-    thread,
     time::{Duration, Instant},
 };
+use tokio::sync::oneshot::error::TryRecvError;
 
-/// Number of entries applied under one lock; readers can run in between.
-const BATCH_ENTRIES: usize = 256;
-/// Number of superseded versions freed under one lock.
-const SCRUB_BUDGET: usize = 1000;
 /// Retry interval of a scrub while an image pins the state.
 const SCRUB_RETRY: Duration = Duration::from_millis(20);
 /// Maximum number and size of the entries that the Raft thread applies itself. More of them are worth a thread switch.
@@ -66,8 +64,8 @@ pub(super) struct ApplyWorker<F: Files> {
 #[derive(Debug)]
 pub(super) struct Snapshots {
     policy: ImagePolicy,
-    /// Returns the size of its image in bytes; `None` if there is none.
-    writer: Option<thread::JoinHandle<Option<u64>>>,
+    /// Returns the size of its image in bytes, if that delays the next one.
+    writer: Option<Thread<Option<u64>>>,
 }
 
 impl Snapshots {
@@ -77,12 +75,12 @@ impl Snapshots {
 
     /// Whether no image is being written. Records the size of the last one.
     fn is_idle(&mut self) -> bool {
-        if self.writer.as_ref().is_some_and(|writer| !writer.is_finished()) {
-            return false;
+        match self.writer.as_mut().map(Thread::try_output) {
+            Some(Err(TryRecvError::Empty)) => return false,
+            Some(Ok(Some(bytes))) => self.policy.set_image_bytes(bytes),
+            Some(Ok(None) | Err(TryRecvError::Closed)) | None => {}
         }
-        if let Some(Ok(Some(bytes))) = self.writer.take().map(thread::JoinHandle::join) {
-            self.policy.set_image_bytes(bytes);
-        }
+        self.writer = None;
         true
     }
 }
@@ -104,7 +102,7 @@ pub(super) fn run<F: Files>(
             Scrub::Pinned => Some(Instant::now() + SCRUB_RETRY),
         });
         let mut worker = worker.lock();
-        queue.take(&mut work, Some(Instant::now()), false);
+        queue.take_now(&mut work);
         scrub = worker.carry_out(&mut work)?;
     }
     Ok(())
@@ -112,7 +110,7 @@ pub(super) fn run<F: Files>(
 
 impl<F: Files> ApplyWorker<F> {
     /// Does this work, and part of a pending scrub. Returns what is left of it; `None` if the node stops.
-    fn carry_out(&mut self, work: &mut Vec<Work>) -> Result<Option<Scrub>, images::LoadError> {
+    pub(super) fn carry_out(&mut self, work: &mut Vec<Work>) -> Result<Option<Scrub>, images::LoadError> {
         let mut answers = Answers::default();
         let mut entries = Vec::new();
         for item in work.drain(..) {
@@ -123,7 +121,7 @@ impl<F: Files> ApplyWorker<F> {
                 Work::Lost(numbers) => {
                     self.apply(std::mem::take(&mut entries), &mut answers);
                     let refused = numbers.into_iter().map(|number| (number, ApiError::NoLeader));
-                    self.shared.waiters.refuse(refused.collect());
+                    self.shared.refuse(refused.collect());
                 }
                 Work::Install(meta) => {
                     self.apply(std::mem::take(&mut entries), &mut answers);
@@ -136,14 +134,14 @@ impl<F: Files> ApplyWorker<F> {
                 }
                 Work::Stop => {
                     if let Some(writer) = self.snapshots.writer.take() {
-                        let _ = writer.join();
+                        writer.join();
                     }
                     return Ok(None);
                 }
             }
         }
         self.apply(entries, &mut answers);
-        self.shared.waiters.answer(&mut answers);
+        self.shared.answer(&mut answers);
         Ok(Some(self.scrub()))
     }
 
@@ -151,7 +149,7 @@ impl<F: Files> ApplyWorker<F> {
         let shared = self.shared.clone();
         let mut rest = entries.into_iter();
         while rest.len() > 0 {
-            let entries: Vec<Entry> = rest.by_ref().take(BATCH_ENTRIES).collect();
+            let entries: Vec<Entry> = rest.by_ref().take(shared.tuning.batch_entries).collect();
             self.snapshots.policy.count(command_bytes(&entries));
             let batch = Batch::prepare(entries);
             let begun = Instant::now();
@@ -205,7 +203,7 @@ impl<F: Files> ApplyWorker<F> {
         }
         self.shared.hub.publish(revision, news.events);
         self.publish_applied();
-        self.shared.waiters.answer(answers);
+        self.shared.answer(answers);
     }
 
     fn publish_applied(&mut self) {
@@ -218,6 +216,7 @@ impl<F: Files> ApplyWorker<F> {
     /// Publishes those values of the state that are read very often.
     fn publish(&mut self) {
         let state = self.shared.state.read();
+        self.shared.observe(Step::Applied(&state));
         self.shared.auth_enabled.store(state.auth().enabled, Relaxed);
         self.shared.size_bytes.store(state.kv().size_bytes(), Relaxed);
         if state.roster_version() == self.roster_version {
@@ -232,7 +231,7 @@ impl<F: Files> ApplyWorker<F> {
 
     fn scrub(&self) -> Scrub {
         let mut state = self.shared.state.write();
-        let scrub = state.scrub(SCRUB_BUDGET);
+        let scrub = state.scrub(self.shared.tuning.scrub_budget);
         self.shared.size_bytes.store(state.kv().size_bytes(), Relaxed);
         RwLockWriteGuard::unlock_fair(state);
         scrub
@@ -255,6 +254,7 @@ impl<F: Files> ApplyWorker<F> {
         // The version counter of the new state cannot be compared with the old one.
         self.roster_version = u64::MAX;
         self.applier.installed(meta, answers);
+        self.shared.observe(Step::ImageInstalled);
         self.publish_applied();
         self.snapshots.policy.restart(index);
         self.shared.metrics.image_installs.sub(1);
@@ -270,13 +270,14 @@ impl<F: Files> ApplyWorker<F> {
         let meta = self.applier.meta().clone();
         self.snapshots.policy.restart(meta.index);
         let (shared, images) = (self.shared.clone(), self.images.clone());
-        let write = move || {
-            images::write(&shared, &images, meta, image).unwrap_or_else(|error| {
+        let write = async move {
+            let bytes = images::write(&shared, &images, meta, image).await.unwrap_or_else(|error| {
                 tracing::error!(%error, "cannot write a snapshot image; the log is kept");
                 None
-            })
+            });
+            bytes.filter(|_| shared.tuning.weighs_images)
         };
-        match thread::Builder::new().name("image".into()).spawn(write) {
+        match Thread::spawn("image", write) {
             Ok(writer) => self.snapshots.writer = Some(writer),
             Err(error) => tracing::error!(%error, "cannot start a thread"),
         }

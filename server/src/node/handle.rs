@@ -5,7 +5,7 @@ use super::{
     members::addresses,
     peers::{QUEUED_BYTES_MAX, QUEUED_BYTES_MIN},
     questions::Question,
-    shared::{Event, Shared, net_settings},
+    shared::{Event, Shared},
     waiters::{Waiter, Waiters},
 };
 use crate::{
@@ -14,15 +14,15 @@ use crate::{
     cluster::Roster,
     error::ApiError,
     metrics::Metrics,
-    net,
     proto::internal::{Command, command::Request},
     replica::{self, Input},
+    runtime::{self, timeout},
     state_machine::{Response, StateMachine},
     watch::Hub,
 };
 use bytes::Bytes;
 use prost::Message as _;
-use raft::types::{Membership, NodeId, Role};
+use raft::types::{LogIndex, Membership, NodeId, Role};
 use std::{
     io,
     ops::Deref,
@@ -30,9 +30,6 @@ use std::{
     time::{Duration, Instant},
 };
 use tokio::sync::{oneshot, watch};
-
-/// Maximum number of committed but unapplied entries; above it, proposals are refused. As in etcd.
-const UNAPPLIED_MAX: u64 = 5000;
 
 /// A handle to a running member. The member runs as long as its [`Running`](super::Running) value exists.
 #[derive(Clone)]
@@ -68,8 +65,8 @@ impl Node {
             membership.voters.iter().copied().find(|id| *id != own && reachable.contains_key(id))
         };
         if let Some(to) = to.filter(|_| self.status().role == Role::Leader) {
-            let moved = tokio::time::timeout(self.0.options.election, self.move_leader(to)).await;
-            tracing::info!(node = %own, %to, moved = matches!(moved, Ok(Ok(()))), "handed leadership over");
+            let moved = timeout(self.0.options.election, self.move_leader(to)).await;
+            tracing::info!(node = %own, %to, moved = matches!(moved, Some(Ok(()))), "handed leadership over");
         }
     }
 
@@ -80,26 +77,30 @@ impl Node {
     pub async fn ask(&self, peer: NodeId, question: Question) -> Result<Bytes, ApiError> {
         let shared = self.0.clone();
         let ask = move || {
-            let options = &shared.options;
             let urls = shared.roster.read().members.get(&peer).map(|member| member.peer_urls.clone());
-            let settings = net_settings(options, &shared.metrics);
             let mut last = io::Error::from(io::ErrorKind::NotFound);
             for address in addresses(&urls.unwrap_or_default()) {
-                match net::ask(&address, &settings, Some(peer), question.encode()) {
+                match (shared.ask)(&address, peer, question.encode()) {
                     Ok(answer) => return Ok(answer),
                     Err(error) => last = error,
                 }
             }
             Err(last)
         };
-        match tokio::task::spawn_blocking(ask).await {
-            Ok(Ok(answer)) => Ok(answer),
-            Ok(Err(error)) => {
+        match runtime::blocking(ask).await {
+            Some(Ok(answer)) => Ok(answer),
+            Some(Err(error)) => {
                 tracing::warn!(%peer, ?question, %error, "a peer does not answer a question");
                 Err(ApiError::Unhealthy)
             }
-            Err(_) => Err(ApiError::Stopped),
+            None => Err(ApiError::Stopped),
         }
+    }
+
+    /// Whether the state is recent enough for clients. A restarted member must not show a state older than `commit`, the
+    /// last entry that it knew to be committed. A joining member must not show one in which it does not exist yet.
+    pub(crate) fn has_recovered(&self, commit: LogIndex) -> bool {
+        self.0.status.applied() >= commit && self.0.roster.read().members.contains_key(&self.0.options.id)
     }
 
     pub(super) fn number(&self) -> u64 {
@@ -112,7 +113,7 @@ impl Node {
         request: Request,
         principal: Principal,
         bytes_max: usize,
-        timeout: Duration,
+        limit: Duration,
     ) -> Result<Response, ApiError> {
         let shared = &self.0;
         let number = self.number();
@@ -123,14 +124,14 @@ impl Node {
             return Err(ApiError::RequestTooLarge);
         }
         let status = shared.status.get(&shared.options);
-        if status.committed.0.saturating_sub(status.applied.0) > UNAPPLIED_MAX {
+        if status.committed.0.saturating_sub(status.applied.0) > shared.tuning.unapplied_max {
             return Err(ApiError::TooManyRequests);
         }
         let pending = PendingCount::new(&shared.metrics);
         let (sender, receiver) = oneshot::channel();
         let weight = command.len();
         let input = Input::Propose { number, command };
-        let result = self.wait(number, Waiter::Proposal(sender), receiver, input, weight, timeout).await;
+        let result = self.wait(number, Waiter::Proposal(sender), receiver, input, weight, limit).await;
         pending.done(&result);
         result
     }
@@ -143,7 +144,7 @@ impl Node {
         receiver: oneshot::Receiver<Result<T, ApiError>>,
         input: Input,
         weight: usize,
-        timeout: Duration,
+        limit: Duration,
     ) -> Result<T, ApiError> {
         let shared = &self.0;
         if shared.stopping.load(Relaxed) {
@@ -155,13 +156,13 @@ impl Node {
         if shared.offer(input, weight, QUEUED_BYTES_MAX).is_err() {
             return Err(ApiError::TooManyRequests);
         }
-        match tokio::time::timeout(timeout, receiver).await {
-            Ok(Ok(outcome)) => {
+        match timeout(limit, receiver).await {
+            Some(Ok(outcome)) => {
                 guard.answered = true;
                 outcome
             }
-            Ok(Err(_)) => Err(ApiError::Stopped),
-            Err(_) => Err(ApiError::Timeout),
+            Some(Err(_)) => Err(ApiError::Stopped),
+            None => Err(ApiError::Timeout),
         }
     }
 }
@@ -176,8 +177,8 @@ impl Backend for Node {
         planted!(self.0.options, LocalRead => return Ok(()));
         let number = self.number();
         let (sender, receiver) = oneshot::channel();
-        let (input, timeout) = (Input::Read { number }, self.0.options.request_timeout);
-        let result = self.wait(number, Waiter::Read(sender), receiver, input, 0, timeout).await;
+        let (input, limit) = (Input::Read { number }, self.0.options.request_timeout);
+        let result = self.wait(number, Waiter::Read(sender), receiver, input, 0, limit).await;
         if result.is_err() {
             self.0.metrics.read_indexes_failed.inc();
         }
@@ -216,10 +217,10 @@ impl Backend for Node {
     ) -> Result<(), ApiError> {
         let mut membership = self.0.membership.subscribe();
         let becomes = membership.wait_for(|membership| !membership.is_joint() && wanted(membership));
-        match tokio::time::timeout(self.0.options.request_timeout, becomes).await {
-            Ok(Ok(_)) => Ok(()),
-            Ok(Err(_)) => Err(ApiError::Stopped),
-            Err(_) => Err(ApiError::Timeout),
+        match timeout(self.0.options.request_timeout, becomes).await {
+            Some(Ok(_)) => Ok(()),
+            Some(Err(_)) => Err(ApiError::Stopped),
+            None => Err(ApiError::Timeout),
         }
     }
 
@@ -259,10 +260,10 @@ impl Backend for Node {
         let mut leader = shared.leader.subscribe();
         shared.events.push(Event::Input(Input::Transfer(to)));
         let moved = leader.wait_for(|leader| *leader == Some(to));
-        match tokio::time::timeout(shared.options.request_timeout, moved).await {
-            Ok(Ok(_)) => Ok(()),
-            Ok(Err(_)) => Err(ApiError::Stopped),
-            Err(_) => Err(ApiError::Timeout),
+        match timeout(shared.options.request_timeout, moved).await {
+            Some(Ok(_)) => Ok(()),
+            Some(Err(_)) => Err(ApiError::Stopped),
+            None => Err(ApiError::Timeout),
         }
     }
 }

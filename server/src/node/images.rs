@@ -5,6 +5,7 @@ use crate::{
     cluster::Roster,
     disk::{Files, Images, OpenError},
     net::ImageSource,
+    runtime,
     state_machine::{Image, Restore, RestoreError, StateMachine},
 };
 use raft::types::{LogIndex, SnapshotMeta};
@@ -13,9 +14,6 @@ use std::{
     sync::{Arc, atomic::Ordering::Relaxed},
     time::Instant,
 };
-
-/// Size of a chunk in bytes: the data copied under one short read lock.
-const CHUNK_BYTES: usize = 256 << 10;
 
 /// Why an image cannot be loaded.
 #[derive(Debug)]
@@ -88,13 +86,13 @@ impl ImageSource for LiveImage {
         if !state.owns(&self.image) || self.shared.stopping.load(Relaxed) {
             return Err(io::Error::other("the member stops, or has received a newer image itself"));
         }
-        Ok(state.image_chunk(&mut self.image, CHUNK_BYTES))
+        Ok(state.image_chunk(&mut self.image, self.shared.tuning.chunk_bytes))
     }
 }
 
 /// Writes an image of the pinned state, and reports it to the Raft thread. Returns the number of bytes written, or
 /// `None` if the image was abandoned.
-pub(super) fn write<F: Files>(
+pub(super) async fn write<F: Files>(
     shared: &Arc<Shared>,
     images: &Images<F>,
     meta: SnapshotMeta,
@@ -105,6 +103,7 @@ pub(super) fn write<F: Files>(
     let mut image = LiveImage::new(shared, image);
     let mut bytes = 0;
     loop {
+        runtime::preempt().await;
         let Ok(chunk) = image.chunk() else { return Ok(None) };
         let Some(chunk) = chunk else { break };
         bytes += chunk.len() as u64;

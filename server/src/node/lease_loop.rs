@@ -20,59 +20,42 @@ use crate::{
         Outgoing, PeerMessage, Tag,
         office::{self, Office},
     },
+    runtime::{self, sleep, timeout},
 };
 use bytes::Bytes;
 use prost::Message as _;
 use raft::types::{NodeId, Term};
-use std::{
-    io,
-    time::{Duration, Instant},
-};
-use tokio::{
-    sync::{mpsc, oneshot},
-    task::JoinSet,
-    time::{MissedTickBehavior, interval, sleep, timeout},
-};
+use std::time::{Duration, Instant};
+use tokio::sync::{mpsc, oneshot};
 
 /// Interval at which leases are checked for expiry.
 const SCAN_INTERVAL: Duration = Duration::from_millis(100);
 /// Pause before a question is repeated.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
-/// Creates the runtime for [`run`].
-pub(super) fn runtime() -> io::Result<tokio::runtime::Runtime> {
-    tokio::runtime::Builder::new_current_thread().enable_time().build()
-}
-
 /// Answers peers and revokes expired leases, until the node stops.
 pub(super) async fn run(node: Node, mut questions: mpsc::Receiver<LeaseQuestion>) {
     let mut stopped = node.0.leases.stopped.subscribe();
-    let mut scan = interval(SCAN_INTERVAL);
-    scan.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut tasks = JoinSet::new();
-    let mut revocation: Option<tokio::task::JoinHandle<()>> = None;
-    loop {
-        tokio::select! {
-            _ = stopped.wait_for(|stopped| *stopped) => return,
-            Some(question) = questions.recv() => {
-                let node = node.clone();
-                tasks.spawn(async move { answer(&node, question).await });
-            }
-            Some(_) = tasks.join_next() => {}
-            _ = scan.tick() => {
-                if revocation.as_ref().is_none_or(tokio::task::JoinHandle::is_finished) {
-                    revocation = revoke_expired(&node);
-                }
+    let answer_peers = async {
+        while let Some(question) = questions.recv().await {
+            let node = node.clone();
+            runtime::spawn(async move { answer(&node, question).await });
+        }
+    };
+    let revoke_expired = async {
+        loop {
+            sleep(SCAN_INTERVAL).await;
+            if let Some(expired) = office::expired(&node) {
+                expired.end(&node).await;
             }
         }
+    };
+    tokio::select! {
+        biased;
+        _ = stopped.wait_for(|stopped| *stopped) => {}
+        () = revoke_expired => {}
+        () = answer_peers => {}
     }
-}
-
-/// Starts to revoke expired leases, if this member leads.
-fn revoke_expired(node: &Node) -> Option<tokio::task::JoinHandle<()>> {
-    let node = node.clone();
-    // Checked before spawning, so that no task is created if no lease has expired.
-    office::expired(&node).map(|expired| tokio::spawn(async move { expired.end(&node).await }))
 }
 
 /// Answers a question of a peer.
@@ -111,8 +94,12 @@ impl Office for Node {
         self.0.status.leading()
     }
 
+    fn expire_max(&self) -> usize {
+        self.0.tuning.expire_max
+    }
+
     fn now(&self) -> Instant {
-        Instant::now()
+        runtime::now()
     }
 
     fn in_office<T>(&self, term: Term, act: impl FnOnce(&mut Lessor) -> T) -> T {
@@ -121,7 +108,7 @@ impl Office for Node {
         if lessor.term() != Some(term.0) {
             // The lessor is locked, so changes that are applied from now on are recorded after the promotion.
             let state = shared.state.read();
-            lessor.promote(term.0, state.leases(), Instant::now());
+            lessor.promote(term.0, state.leases(), runtime::now());
             tracing::info!(node = %shared.options.id, term = term.0, leases = state.leases().len(), "keeps the time of leases");
         }
         act(&mut lessor)
@@ -154,9 +141,9 @@ impl Office for Node {
         let mut leader = self.0.leader.subscribe();
         let wait = 2 * self.0.options.election;
         let known = match timeout(wait, leader.wait_for(Option::is_some)).await {
-            Ok(Ok(known)) => *known,
-            Ok(Err(_)) => return Err(ApiError::Stopped),
-            Err(_) => return Err(ApiError::NoLeader),
+            Some(Ok(known)) => *known,
+            Some(Err(_)) => return Err(ApiError::Stopped),
+            None => return Err(ApiError::NoLeader),
         };
         Ok(known.filter(|leader| *leader != self.0.options.id))
     }
@@ -172,7 +159,7 @@ impl Office for Node {
         let message = PeerMessage::LeaseQuery { tag: Tag { epoch: shared.epoch, number }, query };
         let send = Event::Send(Outgoing { to: leader, message });
         shared.events.offer(send, weight, QUEUED_BYTES_MAX).ok()?;
-        timeout(shared.options.election, receiver).await.ok()?.ok()
+        timeout(shared.options.election, receiver).await?.ok()
     }
 }
 

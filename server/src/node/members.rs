@@ -1,9 +1,10 @@
 //! The members as seen by the Raft thread: connections, membership changes, and leaving the cluster.
 
-use super::shared::{Options, Shared};
+use super::{options::Options, outside::Transport, shared::Shared};
 use crate::{
     cluster::{self, Roster},
-    net::{Address, Network},
+    net::Address,
+    runtime,
 };
 use raft::{
     MembershipChange, Raft,
@@ -19,6 +20,7 @@ use std::{
 const LINGER_ELECTIONS: u32 = 5;
 /// Number of election timeouts without a leader after which a removed member stops.
 const LEADERLESS_ELECTIONS: u32 = 10;
+
 /// The members as seen by the Raft thread.
 pub(super) struct Members {
     own: NodeId,
@@ -45,8 +47,8 @@ impl Members {
     }
 
     /// Applies a new roster.
-    pub(super) fn set_roster(&mut self, roster: Arc<Roster>, raft: &Raft, network: &mut Network) {
-        let until = Instant::now() + LINGER_ELECTIONS * self.election;
+    pub(super) fn set_roster(&mut self, roster: Arc<Roster>, raft: &Raft, network: &mut dyn Transport) {
+        let until = runtime::now() + LINGER_ELECTIONS * self.election;
         for (id, member) in &self.roster.members {
             if !roster.members.contains_key(id) {
                 self.leaving.insert(*id, (addresses(&member.peer_urls), until));
@@ -57,7 +59,7 @@ impl Members {
     }
 
     /// Closes connections to members that were removed long enough ago. Raft may need their votes until then.
-    pub(super) fn disconnect_removed(&mut self, now: Instant, raft: &Raft, network: &mut Network) {
+    pub(super) fn disconnect_removed(&mut self, now: Instant, raft: &Raft, network: &mut dyn Transport) {
         let before = self.leaving.len();
         self.leaving.retain(|id, (_, until)| *until > now || raft.membership().contains(*id));
         if self.leaving.len() != before {
@@ -66,7 +68,7 @@ impl Members {
     }
 
     /// Connects to all current and recently removed members, and to those that Raft's membership still contains.
-    pub(super) fn connect(&self, membership: &Membership, network: &mut Network) {
+    pub(super) fn connect(&self, membership: &Membership, network: &mut dyn Transport) {
         let mut peers: BTreeMap<NodeId, Vec<Address>> =
             self.leaving.iter().map(|(id, (addresses, _))| (*id, addresses.clone())).collect();
         for (id, member) in self.contacts.members.iter().chain(&self.roster.members) {
@@ -109,9 +111,9 @@ impl Members {
             self.removed_since = None;
             return false;
         }
-        let since = *self.removed_since.get_or_insert_with(Instant::now);
+        let since = *self.removed_since.get_or_insert_with(runtime::now);
         let elections = if left_membership { 1 } else { LEADERLESS_ELECTIONS };
-        since.elapsed() >= elections * shared.options.election
+        runtime::now() - since >= elections * shared.options.election
     }
 }
 

@@ -11,6 +11,9 @@ mod handle;
 mod images;
 mod lease_loop;
 mod members;
+mod options;
+mod outside;
+mod parts;
 mod peers;
 pub mod questions;
 mod queue;
@@ -18,11 +21,16 @@ mod raft_loop;
 mod running;
 mod shared;
 mod shared_leases;
+#[doc(hidden)]
+pub mod stepped;
 #[cfg(test)]
 mod tests;
+mod tuning;
 mod waiters;
 
 pub use handle::Node;
 pub use images::{LoadError, load as load_image};
-pub use running::{Running, StartError};
-pub use shared::{Options, REMOVED};
+pub use options::Options;
+pub use parts::StartError;
+pub use running::Running;
+pub use shared::REMOVED;

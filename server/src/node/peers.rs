@@ -2,13 +2,14 @@
 
 use super::{
     questions::{self, MembersAnswer, Question},
-    shared::{Event, Shared, net_settings},
+    shared::{Event, Shared},
     shared_leases::LeaseQuestion,
 };
 use crate::{
     disk::{Files, ImageWriter, Images, Introduction, KnownPeers, Meeting},
-    net::{self, Address, ImageSink, Receiver},
+    net::{Address, ImageSink, Receiver},
     replica::{Input, PeerMessage},
+    runtime,
 };
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -16,7 +17,7 @@ use raft::{
     message::Body,
     types::{NodeId, Payload, SnapshotMeta},
 };
-use std::{collections::BTreeSet, io, sync::Arc, time::Instant};
+use std::{collections::BTreeSet, io, sync::Arc};
 
 /// Maximum size in bytes of the data queued for the Raft thread. Each message counts with its payload and
 /// [`QUEUED_BYTES_MIN`].
@@ -37,9 +38,7 @@ impl<F: Files> Peers<F> {
     fn fetch_voters(&self, peer: NodeId) -> Option<BTreeSet<NodeId>> {
         let options = &self.shared.options;
         let url = options.contacts.members.get(&peer)?.peer_urls.first()?;
-        let settings = net_settings(options, &self.shared.metrics);
-        let answer =
-            net::ask(&Address::of_url(url), &settings, Some(peer), Question::Members.encode()).ok()?;
+        let answer = (self.shared.ask)(&Address::of_url(url), peer, Question::Members.encode()).ok()?;
         let roster = MembersAnswer::decode(answer).ok()?.roster;
         Some(roster.voters().map(|(id, _)| id).filter(|id| *id != options.id).collect())
     }
@@ -84,7 +83,7 @@ impl<F: Files> Receiver for Peers<F> {
     }
 
     fn reachable(&self, peer: NodeId) {
-        self.shared.reachable.lock().insert(peer, Instant::now());
+        self.shared.reachable.lock().insert(peer, runtime::now());
     }
 
     fn unreachable(&self, peer: NodeId) {

@@ -20,6 +20,17 @@ struct State<T> {
     expected: bool,
 }
 
+impl<T> State<T> {
+    fn is_due(&self, expected: bool) -> bool {
+        self.urgent || !expected && !self.items.is_empty()
+    }
+
+    fn move_to(&mut self, items: &mut Vec<T>) {
+        std::mem::swap(&mut self.items, items);
+        (self.weight, self.urgent, self.expected) = (0, false, false);
+    }
+}
+
 impl<T> Queue<T> {
     pub(super) fn new() -> Queue<T> {
         Queue {
@@ -68,8 +79,17 @@ impl<T> Queue<T> {
     pub(super) fn take(&self, items: &mut Vec<T>, deadline: Option<Instant>, expected: bool) {
         let mut state = self.state.lock();
         self.wait_for_item(&mut state, deadline, expected);
-        std::mem::swap(&mut state.items, items);
-        (state.weight, state.urgent, state.expected) = (0, false, false);
+        state.move_to(items);
+    }
+
+    /// Like [`take`](Self::take), without waiting.
+    pub(super) fn take_now(&self, items: &mut Vec<T>) {
+        self.state.lock().move_to(items);
+    }
+
+    /// Whether [`take`](Self::take) would return at once.
+    pub(super) fn is_due(&self, expected: bool) -> bool {
+        self.state.lock().is_due(expected)
     }
 
     /// Waits for an item, until `deadline` if there is one.
@@ -83,7 +103,7 @@ impl<T> Queue<T> {
 
     fn wait_for_item(&self, state: &mut MutexGuard<'_, State<T>>, deadline: Option<Instant>, expected: bool) {
         state.expected = expected;
-        while !state.urgent && (expected || state.items.is_empty()) {
+        while !state.is_due(expected) {
             match deadline {
                 None => self.wake.wait(state),
                 Some(deadline) => {

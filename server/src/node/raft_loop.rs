@@ -4,6 +4,7 @@ use super::{
     apply_loop::{ApplyWorker, Work},
     images::LiveImage,
     members::Members,
+    outside::{Step, Transport},
     queue::Queue,
     shared::{Event, Shared},
 };
@@ -11,8 +12,8 @@ use crate::{
     clock::{Due, Ticker},
     disk::{Files, SaveError, Wal},
     error::ApiError,
-    net::Network,
-    replica::{Decided, Host, Input, Outgoing, PeerMessage, Replica},
+    replica::{Decided, Host, Input, Outgoing, PeerMessage, Replica, Unsaved},
+    runtime::{self, Thread},
     state_machine::Image,
 };
 use parking_lot::Mutex;
@@ -25,7 +26,6 @@ use raft::{
 use std::{
     collections::BTreeSet,
     sync::{Arc, atomic::Ordering::Relaxed},
-    thread,
     time::Instant,
 };
 
@@ -33,15 +33,22 @@ pub(super) struct RaftLoop<F: Files> {
     pub(super) shared: Arc<Shared>,
     pub(super) replica: Replica,
     pub(super) wal: Wal<F>,
-    pub(super) network: Network,
+    pub(super) network: Box<dyn Transport>,
     pub(super) apply: Arc<Queue<Work>>,
     pub(super) worker: Arc<Mutex<ApplyWorker<F>>>,
     pub(super) ticker: Ticker,
-    /// Ticks that count as elapsed when this member starts.
-    pub(super) head_start_ticks: u32,
     pub(super) members: Members,
-    /// Whether this member may vote, acknowledge entries and lead from the start.
-    pub(super) takes_part: bool,
+    /// The events that wait until this member may take part; `None` once it does.
+    pub(super) deferred: Option<Vec<Event>>,
+}
+
+/// The Raft thread's next action.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Next {
+    /// Take turns, at least one: reads may wait even if Raft has no output.
+    Turn,
+    Wait,
+    Stop,
 }
 
 impl<F: Files> RaftLoop<F> {
@@ -50,62 +57,65 @@ impl<F: Files> RaftLoop<F> {
     /// # Errors
     /// An error of the disk; then the node must stop.
     pub(super) fn run(mut self) -> Result<(), SaveError> {
-        if !self.takes_part && !self.wait_to_take_part() {
-            return Ok(());
-        }
         let mut events = Vec::new();
-        self.apply_head_start();
         loop {
-            // A round of reads in progress is certain to end soon, by its result or by a tick that abandons it. Reads
-            // that arrive meanwhile must wait for that anyway, so they need not wake this thread.
-            let expected = self.replica.has_reads_under_way();
-            self.shared.events.take(&mut events, Some(self.ticker.next()), expected);
-            for event in events.drain(..) {
-                match event {
-                    Event::Input(input) => self.step(input),
-                    Event::Send(outgoing) => self.send_outgoing(vec![outgoing]),
-                    Event::Roster(roster) => {
-                        self.members.set_roster(roster, self.replica.raft(), &mut self.network);
-                    }
-                    Event::ImageWritten { index, oldest } => self.on_image_written(index, oldest),
-                    Event::Pinned { message, meta, image } => self.send_image(*message, *meta, *image),
-                    Event::TakesPart => {}
-                    Event::Stop { graceful: true } => return self.wal.flush(),
-                    Event::Stop { graceful: false } => return Ok(()),
-                }
+            let deadline = self.deferred.is_none().then(|| self.ticker.next());
+            self.shared.events.take(&mut events, deadline, self.expects_event());
+            let mut next = self.handle(&mut events, Instant::now)?;
+            while next == Next::Turn {
+                let unsaved = self.begin_turn();
+                next = self.finish_turn(unsaved)?;
             }
-            self.process_ticks();
-            self.step(Input::Applied(self.shared.status.applied()));
-            // At least one turn: reads may wait even if Raft has no output.
-            self.turn()?;
-            while self.replica.has_turn() {
-                self.turn()?;
+            if next == Next::Stop {
+                return Ok(());
             }
         }
     }
 
-    /// Keeps a new member passive until enough other members have recorded its data directory. Before that, its
-    /// messages could contradict promises that it has forgotten. Returns whether the member may take part; `false`
-    /// means that the node was stopped.
-    fn wait_to_take_part(&mut self) -> bool {
-        let (mut events, mut deferred) = (Vec::new(), Vec::new());
-        loop {
-            self.shared.events.take(&mut events, None, false);
-            let mut takes_part = false;
-            for event in events.drain(..) {
-                match event {
-                    Event::TakesPart => takes_part = true,
-                    Event::Stop { .. } => return false,
-                    // Peers repeat important messages.
-                    Event::Input(Input::Receive { .. }) => {}
-                    other => deferred.push(other),
+    /// A round of reads in progress is certain to end soon, by its result or by a tick that abandons it. Reads that
+    /// arrive meanwhile must wait for that anyway, so they need not wake this thread.
+    pub(super) fn expects_event(&self) -> bool {
+        self.replica.has_reads_under_way()
+    }
+
+    /// Handles the events, and the ticks that are due by `clock`.
+    pub(super) fn handle(
+        &mut self,
+        events: &mut Vec<Event>,
+        clock: impl Fn() -> Instant,
+    ) -> Result<Next, SaveError> {
+        for event in events.drain(..) {
+            // A new member stays passive until enough other members have recorded its data directory. Before that, its
+            // messages could contradict promises that it has forgotten.
+            match (event, &mut self.deferred) {
+                (Event::Stop { graceful: true }, None) => return self.wal.flush().map(|()| Next::Stop),
+                (Event::Stop { .. }, _) => return Ok(Next::Stop),
+                (Event::TakesPart, _) => self.take_part(clock()),
+                // Peers repeat important messages.
+                (Event::Input(Input::Receive { .. }), Some(_)) => {}
+                (event, Some(deferred)) => deferred.push(event),
+                (Event::Input(input), None) => self.step(input),
+                (Event::Send(outgoing), None) => self.send_outgoing(vec![outgoing]),
+                (Event::Roster(roster), None) => {
+                    self.members.set_roster(roster, self.replica.raft(), self.network.as_mut());
                 }
+                (Event::ImageWritten { index, oldest }, None) => self.on_image_written(index, oldest),
+                (Event::Pinned { message, meta, image }, None) => self.send_image(*message, *meta, *image),
             }
-            if takes_part {
-                deferred.into_iter().for_each(|event| self.shared.events.push(event));
-                self.ticker.restart(Instant::now());
-                return true;
-            }
+        }
+        if self.deferred.is_some() {
+            return Ok(Next::Wait);
+        }
+        self.process_ticks(clock());
+        self.step(Input::Applied(self.shared.status.applied()));
+        Ok(Next::Turn)
+    }
+
+    fn take_part(&mut self, now: Instant) {
+        if let Some(deferred) = self.deferred.take() {
+            deferred.into_iter().for_each(|event| self.shared.events.push(event));
+            self.ticker.restart(now);
+            self.apply_head_start();
         }
     }
 
@@ -119,13 +129,15 @@ impl<F: Files> RaftLoop<F> {
             && membership.voters.contains(&self.shared.options.id);
         if is_only_voter {
             self.step(Input::Campaign);
-        } else {
-            (0..self.head_start_ticks).for_each(|_| self.step(Input::Tick));
+        } else if self.shared.options.election_head_start {
+            let config = &self.shared.tuning.raft;
+            let ticks = config.election_ticks.saturating_sub(2 * config.heartbeat_ticks);
+            (0..ticks).for_each(|_| self.step(Input::Tick));
         }
     }
 
-    fn process_ticks(&mut self) {
-        let Due { ticks, missed } = self.ticker.due(Instant::now());
+    fn process_ticks(&mut self, now: Instant) {
+        let Due { ticks, missed } = self.ticker.due(now);
         if !missed.is_zero() {
             let missed_ms = missed.as_millis() as u64;
             tracing::warn!(missed_ms, "was paused, or starved; raft does not count that time");
@@ -140,7 +152,7 @@ impl<F: Files> RaftLoop<F> {
 
     /// Adapts Raft's membership to the roster, if this member leads. Stops this member if it was removed.
     fn follow_roster(&mut self) {
-        self.members.disconnect_removed(Instant::now(), self.replica.raft(), &mut self.network);
+        self.members.disconnect_removed(runtime::now(), self.replica.raft(), self.network.as_mut());
         if let Some(change) = self.members.next_change(&self.shared, self.replica.raft()) {
             let (node, term) = (self.shared.options.id, self.replica.raft().term().0);
             tracing::info!(%node, term, ?change, "changing the membership");
@@ -152,7 +164,9 @@ impl<F: Files> RaftLoop<F> {
     }
 
     fn step(&mut self, input: Input) {
+        self.shared.observe(Step::Input(&input));
         let Err(error) = self.replica.step(input) else { return };
+        self.shared.observe(Step::Rejected(&error));
         let (node, term) = (self.shared.options.id, self.replica.raft().term().0);
         if matches!(error, StepError::LogLost { .. }) {
             // The leader never sends acknowledged entries again, so every request to this member would hang.
@@ -169,12 +183,17 @@ impl<F: Files> RaftLoop<F> {
         }
     }
 
-    fn turn(&mut self) -> Result<(), SaveError> {
+    /// Does the part of a turn that need not wait for the disk.
+    pub(super) fn begin_turn(&mut self) -> Unsaved {
         let turn = self.replica.turn();
         self.publish();
-        let mark = turn.begin(self).finish(self)?;
+        turn.begin(self)
+    }
+
+    pub(super) fn finish_turn(&mut self, unsaved: Unsaved) -> Result<Next, SaveError> {
+        let mark = unsaved.finish(self)?;
         self.step(Input::Persisted(mark));
-        Ok(())
+        Ok(if self.replica.has_turn() { Next::Turn } else { Next::Wait })
     }
 
     /// Publishes the Raft state for other threads, and logs changes.
@@ -242,14 +261,19 @@ impl<F: Files> RaftLoop<F> {
     }
 
     fn on_image_written(&mut self, index: LogIndex, oldest: LogIndex) {
+        self.shared.observe(Step::ImageWritten { index, oldest });
         let keep = self.shared.options.catch_up_entries;
         self.step(Input::SnapshotTaken { index, keep });
         let obsolete = self.wal.release(oldest);
         // Unlinking a large file can take a while.
-        let removal = thread::Builder::new().name("remove".into()).spawn(move || match obsolete.remove() {
-            Ok(0) => {}
-            Ok(segments) => tracing::debug!(segments, "removed log segments"),
-            Err(error) => tracing::warn!(%error, "cannot remove log segments; tried again at the next start"),
+        let removal = Thread::spawn("remove", async move {
+            match obsolete.remove() {
+                Ok(0) => {}
+                Ok(segments) => tracing::debug!(segments, "removed log segments"),
+                Err(error) => {
+                    tracing::warn!(%error, "cannot remove log segments; tried again at the next start")
+                }
+            }
         });
         if let Err(error) = removal {
             tracing::warn!(%error, "cannot start a thread");
@@ -267,7 +291,7 @@ impl<F: Files> Host for RaftLoop<F> {
     }
 
     fn refuse(&mut self, refused: Vec<(u64, ApiError)>) {
-        self.shared.waiters.refuse(refused);
+        self.shared.refuse(refused);
     }
 
     /// Applies entries on this thread if that is quicker than waking the apply thread, which is idle for a single
@@ -276,6 +300,7 @@ impl<F: Files> Host for RaftLoop<F> {
         if entries.is_empty() {
             return;
         }
+        self.shared.observe(Step::Committed(&entries));
         let idle = self.worker.try_lock().filter(|_| self.apply.is_empty());
         let left = match idle {
             Some(mut worker) => worker.apply_quickly(entries),
@@ -288,8 +313,9 @@ impl<F: Files> Host for RaftLoop<F> {
 
     fn serve(&mut self, reads: Vec<Decided>) {
         for decided in reads {
+            self.shared.observe(Step::Decided(&decided));
             if decided.index <= self.shared.status.applied() {
-                self.shared.waiters.serve_reads(decided.numbers);
+                self.shared.serve_reads(decided.numbers);
             } else {
                 self.apply.push(Work::Reads(decided));
             }

@@ -1,70 +1,33 @@
 //! Data shared by the threads of a node.
 
-use super::{queue::Queue, shared_leases::SharedLeases, waiters::Waiters};
+use super::{
+    options::Options,
+    outside::{Ask, Observer, Step},
+    queue::Queue,
+    shared_leases::SharedLeases,
+    tuning::Tuning,
+    waiters::Waiters,
+};
 use crate::{
     backend::NodeStatus,
     cluster::Roster,
+    error::ApiError,
     metrics::Metrics,
-    net,
-    replica::{Input, Outgoing, PeerMessage},
+    replica::{Answers, Input, Outgoing, PeerMessage},
     state_machine::{Image, StateMachine},
-    tls::PeerTls,
     watch::Hub,
 };
 use parking_lot::{Mutex, RwLock};
 use raft::{LogIndex, Membership, Message, NodeId, Role, SnapshotMeta, Term};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    path::PathBuf,
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
-    time::{Duration, Instant},
+    time::Instant,
 };
 use tokio::sync::watch;
-
-/// The settings of a node.
-#[derive(Clone, Debug)]
-pub struct Options {
-    /// This member.
-    pub id: NodeId,
-    /// Its cluster.
-    pub cluster_id: u64,
-    /// The initial members of the cluster.
-    pub roster: Roster,
-    /// Members to connect to before the replicated state contains them; given to a joining member.
-    pub contacts: Roster,
-    /// A leader's heartbeat interval.
-    pub heartbeat: Duration,
-    /// Time without a heartbeat after which a follower campaigns; a random time of up to twice as much is used.
-    pub election: Duration,
-    /// Whether most of the first election timeout after a start counts as elapsed.
-    pub election_head_start: bool,
-    /// Entries applied between two images.
-    pub snapshot_count: u64,
-    /// Number of entries that Raft keeps in memory before the newest image, for slow followers.
-    pub catch_up_entries: u64,
-    /// Maximum size of an encoded request in bytes.
-    pub max_request_bytes: usize,
-    /// Time after which a request without a known outcome fails.
-    pub request_timeout: Duration,
-    /// Seed of the election timeouts, and of the epoch that distinguishes the requests of this process from earlier
-    /// ones.
-    pub seed: u64,
-    /// Certificates for peers with https URLs.
-    pub peer_tls: Option<Arc<PeerTls>>,
-    /// File for the trace of the Raft core, if enabled.
-    pub trace: Option<PathBuf>,
-    /// A planted bug.
-    #[cfg(feature = "plant")]
-    pub plant: Option<crate::plant::Plant>,
-}
-
-impl Options {
-    /// etcd's value of [`Options::catch_up_entries`].
-    pub const CATCH_UP_ENTRIES: u64 = crate::flags::CATCH_UP_ENTRIES;
-}
 
 /// An event for the Raft thread.
 #[derive(Debug)]
@@ -96,6 +59,9 @@ pub(super) enum Event {
 /// Data shared by the threads of a node.
 pub(super) struct Shared {
     pub(super) options: Options,
+    pub(super) tuning: Tuning,
+    pub(super) ask: Ask,
+    pub(super) observer: Option<Observer>,
     pub(super) epoch: u64,
     pub(super) next_number: AtomicU64,
     pub(super) events: Queue<Event>,
@@ -143,6 +109,32 @@ impl Shared {
             false => self.events.offer(event, weight, max),
         }
         .map_err(|_| Full)
+    }
+
+    pub(super) fn observe(&self, step: Step<'_>) {
+        if let Some(observer) = &self.observer {
+            observer(step);
+        }
+    }
+
+    /// Delivers all answers and clears `answers`.
+    pub(super) fn answer(&self, answers: &mut Answers) {
+        self.waiters.answer(&mut answers.outcomes);
+        self.serve_reads(std::mem::take(&mut answers.reads));
+    }
+
+    pub(super) fn serve_reads(&self, numbers: Vec<u64>) {
+        if !numbers.is_empty() {
+            self.observe(Step::Served(&numbers, self.status.applied()));
+            self.waiters.serve_reads(numbers);
+        }
+    }
+
+    pub(super) fn refuse(&self, refused: Vec<(u64, ApiError)>) {
+        if !refused.is_empty() {
+            refused.iter().for_each(|(number, _)| self.observe(Step::Refused(*number)));
+            self.waiters.refuse(refused);
+        }
     }
 
     /// Stops this member after its removal from the cluster.
@@ -215,11 +207,4 @@ impl StatusCell {
             is_learner: false,
         }
     }
-}
-
-/// The settings of all peer connections.
-pub(super) fn net_settings(options: &Options, metrics: &Arc<Metrics>) -> net::Settings {
-    let own = net::Party { cluster: options.cluster_id, node: options.id };
-    let (heartbeat, election) = (options.heartbeat, options.election);
-    net::Settings { own, heartbeat, election, tls: options.peer_tls.clone(), metrics: metrics.clone() }
 }

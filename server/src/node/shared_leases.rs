@@ -4,13 +4,13 @@ use crate::{
     lease::{Change, Lessor},
     proto::internal::LeaseAnswer,
     replica::Tag,
+    runtime,
 };
 use bytes::Bytes;
 use parking_lot::Mutex;
 use prost::Message as _;
 use raft::types::NodeId;
 use rustc_hash::FxHashMap;
-use std::time::Instant;
 use tokio::sync::{mpsc, oneshot, watch};
 
 /// Maximum number of queued questions from peers. Peers repeat unanswered questions.
@@ -48,7 +48,7 @@ impl SharedLeases {
     /// Records lease changes of applied entries.
     pub(super) fn note(&self, changes: &[Change]) {
         if !changes.is_empty() {
-            self.lessor.lock().note(changes, Instant::now());
+            self.lessor.lock().note(changes, runtime::now());
         }
     }
 

@@ -1,6 +1,6 @@
 //! Requests that wait for their outcome, by their number.
 
-use crate::{error::ApiError, replica::Answers, state_machine::Outcome};
+use crate::{error::ApiError, state_machine::Outcome};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use tokio::sync::oneshot;
@@ -37,9 +37,6 @@ impl Waiters {
     }
 
     pub(super) fn refuse(&self, refused: Vec<(u64, ApiError)>) {
-        if refused.is_empty() {
-            return;
-        }
         let mut waiters = self.0.lock();
         for (number, why) in refused {
             if let Some(waiter) = waiters.remove(&number) {
@@ -49,9 +46,6 @@ impl Waiters {
     }
 
     pub(super) fn serve_reads(&self, numbers: Vec<u64>) {
-        if numbers.is_empty() {
-            return;
-        }
         let mut waiters = self.0.lock();
         for number in numbers {
             if let Some(Waiter::Read(sender)) = waiters.remove(&number) {
@@ -60,17 +54,16 @@ impl Waiters {
         }
     }
 
-    /// Delivers all answers and clears `answers`.
-    pub(super) fn answer(&self, answers: &mut Answers) {
-        if !answers.outcomes.is_empty() {
+    /// Delivers all outcomes and clears `outcomes`.
+    pub(super) fn answer(&self, outcomes: &mut Vec<(u64, Outcome)>) {
+        if !outcomes.is_empty() {
             let mut waiters = self.0.lock();
-            for (number, outcome) in answers.outcomes.drain(..) {
+            for (number, outcome) in outcomes.drain(..) {
                 if let Some(Waiter::Proposal(sender)) = waiters.remove(&number) {
                     let _ = sender.send(outcome);
                 }
             }
         }
-        self.serve_reads(std::mem::take(&mut answers.reads));
     }
 
     /// Drops all waiters. Their callers then return the error that the server stops.

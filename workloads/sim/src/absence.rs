@@ -126,7 +126,7 @@ fn rejoins_with_higher_term(plan: &Plan, world: &mut World) -> Result<(), String
 fn drops_request(plan: &Plan, world: &mut World, voter: usize) -> Result<bool, String> {
     let Some(follower) = world.follower_near(voter) else { return Ok(false) };
     // Without pre-vote its return begins an election, which may rightly cost the request.
-    if !plan.core.pre_vote {
+    if !plan.core.pre_vote || !world.is_voter(follower) {
         return Ok(false);
     }
     world.cut_off(&[follower]);
@@ -207,7 +207,7 @@ fn leader_without(plan: &Plan, world: &mut World, away: usize) -> Result<Option<
             away + 1
         ));
     }
-    let other = world.participants().into_iter().find(|at| *at != away);
+    let other = world.participants().into_iter().find(|at| *at != away && world.is_voter(*at));
     if let Some(other) = other
         && !serves(plan, world, other)?
     {

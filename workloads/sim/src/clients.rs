@@ -7,7 +7,11 @@ use super::{
 use std::{
     future::Future,
     pin::Pin,
-    task::{Context, Poll, Waker},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    task::{Context, Poll, Wake, Waker},
     time::Duration,
 };
 use workload::{Completion, Operation, driver::Client};
@@ -22,11 +26,22 @@ pub(super) struct Process {
     pub(super) member: usize,
     client: Option<Client>,
     execution: Option<Execution>,
+    woken: Arc<Woken>,
+    waker: Waker,
     /// Unique number of its current operation.
     pub(super) serial: u64,
     /// Function and key of the operation in flight, as recorded in the history.
     pub(super) f: &'static str,
     pub(super) key: Option<String>,
+}
+
+#[derive(Default)]
+struct Woken(AtomicBool);
+
+impl Wake for Woken {
+    fn wake(self: Arc<Self>) {
+        self.0.store(true, Relaxed);
+    }
 }
 
 impl Process {
@@ -38,11 +53,14 @@ impl Process {
         deadline: Duration,
     ) -> Process {
         let port = SimPort::new(api.clone(), time.clone(), deadline);
+        let woken = Arc::new(Woken::default());
         Process {
             number,
             member,
             client: Some(Client::of_port(Box::new(port), deadline)),
             execution: None,
+            waker: Waker::from(woken.clone()),
+            woken,
             serial: 0,
             f: "",
             key: None,
@@ -51,6 +69,11 @@ impl Process {
 
     pub(super) fn is_free(&self) -> bool {
         self.client.is_some()
+    }
+
+    /// Whether the operation in flight can go on.
+    pub(super) fn is_woken(&self) -> bool {
+        !self.is_free() && self.woken.0.load(Relaxed)
     }
 
     /// Starts an operation.
@@ -65,7 +88,8 @@ impl Process {
 
     /// Polls the operation in flight. Returns its completion, if it has ended.
     pub(super) fn poll(&mut self) -> Option<Completion> {
-        let mut context = Context::from_waker(Waker::noop());
+        self.woken.0.store(false, Relaxed);
+        let mut context = Context::from_waker(&self.waker);
         match self.execution.as_mut()?.as_mut().poll(&mut context) {
             Poll::Pending => None,
             Poll::Ready((completion, client)) => {

@@ -1,8 +1,8 @@
 //! The last events of a simulation, as text.
 
-use super::{member::Packet, time::Micros};
+use super::time::Micros;
 use raft::{Body, Entry, Payload};
-use server::{proto::internal::Command, replica::PeerMessage};
+use server::{node::stepped::Packet, proto::internal::Command, replica::PeerMessage};
 use std::{collections::VecDeque, fmt};
 
 /// Maximum length of a line's text.
@@ -52,10 +52,10 @@ pub(super) fn entry(entry: &Entry) -> String {
 
 /// Formats a message as an arrow between the columns of the members, with n1 on the left.
 pub(super) fn arrow(from: usize, to: usize, packet: &Packet) -> String {
-    let what = match packet {
-        Packet::Peer(PeerMessage::Raft(message)) => format!("term {} {}", message.term, body(&message.body)),
-        Packet::Peer(other) => format!("{other:?}"),
-        Packet::Image { message, chunks } => format!("image in {} chunks, {:?}", chunks.len(), message.body),
+    let what = match (packet.message(), packet.image_bytes()) {
+        (PeerMessage::Raft(message), None) => format!("term {} {}", message.term, body(&message.body)),
+        (PeerMessage::Raft(message), Some(bytes)) => format!("image of {bytes} bytes, {:?}", message.body),
+        (other, _) => format!("{other:?}"),
     };
     let (left, right) = (from.min(to), from.max(to));
     let mut lanes = String::new();

@@ -1,4 +1,4 @@
-//! Items that the tasks of a member leave for the world.
+//! Items that clients leave for the world.
 
 use std::sync::{
     Mutex, PoisonError,
@@ -6,7 +6,7 @@ use std::sync::{
 };
 
 /// A list that is checked after every event and is nearly always empty, which takes no lock. A simulation has one thread;
-/// the lock exists because the server's traits demand `Sync`.
+/// the lock exists because the driver's traits demand `Sync`.
 pub(super) struct Mailbox<T> {
     items: Mutex<Vec<T>>,
     has_items: AtomicBool,

@@ -2,6 +2,9 @@
 
 mod display;
 mod extras;
+mod shell;
+
+pub(super) use shell::Shell;
 
 use super::{
     faults::{Fault, FaultKind, LeaderFault, Moment},
@@ -50,7 +53,7 @@ pub struct Plan {
     pub segment_bytes: u64,
     /// Size of a snapshot chunk in bytes.
     pub chunk_bytes: usize,
-    /// Number of superseded versions that a member frees per tick.
+    /// Number of superseded versions that a member frees at once.
     pub scrub: usize,
     /// Maximum number of requests of a member that wait for a leader.
     pub parked_max: usize,
@@ -58,7 +61,7 @@ pub struct Plan {
     pub expire_max: usize,
     /// Interval of progress notifications for idle watches.
     pub progress_us: Micros,
-    /// Number of ticks over which a snapshot is written, while entries are applied.
+    /// Mean number of ticks for which the writer of a snapshot pauses in 60 chunks, while entries are applied.
     pub image_ticks: u64,
     /// Whether a member notices at once that a peer is down, as after a reset connection.
     pub notices_disconnects: bool,
@@ -76,7 +79,7 @@ pub struct Plan {
     pub stall_us: Micros,
     /// Whether members often lose power between storing a peer's snapshot and installing it, and again soon after.
     pub interrupts_installs: bool,
-    /// Timeout of the read with which a leader confirms a renewal.
+    /// Time after which a member gives a request up, unless that is too short for its elections or for the checks.
     pub request_us: Micros,
     /// Limits of watches.
     pub watches: Limits,

@@ -1,52 +1,111 @@
-//! The connection from simulated clients to a member: direct calls of its API.
+//! The connection from simulated clients to a member: gRPC over HTTP/2, on a socket in memory.
 
-use super::{backend::SimBackend, time::SimTime};
-use server::{
-    api::{Api, Limits},
-    error::ApiError,
-    proto::etcdserverpb::{
-        AuthRoleAddRequest, AuthRoleAddResponse, AuthRoleGetRequest, AuthRoleGetResponse,
-        AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse, CompactionRequest,
-        CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, LeaseGrantRequest, LeaseGrantResponse,
-        LeaseRevokeRequest, LeaseRevokeResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, PutRequest,
-        PutResponse, RangeRequest, RangeResponse, TxnRequest, TxnResponse, WatchRequest, WatchResponse,
-    },
+mod connection;
+
+use super::{
+    mailbox::Mailbox,
+    plan::{Plan, Shell},
+    time::{Micros, SimTime},
+};
+use bytes::Bytes;
+use connection::{Call, Connection};
+use parking_lot::Mutex;
+use prost::Message;
+use server::proto::etcdserverpb::{
+    AuthRoleAddRequest, AuthRoleAddResponse, AuthRoleGetRequest, AuthRoleGetResponse,
+    AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse, CompactionRequest, CompactionResponse,
+    DeleteRangeRequest, DeleteRangeResponse, LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest,
+    LeaseKeepAliveResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseTimeToLiveRequest,
+    LeaseTimeToLiveResponse, PutRequest, PutResponse, RangeRequest, RangeResponse, TxnRequest, TxnResponse,
+    WatchRequest, WatchResponse,
 };
 use std::{
-    future::Future,
+    future::poll_fn,
     pin::Pin,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
+    },
     task::{Context, Poll},
     time::Duration,
 };
-use tokio::sync::mpsc;
-use tokio_stream::{Stream, StreamExt as _, wrappers::ReceiverStream};
-use tonic::Status;
+use tokio::{io::DuplexStream, sync::mpsc};
+use tokio_stream::Stream;
+use tonic::Code;
 use workload::driver::{Answer, Clock, DriverError, Port, Responses};
 
-/// The entry point of a member. Every start of the member connects it to a new [`SimBackend`]. All clones are the same
-/// one.
-#[derive(Clone, Default)]
-pub(super) struct MemberApi(Arc<Mutex<Option<Arc<Api<SimBackend>>>>>);
+/// The method whose server side blocks a thread, which a simulation does not have.
+const SNAPSHOT: &str = "/etcdserverpb.Maintenance/Snapshot";
+
+/// The client port of a member. All clones are the same one.
+#[derive(Clone)]
+pub(super) struct MemberApi(Arc<Listener>);
+
+struct Listener {
+    is_open: AtomicBool,
+    /// The connections that the member has not accepted yet.
+    sockets: Mailbox<DuplexStream>,
+    /// Number of watch streams so far.
+    streams: AtomicU64,
+    shell: Shell,
+    stall_us: Micros,
+    safety_us: Micros,
+}
 
 impl MemberApi {
-    /// Connects it to a new backend.
-    pub(super) fn connect(&self, backend: SimBackend, progress_interval: Duration) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) =
-            Some(Arc::new(Api::new(backend, Limits { progress_interval, ..Limits::default() })));
+    pub(super) fn new(plan: &Plan) -> MemberApi {
+        MemberApi(Arc::new(Listener {
+            is_open: AtomicBool::new(false),
+            sockets: Mailbox::default(),
+            streams: AtomicU64::new(0),
+            shell: plan.shell(),
+            stall_us: plan.stall_us,
+            safety_us: plan.safety_us,
+        }))
     }
 
-    /// The API, if the member accepts requests.
-    fn serving(&self) -> Result<Arc<Api<SimBackend>>, DriverError> {
-        let api = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        api.filter(|api| api.backend().is_serving())
-            .ok_or_else(|| DriverError::Refused { text: "simulated: not serving".into() })
+    pub(super) fn open(&self) {
+        self.0.is_open.store(true, Relaxed);
+    }
+
+    pub(super) fn is_open(&self) -> bool {
+        self.0.is_open.load(Relaxed)
+    }
+
+    pub(super) fn close(&self) {
+        self.0.is_open.store(false, Relaxed);
+        drop(self.take_sockets());
+    }
+
+    pub(super) fn has_sockets(&self) -> bool {
+        self.0.sockets.has_items()
+    }
+
+    pub(super) fn take_sockets(&self) -> Vec<DuplexStream> {
+        self.0.sockets.take()
+    }
+
+    /// Whether the hub or a stream stands still, so that events queue up before it. Until the faults end, each does so in
+    /// one of three periods, which its `number` selects.
+    pub(super) fn is_stalled(&self, number: u64, now_us: Micros) -> bool {
+        now_us < self.0.safety_us
+            && now_us.checked_div(self.0.stall_us).is_some_and(|period| period % 3 == number % 3)
+    }
+
+    fn connect(&self) -> Result<Connection, DriverError> {
+        if !self.is_open() {
+            return Err(DriverError::Refused { text: "simulated: not serving".into() });
+        }
+        let (client, server) = tokio::io::duplex(self.0.shell.socket_bytes);
+        self.0.sockets.push(server);
+        Ok(Connection::new(client, self.0.shell.window_bytes))
     }
 }
 
 /// The API of a member, as the driver's client calls it.
 pub(super) struct SimPort {
     api: MemberApi,
+    connection: Mutex<Option<Connection>>,
     time: SimTime,
     /// Timeout of a call.
     deadline: Duration,
@@ -54,96 +113,122 @@ pub(super) struct SimPort {
 
 impl SimPort {
     pub(super) fn new(api: MemberApi, time: SimTime, deadline: Duration) -> SimPort {
-        SimPort { api, time, deadline }
+        SimPort { api, connection: Mutex::default(), time, deadline }
     }
 
-    fn call<T: Send + 'static, F: Future<Output = Result<T, ApiError>> + Send + 'static>(
-        &self,
-        call: impl FnOnce(Arc<Api<SimBackend>>) -> F,
-    ) -> Answer<T> {
-        let api = match self.api.serving() {
-            Ok(api) => api,
-            Err(error) => return Box::pin(async { Err(error) }),
-        };
-        let answer = call(api);
-        let (clock, deadline) = (self.clock(), self.deadline);
+    /// Begins a call. Connects if there is no connection, or if it is known to be closed.
+    fn begin(&self, method: &str, headers: &[(&str, &str)]) -> Result<Call, DriverError> {
+        let mut kept = self.connection.lock();
+        let connection = kept.take().filter(Connection::is_open).map_or_else(|| self.api.connect(), Ok)?;
+        Ok(kept.insert(connection).begin(method, headers))
+    }
+
+    /// Sends the requests on one stream, and returns the response to the last one.
+    fn exchange(&self, method: &str, requests: &[&[u8]], token: Option<&str>) -> Answer<Bytes> {
+        let (clock, deadline, count) = (self.clock(), self.deadline, requests.len());
+        let timeout = format!("{}m", deadline.as_millis());
+        let headers = [("grpc-timeout", timeout.as_str()), ("token", token.unwrap_or_default())];
+        let call = self.begin(method, &headers[..1 + usize::from(token.is_some())]);
+        let call = call.inspect(|call| call.send(requests, true));
         Box::pin(async move {
-            match clock.timeout_at(clock.now() + deadline, answer).await {
-                Some(answer) => answer.map_err(|error| DriverError::from_status(&Status::from(error))),
-                None => Err(DriverError::Deadline {
-                    after_ms: u64::try_from(deadline.as_millis()).unwrap_or(u64::MAX),
-                }),
-            }
+            let call = call?;
+            let last = async {
+                let mut last = None;
+                for _ in 0..count {
+                    last = poll_fn(|context| call.poll_message(context)).await?;
+                }
+                last.ok_or_else(|| DriverError::Malformed {
+                    text: "the call ended without a response".into(),
+                })
+            };
+            let after_ms = u64::try_from(deadline.as_millis()).unwrap_or(u64::MAX);
+            clock
+                .timeout_at(clock.now() + deadline, last)
+                .await
+                .unwrap_or(Err(DriverError::Deadline { after_ms }))
         })
+    }
+
+    fn unary<R: Message + Default>(&self, method: &str, request: &impl Message) -> Answer<R> {
+        let answer = self.exchange(method, &[&request.encode_to_vec()], None);
+        Box::pin(async move { decode(answer.await?) })
     }
 }
 
+fn decode<R: Message + Default>(bytes: Bytes) -> Result<R, DriverError> {
+    R::decode(bytes).map_err(|error| DriverError::Malformed { text: error.to_string() })
+}
+
 impl Port for SimPort {
+    fn call(&self, method: &'static str, request: Bytes, token: Option<&str>) -> Answer<Bytes> {
+        if method == SNAPSHOT {
+            let text = "backups are not simulated".into();
+            return Box::pin(async { Err(DriverError::Rejected { code: Code::Unimplemented, text }) });
+        }
+        self.exchange(method, &[&request], token)
+    }
+
     fn range(&self, request: RangeRequest) -> Answer<RangeResponse> {
-        self.call(|api| async move { api.range(request).await })
+        self.unary("/etcdserverpb.KV/Range", &request)
     }
 
     fn put(&self, request: PutRequest) -> Answer<PutResponse> {
-        self.call(|api| async move { api.put(request).await })
+        self.unary("/etcdserverpb.KV/Put", &request)
     }
 
     fn delete_range(&self, request: DeleteRangeRequest) -> Answer<DeleteRangeResponse> {
-        self.call(|api| async move { api.delete_range(request).await })
+        self.unary("/etcdserverpb.KV/DeleteRange", &request)
     }
 
     fn txn(&self, request: TxnRequest) -> Answer<TxnResponse> {
-        self.call(|api| async move { api.txn(request).await })
+        self.unary("/etcdserverpb.KV/Txn", &request)
     }
 
     fn compact(&self, request: CompactionRequest) -> Answer<CompactionResponse> {
-        // The world's ticks free the memory, so that the client need not wait for it.
-        self.call(|api| async move { api.compact(CompactionRequest { physical: false, ..request }).await })
+        // A simulated member frees little memory in a tick, so the client does not wait for that.
+        self.unary("/etcdserverpb.KV/Compact", &CompactionRequest { physical: false, ..request })
     }
 
     fn lease_grant(&self, request: LeaseGrantRequest) -> Answer<LeaseGrantResponse> {
-        self.call(|api| async move {
-            // The id is chosen here, because the server would choose a random one.
-            let id = if request.id == 0 { api.backend().fresh_lease() } else { request.id };
-            api.lease_grant(LeaseGrantRequest { id, ..request }).await
-        })
+        self.unary("/etcdserverpb.Lease/LeaseGrant", &request)
     }
 
     fn lease_revoke(&self, request: LeaseRevokeRequest) -> Answer<LeaseRevokeResponse> {
-        self.call(|api| async move { api.lease_revoke(request).await })
+        self.unary("/etcdserverpb.Lease/LeaseRevoke", &request)
     }
 
     fn lease_time_to_live(&self, request: LeaseTimeToLiveRequest) -> Answer<LeaseTimeToLiveResponse> {
-        self.call(|api| async move { api.lease_time_to_live(request).await })
+        self.unary("/etcdserverpb.Lease/LeaseTimeToLive", &request)
     }
 
     fn lease_keep_alive(&self, id: i64) -> Answer<i64> {
-        self.call(|api| async move {
-            // The server confirms all waiting renewals of a stream together. No lease has the id 0.
-            let answers = api.lease_renew(if id % 2 == 0 { vec![id] } else { vec![0, id] }).await?;
-            Ok(answers.last().map_or(0, |answer| answer.ttl))
-        })
+        // The server confirms all waiting renewals of a stream together. No lease has the id 0.
+        let [none, own] = [0, id].map(|id| LeaseKeepAliveRequest { id }.encode_to_vec());
+        let requests: &[&[u8]] = if id % 2 == 0 { &[&own] } else { &[&none, &own] };
+        let answer = self.exchange("/etcdserverpb.Lease/LeaseKeepAlive", requests, None);
+        Box::pin(async move { Ok(decode::<LeaseKeepAliveResponse>(answer.await?)?.ttl) })
     }
 
     fn role_add(&self, request: AuthRoleAddRequest) -> Answer<AuthRoleAddResponse> {
-        self.call(|api| async move { api.role_add(request).await })
+        self.unary("/etcdserverpb.Auth/RoleAdd", &request)
     }
 
     fn role_grant_permission(
         &self,
         request: AuthRoleGrantPermissionRequest,
     ) -> Answer<AuthRoleGrantPermissionResponse> {
-        self.call(|api| async move { api.role_grant_permission(request).await })
+        self.unary("/etcdserverpb.Auth/RoleGrantPermission", &request)
     }
 
     fn role_get(&self, request: AuthRoleGetRequest) -> Answer<AuthRoleGetResponse> {
-        self.call(|api| async move { api.role_get(request).await })
+        self.unary("/etcdserverpb.Auth/RoleGet", &request)
     }
 
     fn watch(&self, requests: mpsc::Receiver<WatchRequest>) -> Result<Responses, DriverError> {
-        let api = self.api.serving()?;
-        let requests = ReceiverStream::new(requests).map(Ok);
-        let answers = Box::pin(api.watch(Box::pin(requests)));
-        Ok(Responses::Here(Box::pin(WatchStream { number: api.backend().number(), api, answers })))
+        let call = self.begin("/etcdserverpb.Watch/Watch", &[])?;
+        let (api, time, number) =
+            (self.api.clone(), self.time.clone(), self.api.0.streams.fetch_add(1, Relaxed));
+        Ok(Responses::Here(Box::pin(WatchStream { call, requests, api, time, number })))
     }
 
     fn clock(&self) -> Clock {
@@ -151,25 +236,27 @@ impl Port for SimPort {
     }
 }
 
-/// A stream of watch responses. It breaks when the member stops.
+/// A stream of watch responses. Its requests are sent when it is polled.
 struct WatchStream {
+    call: Call,
+    requests: mpsc::Receiver<WatchRequest>,
+    api: MemberApi,
+    time: SimTime,
     number: u64,
-    api: Arc<Api<SimBackend>>,
-    answers: Pin<Box<dyn Stream<Item = Result<WatchResponse, Status>> + Send>>,
 }
 
 impl Stream for WatchStream {
     type Item = Result<WatchResponse, DriverError>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        if self.api.backend().is_stopped() {
-            return Poll::Ready(Some(Err(DriverError::Lost { text: "simulated: the member died".into() })));
-        }
-        if self.api.backend().is_stalled(self.number) {
-            // The member's next tick polls the client again.
+        if self.api.is_open() && self.api.is_stalled(self.number, self.time.us()) {
+            // The member's next step polls the client again.
+            context.waker().wake_by_ref();
             return Poll::Pending;
         }
-        let answer = self.answers.as_mut().poll_next(context);
-        answer.map(|answer| answer.map(|answer| answer.map_err(|status| DriverError::from_status(&status))))
+        while let Poll::Ready(Some(request)) = self.requests.poll_recv(context) {
+            self.call.send(&[&request.encode_to_vec()], false);
+        }
+        self.call.poll_message(context).map(|message| message.transpose().map(|message| decode(message?)))
     }
 }

@@ -107,6 +107,8 @@ pub(super) fn run_with_history(
 ) -> Outcome {
     #[cfg(feature = "plant")]
     let _chosen = server::plant::choose_for_thread(plan.plant);
+    // The members log as servers do.
+    let _quiet = tracing::dispatcher::set_default(&tracing::Dispatch::none());
     let mut world = World::new(plan, operations_of(plan), lines_max);
     world.record(What::Observe {
         node: "n1".into(),
@@ -122,7 +124,7 @@ pub(super) fn run_with_history(
     let mut failure = None;
     if world.violation.is_none() {
         world.record(What::Phase { f: "heal".into() });
-        failure = recover(plan, &mut world).err().map(Failure::Liveness);
+        failure = world.guarded(|world| recover(plan, world)).and_then(Result::err).map(Failure::Liveness);
     }
     if let Some(text) = &world.violation {
         failure = Some(Failure::Safety(text.clone()));
@@ -159,14 +161,16 @@ fn recover(plan: &Plan, world: &mut World) -> Result<(), String> {
     await_leader(plan, world)?;
     await_convergence(world)?;
     world.record(What::Phase { f: "final".into() });
-    let part = Vec::from_iter(world.participants());
+    let part = Vec::from_iter(world.participants().into_iter().filter(|at| world.is_voter(*at)));
     for (look, member) in world.operations.last_looks().into_iter().zip(part.iter().cycle()) {
         world.operate_at(*member, look);
     }
     let mut served = BTreeSet::new();
     loop {
         let part = world.participants();
-        let Some(member) = part.iter().copied().find(|member| !served.contains(member)) else { break };
+        let Some(member) = part.iter().copied().find(|at| world.is_voter(*at) && !served.contains(at)) else {
+            break;
+        };
         if serves(plan, world, member)? {
             served.insert(member);
         } else if world.participants() == part {
@@ -196,7 +200,7 @@ fn recover(plan: &Plan, world: &mut World) -> Result<(), String> {
 /// Uses all services of each member. The workload's checks must not see these requests.
 fn check_services(plan: &Plan, world: &mut World) -> Result<(), String> {
     let (part, recorded) = (world.participants(), world.history.len());
-    for member in part.iter().copied() {
+    for member in Vec::from_iter(part.iter().copied().filter(|at| world.is_voter(*at))) {
         let service = service::operation(plan, world.has_old_lease(member));
         if !succeeds(plan, world, member, vec![service])? && world.participants() == part {
             let why = match world.history.last().map(|event| &event.what) {
@@ -268,9 +272,8 @@ pub(super) fn await_convergence(world: &mut World) -> Result<(), String> {
 fn observe(world: &mut World) {
     for at in world.participants() {
         let member = &world.members[at];
-        let Some(view) = member.raft().map(raft::Raft::view) else { continue };
+        let Some((view, state)) = member.raft().map(raft::Raft::view).zip(member.state()) else { continue };
         let node = format!("n{}", at + 1);
-        let state = member.backend.state();
         let revision = state.kv().revision();
         let leader = view.leader.map(|id| id.to_string());
         let status = json!({

@@ -2,7 +2,7 @@
 //!
 //! The final reads of a workload show none of this. During faults, any of these requests may rightly fail.
 
-use super::{backend::CLUSTER, plan::Plan, time::TICK_US};
+use super::{member::CLUSTER, plan::Plan, time::TICK_US};
 use serde_json::Value;
 use server::proto::{
     etcdserverpb::{

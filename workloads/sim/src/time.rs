@@ -6,7 +6,7 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 use workload::driver::VirtualTime;
 
@@ -23,15 +23,13 @@ pub(super) struct SimTime(Arc<Inner>);
 
 struct Inner {
     now_us: AtomicU64,
-    /// The `Instant` that represents time 0. Only differences to it matter.
-    origin: Instant,
     /// Times at which the tasks that were polled last must be polled again.
     wakes: Mailbox<Micros>,
 }
 
 impl SimTime {
     pub(super) fn new() -> SimTime {
-        let inner = Inner { now_us: AtomicU64::new(0), origin: Instant::now(), wakes: Mailbox::default() };
+        let inner = Inner { now_us: AtomicU64::new(0), wakes: Mailbox::default() };
         SimTime(Arc::new(inner))
     }
 
@@ -41,10 +39,6 @@ impl SimTime {
 
     pub(super) fn us(&self) -> Micros {
         self.0.now_us.load(Relaxed)
-    }
-
-    pub(super) fn instant(&self) -> Instant {
-        self.0.origin + Duration::from_micros(self.us())
     }
 
     /// Requests that the current task is polled again at time `at`.

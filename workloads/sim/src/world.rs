@@ -7,14 +7,14 @@ mod faults;
 mod learners;
 mod network;
 mod operator;
+mod steps;
 
 use super::{
-    backend::ClientRequest,
     clients::Process,
-    diagram::{self, Diagram},
+    diagram::Diagram,
     faults::{Fault, LeaderFault, Moment},
-    member::{Effects, Member, Packet, StartFailure, StateDigest},
-    plan::Plan,
+    member::{Effects, Member, StartFailure, StateDigest},
+    plan::{Plan, Shell},
     time::{Micros, SECOND, SimTime, TICK_US},
 };
 use checker::history::event::{Event as Line, What};
@@ -26,7 +26,8 @@ use rustc_hash::FxHasher;
 use serde_json::{Value, json};
 use server::{
     disk::OpenError,
-    replica::{Input, Outgoing},
+    net::Receiver,
+    node::stepped::{Directory, Packet},
 };
 use std::{
     cmp::Reverse,
@@ -42,6 +43,8 @@ use workload::Operations;
 const DEADLINE_US: Micros = 3 * SECOND;
 /// Time within which a resumed member processes the events that arrived during its pause.
 const RESUME_US: Micros = 1_000;
+/// Time after which a joining member asks again whether it was added.
+const JOIN_RETRY_US: Micros = SECOND / 10;
 /// Maximum number of events per run. Fifteen thousand are usual; an endless exchange of messages would exceed any
 /// limit.
 const EVENTS_MAX: u64 = 1_000_000;
@@ -54,14 +57,14 @@ enum Event {
         to: usize,
         packet: Box<Packet>,
     },
-    Saved(usize, u64),
+    /// A part of a member takes its next step.
+    Step(usize, u64, Part),
     Report {
         of: usize,
         to: usize,
         incarnation: u64,
         ok: bool,
     },
-    ClientRequest(usize, u64, Box<ClientRequest>),
     NextOperation,
     /// A client's operation must be polled.
     Wake(usize, u64),
@@ -77,6 +80,17 @@ enum Event {
     Recover(usize, LeaderFault),
     /// A joint membership has begun or ended at this leader.
     JointChanged(usize),
+}
+
+/// The parts of a member that take their time.
+#[derive(Clone, Copy, Debug)]
+enum Part {
+    /// The tasks that clients have woken.
+    Tasks,
+    /// The disk, which ends a write of the log.
+    Write,
+    /// The apply thread.
+    Apply,
 }
 
 struct Queued {
@@ -108,6 +122,7 @@ impl Ord for Queued {
 /// One simulated cluster with its clients.
 pub(super) struct World {
     plan: Plan,
+    shell: Shell,
     pub(super) now: Micros,
     time: SimTime,
     queue: BinaryHeap<Reverse<Queued>>,
@@ -116,6 +131,8 @@ pub(super) struct World {
     pub(super) members: Vec<Member>,
     /// Members whose disks are unusable for good.
     pub(super) unusable_disks: BTreeSet<usize>,
+    /// Members whose disks were replaced by empty ones.
+    lost_disks: BTreeSet<usize>,
     /// Members that have not joined yet, or have left.
     pub(super) non_members: BTreeSet<usize>,
     /// Events that arrived at paused members.
@@ -159,9 +176,10 @@ impl World {
     pub(super) fn new(plan: &Plan, operations: Box<dyn Operations>, lines_max: usize) -> World {
         let mut rng = ChaCha8Rng::seed_from_u64(plan.seed);
         rng.set_stream(41);
-        let time = SimTime::new();
-        let members: Vec<Member> =
-            (1..=plan.members_max() as u64).map(|id| Member::new(NodeId(id), plan, &time)).collect();
+        let (time, directory) = (SimTime::new(), Directory::default());
+        let members: Vec<Member> = (1..=plan.members_max() as u64)
+            .map(|id| Member::new(NodeId(id), plan, &time, &directory))
+            .collect();
         let deadline = Duration::from_micros(plan.deadline_us);
         let processes = (0..plan.clients).map(|number| {
             let member = (number % plan.nodes) as usize;
@@ -175,6 +193,7 @@ impl World {
             number: 0,
             rng,
             unusable_disks: BTreeSet::new(),
+            lost_disks: BTreeSet::new(),
             non_members: (plan.nodes as usize..members.len()).collect(),
             paused: BTreeMap::new(),
             blocked_links: BTreeSet::new(),
@@ -202,10 +221,9 @@ impl World {
             diagram: Diagram::new(lines_max),
             members,
             plan: plan.clone(),
+            shell: plan.shell(),
         };
-        for at in 0..plan.nodes as usize {
-            world.start(at);
-        }
+        world.guarded(|world| (0..plan.nodes as usize).for_each(|at| world.start(at)));
         for (at, fault) in plan.faults.iter().enumerate() {
             world.queue_at(fault.at_us, Event::FaultBegins(at));
             world.queue_at(fault.at_us + fault.for_us, Event::FaultEnds(at));
@@ -226,16 +244,21 @@ impl World {
 
     /// Runs until virtual time `until`, or until an invariant is violated.
     pub(super) fn run_until(&mut self, until: Micros) {
-        // A failed assertion panics in the server; here it becomes a finding.
-        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| self.handle_until(until))) {
-            let text = panic.downcast_ref::<String>().cloned();
-            let text = text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_string()));
-            self.violation = Some(format!("an invariant is broken: {}", text.unwrap_or_default()));
-        }
+        self.guarded(|world| world.handle_until(until));
         if self.violation.is_none() {
             self.now = self.now.max(until);
             self.time.set(self.now);
         }
+    }
+
+    /// Turns a failed assertion, which would end a server, into a finding.
+    pub(super) fn guarded<T>(&mut self, act: impl FnOnce(&mut World) -> T) -> Option<T> {
+        let outcome = catch_unwind(AssertUnwindSafe(|| act(self))).map_err(|panic| {
+            let text = panic.downcast_ref::<String>().cloned();
+            let text = text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_string()));
+            self.violation.get_or_insert(format!("an invariant is broken: {}", text.unwrap_or_default()));
+        });
+        outcome.ok()
     }
 
     fn handle_until(&mut self, until: Micros) {
@@ -278,7 +301,7 @@ impl World {
 
     fn handle(&mut self, event: Event) {
         let place = match &event {
-            Event::Tick(at, _) | Event::Saved(at, _) | Event::ClientRequest(at, ..) => Some(*at),
+            Event::Tick(at, _) | Event::Step(at, ..) => Some(*at),
             Event::Packet { to, .. } => Some(*to),
             Event::Report { of, .. } => Some(*of),
             Event::NextOperation
@@ -293,50 +316,16 @@ impl World {
             held.push(event);
             return;
         }
-        let mut effects = Effects::default();
         match event {
-            Event::Tick(at, incarnation) => {
-                if self.members[at].incarnation != incarnation || !self.members[at].is_up() {
-                    return;
-                }
-                self.hash_event(1, at);
-                if !self.members[at].takes_part() {
-                    self.seek_admission(at);
-                }
-                if self.members[at].takes_part() {
-                    self.members[at].input(Input::Tick, &mut effects);
-                }
-                self.queue_in(TICK_US, Event::Tick(at, incarnation));
-                self.process_effects(at, effects);
-                if self.members[at].takes_part() {
-                    self.on_tick(at);
-                }
-                if self.members[at].has_left() {
-                    self.retire(at);
-                }
+            Event::Tick(at, incarnation) if self.runs(at, incarnation) => self.tick(at),
+            Event::Packet { from, to, packet } => self.deliver(from, to, &packet),
+            Event::Step(at, incarnation, part) if self.runs(at, incarnation) => self.step_part(at, part),
+            Event::Report { of, to, incarnation, ok } if self.runs(of, incarnation) => {
+                let report = |receiver: &dyn Receiver| receiver.image_sent(NodeId(to as u64 + 1), ok);
+                self.members[of].node().inspect(|node| node.with_receiver(report));
+                self.step(of, Effects::default());
             }
-            Event::Packet { from, to, packet } => self.deliver(from, to, *packet),
-            Event::Saved(at, incarnation) => {
-                if self.members[at].incarnation == incarnation {
-                    self.hash_event(3, at);
-                    self.members[at].saved(&mut effects);
-                    self.process_effects(at, effects);
-                }
-            }
-            Event::Report { of, to, incarnation, ok } => {
-                if self.members[of].incarnation == incarnation {
-                    self.members[of]
-                        .input(Input::SnapshotReport { to: NodeId(to as u64 + 1), ok }, &mut effects);
-                    self.process_effects(of, effects);
-                }
-            }
-            Event::ClientRequest(at, incarnation, ask) if self.members[at].incarnation == incarnation => {
-                self.hash_event(5, at);
-                self.members[at].on_request(*ask, self.observer.committed(), &mut effects);
-                self.process_effects(at, effects);
-            }
-            // Clients of an earlier incarnation see that it has ended.
-            Event::ClientRequest(..) => {}
+            Event::Tick(..) | Event::Step(..) | Event::Report { .. } => {}
             Event::NextOperation => self.start_next_operation(),
             Event::Wake(at, serial) => {
                 if self
@@ -355,76 +344,9 @@ impl World {
         }
     }
 
-    /// Processes the visible effects of a member's step.
-    fn process_effects(&mut self, at: usize, effects: Effects) {
-        let Effects { packets, applied, saving, has_new_image, reread, stopped, violation } = effects;
-        let id = self.members[at].id;
-        if let Some(text) = violation {
-            self.violation.get_or_insert(text);
-        }
-        for (entry, digest) in applied {
-            let sum = digest.sum();
-            (entry.index.0, sum).hash(&mut self.trace);
-            self.log(|| format!("n{} applies {}", at + 1, diagram::entry(&entry)));
-            let term = self.members[at].raft().map_or(entry.term, raft::Raft::term);
-            let first = *self.digests.entry(entry.index.0).or_insert(digest);
-            if let Err(broken) = self.observer.applied(id, term, &entry, Some(sum)) {
-                let differ = digest.difference(&first).map(|part| format!("; the {part} differ"));
-                self.violation.get_or_insert(format!("{broken}{}", differ.unwrap_or_default()));
-            }
-        }
-        if let Some((index, digest)) = reread
-            && let Some(part) = self.digests.get(&index.0).and_then(|first| digest.difference(first))
-        {
-            self.violation
-                .get_or_insert(format!("the image of {id} at entry {index} has other {part} than its state"));
-        }
-        if let Err(broken) = self.check_newcomers(at) {
-            self.violation.get_or_insert(broken);
-        }
-        if let Some(raft) = self.members[at].raft()
-            && let Err(broken) = self.observer.saw(&raft.view())
-        {
-            self.violation.get_or_insert(broken.to_string());
-        }
-        self.notice_leader(at);
-        if has_new_image {
-            self.on_moment(at, Moment::TakesImage);
-        }
-        for (to, packet) in packets {
-            self.send(at, (to.0 - 1) as usize, packet);
-        }
-        self.members[at].poll_tasks();
-        self.process_background_output(at);
-        if let Some(why) = stopped {
-            self.log(|| format!("n{} stops: {why}", at + 1));
-            self.crash(at);
-        } else if saving {
-            let incarnation = self.members[at].incarnation;
-            let takes = self.draw_duration(self.plan.flush_us);
-            let stuck = self.flushes_stuck_until.get(&at).map_or(0, |until| until.saturating_sub(self.now));
-            self.queue_in(stuck + takes, Event::Saved(at, incarnation));
-        }
-        self.poll_clients(at);
-    }
-
-    /// Processes the requests and the peer messages of a member's background tasks.
-    fn process_background_output(&mut self, at: usize) {
-        if !self.members[at].backend.has_output() {
-            return;
-        }
-        self.queue_requests(at);
-        for Outgoing { to, message } in self.members[at].backend.take_outgoing() {
-            self.send(at, (to.0 - 1) as usize, Packet::Peer(message));
-        }
-    }
-
-    fn queue_requests(&mut self, member: usize) {
-        let incarnation = self.members[member].incarnation;
-        for ask in self.members[member].backend.take_requests() {
-            let after = self.rng.random_range(50..500);
-            self.queue_in(after, Event::ClientRequest(member, incarnation, Box::new(ask)));
-        }
+    /// Whether this start of a member has not ended.
+    fn runs(&self, at: usize, incarnation: u64) -> bool {
+        self.members[at].incarnation == incarnation && self.members[at].is_up()
     }
 
     fn draw_duration(&mut self, mean: Micros) -> Micros {
@@ -437,6 +359,12 @@ impl World {
         if self.members[at].is_up() || self.unusable_disks.contains(&at) || self.non_members.contains(&at) {
             return;
         }
+        if self.members[at].incarnation == 0 && !self.members[at].is_founder() {
+            let Some(contacts) = self.contacts_of(self.members[at].id) else {
+                return self.queue_in(JOIN_RETRY_US, Event::Recover(at, LeaderFault::PowerLoss));
+            };
+            self.members[at].contacts = contacts;
+        }
         match self.members[at].start() {
             Ok(()) => {
                 let incarnation = self.members[at].incarnation;
@@ -444,11 +372,8 @@ impl World {
                 let first = if self.plan.simultaneous_ticks { TICK_US - self.now % TICK_US } else { phase };
                 self.log(|| format!("n{} starts", at + 1));
                 self.record_restart(at);
-                self.announce_connection(at, true);
+                self.reset_connections(at);
                 self.queue_in(first, Event::Tick(at, incarnation));
-                if self.members[at].takes_part() {
-                    self.on_admission(at);
-                }
             }
             Err(error) => {
                 let rotten = |fault: &Fault| fault.kind.damages_disk_of() == Some(at);
@@ -508,7 +433,7 @@ impl World {
         for event in self.paused.remove(&at).unwrap_or_default() {
             // The connection breaks, so the sender of an image learns that it did not arrive.
             if let Event::Packet { from, to, packet } = event
-                && matches!(*packet, Packet::Image { .. })
+                && packet.image_bytes().is_some()
             {
                 self.report_image(from, to, false);
             }
@@ -516,7 +441,7 @@ impl World {
         self.leaders.remove(&at);
         if self.members[at].is_up() {
             self.members[at].stop();
-            self.announce_connection(at, false);
+            self.reset_connections(at);
             let torn = self.plan.torn;
             self.members[at].files.lose_power(&mut self.rng, torn);
             self.log(|| format!("n{} is down", at + 1));
@@ -536,9 +461,8 @@ impl World {
     pub(super) fn status(&self) -> String {
         let mut text = String::new();
         for member in &self.members {
-            let applied = member.backend.state().applied();
-            let _ = match member.raft() {
-                Some(raft) => writeln!(text, "{} applied={applied}", raft.view()),
+            let _ = match member.node() {
+                Some(node) => writeln!(text, "{} applied={}", node.raft().view(), node.applied()),
                 None => writeln!(text, "{} is down", member.id),
             };
         }

@@ -5,6 +5,7 @@ use crate::{
     backend::Backend,
     client_port::App,
     http2::code,
+    runtime,
 };
 use bytes::Bytes;
 use http::{HeaderMap, Request};
@@ -14,7 +15,6 @@ use std::{
     pin::{Pin, pin},
     sync::Arc,
     task::{Context, Poll, ready},
-    time::Instant,
 };
 use tokio::sync::{
     Semaphore,
@@ -93,7 +93,7 @@ pub(super) async fn serve_request<B: Backend>(
     }
     let without_body = request.method() == http::Method::HEAD;
     let limit = deadline::from_headers(request.headers());
-    let until = limit.map(|limit| Instant::now() + limit);
+    let until = limit.map(|limit| runtime::now() + limit);
     let (mut head, body) = match deadline::run_within(limit, app.handle(request)).await {
         Ok(response) => response.into_parts(),
         Err(timeout) => {
@@ -112,7 +112,7 @@ pub(super) async fn serve_request<B: Backend>(
     let mut body = pin!(body);
     loop {
         let frame = std::future::poll_fn(|cx| body.as_mut().poll_frame(cx));
-        let limit = until.map(|until| until.saturating_duration_since(Instant::now()));
+        let limit = until.map(|until| until.saturating_duration_since(runtime::now()));
         let frame = match deadline::run_within(limit, frame).await {
             Ok(frame) => frame,
             Err(timeout) => {

@@ -12,9 +12,10 @@ use crate::{
         CommonName, ConnectionLimits,
         unary::{Call, Unary, is_one_message},
     },
-    backend::Backend,
+    backend::{Backend, Timer},
     client_port::App,
     http2::{Broken, Connection, Event, code},
+    runtime::{self, OwnedTask},
 };
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
@@ -26,12 +27,11 @@ use std::{
     pin::{Pin, pin},
     sync::Arc,
     task::{Context, Poll, ready},
+    time::Instant,
 };
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     sync::{Semaphore, mpsc, watch},
-    task::AbortHandle,
-    time::{Instant, Sleep},
 };
 use tonic::Status;
 
@@ -66,16 +66,7 @@ enum InFlight {
     /// Waiting for the message or for the end of the request.
     ReadingMessage { head: Arc<Head>, message: Option<Bytes> },
     /// Served by a task of its own.
-    Task { task: AbortOnDrop, body_tx: Option<mpsc::UnboundedSender<Bytes>>, part_permits: Arc<Semaphore> },
-}
-
-/// A task that is aborted when this value is dropped.
-struct AbortOnDrop(AbortHandle);
-
-impl Drop for AbortOnDrop {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
+    Task { task: OwnedTask, body_tx: Option<mpsc::UnboundedSender<Bytes>>, part_permits: Arc<Semaphore> },
 }
 
 /// The life cycle of a connection.
@@ -105,7 +96,7 @@ struct Driver<S, B> {
     read_paused: bool,
     last_received: Instant,
     limits: ConnectionLimits,
-    keep_alive: Pin<Box<Sleep>>,
+    keep_alive: Timer,
     pinged: bool,
 }
 
@@ -136,9 +127,9 @@ pub(super) async fn serve<B: Backend>(
         stage: Stage::Open,
         yielded: false,
         read_paused: false,
-        last_received: Instant::now(),
+        last_received: runtime::now(),
         limits,
-        keep_alive: Box::pin(tokio::time::sleep(limits.keep_alive_interval)),
+        keep_alive: Box::pin(runtime::sleep(limits.keep_alive_interval)),
         pinged: false,
         app: app.clone(),
     };
@@ -178,7 +169,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send, B: Backend> Driver<S, B> {
         make_call: impl Fn(u32, Arc<Head>, Unary) -> F,
         cx: &mut Context<'_>,
     ) -> Poll<()> {
-        self.keep_alive(cx);
         for round in 0.. {
             let mut busy = self.read(cx);
             self.start_requests(&mut |stream, head, unary| calls.push(make_call(stream, head, unary)));
@@ -202,6 +192,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send, B: Backend> Driver<S, B> {
                 break;
             }
         }
+        self.keep_alive(cx);
         if self.stage == Stage::Draining && self.connection.streams() == 0 {
             self.connection.close(code::NO_ERROR, "");
             self.stage = Stage::Closing;
@@ -227,7 +218,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send, B: Backend> Driver<S, B> {
             match Pin::new(&mut self.socket).poll_read(cx, &mut buffer) {
                 Poll::Pending => false,
                 Poll::Ready(Ok(())) if !buffer.filled().is_empty() => {
-                    self.last_received = Instant::now();
+                    self.last_received = runtime::now();
                     self.receive(buffer.filled());
                     true
                 }
@@ -254,7 +245,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send, B: Backend> Driver<S, B> {
             self.connection.close(error.code, error.why);
             self.stage = Stage::Closing;
             // Limits the time for delivering the error to a client that does not read.
-            self.keep_alive.as_mut().reset(Instant::now() + self.limits.keep_alive_timeout);
+            self.keep_alive = Box::pin(runtime::sleep(self.limits.keep_alive_timeout));
         }
     }
 
@@ -379,7 +370,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send, B: Backend> Driver<S, B> {
         part_permits: Option<Arc<Semaphore>>,
         task: impl Future<Output = ()> + Send + 'static,
     ) {
-        let task = AbortOnDrop(tokio::spawn(task).abort_handle());
+        let task = OwnedTask::spawn(task);
         let part_permits = part_permits.unwrap_or_else(|| Arc::new(Semaphore::new(0)));
         self.in_flight.insert(stream, InFlight::Task { task, body_tx, part_permits });
     }
@@ -479,9 +470,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send, B: Backend> Driver<S, B> {
     fn keep_alive(&mut self, cx: &mut Context<'_>) {
         while self.keep_alive.as_mut().poll(cx).is_ready() {
             let due = self.last_received + self.limits.keep_alive_interval;
-            let next = if due > Instant::now() && self.stage < Stage::Closing {
+            let left = due.saturating_duration_since(runtime::now());
+            let wait = if !left.is_zero() && self.stage < Stage::Closing {
                 self.pinged = false;
-                due
+                left
             } else if self.pinged || self.stage == Stage::Closing {
                 tracing::debug!("connection ended: the client is silent");
                 self.stage = Stage::Closed;
@@ -489,9 +481,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send, B: Backend> Driver<S, B> {
             } else {
                 self.pinged = true;
                 self.connection.ping();
-                Instant::now() + self.limits.keep_alive_timeout
+                self.limits.keep_alive_timeout
             };
-            self.keep_alive.as_mut().reset(next);
+            self.keep_alive = Box::pin(runtime::sleep(wait));
         }
     }
 }

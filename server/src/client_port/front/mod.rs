@@ -21,13 +21,13 @@ use tokio::{
 };
 
 /// A client's socket: TCP or a Unix socket, encrypted or not.
-pub(super) trait Socket: AsyncRead + AsyncWrite + Unpin + Send {}
+pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Socket for S {}
 
 /// Serves a connection until its client closes it or, after `stopping` has changed, until its in-flight requests are
 /// finished.
-pub(super) async fn serve<B: Backend>(
+pub(crate) async fn serve<B: Backend>(
     socket: Box<dyn Socket>,
     common_name: Option<CommonName>,
     app: Arc<App<B>>,
@@ -35,6 +35,7 @@ pub(super) async fn serve<B: Backend>(
 ) {
     let mut socket = Counted::new(socket, app.metrics());
     let first = tokio::select! {
+        biased;
         first = read_first_bytes(&mut socket) => first,
         // An error means that the sender is gone, which has the same effect.
         _ = stopping.changed() => return,

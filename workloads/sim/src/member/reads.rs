@@ -12,7 +12,7 @@ pub(super) struct OpenReads(BTreeMap<u64, Read>);
 
 struct Read {
     requested_us: Micros,
-    /// The last entry that any member had applied at that time.
+    /// The last entry that any member had found committed at that time.
     committed: LogIndex,
     /// The index for which the read waits, once the leader has named it.
     index: Option<LogIndex>,
@@ -65,7 +65,7 @@ impl Read {
         let (committed, at) = (self.committed, self.requested_us as f64 / 1e6);
         assert!(
             index >= committed,
-            "a stale read: it may be served at entry {index}, but entry {committed} was applied when it began at {at} s"
+            "a stale read: it may be served at entry {index}, but entry {committed} was committed when it began at {at} s"
         );
     }
 }

@@ -1,11 +1,11 @@
 //! Takes a member away from a healthy cluster, and brings it back.
 
 use super::World;
-use crate::{member::Packet, time::Micros};
+use crate::time::Micros;
 use bytes::Bytes;
 use raft::{Body, Message, Role, StepError, Term};
 use rand::RngExt as _;
-use server::replica::PeerMessage;
+use server::{node::stepped::Packet, replica::PeerMessage};
 
 /// Number of messages of elections and transfers that are kept.
 const CAMPAIGN_MESSAGES_MAX: usize = 64;
@@ -40,7 +40,7 @@ impl World {
         for message in self.campaign_messages.clone().into_iter().rev().filter(|message| message.term < term)
         {
             let [from, to] = [message.from, message.to].map(|id| (id.0 - 1) as usize);
-            self.deliver(from, to, Packet::Peer(PeerMessage::Raft(message)));
+            self.deliver(from, to, &Packet::of(PeerMessage::Raft(message)));
         }
     }
 

@@ -1,42 +1,50 @@
-//! Members exchange the identities of their data directories before any other message.
+//! The connections between members. Before any message they exchange the identities of their data directories.
 
 use super::World;
+use crate::member::Member;
 use raft::NodeId;
-use server::disk::Meeting;
-use std::{cmp::Reverse, collections::BTreeSet};
+use server::{cluster::Roster, disk::Meeting, net::Receiver};
 
 impl World {
-    /// Whether messages may pass between two members: each must have the other on record.
-    pub(super) fn may_send(&mut self, from: usize, to: usize) -> bool {
+    /// Opens the connections that a member lacks.
+    pub(super) fn connect_peers(&mut self, at: usize) {
+        let Some(running) = &mut self.members[at].running else { return };
+        let peers = running.node.peers();
+        running.connected.retain(|peer| peers.contains(peer));
+        for peer in peers {
+            self.connect(at, (peer.0 - 1) as usize);
+        }
+    }
+
+    /// Whether one member has a connection to another, or can open one now.
+    pub(super) fn connect(&mut self, from: usize, to: usize) -> bool {
         let (caller, called) = (&self.members[from], &self.members[to]);
-        let (Some(own), Some(theirs)) = (caller.introduction(), called.introduction()) else { return false };
-        caller.knows(called.id, theirs) && called.knows(caller.id, own)
-            || matches!(self.introduce(from, to), Some(Meeting::Known { .. }))
+        if caller.running.as_ref().is_some_and(|running| running.connected.contains(&called.id)) {
+            return true;
+        }
+        let is_cut = self.blocked_links.contains(&(from, to)) || self.blocked_links.contains(&(to, from));
+        if is_cut || self.paused.contains_key(&to) || introduce(caller, called).is_none() {
+            return false;
+        }
+        let id = called.id;
+        self.members[from].running.as_mut().is_some_and(|running| running.connected.insert(id))
     }
 
-    /// A new member calls the others until it may take part. If its data directory differs from the recorded one, it is
-    /// refused and stays out.
-    pub(super) fn seek_admission(&mut self, at: usize) {
-        let others = self.other_voters(at);
-        self.members[at].set_voters(others);
-        for to in (0..self.members.len()).filter(|to| *to != at) {
-            if self.members[at].takes_part() {
-                break;
-            }
-            if self.introduce(at, to) == Some(Meeting::Replaced) {
-                self.log(|| format!("n{} refuses n{}, which lost its disk", to + 1, at + 1));
-                self.crash(at);
-                self.unusable_disks.insert(at);
-                return;
-            }
+    /// Resets the connections to a member that has started or crashed. In some runs the others notice a crash at once.
+    pub(super) fn reset_connections(&mut self, at: usize) {
+        let (id, is_up) = (self.members[at].id, self.members[at].is_up());
+        if !is_up && !self.plan.notices_disconnects {
+            return;
         }
-        if self.members[at].takes_part() {
-            self.log(|| format!("n{} takes part", at + 1));
-            self.on_admission(at);
+        for running in self.members.iter_mut().filter_map(|member| member.running.as_mut()) {
+            running.node.set_refused(id, !is_up);
+            if running.connected.remove(&id) {
+                running.node.with_receiver(|receiver| receiver.unreachable(id));
+            }
         }
     }
 
-    /// Called when a member starts to take part. Checks that it still has the state that it had acknowledged to others.
+    /// Checks that a member that begins to take part still has the state that it had acknowledged to others.
     pub(super) fn on_admission(&mut self, at: usize) {
         if let Some(raft) = self.members[at].raft()
             && let Err(broken) = self.observer.started(&raft.view())
@@ -45,37 +53,31 @@ impl World {
         }
     }
 
-    /// The called member's answer to the caller; `None` if they cannot reach each other.
-    fn introduce(&mut self, from: usize, to: usize) -> Option<Meeting> {
-        let away = |at: &usize| !self.members[*at].is_up() || self.paused.contains_key(at);
-        if [from, to].iter().any(away)
-            || self.blocked_links.contains(&(from, to))
-            || self.blocked_links.contains(&(to, from))
-        {
-            return None;
-        }
-        let (id, own) = (self.members[from].id, self.members[from].introduction()?);
-        let (called, theirs) = (self.members[to].id, self.members[to].introduction()?);
-        let answer = self.members[to].meet(id, own)?;
-        let Meeting::Known { early } = answer else { return Some(answer) };
-        if let Meeting::Known { .. } = self.members[from].meet(called, theirs)? {
-            self.members[from].recorded_by(called, early);
-            return Some(answer);
-        }
-        None
+    /// The members that a joining one is told of; `None` until it is one of them.
+    pub(super) fn contacts_of(&self, id: NodeId) -> Option<Roster> {
+        self.newest_roster().filter(|roster| roster.members.contains_key(&id))
     }
+}
 
-    /// The other voters: the initial members, or, for a member that joins later, the current voters.
-    fn other_voters(&self, at: usize) -> BTreeSet<NodeId> {
-        let own = self.members[at].id;
-        if at < self.plan.nodes as usize {
-            return (1..=self.plan.nodes).map(NodeId).filter(|id| *id != own).collect();
-        }
-        let up = self.members.iter().filter(|member| member.is_up());
-        let newest = up.max_by_key(|member| (member.backend.state().applied(), Reverse(member.id)));
-        let voters = |state: &server::state_machine::StateMachine| {
-            state.roster().voters().map(|(id, _)| id).filter(|id| *id != own).collect()
-        };
-        newest.map(|member| voters(&member.backend.state())).unwrap_or_default()
+/// Does what `server::net` does with the bytes of a handshake. `None` if no connection results.
+fn introduce(caller: &Member, called: &Member) -> Option<()> {
+    fn at<T>(member: &Member, act: impl FnOnce(&dyn Receiver) -> T) -> Option<T> {
+        member.node().map(|node| node.with_receiver(act))
     }
+    if at(called, |called| called.is_removed(caller.id))? {
+        at(caller, |caller| caller.removed(called.id));
+        return None;
+    }
+    let (own, theirs) =
+        (at(caller, |caller| caller.introduction())??, at(called, |called| called.introduction())??);
+    let Meeting::Known { early } = at(called, |called| called.meet(caller.id, own))?.ok()? else {
+        at(caller, |caller| caller.replaced(called.id));
+        return None;
+    };
+    at(caller, |caller| {
+        matches!(caller.meet(called.id, theirs), Ok(Meeting::Known { .. })).then(|| {
+            caller.recorded_by_peer(called.id, early);
+            caller.reachable(called.id);
+        })
+    })?
 }

@@ -41,13 +41,14 @@ impl World {
 
     /// Polls the operation of a client.
     pub(super) fn poll(&mut self, at: usize) {
-        let Some(completion) = self.processes[at].poll() else {
-            let (member, serial) = (self.processes[at].member, self.processes[at].serial);
-            for wake in self.time.take_wakes() {
-                self.queue_at(wake.max(self.now), Event::Wake(at, serial));
-            }
-            self.process_background_output(member);
-            return;
+        let completion = self.processes[at].poll();
+        self.schedule_tasks(self.processes[at].member);
+        let wakes = self.time.take_wakes();
+        let Some(completion) = completion else {
+            let serial = self.processes[at].serial;
+            return wakes
+                .into_iter()
+                .for_each(|wake| self.queue_at(wake.max(self.now), Event::Wake(at, serial)));
         };
         let process = &mut self.processes[at];
         let (p, f, key) = (process.number, process.f.to_string(), process.key.clone());
@@ -67,7 +68,7 @@ impl World {
 
     pub(super) fn poll_clients(&mut self, member: usize) {
         for at in 0..self.processes.len() {
-            if self.processes[at].member == member && !self.processes[at].is_free() {
+            if self.processes[at].member == member && self.processes[at].is_woken() {
                 self.poll(at);
             }
         }

@@ -3,14 +3,15 @@
 use super::{Event, World};
 use crate::{
     clients::Process,
-    disk::Part,
+    disk::{Part, SimFiles},
     faults::{FaultKind, LeaderFault, Moment},
-    member::{Effects, Member},
+    member::{Effects, Member, peer_url},
     time::{Micros, SECOND, TICK_US},
 };
 use raft::Role;
 use rand::{RngExt as _, seq::IndexedRandom as _};
 use server::{
+    cluster::Roster,
     proto::internal::{MemberAdd, MemberPromote, MemberRemove, command::Request},
     replica::Input,
 };
@@ -44,7 +45,8 @@ impl World {
             }
             FaultKind::DiskLost(at) => {
                 self.crash(at);
-                self.members[at].lose_disk();
+                self.members[at].files = SimFiles::default();
+                self.lost_disks.insert(at);
             }
             FaultKind::Join { at, learner } => {
                 self.non_members.remove(&at);
@@ -52,7 +54,7 @@ impl World {
                     self.start(at);
                 }
                 let member_id = self.members[at].id.0;
-                let peer_urls = vec![format!("http://n{member_id}")];
+                let peer_urls = vec![peer_url(self.members[at].id)];
                 self.change_roster(
                     at,
                     Request::MemberAdd(MemberAdd { member_id, peer_urls, is_learner: learner }),
@@ -100,10 +102,8 @@ impl World {
     /// Asks the leader of the latest term to hand over to another member, which may be unreachable.
     pub(crate) fn transfer(&mut self, to: usize) {
         if let Some(at) = self.working_leader().filter(|at| *at != to) {
-            let mut effects = Effects::default();
-            let to = self.members[to].id;
-            self.members[at].input(Input::Transfer(to), &mut effects);
-            self.process_effects(at, effects);
+            self.members[at].input(Input::Transfer(self.members[to].id));
+            self.step(at, Effects::default());
         }
     }
 
@@ -277,14 +277,7 @@ impl World {
         let asked = up[self.rng.random_range(0..up.len())];
         self.log(|| format!("n{} is asked: {request:?}", asked + 1));
         self.members[asked].propose_change(request);
-        self.process_effects(asked, Effects::default());
-    }
-
-    /// Stops a removed member for good.
-    pub(super) fn retire(&mut self, at: usize) {
-        self.log(|| format!("n{} was removed", at + 1));
-        self.crash(at);
-        self.non_members.insert(at);
+        self.step(asked, Effects::default());
     }
 
     /// Ends all faults permanently.
@@ -325,7 +318,8 @@ impl World {
     pub(crate) fn has_converged(&self) -> bool {
         let part = self.participants();
         let members = || part.iter().map(|at| &self.members[*at]);
-        let applied: BTreeSet<u64> = members().map(|member| member.backend.state().applied().0).collect();
+        let applied: BTreeSet<_> =
+            members().map(|member| member.state().map(|state| state.applied())).collect();
         let leaders: BTreeSet<_> =
             members().map(|member| member.raft().and_then(|raft| raft.view().leader)).collect();
         members().all(Member::is_up)
@@ -337,15 +331,23 @@ impl World {
             && self.processes.iter().all(Process::is_free)
     }
 
+    /// The roster of the running member that has applied the most.
+    pub(super) fn newest_roster(&self) -> Option<Roster> {
+        let nodes = self.members.iter().filter_map(|member| Some((member.id, member.node()?)));
+        let (_, newest) = nodes.max_by_key(|(id, node)| (node.applied(), Reverse(*id)))?;
+        Some(newest.state().roster().clone())
+    }
+
+    /// Whether a member is not known to be a learner, which refuses most requests.
+    pub(crate) fn is_voter(&self, at: usize) -> bool {
+        let id = self.members[at].id;
+        let is_learner = |roster: &Roster| roster.members.get(&id).is_some_and(|own| own.is_learner);
+        !self.members[at].state().is_some_and(|state| is_learner(state.roster()))
+    }
+
     /// Indexes of the members in the latest roster, except those with an unusable disk.
     pub(crate) fn participants(&self) -> BTreeSet<usize> {
-        let newest = self
-            .members
-            .iter()
-            .filter(|member| member.is_up())
-            .max_by_key(|member| (member.backend.state().applied(), Reverse(member.id)));
-        let Some(newest) = newest else { return BTreeSet::new() };
-        let roster = newest.backend.state().roster().clone();
+        let roster = self.newest_roster().unwrap_or_default();
         let named = (0..self.members.len()).filter(|at| roster.members.contains_key(&self.members[*at].id));
         named.filter(|at| !self.unusable_disks.contains(at)).collect()
     }
@@ -354,7 +356,7 @@ impl World {
     fn membership_is_settled(&self) -> bool {
         let leads = |member: &&Member| member.raft().is_some_and(|raft| raft.role() == Role::Leader);
         let settled = |member: &Member| {
-            let state = member.backend.state();
+            let Some(state) = member.state() else { return false };
             let voters = state.roster().voters().map(|(id, _)| id);
             member.raft().is_some_and(|raft| {
                 let membership = raft.membership();

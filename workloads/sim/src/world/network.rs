@@ -4,34 +4,33 @@ use super::{Event, World};
 use crate::{
     diagram,
     faults::Moment,
-    member::{Effects, Packet},
+    member::Effects,
     time::{Micros, SECOND},
 };
 use raft::{Body, NodeId};
 use rand::RngExt as _;
-use server::replica::PeerMessage;
+use server::{node::stepped::Packet, replica::PeerMessage};
 
 /// Maximum additional delay of a late message.
 const LATE_US: Micros = 2 * SECOND;
 
 impl World {
-    pub(super) fn deliver(&mut self, from: usize, to: usize, packet: Packet) {
+    pub(super) fn deliver(&mut self, from: usize, to: usize, packet: &Packet) {
         self.hash_event(2, to);
-        let image = matches!(packet, Packet::Image { .. });
+        let image = packet.image_bytes().is_some();
         // A transfer takes long, so its connection breaks more often than a message is lost.
         let breaks = image && !self.healed && self.plan.loss_percent > 0 && self.rng.random_ratio(1, 4);
         let cut = breaks || self.blocked_links.contains(&(from, to));
         self.log(|| {
             let fate = if cut { " (lost: the link is cut)" } else { "" };
-            format!("{}{fate}", diagram::arrow(from, to, &packet))
+            format!("{}{fate}", diagram::arrow(from, to, packet))
         });
-        let mut effects = Effects::default();
-        let arrives = !cut && self.members[to].takes_part();
-        let stored = arrives && self.members[to].receive(NodeId(from as u64 + 1), packet, &mut effects);
+        let node = self.members[to].node().filter(|_| !cut);
+        let stored = node.is_some_and(|node| node.receive(NodeId(from as u64 + 1), packet));
         if image {
             self.report_image(from, to, stored);
         }
-        self.process_effects(to, effects);
+        self.step(to, Effects::default());
         if image && stored && self.plan.interrupts_installs {
             self.interrupt_install(to);
         }
@@ -50,13 +49,14 @@ impl World {
     }
 
     pub(super) fn send(&mut self, from: usize, to: usize, packet: Packet) {
-        if !self.may_send(from, to) {
-            if matches!(packet, Packet::Image { .. }) {
+        let image = packet.image_bytes().is_some();
+        if !self.connect(from, to) {
+            if image {
                 self.report_image(from, to, false);
             }
             return;
         }
-        if let Packet::Peer(PeerMessage::Raft(message)) = &packet {
+        if let (PeerMessage::Raft(message), false) = (packet.message(), image) {
             if let Err(broken) = self.observer.sent(message) {
                 self.violation.get_or_insert(broken.to_string());
             }
@@ -68,9 +68,8 @@ impl World {
             self.remember(message);
         }
         let lost = !self.healed && self.rng.random_range(0..100) < self.plan.loss_percent;
-        let may_double = matches!(packet, Packet::Peer(PeerMessage::Raft(_)));
+        let may_double = !image && matches!(packet.message(), PeerMessage::Raft(_));
         let twice = !self.healed && may_double && self.rng.random_range(0..100) < self.plan.duplicate_percent;
-        let image = matches!(packet, Packet::Image { .. });
         if lost && !image {
             return;
         }
@@ -80,16 +79,5 @@ impl World {
         }
         let after = self.delay();
         self.queue_in(after, Event::Packet { from, to, packet: Box::new(packet) });
-    }
-
-    /// Tells the members that their connections to one of them exist again, or were reset.
-    pub(super) fn announce_connection(&mut self, at: usize, is_up: bool) {
-        let id = self.members[at].id;
-        for member in &mut self.members {
-            member.disconnected.retain(|peer| *peer != id);
-            if !is_up && self.plan.notices_disconnects {
-                member.disconnected.push(id);
-            }
-        }
     }
 }

@@ -33,11 +33,8 @@ impl World {
     /// Gives requests to a member's replica. No client waits for their outcome.
     fn propose(&mut self, at: usize, requests: Vec<Request>) {
         if !self.paused.contains_key(&at) {
-            let mut effects = Effects::default();
-            for request in requests {
-                self.members[at].propose(request, &mut effects);
-            }
-            self.process_effects(at, effects);
+            requests.into_iter().for_each(|request| self.members[at].propose(request));
+            self.step(at, Effects::default());
         }
     }
 
@@ -47,9 +44,8 @@ impl World {
     }
 
     pub(crate) fn probe_read(&mut self, at: usize) {
-        let mut effects = Effects::default();
-        self.members[at].probe_read(self.observer.committed(), &mut effects);
-        self.process_effects(at, effects);
+        self.members[at].node().inspect(|node| node.begin_read());
+        self.step(at, Effects::default());
     }
 
     pub(super) fn raise_alarm(&mut self) {
@@ -77,11 +73,11 @@ impl World {
     }
 
     pub(crate) fn has_old_lease(&self, at: usize) -> bool {
-        self.members[at].backend.state().leases().contains(OLD_LEASE.id)
+        self.members[at].state().is_some_and(|state| state.leases().contains(OLD_LEASE.id))
     }
 
     pub(super) fn has_alarm(&self, at: usize) -> bool {
-        self.members[at].backend.state().alarms().has(AlarmType::Nospace)
+        self.members[at].state().is_some_and(|state| state.alarms().has(AlarmType::Nospace))
     }
 
     /// Changes the parts of the state that are not keys or leases. Invalid requests among them are refused.
