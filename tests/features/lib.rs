@@ -1,5 +1,6 @@
 //! Cargo builds a dependency, and everything above it, once for each set of features. The tests' dependencies turn on
 //! features that `assay` does not need. This empty crate is a default member of the workspace and turns on the same ones,
-//! so `cargo test --workspace` reuses the build of `cargo run`. `tests/e2e/layering.rs` checks that none is missing.
+//! so `cargo test --workspace` reuses the build of `cargo run`. For the same reason it links the crates that tests link and
+//! that `assay` needs only in macros: cargo builds those with other flags. `tests/e2e/layering.rs` checks that none is missing.
 //!
 //! No crate depends on this one: `cargo install` and published programs are built without these features.
