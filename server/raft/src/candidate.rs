@@ -111,7 +111,10 @@ impl Raft {
             },
             RoleState::Candidate(candidate) => match candidate.tally(&self.node) {
                 Tally::Won => self.become_leader(),
-                Tally::Lost => self.become_follower(self.node.term, None),
+                Tally::Lost => {
+                    rare!(ElectionLost);
+                    self.become_follower(self.node.term, None);
+                }
                 Tally::Pending => {}
             },
             RoleState::Follower | RoleState::Leader(_) => {}
@@ -155,6 +158,7 @@ impl Node {
             self.election_elapsed = 0;
             self.send_after_save(from, Body::VoteReply { granted: true });
         } else {
+            rare!(VoteRefusedForLog if self.could_vote_for(from));
             self.send(from, Body::VoteReply { granted: false });
         }
     }

@@ -47,6 +47,7 @@ impl Node {
             return;
         }
         let known = request.entries.len().min((self.commit.0 - request.prev_index.0) as usize);
+        rare!(LateAppend if known > 0);
         if let Some(entry) = request.entries[..known].last()
             && let Some(term) = self.log.term_at(entry.index)
         {
@@ -71,6 +72,7 @@ impl Node {
             && first.index <= self.log.last_index()
         {
             planted!(self, ConflictKept => return);
+            rare!(LogTruncated);
             self.truncate(first.index);
         }
         for entry in entries.into_iter().skip(known) {
@@ -107,12 +109,16 @@ impl Node {
     pub(crate) fn on_install(&mut self, from: NodeId, meta: SnapshotMeta) {
         let index = meta.index;
         if index <= self.commit {
+            rare!(ImageOutdated);
             self.send_after_save(from, Body::Appended { matched: self.commit });
             return;
         }
         if self.log.term_at(index) == Some(meta.term) {
+            rare!(ImageMatchesLog);
             self.commit_to(index);
         } else {
+            rare!(ImageInstalled);
+            rare!(ImageWhileJoint if meta.membership.is_joint());
             self.install(meta);
         }
         planted!(self, ImageAckBeforeDurable => return self.send(from, Body::Appended { matched: index }));

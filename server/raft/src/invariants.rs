@@ -1,9 +1,11 @@
 //! Invariants that hold after each step. They are cheap, so release builds check them too.
 
 use crate::{
+    message::Body,
     progress::ProgressState,
-    raft::Raft,
-    types::{LogIndex, NodeId, Role, Term},
+    raft::{Raft, RoleState},
+    ready::Ready,
+    types::{LogIndex, NodeId, Payload, Role, Term},
 };
 
 /// The part of the previous state that is compared with the next one.
@@ -35,6 +37,34 @@ impl PreviousState {
         assert_log_in_order(raft);
         assert_role_fits(raft);
         assert_progress_in_order(raft);
+        // Planted bugs test the searches. The assertions below would report many of them before any harm is done.
+        planted!(raft.node => return);
+        assert_log_has_its_sources(raft);
+        assert_leader_in_order(raft);
+        self.assert_commit_has_quorum(raft);
+    }
+
+    /// Counts again, in another way than the leader did. Raft paper, section 5.4.2.
+    fn assert_commit_has_quorum(&self, raft: &Raft) {
+        let (commit, term) = (raft.commit(), raft.term());
+        if self.role != Role::Leader || raft.role() != Role::Leader || commit == self.commit {
+            return;
+        }
+        let committed = raft.log().term_at(commit);
+        assert!(
+            committed == Some(term),
+            "the leader of term {term} committed an entry of term {committed:?}"
+        );
+        let holds = |id| {
+            let of_peer = raft.progress().find(|(peer, _)| *peer == id).map(|(_, peer)| peer.matched);
+            (if id == raft.id() { Some(raft.persisted()) } else { of_peer }) >= Some(commit)
+        };
+        // The step may have ended a change, whose new voters are a part of the membership that committed.
+        let membership = raft.membership();
+        assert!(
+            membership.majority_has(holds),
+            "no majority of {membership} holds the committed entry {commit}"
+        );
     }
 
     fn assert_promises_kept(&self, raft: &Raft) {
@@ -91,6 +121,50 @@ fn assert_log_in_order(raft: &Raft) {
     );
     let membership = node.memberships.current_index();
     assert!(membership <= last, "membership of entry {membership} is in force, the log ends at {last}");
+}
+
+fn assert_log_has_its_sources(raft: &Raft) {
+    let (image, changed) = (raft.snapshot(), raft.node.memberships.current_index());
+    let term = raft.log().term_at(image.index);
+    assert!(term == Some(image.term), "the image ends in term {}, its entry has term {term:?}", image.term);
+    if changed > image.index {
+        let payload = raft.log().get(changed).map(|entry| &entry.payload);
+        let is_membership = matches!(payload, Some(Payload::Membership { .. }));
+        assert!(is_membership, "the membership in force comes from entry {changed}, which holds none");
+    }
+}
+
+fn assert_leader_in_order(raft: &Raft) {
+    let RoleState::Leader(leader) = &raft.role_state else { return };
+    let (term, commit, last) = (raft.term(), raft.commit(), raft.last_index());
+    assert!(raft.log().last_term() == term, "the leader of term {term} has no entry of it");
+    let bytes = leader.uncommitted_bytes();
+    assert!((bytes == 0) == (commit == last), "{bytes} bytes are uncommitted at commit {commit} of {last}");
+    assert!(leader.transferring_to() != Some(raft.id()), "the leader of term {term} transfers to itself");
+    for (id, peer) in leader.progress() {
+        assert!(peer.commit_sent <= commit, "{id} was told commit {}, which is {commit}", peer.commit_sent);
+        assert!(peer.round <= leader.read_round(), "{id} confirmed round {} before it began", peer.round);
+    }
+}
+
+/// # Panics
+/// If a turn promises more than its node has.
+pub(crate) fn assert_ready_in_order(raft: &Raft, ready: &Ready) {
+    planted!(raft.node => return);
+    for message in &ready.messages {
+        let is_promise = matches!(
+            message.body,
+            Body::Vote { .. } | Body::VoteReply { granted: true } | Body::Appended { .. }
+        );
+        assert!(!is_promise, "{:?} is sent before the turn is durable", message.body);
+    }
+    let (commit, write) = (raft.commit(), ready.write());
+    let applied = ready.committed.last().map(|entry| entry.index);
+    for index in ready.reads.iter().filter_map(|read| read.index).chain(applied) {
+        assert!(index <= commit, "entry {index} is applied or read, but commit is {commit}");
+    }
+    let changes_log = write.install.is_some() || !write.entries.is_empty();
+    assert!(write.must_sync || !changes_log, "a turn changes the log without a flush");
 }
 
 fn assert_role_fits(raft: &Raft) {

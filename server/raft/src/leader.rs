@@ -56,6 +56,7 @@ impl Leader {
             uncommitted_bytes: tail.map(Entry::size_bytes).sum(),
             unsent: true,
         };
+        rare!(ElectedWhileJoint if node.membership().is_joint());
         leader.follow_membership(node);
         let first = match node.log.last_index() {
             LogIndex::ZERO => {
@@ -70,6 +71,7 @@ impl Leader {
 
     /// Ends the leadership. Pending reads are reported as undecided.
     pub(crate) fn resign(self, decided: &mut Vec<ReadState>) {
+        rare!(ReadsAbandoned if self.reads.has_rounds());
         self.reads.abandon(decided);
     }
 
@@ -81,6 +83,15 @@ impl Leader {
         self.peers.iter().map(|(&id, progress)| (id, progress))
     }
 
+    pub(crate) fn uncommitted_bytes(&self) -> usize {
+        self.uncommitted_bytes
+    }
+
+    /// Number of the newest round of reads.
+    pub(crate) fn read_round(&self) -> u64 {
+        self.reads.round()
+    }
+
     // Proposals.
 
     pub(crate) fn propose(&mut self, node: &mut Node, command: Bytes) -> Result<(), StepError> {
@@ -88,6 +99,7 @@ impl Leader {
         let payload = Payload::Command(command);
         let bytes = self.uncommitted_bytes.saturating_add(payload.entry_bytes());
         if self.uncommitted_bytes > 0 && bytes > node.config.max_uncommitted_bytes {
+            rare!(UncommittedFull);
             return Err(StepError::TooManyUncommitted);
         }
         self.append(node, payload);
@@ -174,6 +186,7 @@ impl Leader {
     pub(crate) fn advance_commit(&mut self, node: &mut Node) {
         let index = self.index_on_majority(node);
         if index <= node.commit || !Self::may_commit(node, index) {
+            rare!(OldTermOnMajority if index > node.commit);
             return;
         }
         self.uncommitted_bytes -= node.log.range(node.commit, index).map(Entry::size_bytes).sum::<usize>();
@@ -243,6 +256,7 @@ impl Leader {
         };
         planted!(node, StaleRejectionBelieved => let stale = false);
         if stale {
+            rare!(StaleRejection);
             return;
         }
         self.unsent = true;
@@ -279,6 +293,7 @@ impl Leader {
     pub(crate) fn on_snapshot_report(&mut self, from: NodeId, ok: bool) {
         let Some(peer) = self.peers.get_mut(&from) else { return };
         if let ProgressState::Snapshot { index } = peer.state {
+            rare!(ImageFailed if !ok);
             let next = if ok { index.next() } else { peer.matched.next() };
             peer.probe(next, true);
         }
@@ -298,6 +313,7 @@ impl Leader {
         let early = !node.has_committed_in_term();
         planted!(node, ReadTooEarly => let early = false);
         if early {
+            rare!(ReadTooEarly);
             return Err(StepError::ReadTooEarly);
         }
         let alone = node.membership().majority_has(|voter| voter == node.id());
@@ -334,6 +350,7 @@ impl Leader {
             let ends = transfer.elapsed >= node.config.election_ticks;
             planted!(node, TransferNeverEnds => let ends = false);
             if ends {
+                rare!(TransferTimedOut);
                 self.transfer = None;
                 self.end_change(node);
             }
@@ -491,6 +508,7 @@ fn send_append(node: &mut Node, to: NodeId, peer: &mut Progress) {
         }
         ProgressState::Replicate { .. } | ProgressState::Snapshot { .. } => Vec::new(),
     };
+    rare!(AppendResent if peer.resend);
     peer.resend = false;
     peer.commit_sent = node.commit;
     node.send(to, Body::Append { prev_index, prev_term, entries, commit: node.commit });

@@ -96,7 +96,11 @@
 #![warn(missing_docs)]
 #[macro_use]
 mod planted;
+#[doc(hidden)]
+#[macro_use]
+pub mod rare;
 
+mod audit;
 mod candidate;
 mod canonical;
 pub mod config;

@@ -187,9 +187,19 @@ impl Memberships {
         membership
     }
 
+    /// The memberships of the entries after `index`.
+    pub(crate) fn after(&self, index: LogIndex) -> impl Iterator<Item = (LogIndex, &Membership)> {
+        self.history
+            .iter()
+            .map(|(from, membership)| (*from, membership))
+            .filter(move |(from, _)| *from > index)
+    }
+
     /// Records an appended entry if it is a membership.
     pub(crate) fn appended(&mut self, index: LogIndex, payload: &Payload) {
         if let Payload::Membership { membership, .. } = payload {
+            let before = self.current_index();
+            assert!(index > before, "the membership of entry {index} follows that of entry {before}");
             self.history.push_back((index, membership.clone()));
         }
     }
@@ -197,6 +207,7 @@ impl Memberships {
     /// Rolls back to the membership before `first`.
     pub(crate) fn truncated(&mut self, first: LogIndex) {
         while self.history.len() > 1 && self.current_index() >= first {
+            rare!(MembershipRolledBack);
             self.history.pop_back();
         }
     }

@@ -7,6 +7,7 @@
 /// planted!(node, CommitsOldTerm => return true);             a wrong statement
 /// planted!(node, ReadTooEarly => let early = false);         a wrong value for a variable
 /// planted!(node, NoFirstEntry if is_empty => return leader); either of them, under a condition
+/// planted!(node => return);                                  a statement for every bug
 /// ```
 macro_rules! planted {
     (@ $acts:expr => let $variable:ident = $wrong:expr) => {
@@ -18,6 +19,9 @@ macro_rules! planted {
         if $acts {
             $wrong;
         }
+    };
+    ($node:expr => $wrong:expr) => {
+        planted!(@ $node.config.mutation.is_some() => $wrong)
     };
     ($node:expr, $bug:ident $(if $when:expr)? => $($wrong:tt)+) => {
         planted!(@ $node.config.mutation == Some(crate::Mutation::$bug) $(&& $when)? => $($wrong)+)

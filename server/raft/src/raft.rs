@@ -5,7 +5,7 @@ use crate::{
     config::{Config, Durable, StartError},
     follower,
     input::{Input, StepError},
-    invariants::PreviousState,
+    invariants::{PreviousState, assert_ready_in_order},
     leader::Leader,
     log::Log,
     message::{Body, Message},
@@ -116,7 +116,9 @@ impl Raft {
             leader.flush(&mut self.node);
         }
         let role = self.role();
-        self.node.take_ready(role)
+        let ready = self.node.take_ready(role);
+        assert_ready_in_order(self, &ready);
+        ready
     }
 
     // Inputs that are handled in any role.
@@ -125,6 +127,7 @@ impl Raft {
         match &mut self.role_state {
             RoleState::Leader(leader) => {
                 if !leader.tick(&mut self.node) {
+                    rare!(QuorumLost);
                     self.become_follower(self.node.term, None);
                 }
             }
@@ -193,6 +196,7 @@ impl Raft {
             Body::Vote { transfer: false, .. }
                 if self.node.config.check_quorum && self.node.has_recent_leader() =>
             {
+                rare!(VoteIgnoredForLeader);
                 return false;
             }
             Body::Append { .. } | Body::Heartbeat { .. } | Body::InstallSnapshot { .. } => {
@@ -343,6 +347,7 @@ impl Raft {
         {
             return;
         }
+        rare!(RemovedLeaderHandsOver);
         leader.hand_over(&mut self.node);
         self.become_follower(self.node.term, None);
     }

@@ -21,6 +21,7 @@ use crate::codec::{self, Decoder};
 use bytes::{BufMut, Bytes};
 use nix::fcntl::{Flock, FlockArg};
 use raft::{
+    rare,
     ready::{Storage, Write},
     types::{Entry, HardState, LogIndex, Membership, SnapshotMeta, Term},
 };
@@ -303,6 +304,7 @@ fn combine<F: Files>(
     } else {
         // The image was received, but a crash came before the log was replaced. The image holds only committed entries,
         // so a log that contradicts it has no committed entries beyond it (Raft paper, figure 13).
+        rare!(ImageAheadOfLog);
         entries.clear();
         if hard_state.term < image.term {
             hard_state = HardState { term: image.term, vote: None, commit: image.index };

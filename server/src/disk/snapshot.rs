@@ -15,7 +15,10 @@ use super::{
 };
 use crate::codec::{self, Decoder};
 use bytes::BufMut;
-use raft::types::{LogIndex, SnapshotMeta};
+use raft::{
+    rare,
+    types::{LogIndex, SnapshotMeta},
+};
 use std::{
     io::{self, Read},
     path::{Path, PathBuf},
@@ -147,6 +150,7 @@ impl<F: Files> Images<F> {
             }) {
                 Ok(meta) => return Ok(meta),
                 Err(error @ OpenError::Damaged { .. }) => {
+                    rare!(DamagedImage);
                     tracing::error!(%error, "a snapshot image is damaged; trying an older one");
                     fault.get_or_insert(error);
                 }

@@ -8,6 +8,7 @@ use super::{
     segment::{self, Header},
 };
 use raft::{
+    rare,
     ready::{Storage, Write},
     types::{Entry, HardState, LogIndex},
 };
@@ -188,6 +189,7 @@ impl<F: Files> Wal<F> {
         planted!(SegmentReleasedEarly => let index = index.next());
         let all_but_last = &self.segments[..self.segments.len() - 1];
         let count = all_but_last.iter().take_while(|segment| segment.last_index <= index).count();
+        rare!(SegmentReleased if count > 0);
         let names = self.segments.drain(..count).map(|segment| segment::name(segment.seq)).collect();
         Obsolete { files: self.files.clone(), dir: self.dir.clone(), names }
     }
@@ -235,13 +237,34 @@ impl<F: Files> Wal<F> {
         }
         let result = act(self);
         self.failed = result.is_err();
+        rare!(WriteFailed if self.failed);
         result
     }
 
+    /// Stops the member before it writes a turn after which the log would be unreadable, or break a promise.
+    fn assert_continued_by(&self, write: &Write) {
+        let mut next = write.install.as_ref().map_or(self.next_index, |image| image.index.next());
+        if let Some(first) = write.entries.first() {
+            next = next.min(first.index);
+        }
+        for entry in &write.entries {
+            assert!(entry.index == next, "entry {} is written where the log needs entry {next}", entry.index);
+            next = next.next();
+        }
+        let Some(HardState { term, vote, commit }) = write.hard_state else { return };
+        let before = self.hard_state;
+        assert!(commit < next, "commit {commit} is written to a log that ends before entry {next}");
+        assert!(term >= before.term, "term {term} is written after term {}", before.term);
+        let keeps_vote = term > before.term || before.vote.is_none() || vote == before.vote;
+        assert!(keeps_vote, "the vote for {:?} in term {term} is overwritten by {vote:?}", before.vote);
+    }
+
     fn append(&mut self, write: &Write) -> Result<(), SaveError> {
+        self.assert_continued_by(write);
         if self.len >= self.segment_bytes {
             self.rotate()?;
         }
+        assert!(self.durable <= self.len, "{} bytes of a segment of {} are flushed", self.durable, self.len);
         let durable = u32::try_from(self.durable).expect("a segment is shorter than 4 GiB");
         self.buffer.clear();
         record::put_turn(&mut self.buffer, self.seed, self.next_record, durable, write);
@@ -268,6 +291,8 @@ impl<F: Files> Wal<F> {
             self.next_index = meta.index.next();
         }
         if let Some(entry) = write.entries.last() {
+            let (first, earlier) = (write.entries[0].index, self.segments.iter().rev().nth(1));
+            rare!(TruncationAcrossSegments if earlier.is_some_and(|segment| first <= segment.last_index));
             self.next_index = entry.index.next();
             planted!(SegmentEndsEarly => let entry = &write.entries[0]);
             let segment = self.segments.last_mut().expect("there is a last segment");
@@ -280,6 +305,7 @@ impl<F: Files> Wal<F> {
     fn rotate(&mut self) -> Result<(), SaveError> {
         // Only the last segment may have a torn or reserved tail.
         self.complete()?;
+        assert!(self.durable == self.len, "a segment gets a successor before it is flushed");
         let header = Header {
             identity: self.identity,
             seq: self.segments.last().expect("there is a last segment").seq + 1,
@@ -395,6 +421,7 @@ impl Replay {
                 return Err(damaged(at, "zeros follow where records were flushed".into()));
             }
             End::Damaged { at, why, proof } => {
+                rare!(DamagedRecord);
                 return Err(damaged(
                     at,
                     format!("{why}, and the record at offset {proof} shows that it had been durable"),
@@ -408,6 +435,7 @@ impl Replay {
                 return Err(damaged(at, why.to_string()));
             }
             End::Torn { at, .. } => {
+                rare!(TornTail);
                 tracing::warn!(
                     file = %path.display(), offset = at, bytes = bytes.len() - at,
                     "cutting off a torn write at the end of the log; it had not been acknowledged"

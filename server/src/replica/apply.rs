@@ -12,7 +12,10 @@ use crate::{
 };
 use bytes::Bytes;
 use prost::Message as _;
-use raft::types::{Entry, LogIndex, Membership, NodeId, Payload, SnapshotMeta};
+use raft::{
+    rare,
+    types::{Entry, LogIndex, Membership, NodeId, Payload, SnapshotMeta},
+};
 use std::collections::BTreeMap;
 
 /// Answers to requests of this member.
@@ -164,6 +167,7 @@ impl Applier {
             match command {
                 Some(command) => {
                     let outcome = if is_void(&command, &entry) {
+                        rare!(ExpiryOfEarlierTerm);
                         state.note_applied(entry.index);
                         Err(ApiError::NotLeader)
                     } else {
@@ -206,6 +210,7 @@ impl Applier {
         let (old, new) = (self.meta.index, meta.index);
         assert!(new >= old, "an image of {new} replaces a state at {old}");
         self.meta = meta;
+        rare!(ReadServedByImage if self.reads.range(..=new).next().is_some());
         planted!(ImageDropsReads => self.reads.clear());
         self.serve_reads(answers);
     }

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use raft::{
     MembershipChange, Raft, StepError,
     message::Message,
+    rare,
     ready::{Mark, Ready},
     types::{LogIndex, NodeId, ReadId, Term},
 };
@@ -258,6 +259,7 @@ impl Replica {
     pub fn turn(&mut self) -> Turn {
         self.update_leader();
         self.begin_reads();
+        assert!(self.reads.rounds() <= ROUNDS_MAX, "{} rounds of reads are in flight", self.reads.rounds());
         self.unparked = std::mem::take(&mut self.unparking);
         let mut ready = self.raft.ready();
         let decided = std::mem::take(&mut ready.reads);
@@ -284,6 +286,7 @@ impl Replica {
         self.parked.retain(|parked| {
             let keep = parked.since >= oldest_allowed;
             if !keep {
+                rare!(ProposalWithoutLeader);
                 refused.push((parked.number, ApiError::NoLeader));
             }
             keep
@@ -313,7 +316,7 @@ impl Replica {
         }
         let term = self.raft.term();
         let Err(error) = self.raft.step(raft::Input::Propose(command.clone())) else {
-            self.pending_proposals.push_back(PendingProposal { number, term, at: self.now });
+            self.remember(number, term);
             return;
         };
         match ProposeRefusal::of(&error) {
@@ -321,7 +324,7 @@ impl Replica {
                 if since < self.now {
                     self.unparking.push((number, since));
                 }
-                self.pending_proposals.push_back(PendingProposal { number, term, at: self.now });
+                self.remember(number, term);
                 let tag = Tag { epoch: self.settings.epoch, number };
                 let outgoing = Outgoing { to, message: PeerMessage::Propose { tag, term, command } };
                 planted!(ProposalSentTwice if number.is_multiple_of(5) => self.outgoing.push(outgoing.clone()));
@@ -330,6 +333,12 @@ impl Replica {
             ProposeRefusal::NoLeader => self.park(number, command, since),
             ProposeRefusal::Busy => self.refused.push((number, ApiError::TooManyRequests)),
         }
+    }
+
+    fn remember(&mut self, number: u64, term: Term) {
+        let before = self.pending_proposals.back().map(|proposal| proposal.term);
+        assert!(before <= Some(term), "a proposal of term {term} follows one of term {before:?}");
+        self.pending_proposals.push_back(PendingProposal { number, term, at: self.now });
     }
 
     fn park(&mut self, number: u64, command: Bytes, since: u64) {
@@ -375,6 +384,7 @@ impl Replica {
             }
             PeerMessage::ReadIndexed { tag, index } => {
                 let mine = tag.epoch == self.settings.epoch;
+                rare!(ReadIndexOfEarlierStart if !mine);
                 planted!(ReadOfEarlierLife => let mine = true);
                 if mine {
                     self.resolve(ReadId(tag.number), index);
@@ -387,6 +397,7 @@ impl Replica {
 
     fn propose_for(&mut self, from: NodeId, tag: Tag, term: Term, command: Bytes) {
         let outdated = self.raft.term() != term;
+        rare!(ProposalOfOtherTerm if outdated);
         planted!(ForwardedTermIgnored => let outdated = false);
         let refusal = if self.is_busy() {
             Refusal::Busy
@@ -406,6 +417,7 @@ impl Replica {
         match outgoing.message {
             // It was certainly not sent, so it can be retried at the next tick.
             PeerMessage::Propose { tag, command, .. } => {
+                rare!(ProposalUndelivered);
                 let at = self.pending_proposals.iter().rposition(|proposal| proposal.number == tag.number);
                 planted!(UndeliveredStaysPending => let at = None);
                 if let Some(at) = at {
@@ -433,12 +445,14 @@ impl Replica {
         if let Some(meta) = &ready.write().install {
             // The image may include these proposals, so their outcome is unknown.
             while self.pending_proposals.front().is_some_and(|proposal| proposal.term <= meta.term) {
+                rare!(ProposalBehindImage);
                 self.pending_proposals.pop_front();
             }
         }
         let Some(newest) = ready.committed.last().map(|entry| entry.term) else { return Vec::new() };
         planted!(LostTooEarly => let newest = newest.next());
         let count = self.pending_proposals.iter().take_while(|proposal| proposal.term < newest).count();
+        rare!(ProposalLost if count > 0);
         self.pending_proposals.drain(..count).map(|proposal| proposal.number).collect()
     }
 

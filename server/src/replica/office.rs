@@ -7,7 +7,10 @@ use crate::{
     proto::internal::{LeaseAnswer, LeaseExpire, LeaseQuery, LeaseTime as WireTime, command::Request},
 };
 use futures_util::future::{Either, select};
-use raft::types::{NodeId, Term};
+use raft::{
+    rare,
+    types::{NodeId, Term},
+};
 use std::{
     future::Future,
     pin::pin,
@@ -105,6 +108,7 @@ impl Expired {
             } else {
                 Vec::new()
             };
+            rare!(ExpiryInBatches if !ids.is_empty());
             planted!(SecondExpiryLost => return);
         }
     }

@@ -4,7 +4,10 @@
 //! for that of another round. Raft thesis, section 6.4.
 
 use super::peer::Tag;
-use raft::types::{LogIndex, NodeId, ReadId};
+use raft::{
+    rare,
+    types::{LogIndex, NodeId, ReadId},
+};
 use std::collections::{BTreeMap, VecDeque};
 
 /// Reads with a known index; they may be served once that index is applied on this member.
@@ -86,7 +89,8 @@ impl Reads {
         let id = ReadId(self.next);
         let numbers = self.waiting.drain(..).map(|(number, _)| number).collect();
         let foreign = if asked_leader.is_none() { self.take_peer_requests() } else { Vec::new() };
-        self.rounds.insert(id, Round { numbers, foreign, begun: now, asked_leader });
+        let replaced = self.rounds.insert(id, Round { numbers, foreign, begun: now, asked_leader });
+        assert!(replaced.is_none(), "round {} of reads begins twice", id.0);
         id
     }
 
@@ -123,8 +127,9 @@ impl Reads {
             .map(|(id, _)| *id)
             .collect();
         for id in lost {
-            // Rounds with peers' requests are never sent to another member.
-            let _ = self.resolve(id, None, now);
+            rare!(ReadRoundTimedOut if before.is_some());
+            let Resolved { foreign, .. } = self.resolve(id, None, now);
+            assert!(foreign.is_empty(), "a round with requests of peers was sent to another member");
             planted!(RetryReusesRound if before.is_some() => self.next = id.0 - 1);
         }
     }

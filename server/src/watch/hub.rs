@@ -6,6 +6,7 @@ use super::{
 };
 use crate::{metrics::Counter, proto::mvccpb::Event, state_machine::RevisionEvents};
 use parking_lot::{Condvar, Mutex};
+use raft::rare;
 use std::sync::{
     Arc,
     atomic::{
@@ -89,7 +90,18 @@ impl Hub {
 
     /// Reports that the store has reached revision `newest`, with the changes of the revisions in between as far as
     /// they are known. Never waits for a watcher.
+    ///
+    /// # Panics
+    /// If the revisions of the changes do not rise, or exceed `newest`.
     pub fn publish(&self, newest: i64, changes: Vec<RevisionEvents>) {
+        assert!(
+            changes
+                .iter()
+                .map(|changes| changes.revision - 1)
+                .chain([newest])
+                .is_sorted_by(|one, next| one < next),
+            "the changes up to revision {newest} are out of order"
+        );
         let block =
             |changes: RevisionEvents| Arc::new(Block::new(changes.revision, changes.events, &self.retained));
         let blocks: Vec<Arc<Block>> = changes.into_iter().map(block).collect();
@@ -103,6 +115,8 @@ impl Hub {
         } else if inbox.bytes + bytes <= self.limits.inbox_bytes {
             inbox.bytes += bytes;
             inbox.blocks.extend(blocks);
+        } else {
+            rare!(InboxFull);
         }
         drop(inbox);
         if wanted {
@@ -152,6 +166,7 @@ impl Hub {
         drop(inbox);
         for block in blocks {
             let below_memory_limit = self.retained.load(Relaxed) < self.limits.retained_bytes;
+            rare!(RetainedFull if !below_memory_limit);
             let mut registry = self.registry.lock();
             if block.revision <= registry.delivered {
                 continue;
@@ -226,6 +241,36 @@ impl Hub {
     /// Bytes of events that are held for streams.
     pub fn retained_bytes(&self) -> usize {
         self.retained.load(Relaxed)
+    }
+
+    /// For searches and tests, while no other thread uses the hub.
+    ///
+    /// # Panics
+    /// If an index, a count or a flag differs from the watches and events that it describes.
+    #[doc(hidden)]
+    pub fn audit(&self) {
+        let registry = self.registry.lock();
+        registry.audit();
+        let inbox = self.inbox.lock();
+        let bytes: usize = inbox.blocks.iter().map(|block| block.bytes()).sum();
+        assert!(inbox.bytes == bytes, "the hub's inbox counts {} bytes, but holds {bytes}", inbox.bytes);
+        let (limit, retained) = (self.limits.inbox_bytes, self.retained_bytes());
+        assert!(bytes <= limit, "the hub's inbox holds {bytes} bytes, above its limit of {limit}");
+        assert!(bytes <= retained, "the hub counts {retained} bytes in all, but its inbox holds {bytes}");
+        let (announced, delivered, newest) = (*self.delivered.borrow(), registry.delivered, inbox.newest);
+        assert!(
+            announced == delivered && delivered <= newest,
+            "the hub has announced revision {announced} and delivered {delivered}, the store is at {newest}"
+        );
+        assert!(
+            inbox.wanted == self.is_watched(),
+            "the hub and its inbox disagree on whether it has watches"
+        );
+        assert!(
+            inbox.wanted || registry.len() == 0,
+            "the hub ignores events, but has {} watches",
+            registry.len()
+        );
     }
 
     fn is_behind(&self, inbox: &Inbox) -> bool {

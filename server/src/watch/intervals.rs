@@ -93,6 +93,20 @@ impl Intervals {
         stab(&self.root, key, visit);
     }
 
+    /// Calls `visit` with each range and its group.
+    ///
+    /// # Panics
+    /// If the ranges or the priorities are out of order, or a node has a wrong furthest end.
+    pub(super) fn audit(&self, visit: &mut impl FnMut(&Bytes, &Edge, &[u32])) {
+        let mut before: Option<&Node> = None;
+        audit(&self.root, &mut |node| {
+            let is_in_order = before.is_none_or(|before| before.compare(&node.start, &node.end).is_gt());
+            assert!(is_in_order, "the watched range from {:?} is out of order", node.start);
+            visit(&node.start, &node.end, &node.group);
+            before = Some(node);
+        });
+    }
+
     /// The next pseudo-random number (splitmix64).
     fn next_random(&mut self) -> u64 {
         self.random_state = self.random_state.wrapping_add(0x9e37_79b9_7f4a_7c15);
@@ -185,6 +199,21 @@ fn stab(link: &Link, key: &[u8], visit: &mut impl FnMut(&Vec<u32>)) {
     }
 }
 
+/// Compares each node with its children, and visits the nodes in order.
+fn audit<'a>(link: &'a Link, visit: &mut impl FnMut(&'a Node)) {
+    let Some(node) = link.as_deref() else { return };
+    let mut furthest = &node.end;
+    for child in [&node.left, &node.right].into_iter().flatten() {
+        assert!(child.priority <= node.priority, "the watched range from {:?} is too deep", child.start);
+        furthest = furthest.max(&child.max_end);
+    }
+    let known = &node.max_end;
+    assert!(known == furthest, "the ranges below {:?} end at {furthest:?}, not at {known:?}", node.start);
+    audit(&node.left, visit);
+    visit(node);
+    audit(&node.right, visit);
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -211,6 +240,7 @@ mod tests {
                     tree.remove(&first, &edge(end));
                     list.retain(|(s, e, _)| (*s, *e) != (start, end));
                 }
+                tree.audit(&mut |_, _, _| {});
                 for key in 0..21 {
                     let mut found: Vec<u32> = Vec::new();
                     tree.stab(&[key], &mut |group| found.extend(group));

@@ -24,6 +24,12 @@ struct State {
     lagging: Vec<Lagging>,
 }
 
+impl State {
+    fn remove_watch(&mut self) {
+        self.watches = self.watches.checked_sub(1).expect("a watch that leaves has joined");
+    }
+}
+
 /// Events for one watch.
 #[derive(Debug)]
 pub struct Item {
@@ -73,6 +79,8 @@ impl Outbox {
         }
         // A block that several watches of the stream wait for is counted once.
         let known = state.items.back().is_some_and(|last| Arc::ptr_eq(&last.block, &item.block));
+        let (last, next) = (state.items.back().map(|last| last.block.revision), item.block.revision);
+        assert!(last <= Some(next), "revision {next} is queued behind {last:?}");
         item.bytes = if known { 0 } else { item.block.bytes() };
         state.bytes += item.bytes;
         state.items.push_back(item);
@@ -86,12 +94,12 @@ impl Outbox {
     }
 
     pub(super) fn left(&self) {
-        self.state.lock().watches -= 1;
+        self.state.lock().remove_watch();
     }
 
     pub(super) fn add_lagging(&self, lagging: Lagging) {
         let mut state = self.state.lock();
-        state.watches -= 1;
+        state.remove_watch();
         state.lagging.push(lagging);
         drop(state);
         self.ready.notify_one();
@@ -113,6 +121,7 @@ impl Outbox {
             state.bytes -= item.bytes;
             into.push(item);
         }
+        assert!(!state.items.is_empty() || state.bytes == 0, "an empty outbox counts {} bytes", state.bytes);
     }
 
     /// Returns the watches that were removed from the hub. Must be called only after all items were taken, because
@@ -126,6 +135,15 @@ impl Outbox {
     pub fn is_empty(&self) -> bool {
         let state = self.state.lock();
         state.items.is_empty() && state.lagging.is_empty()
+    }
+
+    /// # Panics
+    /// If the counts differ from the items, or from the number of registered `watches`.
+    pub(super) fn audit(&self, watches: usize) {
+        let state = self.state.lock();
+        assert!(state.watches == watches, "an outbox counts {} watches, but has {watches}", state.watches);
+        let bytes: usize = state.items.iter().map(|item| item.bytes).sum();
+        assert!(state.bytes == bytes, "an outbox counts {} bytes, but holds {bytes}", state.bytes);
     }
 
     /// Returns once an item is queued. Only one task may wait at a time.

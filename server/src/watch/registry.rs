@@ -6,6 +6,7 @@ use super::{
     outbox::{Item, Lagging, Outbox},
 };
 use bytes::Bytes;
+use raft::rare;
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 
@@ -96,6 +97,7 @@ impl Registry {
         interest: &Interest,
     ) -> Option<Ticket> {
         if interest.next <= self.delivered {
+            rare!(JoinTooLate);
             return None;
         }
         let slot = self.free.pop().unwrap_or_else(|| {
@@ -112,6 +114,7 @@ impl Registry {
         let place = u32::try_from(group.len()).expect("fewer than 2^32 watches");
         group.push(slot);
         let entry = &mut self.slots[slot as usize];
+        assert!(entry.watcher.is_none(), "the free slot {slot} holds a watch");
         entry.watcher =
             Some(Watcher { outbox: Arc::clone(outbox), watch_id, interest: interest.clone(), place });
         outbox.joined();
@@ -136,6 +139,7 @@ impl Registry {
         for slot in 0..self.slots.len() {
             let watcher = self.slots[slot].watcher.as_ref();
             if let Some(watcher) = watcher.filter(|watcher| watcher.interest.next <= until) {
+                rare!(RevisionsSkipped);
                 let next = watcher.interest.next.max(missed);
                 self.add_lagging(u32::try_from(slot).expect("fewer than 2^32 watches"), next);
             }
@@ -145,9 +149,12 @@ impl Registry {
 
     /// Puts the changes of the next revision into the outboxes of their watchers.
     pub(super) fn deliver(&mut self, block: &Arc<Block>, below_memory_limit: bool) {
+        let (revision, delivered) = (block.revision, self.delivered);
+        assert!(revision == delivered + 1, "revision {revision} is delivered after {delivered}");
         let mut found = std::mem::take(&mut self.found);
         for (at, event) in block.events.iter().enumerate() {
             let at = u32::try_from(at).expect("a revision has fewer than 2^32 writes");
+            assert!(event.revision() == revision, "revision {revision} has an event of {}", event.revision());
             let mut find = |group: &Vec<u32>| found.extend(group.iter().map(|slot| (*slot, at)));
             if let Some(group) = self.by_key.get(event.key()) {
                 find(group);
@@ -184,6 +191,7 @@ impl Registry {
         let ticket = Ticket { slot, generation: entry.generation };
         let item = Item::new(ticket, watcher.watch_id, Arc::clone(block), picks);
         if watcher.outbox.push(item, below_memory_limit).is_err() {
+            rare!(OutboxFull);
             self.overflows += 1;
             self.add_lagging(slot, block.revision);
         }
@@ -220,9 +228,41 @@ impl Registry {
         }
         Some(watcher)
     }
+
+    /// # Panics
+    /// If the groups, the free slots or the counts of an outbox differ from the watches.
+    pub(super) fn audit(&self) {
+        let mut grouped = 0;
+        let mut audit_group = |range: Range<'_>, group: &[u32]| {
+            assert!(!group.is_empty(), "the hub keeps {range:?} without a watch");
+            for (place, slot) in (0..).zip(group) {
+                let watcher = self.slots[*slot as usize].watcher.as_ref();
+                let fits = watcher.is_some_and(|it| it.place == place && Range::of(&it.interest) == range);
+                assert!(fits, "slot {slot} is at place {place} of {range:?}, but holds no such watch");
+            }
+            grouped += group.len();
+        };
+        self.by_key.iter().for_each(|(key, group)| audit_group(Range::Key(key), group));
+        self.by_range.audit(&mut |start, end, group| audit_group(Range::Between(start, end.clone()), group));
+        let mut outboxes: Vec<&Arc<Outbox>> =
+            self.slots.iter().filter_map(|slot| Some(&slot.watcher.as_ref()?.outbox)).collect();
+        let (watches, counted) = (outboxes.len(), self.len());
+        assert!(
+            grouped == watches && counted == watches,
+            "the hub has {watches} watches, but counts {counted} and finds {grouped} by their keys"
+        );
+        for slot in &self.free {
+            assert!(self.slots[*slot as usize].watcher.is_none(), "the free slot {slot} holds a watch");
+        }
+        outboxes.sort_unstable_by_key(|outbox| Arc::as_ptr(outbox));
+        for same in outboxes.chunk_by(|one, other| Arc::ptr_eq(one, other)) {
+            same[0].audit(same.len());
+        }
+    }
 }
 
 /// The keys of a watch.
+#[derive(Debug, PartialEq)]
 enum Range<'a> {
     Key(&'a Bytes),
     Between(&'a Bytes, Edge),

@@ -62,6 +62,7 @@ fn full_outbox_reports_the_first_missed_revision() {
     assert!(next <= 6, "{queued:?}");
     assert_eq!(slow.take_lagging(), [Lagging { ticket, watch_id: 4, next }]);
     assert_eq!(hub.load(), (1, 1));
+    hub.audit();
     assert!(hub.join(&slow, 4, &interest(1, None, next)).is_none(), "events have passed");
     hub.join(&slow, 4, &interest(1, None, 7)).expect("it has caught up");
     hub.publish(7, vec![change(7, &[1], 0)]);
@@ -110,6 +111,7 @@ proptest! {
         let mut want: BTreeMap<i64, Vec<(i64, Vec<u8>)>> = BTreeMap::new();
         let mut revision = 1;
         for (number, step) in (0_i64..).zip(steps) {
+            hub.audit();
             match step {
                 Step::Join(key, end, no_delete) => {
                     let filters = Filters { no_put: false, no_delete };

@@ -246,6 +246,7 @@ impl World {
         let (commit_before, last_before, term_before) = (raft.commit(), raft.last_index(), raft.term());
         let was_leader = raft.role() == Role::Leader;
         let result = raft.step(input);
+        raft.audit();
         let raft = self.servers[&id].raft.as_ref().expect("it is alive");
         self.note(|| format!("     {} {result:?}", raft.view()));
         if let Err(

@@ -209,6 +209,28 @@ impl AuthStore {
         if permissions.len() < before { Ok(true) } else { Err(ApiError::PermissionNotGranted) }
     }
 
+    /// # Panics
+    /// If users and roles contradict each other.
+    pub(crate) fn audit(&self) {
+        for (name, user) in &self.users {
+            for role in &user.roles {
+                let exists = role == ROOT || self.roles.contains_key(role);
+                assert!(exists, "user {name} has the role {role}, which does not exist");
+            }
+            assert!(user.since <= self.revision, "user {name} was changed at a future revision");
+            assert!(
+                !user.no_password || user.hash.is_empty(),
+                "user {name} must have no password, but has one"
+            );
+        }
+        for (role, permissions) in &self.roles {
+            let is_sorted = permissions.is_sorted_by_key(|permission| &permission.key);
+            assert!(is_sorted, "the permissions of the role {role} are out of order");
+        }
+        let has_root = self.users.get(ROOT).is_some_and(|user| user.roles.contains(ROOT));
+        assert!(has_root || !self.enabled, "authentication is enabled without a user root of the role root");
+    }
+
     /// Converts the users and roles to a message for a state image.
     pub fn record(&self) -> AuthState {
         let user = |(name, user): (&String, &User)| UserRecord {
@@ -323,6 +345,7 @@ mod tests {
         ] {
             let outcome = auth.apply(&AuthChange { change: Some(change.clone()) });
             assert_eq!((outcome, auth.revision), (want, revision), "{change:?}");
+            auth.audit();
         }
         assert_eq!(auth.user("u").map(|user| (&user.hash[..], user.since)), Some(("h2", 9)));
         assert_eq!(AuthStore::from_record(auth.record()), auth);

@@ -162,6 +162,17 @@ impl Roster {
         if urls.iter().any(taken) { Err(ApiError::PeerUrlExists) } else { Ok(()) }
     }
 
+    /// # Panics
+    /// If the roster is one that its changes refuse.
+    pub(crate) fn audit(&self) {
+        for (id, member) in &self.members {
+            assert!(!self.removed.contains(id), "{id} is a member, and also removed");
+            assert!(self.check_urls(Some(*id), &member.peer_urls).is_ok(), "{id} shares a peer URL");
+        }
+        let learners = self.members.len() - self.voters().count();
+        assert!(learners <= LEARNERS_MAX, "the roster has {learners} learners");
+    }
+
     /// Converts the members to records, ordered by id.
     pub fn records(&self) -> Vec<MemberRecord> {
         let record = |(id, member): (&NodeId, &Member)| MemberRecord {

@@ -5,7 +5,8 @@
 //! So a renewal costs one map lookup, and a scan costs only as much as the entries that are due.
 
 use super::{Change, Leases};
-use rustc_hash::FxHashMap;
+use raft::rare;
+use rustc_hash::{FxHashMap, FxHashSet};
 use std::{
     cmp::Reverse,
     collections::BinaryHeap,
@@ -117,7 +118,10 @@ impl Lessor {
         };
         match timers.leases.get_mut(&id) {
             None => Renewal::Unknown,
-            Some(lease) if lease.ending => Renewal::Ending,
+            Some(lease) if lease.ending => {
+                rare!(RenewalWhileEnding);
+                Renewal::Ending
+            }
             Some(lease) => {
                 planted!(RenewalForgotten => return Renewal::Renewed { ttl_s: lease.ttl_s });
                 lease.deadline = lease.deadline.max(deadline_after(now, lease.ttl_s));
@@ -140,6 +144,7 @@ impl Lessor {
     pub fn take_expired(&mut self, now: Instant, max: usize) -> Vec<i64> {
         let before = self.last_scan.replace(now);
         if before.is_some_and(|before| now.saturating_duration_since(before) > SCAN_DELAY_MAX) {
+            rare!(ScanDelayed);
             self.last_scan = None;
             return Vec::new();
         }
@@ -154,6 +159,7 @@ impl Lessor {
             let Some(lease) = timers.leases.get_mut(&id).filter(|lease| lease.queued == queued) else {
                 continue;
             };
+            assert!(queued <= lease.deadline, "lease {id} is checked after its deadline");
             if lease.deadline > now {
                 lease.queued = lease.deadline;
                 timers.heap.push(Reverse((lease.deadline, id)));
@@ -171,12 +177,33 @@ impl Lessor {
         let Some(timers) = &mut self.timers else { return };
         for id in ids {
             if let Some(lease) = timers.leases.get_mut(id).filter(|lease| lease.ending) {
+                rare!(ExpiryRefused);
                 lease.ending = false;
                 planted!(RefusedExpiryForgotten => continue);
                 lease.queued = lease.deadline;
                 timers.heap.push(Reverse((lease.deadline, *id)));
             }
         }
+    }
+
+    /// For searches and tests. `leading` is the term that this member leads: the timers of an earlier term may be out of
+    /// date. All changes of `leases` must be [noted](Self::note).
+    ///
+    /// # Panics
+    /// If the timers differ from the leases, or a lease would never be checked.
+    #[doc(hidden)]
+    pub fn audit(&self, leading: Option<u64>, leases: &Leases) {
+        let Some(timers) = self.timers.as_ref().filter(|timers| Some(timers.term) == leading) else { return };
+        let queued: FxHashSet<(Instant, i64)> = timers.heap.iter().map(|entry| entry.0).collect();
+        for (id, lease) in leases.iter() {
+            let Some(timer) = timers.leases.get(&id) else { panic!("lease {id} has no timer") };
+            let (timed, granted) = (timer.ttl_s.max(1), lease.ttl_s);
+            assert!(timed == granted, "lease {id} has a TTL of {granted} s, but its timer one of {timed} s");
+            let is_queued = timer.queued <= timer.deadline && queued.contains(&(timer.queued, id));
+            assert!(is_queued || timer.ending, "lease {id} is not checked at its deadline");
+        }
+        let (timed, granted) = (timers.leases.len(), leases.len());
+        assert!(timed == granted, "the lessor has {timed} timers for {granted} leases");
     }
 }
 
@@ -240,6 +267,7 @@ mod tests {
         assert_eq!(scan(&mut lessor, start, 0, 5000), [(3000, 1), (3000, 2), (3000, 4)]);
         assert_eq!(lessor.renew(7, 1, start + 4 * S), Renewal::Ending);
         lessor.give_back(&[1]);
+        lessor.audit(Some(7), &leases(&[(1, 2), (2, 3), (4, 2)]));
         assert_eq!(lessor.renew(7, 1, start + 4 * S), Renewal::Renewed { ttl_s: 2 });
         assert_eq!(scan(&mut lessor, start, 5000, 7000), [(6000, 1)]);
     }
@@ -254,6 +282,14 @@ mod tests {
         assert_eq!(scan(&mut lessor, start, 0, 3000), []);
         lessor.promote(2, &held, start + 3 * S);
         assert_eq!(scan(&mut lessor, start, 3000, 6000), [(5000, 1)]);
+    }
+
+    #[test]
+    #[should_panic = "lease 2 has no timer"]
+    fn audit_finds_a_grant_that_was_not_noted() {
+        let mut lessor = Lessor::default();
+        lessor.promote(1, &leases(&[(1, 2)]), Instant::now());
+        lessor.audit(Some(1), &leases(&[(1, 2), (2, 2)]));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use super::{Store, history::Dropped, write::header};
 use crate::{error::ApiError, proto::etcdserverpb::CompactionResponse};
+use raft::rare;
 use std::sync::Arc;
 
 /// The progress of a scrub.
@@ -29,6 +30,7 @@ impl Store {
         if revision > self.revision() {
             return Err(ApiError::FutureRevision);
         }
+        rare!(CompactionDuringScrub if !self.compaction_done());
         if self.scrub_next.0 == self.compacted {
             // Keys deleted at this revision were kept until now and can be freed.
             self.scrub_next.1 = 0;
@@ -53,6 +55,7 @@ impl Store {
         }
         planted!(ScrubIgnoresImage => return self.scrub_unpinned(budget));
         if Arc::strong_count(&self.pin) > 1 {
+            rare!(ScrubPinned);
             return Scrub::Pinned;
         }
         self.scrub_unpinned(budget)
@@ -86,7 +89,15 @@ impl Store {
         // Tombstones of the compacted revision stay for now; the next compaction frees them.
         self.scrub_next = (self.oldest(), 0);
         self.scrubbed = self.compacted;
+        self.assert_scrubbed();
         Scrub::Done
+    }
+
+    /// The scrub counts the versions that it frees; the log has summed those that the compaction drops.
+    fn assert_scrubbed(&self) {
+        planted!(CompactionFreesOneMore => return);
+        let (held, in_use) = (self.size_bytes(), self.size_in_use_bytes());
+        assert!(held == in_use, "the store holds {held} bytes after a scrub, but {in_use} are in use");
     }
 
     /// Frees superseded versions of one key. Returns false if some are left.
@@ -105,6 +116,7 @@ impl Store {
                     self.held_bytes -= version.bytes(key);
                 }
                 Dropped::Last => {
+                    rare!(KeyScrubbed);
                     self.written.freed += 1;
                     self.held_bytes -= history.newest.bytes(key);
                     self.keys.remove(key);

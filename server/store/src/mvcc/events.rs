@@ -5,6 +5,7 @@ use crate::{
     error::ApiError,
     proto::mvccpb::{Event, KeyValue, event::EventType},
 };
+use raft::rare;
 
 /// Maximum number of revisions that one call checks, which limits the delay of readers and writers. Each takes about 30
 /// ns.
@@ -49,6 +50,7 @@ impl Store {
         max_bytes: usize,
     ) -> Result<Changes, ApiError> {
         if from < self.oldest() {
+            rare!(HistoryCompacted);
             return Err(ApiError::Compacted);
         }
         let range = KeyRange::new(key, range_end);
@@ -67,6 +69,7 @@ impl Store {
                 changes.events.extend(events);
             }
         }
+        rare!(HistoryInPages if changes.next <= end);
         planted!(GapBetweenPages if changes.next <= end => changes.next += 1);
         Ok(changes)
     }

@@ -76,7 +76,8 @@ impl KeyHistory {
             .take_while(move |version| version.main == main)
     }
 
-    fn versions_from(&self, place: usize) -> impl Iterator<Item = &Version> {
+    /// The versions in memory, without the `place` oldest ones.
+    pub(super) fn versions_from(&self, place: usize) -> impl Iterator<Item = &Version> {
         let newest = (place <= self.older().len()).then_some(&self.newest);
         self.older().range(place.min(self.older().len())..).chain(newest)
     }

@@ -5,6 +5,7 @@
 //! few unused places.
 
 use super::{Key, key_range::Bounds};
+use raft::rare;
 use std::{collections::BTreeMap, ops::Bound};
 
 /// Maximum number of pairs in a leaf. Small in tests, so that small stores have several leaves.
@@ -99,6 +100,7 @@ impl<V> KeyMap<V> {
             let (Some(lower), Some(upper)) = (lower, upper) else { continue };
             let len = self.leaves[&upper].len();
             if len == 0 || self.leaves[&lower].len() + len <= LEAF_MAX / 4 * 3 {
+                rare!(LeavesJoined);
                 let mut pairs = self.leaves.remove(&upper).expect("it was found");
                 let leaf = self.leaves.get_mut(&lower).expect("it was found");
                 leaf.reserve_exact(len);
@@ -142,6 +144,30 @@ impl<V> KeyMap<V> {
         self.leaves.values().flatten().map(|(key, value)| (key, value))
     }
 
+    /// # Panics
+    /// If a search would miss a key, or a leaf has a wrong size.
+    pub(super) fn audit(&self) {
+        assert!(self.leaves.contains_key(&b""[..]), "the key index has lost its first leaf");
+        let mut before: Option<&Key> = None;
+        for (bound, leaf) in &self.leaves {
+            let (name, len) = (bound.escape_ascii(), leaf.len());
+            assert!(
+                len <= LEAF_MAX && (len > 0 || bound.is_empty()),
+                "the leaf from `{name}` has {len} keys"
+            );
+            assert!(before < Some(bound), "the leaf before `{name}` reaches beyond that key");
+            for (key, _) in leaf {
+                let is_in_order = before < Some(key) && bound <= key;
+                assert!(
+                    is_in_order,
+                    "key `{}` is out of order in the leaf from `{name}`",
+                    key.escape_ascii()
+                );
+                before = Some(key);
+            }
+        }
+    }
+
     fn leaf_mut(&mut self, key: &[u8]) -> &mut Leaf<V> {
         let found = self.leaves.range_mut::<[u8], _>(up_to(key)).next_back();
         found.expect("the first leaf has the lowest bound").1
@@ -153,6 +179,7 @@ fn up_to(key: &[u8]) -> Bounds<'_> {
 }
 
 fn insert_at<V>(leaf: &mut Leaf<V>, place: usize, pair: (Key, V)) {
+    assert!(leaf.len() < LEAF_MAX, "a key is inserted into a full leaf");
     if leaf.len() == leaf.capacity() {
         leaf.reserve_exact(LEAF_STEP);
     }
@@ -201,10 +228,9 @@ mod tests {
                     map.insert(key(name), number);
                     prop_assert_eq!(model.insert(key(name), number), None);
                 }
+                map.audit();
                 prop_assert!(map.iter().eq(&model));
                 prop_assert_eq!(map.get(&[name]), model.get_key_value(&key(name)));
-                prop_assert!(map.leaves.values().skip(1).all(|leaf| !leaf.is_empty()));
-                prop_assert!(map.leaves.values().all(|leaf| leaf.len() <= LEAF_MAX));
             }
             let sorted = KeyMap::from_sorted(model.clone().into_iter().collect());
             if let Some(bounds) = bounds(&[key(ends[0]), key(ends[1])], kinds) {

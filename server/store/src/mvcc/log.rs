@@ -1,6 +1,7 @@
 //! The revisions since the last compaction: the keys that each of them wrote, and cumulative sums.
 
 use super::Key;
+use raft::rare;
 use std::{collections::VecDeque, ops};
 
 /// Number of revisions in a segment. Because of the segments, a long log is never moved or freed as a whole. A
@@ -152,10 +153,15 @@ impl RevisionLog {
 
     /// Adds the next revision.
     pub(super) fn push(&mut self, keys: Keys, delta: Delta) {
+        assert!(!keys.as_slice().is_empty(), "the revision after {} writes no key", self.newest);
         self.added += delta.added;
         self.dropped += self.tombstones;
         self.dropped += delta.dropped;
         self.tombstones = delta.tombstones;
+        assert!(
+            self.dropped.bytes <= self.added.bytes,
+            "compactions would drop more bytes than were written"
+        );
         let entry = Entry { keys, added: self.added.digest };
         match self.segments.back_mut() {
             Some(segment) if segment.entries.len() < SEGMENT => segment.push(entry, self.dropped),
@@ -180,6 +186,13 @@ impl RevisionLog {
         segment.dropped_at(place)
     }
 
+    /// The part of [`dropped_at`](Self::dropped_at) of the next revision that does not depend on its writes.
+    pub(super) fn dropped_next(&self) -> Sum {
+        let mut sum = self.dropped;
+        sum += self.tombstones;
+        sum
+    }
+
     /// Total size in bytes of all versions ever written.
     pub(super) fn bytes_added(&self) -> u64 {
         self.added.bytes
@@ -192,6 +205,7 @@ impl RevisionLog {
             && let end = self.first + i64::try_from(segment.entries.len()).expect("a segment is small")
             && end <= revision
         {
+            rare!(RevisionsFreed);
             self.first = end;
             self.segments.pop_front();
         }

@@ -10,12 +10,14 @@
 //!   and sizes are calculated by a subtraction;
 //! - `write` creates one revision, `txn` makes several writes at one revision, `range` reads;
 //! - `compaction` changes the oldest readable revision at once, and frees memory later in small steps;
+//! - `audit` compares the index, the counts and the sums with the versions;
 //! - `image` and `restore` convert the store to bytes and back;
 //! - `export` and `import` convert the store to its writes in order and back, for backups.
 //!
 //! Not in this module: permissions, limits on the size of requests, and leases (the caller tells a put whether its
 //! lease exists, and the store reports which keys are attached to which lease).
 
+mod audit;
 mod checksum;
 pub(crate) mod codec;
 mod compaction;

@@ -229,7 +229,12 @@ impl Builder {
 
 /// Whether a store at `revision`, compacted at `compacted`, can contain `version` directly after `before` of the same
 /// key.
-fn is_possible(revision: i64, compacted: i64, before: Option<&Version>, version: &Version) -> bool {
+pub(super) fn is_possible(
+    revision: i64,
+    compacted: i64,
+    before: Option<&Version>,
+    version: &Version,
+) -> bool {
     if version.main <= FIRST_REVISION || version.main > revision || version.number() >= COUNTER_MAX {
         return false;
     }

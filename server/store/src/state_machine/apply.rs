@@ -17,7 +17,10 @@ use crate::{
         mvccpb::Event,
     },
 };
-use raft::types::{LogIndex, NodeId};
+use raft::{
+    rare,
+    types::{LogIndex, NodeId},
+};
 
 /// The outcome of a command. An error guarantees that nothing was written.
 pub type Outcome = Result<Response, ApiError>;
@@ -103,10 +106,12 @@ impl StateMachine {
         self.note_applied(index);
         let before = self.kv.revision();
         let outcome = self.carry_out(command);
+        assert_revisions_fit(index, command, self.kv.revision() - before);
         if self.record_events {
             // Must be read now, because the next command may compact them.
             for revision in before + 1..=self.kv.revision() {
                 let events = self.kv.events(revision).expect("a revision of now is readable");
+                assert!(!events.is_empty(), "revision {revision} has no event");
                 self.effects.events.push(RevisionEvents { revision, events });
             }
         }
@@ -200,9 +205,11 @@ impl StateMachine {
         if let Some(request) = &command.request {
             if self.auth.enabled {
                 let keys_of = |lease| self.lease_keys(lease);
-                self.auth.check(&principal(command), auth::needs_of(request), keys_of)?;
+                self.auth
+                    .check(&principal(command), auth::needs_of(request), keys_of)
+                    .inspect_err(|_| rare!(RefusedByPermissions))?;
             }
-            self.alarms.check(request)?;
+            self.alarms.check(request).inspect_err(|_| rare!(RefusedByAlarm))?;
         }
         let leases = &self.leases;
         let lease_exists = |id| leases.contains(id);
@@ -242,8 +249,9 @@ impl StateMachine {
             }
             Some(Request::LeaseExpire(request)) => {
                 for id in &request.ids {
-                    // The lease may already be gone.
-                    let _ = self.revoke(*id);
+                    if self.revoke(*id).is_err() {
+                        rare!(ExpiryAfterRevocation);
+                    }
                     planted!(OneLeaseEnds => break);
                 }
                 Ok(Response::LeaseExpire)
@@ -252,7 +260,10 @@ impl StateMachine {
             None => Err(ApiError::KeyNotFound),
         };
         for moved in self.kv.take_moved() {
-            self.leases.note(moved);
+            rare!(KeyChangesLease if moved.from != 0 && moved.to != 0);
+            let lease = moved.to;
+            let is_attached = self.leases.note(moved);
+            assert!(is_attached, "a key was attached to lease {lease}, which is missing or has it already");
         }
         planted!(WriteRenewsLease => self.renew_lease_of_put(command));
         outcome
@@ -307,6 +318,17 @@ impl StateMachine {
         self.roster_version += 1;
         Ok(Response::Members)
     }
+}
+
+/// A write or a revocation creates at most one revision, and an expiry one for each lease.
+fn assert_revisions_fit(index: LogIndex, command: &Command, created: i64) {
+    let most = match &command.request {
+        Some(Request::LeaseExpire(expire)) => expire.ids.len(),
+        Some(Request::Put(_) | Request::DeleteRange(_) | Request::Txn(_) | Request::LeaseRevoke(_)) => 1,
+        _ => 0,
+    };
+    let fits = usize::try_from(created).is_ok_and(|created| created <= most);
+    assert!(fits, "entry {index} created {created} revisions, but may create {most}");
 }
 
 /// The principal on whose behalf a command was proposed.

@@ -4,6 +4,7 @@
 //! same state. An image contains that state as bytes, written in chunks while entries are applied.
 
 mod apply;
+mod audit;
 mod export;
 mod image;
 mod restore;

@@ -40,6 +40,7 @@ fn advance(store: &mut Store, model: &mut Model, step: &Step) {
         }
     }
     assert_eq!((store.revision(), store.compact_revision()), (model.revision, model.compacted));
+    store.audit();
 }
 
 fn everything_at(revision: i64) -> RangeRequest {

@@ -59,6 +59,7 @@ fn advance(state: &mut StateMachine, step: &Step) {
     } else if let Step::Scrub(budget) = step {
         state.scrub(*budget);
     }
+    state.audit();
 }
 
 /// A complete image, in chunks of about this size.
