@@ -1,6 +1,6 @@
 //! `assay merge`: combines the results of a simulation's shards.
 
-use super::{Failure, UNKNOWN, print};
+use super::{Failure, UNKNOWN, print, rare::RareCounts};
 use checker::text_file;
 use serde::{Deserialize, Serialize};
 use std::{
@@ -39,6 +39,8 @@ pub(super) struct Shard {
     pub(super) cpu_s: f64,
     /// Failed seeds, with the failure.
     pub(super) failed: BTreeMap<u64, String>,
+    #[serde(default)]
+    pub(super) rare: RareCounts,
 }
 
 impl Shard {
@@ -92,6 +94,7 @@ pub(super) fn merged(shards: &[Shard]) -> Result<(Shard, Vec<String>), String> {
         sum.ok += shard.ok;
         sum.cpu_s += shard.cpu_s;
         sum.failed.extend(shard.failed.clone());
+        sum.rare.add(&shard.rare);
     }
     let of = first.shard.1;
     missing.extend(
@@ -120,6 +123,9 @@ pub(super) fn tell(
     }
     for why in missing {
         let _ = writeln!(text, "{why}");
+    }
+    if sum.failed.is_empty() {
+        text += &sum.rare.text();
     }
     let hours = sum.virtual_us as f64 / 3.6e9;
     let _ = writeln!(

@@ -20,6 +20,7 @@ mod model;
 mod mutants;
 mod out;
 mod output;
+mod rare;
 mod remote;
 mod replay;
 mod report;

@@ -1,6 +1,8 @@
 //! `assay sim`: simulates clusters, one per seed.
 
-use super::{Failure, UNKNOWN, interrupt, merge, print, remote::RemoteArgs, workers::WorkerArgs};
+use super::{
+    Failure, UNKNOWN, interrupt, merge, print, rare::RareCounts, remote::RemoteArgs, workers::WorkerArgs,
+};
 use crate::{
     report::{Conclusion, Progress},
     scenario::WorkloadName,
@@ -9,6 +11,7 @@ use crate::{
     usage::cpu_s,
     workers::{self, Crew, Ending, Site},
 };
+use raft::rare::reached_by;
 use std::{
     collections::BTreeMap,
     fmt::Write as _,
@@ -122,6 +125,7 @@ struct Total {
     events: u64,
     ok: u64,
     failed: BTreeMap<u64, String>,
+    rare: RareCounts,
 }
 
 pub(super) fn sim(args: &SimArgs) -> Result<u8, Failure> {
@@ -192,7 +196,7 @@ fn one(args: &SimArgs, seed: u64) -> Result<u8, Failure> {
     let less = Less { without: args.without.clone(), changes: args.changes.clone() };
     let plan = less.of(&full);
     print(&plan.to_string())?;
-    let outcome = run_showing(&plan, args.events);
+    let (outcome, reached) = reached_by(|| run_showing(&plan, args.events));
     let again = args.check_determinism.then(|| run(&plan, false));
     if let Some(again) = again
         && again.trace != outcome.trace
@@ -207,6 +211,10 @@ fn one(args: &SimArgs, seed: u64) -> Result<u8, Failure> {
         outcome.ok,
         outcome.trace
     ))?;
+    if !reached.is_empty() {
+        let names: Vec<&str> = reached.iter().map(|situation| situation.name()).collect();
+        print(&format!("rare situations: {}\n", names.join(", ")))?;
+    }
     match &outcome.failure {
         None => {
             print("every promise is kept\n")?;
@@ -244,9 +252,10 @@ fn many(args: &SimArgs) -> Result<u8, Failure> {
                     if seed >= seeds.end || over.load(Relaxed) || stop.is_stopped() {
                         return;
                     }
-                    let found = simulate(args, seed);
+                    let (found, reached) = reached_by(|| simulate(args, seed));
                     let mut total = total.lock().unwrap_or_else(PoisonError::into_inner);
                     total.add(seed, found);
+                    total.rare.add(&RareCounts::of_seed(&reached));
                     if total.failed.len() >= args.failures_max {
                         over.store(true, Relaxed);
                     }
@@ -267,6 +276,9 @@ fn many(args: &SimArgs) -> Result<u8, Failure> {
     for (seed, failure) in &total.failed {
         let first: String = failure.lines().take(6).collect::<Vec<_>>().join("\n    ");
         let _ = writeln!(text, "seed {seed}: {first}\n  {}", command(args, *seed, &Less::default()));
+    }
+    if total.failed.is_empty() {
+        text += &total.rare.text();
     }
     if total.failed.len() >= args.failures_max {
         let _ = writeln!(text, "ended early, after {} failures", args.failures_max);
@@ -297,6 +309,7 @@ fn many(args: &SimArgs) -> Result<u8, Failure> {
             ok: total.ok,
             cpu_s: cpu,
             failed: total.failed.clone(),
+            rare: total.rare,
         };
         shard.write(file)?;
     }

@@ -159,7 +159,10 @@ fn seeds_are_divided_without_gap_or_overlap() {
             .unwrap();
         assert!(output.status.success(), "{output:?}");
         let sum: Value = serde_json::from_slice(&fs::read(dir.path().join("sum.json")).unwrap()).unwrap();
-        ["seeds", "events", "ok", "virtual_us"].map(|name| sum[name].as_u64().unwrap())
+        let counts: Vec<_> = sum["rare"].as_object().unwrap().values().map(Value::as_u64).collect();
+        assert!(counts.contains(&Some(0)) && counts.iter().max() > Some(&Some(0)), "{sum}");
+        assert!(String::from_utf8_lossy(&output.stdout).contains("no seed reached"), "{output:?}");
+        (["seeds", "events", "ok", "virtual_us"].map(|name| sum[name].as_u64().unwrap()), counts)
     });
     assert_eq!(sums[0], sums[1]);
 }
