@@ -41,7 +41,10 @@ const RUN: Groups = &[
         "A running store with etcd's API",
         "user cacert cert key insecure-skip-tls-verify keep-keys allow-compaction",
     ),
-    ("Only for etcd and Assay's server", "settings auth txn-revisions txn-rewrites trace plant"),
+    (
+        "Only for etcd and Assay's server",
+        "settings value-padding auth txn-revisions txn-rewrites trace plant",
+    ),
 ];
 
 const BENCH: Groups = &[

@@ -11,6 +11,7 @@ mod repeat;
 mod series;
 mod setting;
 mod statefulset;
+mod swarm;
 mod test;
 mod tested;
 

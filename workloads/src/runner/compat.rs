@@ -100,6 +100,7 @@ pub async fn run(config: Config, stop: Stop) -> Result<Results, RunError> {
         txn_rewrites,
         tuning,
         auth,
+        value_padding: 0,
     };
     let spec = RunSpec {
         faults: config.faults.iter().map(faults::Fault::from).collect(),

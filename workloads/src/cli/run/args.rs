@@ -28,6 +28,9 @@ use std::{
     time::Duration,
 };
 
+/// In bytes. A transaction of 128 padded puts stays below etcd's limit of 1.5 MiB for a request.
+const PADDING_MAX: i64 = 10_000;
+
 /// Arguments of `assay run`.
 #[derive(Clone, Debug, PartialEq, clap::Args)]
 #[command(args_override_self = true)]
@@ -74,9 +77,12 @@ pub(in crate::cli) struct RunArgs {
     pub(super) no_online: bool,
     /// Settings of the nodes: `default`, `swarm` for random ones from the seed, or NAME=VALUE,... with the names
     /// snapshot-count, heartbeat, election, batch-interval, batch-limit, compaction-batch, catch-up, progress,
-    /// pre-vote.
+    /// pre-vote. `swarm` also draws --rate, --concurrency, --value-padding and --fault-time, unless they are given.
     #[arg(long, value_name = "SETTINGS", default_value = "default")]
     pub(super) settings: Settings,
+    /// Make each value longer by up to this many bytes. Reads check the padding; histories leave it out [default: 0].
+    #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(u16).range(..=PADDING_MAX))]
+    pub(super) value_padding: Option<u16>,
     /// Give the cluster users: the workloads log in as a user without the role `root`, while an administrator changes
     /// other users, roles and permissions. At the end, all members must have the same permissions.
     #[arg(long, conflicts_with = "endpoints")]
@@ -153,6 +159,9 @@ pub(in crate::cli) struct RunArgs {
     pub(super) of_program: ProgramArgs,
     #[command(flatten)]
     pub(super) maelstrom: MaelstromArgs,
+    /// Whether this is one run of a soak.
+    #[arg(skip)]
+    pub(super) is_round: bool,
 }
 
 /// The purposes of a run.
@@ -162,7 +171,7 @@ pub(in crate::cli) enum Profile {
     Smoke,
     /// Every scenario once, each with its own fixed seed. A build with planted bugs must also find these.
     Regression,
-    /// Consecutive runs for hours, each with a new seed, until the first anomaly.
+    /// Consecutive runs for hours, each with a new seed and load, until the first anomaly.
     Soak,
 }
 
@@ -294,8 +303,13 @@ impl RunArgs {
         }
     }
 
+    /// The arguments for one run of a soak.
+    pub(super) fn of_soak(&self, time_limit: Duration) -> RunArgs {
+        RunArgs { is_round: true, ..self.of_round(time_limit) }
+    }
+
     /// The arguments for one run of this duration.
-    pub(in crate::cli) fn of_round(&self, time_limit: Duration) -> RunArgs {
+    fn of_round(&self, time_limit: Duration) -> RunArgs {
         RunArgs { profile: None, time_limit: Some(time_limit), ..self.clone() }
     }
 

@@ -89,6 +89,7 @@ impl RunArgs {
             (self.txn_rewrites.is_some(), "--txn-rewrites", own_store),
             (self.upgrade_from.is_some(), "--upgrade-from", "a system file has [upgrade] for that"),
             (self.settings != Settings::default(), "--settings", own_store),
+            (self.value_padding.is_some(), "--value-padding", own_store),
             (self.auth, "--auth", own_store),
             (!self.endpoints.is_empty(), "--endpoints", "the nodes are started by the run"),
             (self.trace, "--trace", "only Assay's own server writes traces"),

@@ -88,8 +88,16 @@ pub(super) fn words(args: &RunArgs, tested: &Tested, seed: u64) -> Vec<String> {
         flag("txn-rewrites", which.get_name());
     }
     flag("time-limit", &duration::format(args.time_limit()));
-    flag("rate", &args.rate().to_string());
-    flag("concurrency", &args.concurrency(tested.members()).to_string());
+    // Each run of a series draws the missing flags from its own seed.
+    if args.rate.is_some() || !args.draws_load() {
+        flag("rate", &args.rate().to_string());
+    }
+    if args.concurrency.is_some() || !args.draws_load() {
+        flag("concurrency", &args.concurrency(tested.members()).to_string());
+    }
+    if let Some(bytes) = args.value_padding {
+        flag("value-padding", &bytes.to_string());
+    }
     flag("deadline", &duration::format(args.deadline()));
     if let Some(deadline) = args.impatient {
         flag("impatient", &duration::format(deadline));

@@ -60,7 +60,7 @@ pub(super) fn soak(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, F
     let each = setting.each(args)?;
     let length = ROUND.min(args.soak_time() / each.len() as u32);
     for one in &each {
-        setting.run(&one.of_round(length), seed, PathBuf::new())?;
+        setting.run(&one.of_soak(length), seed, PathBuf::new())?;
     }
     let mut series = begin("soak", args, setting, seed)?;
     log();
@@ -70,7 +70,7 @@ pub(super) fn soak(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, F
         for (round, args) in (0u64..).zip(each.iter().cycle()) {
             let left = limit.saturating_sub(began.elapsed());
             // A run that is too short for a fault would prove nothing.
-            let one = args.of_round(length.min(left));
+            let one = args.of_soak(length.min(left));
             let is_short = || left < length / 4 || setting.run(&one, seed, PathBuf::new()).is_err();
             if stop.is_stopped() || (round > 0 && is_short()) {
                 break;

@@ -8,7 +8,10 @@ use super::{
 };
 use crate::{
     cli::{Failure, replay::plan_file},
-    cluster::{System, Tuning, faults::PlanFile},
+    cluster::{
+        System, Tuning,
+        faults::{Family, PlanFile},
+    },
     generator::Rate,
     report::{Results, Tolerance},
     runner::{self, EtcdStore, ProtocolStore, RunSpec, Store, Target},
@@ -16,7 +19,7 @@ use crate::{
     workload::TxnRevisions,
 };
 use program::Subject;
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
 /// The cheapest cost that etcd accepts. Otherwise each change of a password would hold up all writes for tens of
 /// milliseconds, since etcd 3.4 hashes it while it applies the change.
@@ -40,6 +43,14 @@ pub(in crate::cli) struct Setting {
 pub(super) struct Run {
     pub(super) store: Arc<dyn Store>,
     pub(super) spec: RunSpec,
+}
+
+impl Run {
+    /// The families of the planned faults.
+    fn families(&self) -> BTreeSet<Family> {
+        let plans = runner::plans(&*self.store, &self.spec).unwrap_or_default();
+        plans.iter().flat_map(|plan| plan.count().into_keys()).collect()
+    }
 }
 
 impl Setting {
@@ -84,6 +95,25 @@ impl Setting {
 
     /// Checks the arguments of one run. Its folder `out` must exist when it begins.
     pub(super) fn run(&self, args: &RunArgs, seed: u64, out: PathBuf) -> Result<Run, Failure> {
+        if !args.draws_load() {
+            return self.run_as_given(args, seed, out);
+        }
+        let prepare = |drawn: &RunArgs| -> Result<Run, Failure> {
+            let mut run = self.run_as_given(drawn, seed, out.clone())?;
+            run.spec.notes.extend(drawn.drawn_note(args, self.tested.members()));
+            Ok(run)
+        };
+        let drawn = args.with_drawn_load(&self.tested, seed);
+        let usual = prepare(&RunArgs { fault_time: args.fault_time, ..drawn.clone() })?;
+        let families = usual.families();
+        if families.is_empty() || drawn.fault_time == args.fault_time {
+            return Ok(usual);
+        }
+        // Long faults must not push a family out of a short run.
+        Ok(prepare(&drawn).ok().filter(|run| run.families().is_superset(&families)).unwrap_or(usual))
+    }
+
+    fn run_as_given(&self, args: &RunArgs, seed: u64, out: PathBuf) -> Result<Run, Failure> {
         let (mut tested, mut notes, mut left_out) = (self.tested.clone(), self.notes.clone(), Vec::new());
         let mut baseline = self.baseline.clone();
         let args = &args.with_faults_that_fit(&tested, seed, &mut notes)?;
@@ -178,6 +208,7 @@ fn etcd(
         txn_rewrites,
         tuning,
         auth: args.auth,
+        value_padding: args.value_padding.map_or(0, usize::from),
     })
 }
 

@@ -19,6 +19,8 @@ const TURNED_AWAY: [&str; 4] = ["unavailable", "no_leader", "too_many_requests",
 
 pub(super) struct EtcdLoad {
     pub members: Vec<Member>,
+    /// See [`Client::with_padding`].
+    pub padding: usize,
     pub operations: Mutex<Box<dyn Operations>>,
 }
 
@@ -34,7 +36,7 @@ impl Load for EtcdLoad {
     const FAILS_OVER: bool = true;
 
     fn open(&self, node: usize, _process: ProcessId, deadline: Duration) -> Client {
-        self.members[node].client(deadline)
+        self.members[node].client(deadline).with_padding(self.padding)
     }
 
     fn next(&self) -> Operation {

@@ -148,7 +148,9 @@ impl Running for RunningEtcd {
             base: revision(base),
             pace: WatchPace { per_s: settings.rate_per_s, processes: settings.processes },
         });
-        Arc::new(Clients::new(EtcdLoad { members, operations: Mutex::new(operations) }, settings))
+        // `api` chooses the sizes of its values itself.
+        let padding = if workload == WorkloadName::Api { 0 } else { self.store.value_padding };
+        Arc::new(Clients::new(EtcdLoad { members, padding, operations: Mutex::new(operations) }, settings))
     }
 
     async fn conclude(&self, phase: usize, is_settled: bool) {

@@ -38,6 +38,8 @@ pub(crate) struct EtcdStore {
     pub tuning: Tuning,
     /// Whether the cluster has users, and an administrator who changes them during the load.
     pub auth: bool,
+    /// Maximum number of bytes that the clients add to a value.
+    pub value_padding: usize,
 }
 
 #[async_trait]

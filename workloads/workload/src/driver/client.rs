@@ -1,6 +1,13 @@
 //! The calls of etcd's API that the workloads use.
 
-use super::{access::Access, clock::Clock, connection::Connection, error::DriverError, watch::Responses};
+use super::{
+    access::Access,
+    clock::Clock,
+    connection::Connection,
+    error::DriverError,
+    padding::{Padding, Values},
+    watch::Responses,
+};
 use http::Uri;
 use hyper::body::Bytes;
 use proto::etcdserverpb::{
@@ -85,6 +92,7 @@ pub struct Client {
     access: Access,
     /// Replaces the connection, if set.
     port: Option<Box<dyn Port>>,
+    pub(super) padding: Padding,
 }
 
 impl Client {
@@ -118,7 +126,16 @@ impl Client {
             .path_and_query("/")
             .build()
             .map_err(|error| format!("`{url}` is not a URL: {error}"))?;
-        Ok(Client { origin, authority, deadline, until: None, connection: None, access, port: None })
+        Ok(Client {
+            origin,
+            authority,
+            deadline,
+            until: None,
+            connection: None,
+            access,
+            port: None,
+            padding: Padding(0),
+        })
     }
 
     /// Creates a client of a member within this process.
@@ -131,7 +148,15 @@ impl Client {
             connection: None,
             access: Access::default(),
             port: Some(port),
+            padding: Padding(0),
         }
+    }
+
+    /// Adds up to `bytes` bytes to each value that is sent over a connection, and checks and removes them in responses.
+    /// All clients of a key need the same number.
+    #[must_use]
+    pub fn with_padding(self, bytes: usize) -> Client {
+        Client { padding: Padding(bytes), ..self }
     }
 
     /// Starts an operation. All calls until the next start share one deadline.
@@ -287,17 +312,18 @@ impl Client {
         }
     }
 
-    async fn kv<Q, A>(
+    async fn kv<Q: Values, A: Values>(
         &mut self,
         message: Q,
         send: impl AsyncFnOnce(&mut KvClient<Connection>, Request<Q>) -> Result<Response<A>, Status>,
     ) -> Result<A, DriverError> {
-        self.call(message, async |connection, origin, request| {
+        self.call(self.padding.add(message), async |connection, origin, request| {
             // There is no size limit for responses, because exceeding it would look like an error of the server.
             let mut kv = KvClient::with_origin(connection, origin).max_decoding_message_size(usize::MAX);
             send(&mut kv, request).await
         })
         .await
+        .map(|response| self.padding.strip(response))
     }
 
     async fn maintenance<Q, A>(

@@ -11,6 +11,7 @@ mod clock;
 mod connection;
 mod error;
 mod lease;
+mod padding;
 mod status;
 mod watch;
 

@@ -3,6 +3,7 @@
 use super::{
     client::{Client, millis},
     error::DriverError,
+    padding::Padding,
 };
 use proto::etcdserverpb::{
     WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
@@ -20,6 +21,7 @@ const REQUESTS_MAX: usize = 16;
 pub struct WatchStream {
     requests: mpsc::Sender<WatchRequest>,
     responses: Responses,
+    padding: Padding,
 }
 
 /// The source of a stream's responses.
@@ -41,7 +43,7 @@ impl Client {
         let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
         requests.try_send(create).map_err(|error| DriverError::NotSent { text: error.to_string() })?;
         if let Some(port) = self.port() {
-            return Ok(WatchStream { requests, responses: port.watch(queue)? });
+            return Ok(WatchStream { requests, responses: port.watch(queue)?, padding: self.padding });
         }
         let start = Instant::now();
         let until = self.until();
@@ -53,9 +55,11 @@ impl Client {
         let result = match opened {
             Err(_) => Err(DriverError::Deadline { after_ms: millis(start.elapsed()) }),
             Ok(Err(status)) => Err(DriverError::from_status(&status)),
-            Ok(Ok(answer)) => {
-                Ok(WatchStream { requests, responses: Responses::Remote(Box::new(answer.into_inner())) })
-            }
+            Ok(Ok(answer)) => Ok(WatchStream {
+                requests,
+                responses: Responses::Remote(Box::new(answer.into_inner())),
+                padding: self.padding,
+            }),
         };
         result.inspect_err(|error| self.after(error))
     }
@@ -70,7 +74,9 @@ impl WatchStream {
     pub async fn next(&mut self) -> Result<Option<WatchResponse>, DriverError> {
         match &mut self.responses {
             Responses::Remote(responses) => {
-                responses.message().await.map_err(|status| DriverError::from_status(&status))
+                let response =
+                    responses.message().await.map_err(|status| DriverError::from_status(&status))?;
+                Ok(response.map(|response| self.padding.strip(response)))
             }
             Responses::Here(responses) => responses.next().await.transpose(),
         }
