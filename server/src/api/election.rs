@@ -5,7 +5,7 @@
 //! leadership lasts. `Proclaim` and `Resign` make this comparison themselves.
 
 use super::{
-    Api,
+    Api, Caller,
     key_queue::{self, QueueGuard, created_at, op},
     streams::End,
     unknown,
@@ -128,13 +128,14 @@ pub(crate) fn observe<B: Backend>(api: &Arc<Api<B>>, request: &LeaderRequest, en
         prefix: key_queue::prefix(&request.name),
         leader_events: None,
         ready: VecDeque::new(),
+        caller: Caller::current(),
     };
     Box::pin(stream::unfold(Some((observer, end)), |state| async move {
         let (mut observer, mut end) = state?;
         let seen = tokio::select! {
             biased;
             error = end.wait() => Err(error),
-            seen = observer.next() => seen,
+            seen = observer.caller.clone().calls(observer.next()) => seen,
         };
         match seen {
             Ok(seen) => Some((Ok(seen), Some((observer, end)))),
@@ -151,6 +152,8 @@ struct LeaderObserver<B: Backend> {
     /// Events of the current leader's key.
     leader_events: Option<Events>,
     ready: VecDeque<LeaderResponse>,
+    /// The stream outlives the task that knows its caller.
+    caller: Caller,
 }
 
 impl<B: Backend> LeaderObserver<B> {

@@ -4,7 +4,7 @@
 //! the turn. A candidate waits until all keys created before its own are gone. It watches only its predecessor, so the
 //! end of a turn wakes one candidate.
 
-use super::{Api, streams::End, watch::Session};
+use super::{Api, Caller, streams::End, watch::Session};
 use crate::{
     backend::Backend,
     error::ApiError,
@@ -201,11 +201,13 @@ impl<B: Backend> Api<B> {
 pub(super) struct QueueGuard<B: Backend> {
     api: Arc<Api<B>>,
     entry: Option<QueueEntry>,
+    /// The deletion runs in a task of its own, and needs the candidate's permissions.
+    caller: Caller,
 }
 
 impl<B: Backend> QueueGuard<B> {
     pub(super) fn new(api: &Arc<Api<B>>, entry: &QueueEntry) -> QueueGuard<B> {
-        QueueGuard { api: Arc::clone(api), entry: Some(entry.clone()) }
+        QueueGuard { api: Arc::clone(api), entry: Some(entry.clone()), caller: Caller::current() }
     }
 
     /// Keeps the entry's key: the candidate got its turn.
@@ -217,7 +219,7 @@ impl<B: Backend> QueueGuard<B> {
 impl<B: Backend> Drop for QueueGuard<B> {
     fn drop(&mut self) {
         let Some(entry) = self.entry.take() else { return };
-        let api = Arc::clone(&self.api);
+        let (api, caller) = (Arc::clone(&self.api), self.caller.clone());
         let delete = DeleteRangeRequest { key: entry.key.clone(), ..DeleteRangeRequest::default() };
         let delete_if_unchanged = TxnRequest {
             compare: vec![created_at(&entry.key, entry.created)],
@@ -225,7 +227,7 @@ impl<B: Backend> Drop for QueueGuard<B> {
             failure: Vec::new(),
         };
         crate::runtime::spawn(async move {
-            if let Err(error) = api.txn(delete_if_unchanged).await {
+            if let Err(error) = caller.calls(api.txn(delete_if_unchanged)).await {
                 tracing::debug!(?error, "a place in a queue is left to its lease");
             }
         });
