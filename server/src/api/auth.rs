@@ -80,7 +80,8 @@ impl<B: Backend> Api<B> {
     /// Issues a token for a user's name and password.
     ///
     /// # Errors
-    /// [`ApiError::AuthNotEnabled`], [`ApiError::AuthFailed`], or why no quorum confirmed the state.
+    /// [`ApiError::AuthNotEnabled`], [`ApiError::AuthFailed`], [`ApiError::AuthOldRevision`] if the password changes
+    /// meanwhile, or why no quorum confirmed the state.
     pub async fn authenticate(&self, request: AuthenticateRequest) -> Result<AuthenticateResponse, ApiError> {
         self.backend.read_index().await?;
         let (hash, has_secret) = {
@@ -93,15 +94,22 @@ impl<B: Backend> Api<B> {
             (hash.unwrap_or_default(), !auth.secret.is_empty())
         };
         // A missing user and a user without a password both have an empty hash here; they fail without a comparison.
-        let password = request.password;
-        let compare = move || !hash.is_empty() && bcrypt::verify(password, &hash).unwrap_or(false);
+        let (password, known) = (request.password, hash.clone());
+        let compare = move || !known.is_empty() && bcrypt::verify(password, &known).unwrap_or(false);
         if !runtime::blocking(compare).await.ok_or(ApiError::Stopped)? {
             return Err(ApiError::AuthFailed);
         }
         if !has_secret {
             self.backend.propose(Request::Auth(AuthChange { change: Some(enable()) })).await?;
         }
-        let token = self.tokens.issue(&request.name, self.backend.state().auth())?;
+        let token = {
+            let state = self.backend.state();
+            // A password that was replaced during the comparison must not give a token that outlasts the change.
+            if state.auth().user(&request.name).is_none_or(|user| user.hash != hash) {
+                return Err(ApiError::AuthOldRevision);
+            }
+            self.tokens.issue(&request.name, state.auth())?
+        };
         Ok(AuthenticateResponse { header: self.current_header(), token })
     }
 
