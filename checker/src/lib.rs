@@ -47,6 +47,8 @@
 mod anomaly_kind;
 pub mod answers;
 pub mod budget;
+#[doc(hidden)]
+pub mod calls;
 mod check;
 mod checks;
 mod compat;

@@ -1,6 +1,7 @@
 //! The checks. Each takes a history and returns its own result. [`all`] lists the checks of each workload.
 mod balances;
 mod bank;
+mod calls;
 mod context;
 mod convergence;
 mod counter;
@@ -84,7 +85,7 @@ pub(crate) fn all(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>
         "watch" => watch_checks(context)?,
         scenario @ ("lock" | "lock-unfenced") => lock_checks(context, scenario == "lock")?,
         "lease" => vec![lease::check(context)?],
-        "api" => vec![session::check(context)?],
+        "api" => [session::check(context)?].into_iter().chain(calls::check(context)?).collect(),
         "election" => vec![election::check(context)?],
         scenario if objects::NAMES.contains(&scenario) => {
             vec![objects::check(context, scenario)?]

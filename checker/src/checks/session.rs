@@ -1,5 +1,6 @@
-//! The `api` workload, whose operations each return a whole [`Session`].
+//! The sessions of the `api` workload. Each operation returns a whole [`Session`].
 
+use super::calls;
 use super::context::{Context, REPORTED_MAX, ResultBuilder, not_observed};
 use crate::history::lint::{Problem, ProblemKind};
 use crate::render::who;
@@ -10,7 +11,7 @@ use crate::witness::{circumstances, witness};
 pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let mut builder = ResultBuilder::new("reference");
     let (mut requests, mut events, mut anomalies) = (0, 0, Vec::new());
-    for operation in context.history.operations() {
+    for operation in context.history.operations().iter().filter(|operation| operation.f != calls::FUNCTION) {
         let problem = |kind| vec![Problem { line: None, kind }];
         if operation.f != "session" {
             return Err(problem(ProblemKind::UnknownFunction { f: operation.f.clone() }));

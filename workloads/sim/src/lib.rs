@@ -21,6 +21,8 @@ mod clients;
 mod diagram;
 mod disk;
 mod faults;
+#[cfg(test)]
+mod field_coverage;
 mod mailbox;
 mod member;
 mod plan;

@@ -207,6 +207,10 @@ impl Plan {
             self.loss_percent = self.loss_percent.min(15);
             self.faults.retain(|fault| fault.kind != FaultKind::Alarm);
         }
+        // It raises alarms and changes users itself, and must know of all such changes.
+        if workload == WorkloadName::Api {
+            self.faults.retain(|fault| !matches!(fault.kind, FaultKind::Alarm | FaultKind::Administration));
+        }
     }
 
     /// Restarts one member after the other repeatedly, and delays many messages, so that messages from one incarnation
@@ -349,7 +353,7 @@ impl Plan {
         self.faults.retain(|fault| fault.at_us < self.safety_us);
     }
 
-    fn changes_membership(&self) -> bool {
+    pub(super) fn changes_membership(&self) -> bool {
         self.faults.iter().any(|fault| fault.kind.changes_membership())
     }
 

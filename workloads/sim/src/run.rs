@@ -13,12 +13,15 @@ use checker::{
 };
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, fmt, time::Duration};
-use workload::{Operation, Operations, Setup, TxnRevisions, WatchPace};
+use workload::{Operation, Operations, Scope, Setup, TxnRevisions, WatchPace, WorkloadName};
 
 /// Name of the finder if no check could decide.
 const UNDECIDED: &str = "unknown";
 /// Virtual time within which a healed cluster must converge.
 const CONVERGE_US: u64 = 120 * SECOND;
+/// Time within which all delayed messages arrive. A request of `api` that enables authentication or raises an alarm must
+/// not take effect after its final turns have undone that.
+const IN_FLIGHT_US: u64 = 4 * SECOND;
 /// Election timeouts within which a healed cluster must have a leader.
 const ELECTIONS_MAX: u64 = 40;
 /// No minimum number of successes: the cluster may be down for most of a run, and other seeds make up for that.
@@ -141,7 +144,9 @@ pub(super) fn run_with_history(
 
 fn operations_of(plan: &Plan) -> Box<dyn Operations> {
     let processes = usize::try_from(plan.clients).unwrap_or(usize::MAX);
-    (plan.workload.definition().operations)(Setup {
+    let mut scope = Scope::default();
+    (scope.alone, scope.simulated, scope.fixed_members) = (true, true, !plan.changes_membership());
+    let setup = Setup {
         space: plan.workload.space(""),
         seed: plan.seed,
         own_store: true,
@@ -150,7 +155,8 @@ fn operations_of(plan: &Plan) -> Box<dyn Operations> {
         txn_rewrites: false,
         base: 1,
         pace: WatchPace { per_s: plan.rate, processes },
-    })
+    };
+    plan.workload.operations(setup, scope)
 }
 
 /// Ends all faults, waits until the cluster has converged, and reads all data from every member. Earlier requests to
@@ -158,6 +164,9 @@ fn operations_of(plan: &Plan) -> Box<dyn Operations> {
 /// Operations that fail during such a change are retried, as it may remove the leader.
 fn recover(plan: &Plan, world: &mut World) -> Result<(), String> {
     world.heal();
+    if plan.workload == WorkloadName::Api {
+        world.run_until(world.now + IN_FLIGHT_US);
+    }
     await_leader(plan, world)?;
     await_convergence(world)?;
     world.record(What::Phase { f: "final".into() });

@@ -78,7 +78,7 @@ fn a_run_on_plain_processes_is_valid_and_reported() {
     // Every workload has a history, operations and checks, and every fault has a proof.
     let workloads = results["workloads"].as_array().unwrap();
     let names: Vec<&str> = workloads.iter().map(|workload| workload["name"].as_str().unwrap()).collect();
-    let lasting = ["watch", "lease", "lock", "election"];
+    let lasting = ["watch", "lease", "lock", "election", "api"];
     assert_eq!(names, [&["kv", "register", "append", "set", "txn", "bank"][..], &lasting].concat());
     for workload in workloads {
         let checks = workload["checks"].as_array().unwrap();

@@ -1,18 +1,25 @@
-//! `api`: random sessions, each on keys and leases of its own. [`checker::session`] knows the right answer to each
-//! request.
+//! `api`: every answer against a sequential reference. It has two kinds of operations.
 //!
-//! Sessions use what `kv` cannot: leases in puts and comparisons, large values, hundreds of keys, requests that must be
-//! refused, and several watches on one stream. They pause between requests, so faults and restarts fall within them.
+//! A session has keys and leases of its own, and [`checker::session`] knows the right answer to each request. Sessions
+//! use what `kv` cannot: leases in puts and comparisons, large values, hundreds of keys, requests that must be refused,
+//! and several watches on one stream. They pause between requests, so faults and restarts fall within them.
+//!
+//! A turn continues the run's one sequence of [`calls`] to all services.
 
+mod calls;
 mod convert;
 mod script;
 mod watches;
 
-use super::{Completion, Definition, Generator, Invocation, Phase, Space, Workload, operations};
+use super::{
+    Completion, Definition, Generator, Invocation, Operations, Phase, Scope, Setup, Space, Workload,
+    operations,
+};
 use crate::{
     driver::{Client, DriverError},
     generator::{Purpose, rng},
 };
+use calls::Calls;
 use checker::session::{Exchange, Session};
 use proto::etcdserverpb::CompactionRequest;
 use rand::RngExt as _;
@@ -20,7 +27,7 @@ use rand_chacha::ChaCha8Rng;
 use script::{Script, Step};
 use serde_json::json;
 use std::{
-    sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed},
+    sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering::Relaxed},
     time::Duration,
 };
 use watches::Watches;
@@ -29,34 +36,35 @@ use watches::Watches;
 const STEPS: std::ops::Range<usize> = 5..30;
 /// Pause after each step, in which the watches are read.
 const PAUSE: Duration = Duration::from_millis(80);
+/// The same when the load is over.
+const LAST_PAUSE: Duration = Duration::from_millis(2);
+/// One of this many operations is a session. A session takes far longer than a turn.
+const SESSION_ONE_IN: u32 = 4;
 
 pub(crate) const DEFINITION: Definition = Definition {
     name: "api",
-    about: "sessions on keys and leases of their own; every answer, refusal and event against a sequential reference",
+    about: "requests to all services; every answer, refusal and event against a sequential reference",
     judged_as: "api",
-    by_default: false,
-    phase: Phase::Writes,
+    by_default: true,
+    phase: Phase::Streams,
     lasts: true,
     processes_min: 24,
     online: None,
-    operations: |setup| {
-        let (space, may_compact, own_store) = (setup.space, setup.may_compact, setup.own_store);
-        operations(
-            Api {
-                space,
-                may_compact,
-                own_store,
-                sessions: AtomicU64::new(0),
-                compacted: AtomicI64::new(setup.base),
-            },
-            setup.seed,
-        )
-    },
+    operations: |setup| operations_in(setup, Scope::default()),
 };
 
-#[derive(Debug)]
+pub(crate) fn operations_in(setup: Setup, mut scope: Scope) -> Box<dyn Operations> {
+    let Setup { space, seed, own_store, may_compact, base, .. } = setup;
+    scope.own_store = own_store;
+    scope.alone &= own_store;
+    let calls = Calls::new(Space::new(space.prefix(), "calls"), seed, scope);
+    let (sessions, compacted, is_over) = (AtomicU64::new(0), AtomicI64::new(base), AtomicBool::new(false));
+    operations(Api { space, may_compact, own_store, sessions, compacted, is_over, calls }, seed)
+}
+
 struct Api {
     space: Space,
+    /// Whether sessions compact the store. Then no other workload does.
     may_compact: bool,
     /// Whether the store has no other users. Then watches may reach beyond the workload's keys.
     own_store: bool,
@@ -64,44 +72,77 @@ struct Api {
     sessions: AtomicU64,
     /// The latest revision whose compaction was requested.
     compacted: AtomicI64,
+    is_over: AtomicBool,
+    calls: Calls,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct SessionOp {
-    seed: u32,
-    steps: usize,
+enum ApiOp {
+    Session {
+        seed: u32,
+        steps: usize,
+    },
+    Turn,
+    /// Reads what the calls have written, and undoes what concerns the whole cluster.
+    FinalTurn,
 }
 
-struct SessionGenerator(ChaCha8Rng);
+struct ApiGenerator(ChaCha8Rng);
 
-impl Generator for SessionGenerator {
-    type Op = SessionOp;
+impl Generator for ApiGenerator {
+    type Op = ApiOp;
 
-    fn next(&mut self) -> SessionOp {
-        SessionOp { seed: self.0.random(), steps: self.0.random_range(STEPS) }
+    fn next(&mut self) -> ApiOp {
+        if !self.0.random_ratio(1, SESSION_ONE_IN) {
+            return ApiOp::Turn;
+        }
+        ApiOp::Session { seed: self.0.random(), steps: self.0.random_range(STEPS) }
     }
 
-    fn final_reads(&self) -> Vec<SessionOp> {
-        vec![SessionOp { seed: 0, steps: 0 }]
+    fn final_reads(&self) -> Vec<ApiOp> {
+        vec![ApiOp::FinalTurn, ApiOp::Session { seed: 0, steps: 0 }]
     }
 }
 
 impl Workload for Api {
-    type Op = SessionOp;
-    type Generator = SessionGenerator;
+    type Op = ApiOp;
+    type Generator = ApiGenerator;
 
-    fn generator(&self, seed: u64) -> SessionGenerator {
-        SessionGenerator(rng(seed, Purpose::Workload(DEFINITION.name)))
+    fn generator(&self, seed: u64) -> ApiGenerator {
+        ApiGenerator(rng(seed, Purpose::Workload(DEFINITION.name)))
     }
 
-    fn invocation(&self, op: &SessionOp) -> Invocation {
-        Invocation { f: "session", key: None, value: json!({ "seed": op.seed, "steps": op.steps }) }
+    fn invocation(&self, op: &ApiOp) -> Invocation {
+        let (f, value) = match op {
+            ApiOp::Session { seed, steps } => ("session", json!({ "seed": seed, "steps": steps })),
+            ApiOp::Turn => ("calls", json!(null)),
+            ApiOp::FinalTurn => ("calls", json!("final")),
+        };
+        Invocation { f, key: None, value }
     }
 
-    async fn execute(&self, op: &SessionOp, client: &mut Client) -> Completion {
+    fn wind_down(&self) {
+        self.is_over.store(true, Relaxed);
+    }
+
+    async fn execute(&self, op: &ApiOp, client: &mut Client) -> Completion {
+        match *op {
+            ApiOp::Session { seed, steps } => self.session(seed, steps, client).await,
+            ApiOp::Turn => self.calls.take_turn(client, false).await,
+            ApiOp::FinalTurn => self.calls.take_turn(client, true).await,
+        }
+    }
+}
+
+impl Api {
+    fn pause(&self) -> Duration {
+        if self.is_over.load(Relaxed) { LAST_PAUSE } else { PAUSE }
+    }
+
+    async fn session(&self, seed: u32, steps: usize, client: &mut Client) -> Completion {
         let space = Space::new(self.space.prefix(), &self.sessions.fetch_add(1, Relaxed).to_string());
-        let steps = Script::new(space.clone(), op.seed, self.own_store).steps(op.steps);
-        let duration = PAUSE * u32::try_from(steps.len()).expect("a session is short");
+        let steps = Script::new(space.clone(), seed, self.own_store).steps(steps);
+        let duration = self.pause() * u32::try_from(steps.len()).expect("a session is short");
         let (clock, ends) = (client.clock(), client.clock().now() + duration);
         let (mut session, mut watches) = (Session::default(), Watches::new(space));
         match self.run(steps, &mut session.exchanges, &mut watches, client).await {
@@ -113,13 +154,11 @@ impl Workload for Api {
             }
             Err(error) => session.error = Some(error.to_string()),
         }
-        session.compacted = self.own_store.then(|| self.compacted.load(Relaxed));
+        session.compacted = (self.own_store && self.may_compact).then(|| self.compacted.load(Relaxed));
         session.watches = watches.into_logs();
         Completion::Ok { value: json!(session), rev: None }
     }
-}
 
-impl Api {
     /// Carries out the steps until an error leaves the state of the session's keys unknown.
     async fn run(
         &self,
@@ -149,7 +188,7 @@ impl Api {
                 }
                 Step::Compact => {}
             }
-            watches.read(&client.clock(), PAUSE, newest).await;
+            watches.read(&client.clock(), self.pause(), newest).await;
         }
         watches.finish(&client.clock(), newest).await;
         Ok(())

@@ -1,7 +1,8 @@
 //! The names of the workloads.
 
 use crate::{
-    Definition, Space, api, append, bank, election, kv, lease, lock, register, roles, set, txn, watch,
+    Definition, Operations, Scope, Setup, Space, api, append, bank, election, kv, lease, lock, register,
+    roles, set, txn, watch,
 };
 use std::{fmt, str::FromStr};
 
@@ -97,6 +98,15 @@ impl WorkloadName {
     /// See [`processes_min`](crate::Definition::processes_min).
     pub fn processes_min(self) -> usize {
         self.definition().processes_min
+    }
+
+    /// Creates the workload's operations. Only `api` depends on the scope.
+    #[doc(hidden)]
+    pub fn operations(self, setup: Setup, scope: Scope) -> Box<dyn Operations> {
+        match self {
+            WorkloadName::Api => api::operations_in(setup, scope),
+            other => (other.definition().operations)(setup),
+        }
     }
 
     /// The key space of the workload.

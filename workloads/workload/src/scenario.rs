@@ -107,7 +107,7 @@ mod tests {
         let all = phases(&WorkloadName::ALL.into());
         let names: Vec<Vec<&str>> =
             all.iter().map(|phase| phase.workloads.iter().map(|w| w.name()).collect()).collect();
-        let with_streams = vec!["watch", "lease", "lock", "election"];
+        let with_streams = vec!["watch", "lease", "lock", "election", "api"];
         assert_eq!(names, [vec!["kv"], vec!["register", "append", "set", "txn", "bank"], with_streams]);
         assert_eq!(phases(&[WorkloadName::Set].into()).len(), 1);
     }

@@ -29,7 +29,8 @@ impl Digester {
             state.roster().members.iter().map(|(id, Member { name, peer_urls, client_urls, is_learner })| {
                 (id, name, peer_urls, client_urls, is_learner)
             });
-        let revision = state.auth().revision;
+        // Enabling authentication does not raise the revision.
+        let revision = 2 * state.auth().revision + u64::from(state.auth().enabled);
         let known = self.auth.filter(|(known, _)| *known == revision);
         self.auth = known.or_else(|| Some((revision, digest_auth(state.auth()))));
         StateDigest([
@@ -62,7 +63,8 @@ impl StateDigest {
 fn digest_auth(auth: &AuthStore) -> u64 {
     let users = auth.users().filter_map(|name| {
         let User { hash, no_password, roles, since } = auth.user(name)?;
-        for role in roles {
+        // The role `root` can be granted without being added.
+        for role in roles.iter().filter(|role| *role != server::auth::ROOT) {
             assert!(auth.roles().any(|known| known == role), "{name} has {role}, which does not exist");
         }
         Some((name, hash, no_password, roles, since))

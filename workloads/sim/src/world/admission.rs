@@ -18,7 +18,8 @@ impl World {
 
     /// Whether one member has a connection to another, or can open one now.
     pub(super) fn connect(&mut self, from: usize, to: usize) -> bool {
-        let (caller, called) = (&self.members[from], &self.members[to]);
+        // The workload `api` adds learners that never start.
+        let (caller, Some(called)) = (&self.members[from], self.members.get(to)) else { return false };
         if caller.running.as_ref().is_some_and(|running| running.connected.contains(&called.id)) {
             return true;
         }

@@ -17,6 +17,7 @@ use server::proto::{
         MemberAttributes, auth_change::Change, command::Request,
     },
 };
+use workload::WorkloadName;
 
 /// Number of requests in an administration.
 const ADMINISTRATION_REQUESTS: usize = 12;
@@ -76,8 +77,10 @@ impl World {
         self.members[at].state().is_some_and(|state| state.leases().contains(OLD_LEASE.id))
     }
 
+    /// Whether an alarm of the operator is active. The workload `api` disarms its own.
     pub(super) fn has_alarm(&self, at: usize) -> bool {
-        self.members[at].state().is_some_and(|state| state.alarms().has(AlarmType::Nospace))
+        self.plan.workload != WorkloadName::Api
+            && self.members[at].state().is_some_and(|state| state.alarms().has(AlarmType::Nospace))
     }
 
     /// Changes the parts of the state that are not keys or leases. Invalid requests among them are refused.

@@ -195,7 +195,7 @@ fn etcd(
         Target::Running { .. } => None,
     };
     let mut tuning = Tuning { trace: args.trace, ..args.settings.tuning(seed, system, notes) };
-    if args.auth {
+    if args.auth || workloads.contains(&WorkloadName::Api) {
         tuning.bcrypt_cost = Some(BCRYPT_COST);
     }
     let txn_rewrites = args.txn_rewrites == Some(TxnRewritesArg::Any);

@@ -10,7 +10,11 @@ use super::{
     users::Users,
 };
 use crate::{
-    cluster::{Cluster, testbed::Testbed},
+    cluster::{
+        Cluster,
+        faults::{Family, Fault},
+        testbed::Testbed,
+    },
     recorder::Recorder,
     report::Progress,
     runner::{
@@ -21,7 +25,7 @@ use crate::{
         store::{Running, Workload},
     },
     scenario::WorkloadName,
-    workload::{Setup, WatchPace},
+    workload::{Scope, Setup, WatchPace},
 };
 use async_trait::async_trait;
 use checker::{Options, history::event::What, online::Check};
@@ -62,6 +66,17 @@ pub(super) struct Seen {
 impl RunningEtcd {
     fn seen(&self) -> MutexGuard<'_, Seen> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn scope(&self) -> Scope {
+        let changes_members = |fault: &Fault| {
+            matches!(fault.family(), Family::Member | Family::Upgrade | Family::Disk | Family::File)
+        };
+        let mut scope = Scope::default();
+        scope.alone = self.store.workloads.len() == 1;
+        scope.fixed_members = !self.spec.faults_to_inject().iter().any(changes_members);
+        scope.has_auth = self.users.is_some();
+        scope
     }
 }
 
@@ -138,19 +153,22 @@ impl Running for RunningEtcd {
             Some(users) if workload != WorkloadName::Roles => users.clients.clone(),
             Some(_) | None => self.members.clone(),
         };
-        let operations = (workload.definition().operations)(Setup {
+        let scope = self.scope();
+        let setup = Setup {
             space: workload.space(prefix),
             seed: self.spec.seed,
             own_store,
-            may_compact,
+            // `api` and `watch` would each miss the compactions of the other.
+            may_compact: may_compact && (scope.alone || workload != WorkloadName::Api),
             txn_revisions: self.store.txn_revisions,
             txn_rewrites: self.store.txn_rewrites,
             base: revision(base),
             pace: WatchPace { per_s: settings.rate_per_s, processes: settings.processes },
-        });
+        };
+        let operations = Mutex::new(workload.operations(setup, scope));
         // `api` chooses the sizes of its values itself.
         let padding = if workload == WorkloadName::Api { 0 } else { self.store.value_padding };
-        Arc::new(Clients::new(EtcdLoad { members, padding, operations: Mutex::new(operations) }, settings))
+        Arc::new(Clients::new(EtcdLoad { members, padding, operations }, settings))
     }
 
     async fn conclude(&self, phase: usize, is_settled: bool) {

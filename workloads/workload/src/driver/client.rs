@@ -8,8 +8,8 @@ use super::{
     padding::{Padding, Values},
     watch::Responses,
 };
+use bytes::Bytes;
 use http::Uri;
-use hyper::body::Bytes;
 use proto::etcdserverpb::{
     AuthRoleAddRequest, AuthRoleAddResponse, AuthRoleGetRequest, AuthRoleGetResponse,
     AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse, CompactionRequest, CompactionResponse,
@@ -280,6 +280,11 @@ impl Client {
         request
     }
 
+    /// The connection and its access settings, unless it is known to be closed.
+    pub(super) fn open_connection(&self) -> Option<(Connection, &Access)> {
+        Some((self.connection.clone().filter(|connection| !connection.is_closed())?, &self.access))
+    }
+
     /// URL of the member.
     pub(super) fn origin(&self) -> Uri {
         self.origin.clone()
@@ -306,7 +311,7 @@ impl Client {
     }
 
     /// Drops the connection if the error shows that it is unusable.
-    pub(super) fn after(&mut self, error: &DriverError) {
+    pub(crate) fn after(&mut self, error: &DriverError) {
         if error.breaks_connection() {
             self.connection = None;
         }

@@ -1,0 +1,117 @@
+//! Calls of any method, with encoded messages.
+
+use super::{
+    client::{Answer, Client, millis},
+    error::DriverError,
+};
+use bytes::{Buf as _, BufMut as _, Bytes};
+use http::uri::PathAndQuery;
+use std::time::Duration;
+use tonic::{
+    Request, Status,
+    client::Grpc,
+    codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
+};
+
+/// Minimum timeout of a call. Some clients are meant to give up early, but here each unknown outcome costs precision.
+const DEADLINE_MIN: Duration = Duration::from_secs(1);
+/// The methods that answer with a stream.
+const STREAMS: [&str; 4] = ["/Watch", "/LeaseKeepAlive", "/Snapshot", "/Observe"];
+
+#[derive(Clone, Copy)]
+pub(crate) enum Credentials<'a> {
+    /// The operator's token if the client has one, and otherwise its user's.
+    Operator,
+    Token(&'a str),
+    None,
+}
+
+impl Client {
+    /// Sends one request to the gRPC path `method`, and returns the first response. It never connects, so successive calls
+    /// reach the same process. The caller passes an error to [`Client::after`].
+    pub(crate) fn call_encoded(
+        &self,
+        method: &'static str,
+        message: Bytes,
+        credentials: Credentials<'_>,
+    ) -> Answer<Bytes> {
+        let token = match credentials {
+            Credentials::Token(token) => Some(token),
+            Credentials::Operator | Credentials::None => None,
+        };
+        if let Some(port) = self.port() {
+            return port.call(method, message, token);
+        }
+        let not_sent = |text: &str| -> Answer<Bytes> {
+            Box::pin(std::future::ready(Err(DriverError::NotSent { text: text.into() })))
+        };
+        let Some((connection, access)) = self.open_connection() else {
+            return not_sent("the connection is closed");
+        };
+        let (mut request, deadline) = (Request::new(message), self.deadline().max(DEADLINE_MIN));
+        request.set_timeout(deadline);
+        if let Credentials::Operator = credentials {
+            access.authorize(request.metadata_mut());
+            access.authorize_operator(request.metadata_mut());
+        }
+        if let Some(token) = token {
+            let Ok(token) = token.parse() else { return not_sent("the server's token cannot be sent back") };
+            request.metadata_mut().insert("token", token);
+        }
+        let mut grpc = Grpc::with_origin(connection, self.origin()).max_decoding_message_size(usize::MAX);
+        let call = async move {
+            grpc.ready().await?;
+            let path = PathAndQuery::from_static(method);
+            let response = if STREAMS.iter().any(|end| method.ends_with(end)) {
+                async { grpc.server_streaming(request, path, Unchanged).await?.into_inner().message().await }
+                    .await
+            } else {
+                grpc.unary(request, path, Unchanged).await.map(|response| Some(response.into_inner()))
+            };
+            let response = response.map_err(|status| DriverError::from_status(&status))?;
+            response.ok_or_else(|| DriverError::Lost { text: "the stream ended without a response".into() })
+        };
+        Box::pin(async move {
+            let answer = tokio::time::timeout(deadline, call).await;
+            answer.unwrap_or(Err(DriverError::Deadline { after_ms: millis(deadline) }))
+        })
+    }
+}
+
+/// A codec that leaves messages as they are.
+#[derive(Clone, Copy)]
+struct Unchanged;
+
+impl Codec for Unchanged {
+    type Encode = Bytes;
+    type Decode = Bytes;
+    type Encoder = Self;
+    type Decoder = Self;
+
+    fn encoder(&mut self) -> Self {
+        *self
+    }
+
+    fn decoder(&mut self) -> Self {
+        *self
+    }
+}
+
+impl Encoder for Unchanged {
+    type Item = Bytes;
+    type Error = Status;
+
+    fn encode(&mut self, message: Bytes, buffer: &mut EncodeBuf<'_>) -> Result<(), Status> {
+        buffer.put(message);
+        Ok(())
+    }
+}
+
+impl Decoder for Unchanged {
+    type Item = Bytes;
+    type Error = Status;
+
+    fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
+        Ok(Some(buffer.copy_to_bytes(buffer.remaining())))
+    }
+}
