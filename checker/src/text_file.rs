@@ -7,17 +7,47 @@ use std::path::Path;
 
 const CHUNK_BYTES: u64 = 1 << 16;
 
-/// Reads a text file that is small enough for the memory.
+/// Maximum size of a configuration file in MiB.
+const CONFIGURATION_MIB_MAX: u64 = 1;
+/// Maximum size of any other text file in MiB.
+const TEXT_MIB_MAX: u64 = 1024;
+
+/// Reads a text file of at most 1 GiB.
 ///
 /// # Errors
-/// If the file cannot be read, or is neither UTF-8 nor UTF-16.
+/// If the file cannot be read, is larger, or is neither UTF-8 nor UTF-16.
 pub fn read(path: &Path) -> io::Result<String> {
+    read_at_most(path, TEXT_MIB_MAX)
+}
+
+/// Reads a configuration file of at most 1 MiB.
+///
+/// # Errors
+/// As [`read`].
+pub fn read_configuration(path: &Path) -> io::Result<String> {
+    read_at_most(path, CONFIGURATION_MIB_MAX)
+}
+
+fn read_at_most(path: &Path, mib_max: u64) -> io::Result<String> {
+    let bytes_max = mib_max << 20;
+    let too_large =
+        || io::Error::new(io::ErrorKind::FileTooLarge, format!("the file is larger than {mib_max} MiB"));
+    let file = File::open(path)?;
+    if file.metadata()?.len() > bytes_max {
+        return Err(too_large());
+    }
+    // Pipes and devices have no length.
+    let mut file = file.take(bytes_max + 1);
     let mut text = String::new();
-    plain_text(File::open(path)?)?.read_to_string(&mut text).map_err(|error| match error.kind() {
-        io::ErrorKind::InvalidData => io::Error::new(error.kind(), "the text is neither UTF-8 nor UTF-16"),
-        _ => error,
-    })?;
-    Ok(text)
+    let read = plain_text(&mut file).and_then(|mut plain| plain.read_to_string(&mut text));
+    match read {
+        _ if file.limit() == 0 => Err(too_large()),
+        Ok(_) => Ok(text),
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+            Err(io::Error::new(error.kind(), "the text is neither UTF-8 nor UTF-16"))
+        }
+        Err(error) => Err(error),
+    }
 }
 
 /// Converts the text of an input to UTF-8 with newlines.
@@ -140,5 +170,11 @@ mod tests {
                 assert_eq!(read(&[mark, bytes].concat()), text, "{mark:?}");
             }
         }
+    }
+
+    #[test]
+    fn endless_configuration_file_is_refused() {
+        let error = read_configuration(Path::new("/dev/zero")).expect_err("it has no end");
+        assert_eq!(error.to_string(), "the file is larger than 1 MiB");
     }
 }

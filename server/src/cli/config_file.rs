@@ -1,8 +1,11 @@
 //! etcd's configuration file: YAML with the names of the flags, some of them in groups.
 
-use super::setting::{Known, Setting};
+use super::{
+    setting::{Known, Setting},
+    yaml,
+};
 use serde_yaml_ng::{Mapping, Value};
-use std::{fs, path::Path};
+use std::path::Path;
 
 /// Groups of settings, and the prefix that replaces the group in the flags' names.
 const GROUPS: [(&str, &str); 3] =
@@ -47,14 +50,13 @@ pub(super) struct File {
 /// # Errors
 /// The file, the mistake and its position.
 pub(super) fn read(known: &Known, path: &Path) -> Result<File, String> {
-    let text = fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))?;
-    parse(known, &text).map_err(|error| format!("{}: {error}", path.display()))
+    let file = yaml::read(path).and_then(|document| settings_of(known, &document));
+    file.map_err(|error| format!("{}: {error}", path.display()))
 }
 
-fn parse(known: &Known, text: &str) -> Result<File, String> {
+fn settings_of(known: &Known, document: &Value) -> Result<File, String> {
     let mut file = File::default();
-    let fields: Value = serde_yaml_ng::from_str(text).map_err(|error| error.to_string())?;
-    match &fields {
+    match document {
         Value::Null => {}
         Value::Mapping(fields) => file.add(known, fields, "")?,
         _ => return Err("it has no list of NAME: VALUE".into()),
@@ -109,6 +111,10 @@ mod tests {
         cli::{etcd_flags, setting},
         config::Config,
     };
+
+    fn parse(known: &Known, text: &str) -> Result<File, String> {
+        settings_of(known, &yaml::parse(text.as_bytes())?)
+    }
 
     fn pairs(text: &str) -> Vec<(String, String)> {
         let file = parse(&Known::new(), text).expect("a good file");

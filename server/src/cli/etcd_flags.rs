@@ -1,6 +1,9 @@
 //! etcd's flags that this program's parser lacks: translated, ignored with a warning, or refused with a reason.
 
-use super::setting::{Setting, boolean};
+use super::{
+    feature_gates,
+    setting::{Setting, boolean},
+};
 
 /// How a flag is handled.
 enum FlagSupport {
@@ -100,7 +103,10 @@ const ETCD_FLAGS: &[EtcdFlag] = &[
     value("enable-v2v3", FlagSupport::Only(&[], NO_V2)),
     value(
         "v2-deprecation",
-        FlagSupport::Only(&["not-yet", "write-only", "write-only-drop-data", "gone"], NO_V2),
+        FlagSupport::Only(
+            &["not-yet", "write-only", "write-only-skip-check", "write-only-drop-data", "gone"],
+            NO_V2,
+        ),
     ),
     value("discovery", NO_DISCOVERY),
     value("discovery-fallback", FlagSupport::Harmless),
@@ -222,9 +228,10 @@ pub(super) fn translate(settings: Vec<Setting>) -> Result<TranslatedSettings, Ve
             FlagSupport::Only(allowed, _) if allowed.contains(&&value[..]) => {}
             FlagSupport::Only(_, why) => refused.push(format!("{shown}: not supported: {why}")),
             FlagSupport::Translated => match flag.name {
-                "feature-gates" => match feature_gates(shown, &value) {
-                    Ok(settings) => {
-                        settings.into_iter().rev().for_each(|setting| remaining.push_front(setting))
+                "feature-gates" => match feature_gates::translate(shown, &value) {
+                    Ok(gates) => {
+                        translated.without_effect.extend(gates.without_effect);
+                        gates.settings.into_iter().rev().for_each(|setting| remaining.push_front(setting))
                     }
                     Err(problem) => refused.push(problem),
                 },
@@ -278,34 +285,6 @@ fn add_client_urls(
         let urls = format!("http://localhost:2379,{urls}");
         settings.push(Setting::new(CLIENTS, "--listen-client-http-urls", &urls));
     }
-}
-
-/// Feature gates of etcd 3.6 and 3.7, and the equivalent flags of etcd 3.5.
-const GATES: [(&str, &str); 8] = [
-    ("InitialCorruptCheck", "experimental-initial-corrupt-check"),
-    ("CompactHashCheck", "experimental-compact-hash-check-enabled"),
-    ("LeaseCheckpoint", "experimental-enable-lease-checkpoint"),
-    ("LeaseCheckpointPersist", "experimental-enable-lease-checkpoint-persist"),
-    ("SetMemberLocalAddr", "experimental-set-member-localaddr"),
-    ("StopGRPCServiceOnDefrag", "experimental-stop-grpc-service-on-defrag"),
-    ("TxnModeWriteWithSharedBuffer", "experimental-txn-mode-write-with-shared-buffer"),
-    // No flag needed: a leader always renews leases without waiting for the log.
-    ("FastLeaseKeepAlive", ""),
-];
-
-fn feature_gates(shown: &str, list: &str) -> Result<Vec<Setting>, String> {
-    let gate = |gate: &str| {
-        let (name, on) =
-            gate.split_once('=').ok_or(format!("{shown}: {gate:?} is not NAME=true or NAME=false"))?;
-        let on = boolean(on.trim()).ok_or(format!("{shown}: {gate:?} is not NAME=true or NAME=false"))?;
-        let names = GATES.map(|(name, _)| name).join(", ");
-        let found = GATES.iter().find(|(known, _)| *known == name.trim());
-        let (name, flag) =
-            found.ok_or(format!("{shown}: {name:?} is not a feature; the features are {names}"))?;
-        Ok(Setting::new(flag, &format!("{shown}={name}"), &on.to_string()))
-    };
-    let settings = list.split(',').map(str::trim).filter(|part| !part.is_empty()).map(gate);
-    settings.filter(|setting| !matches!(setting, Ok(Setting { name, .. }) if name.is_empty())).collect()
 }
 
 #[cfg(test)]

@@ -6,10 +6,12 @@
 
 mod config_file;
 mod etcd_flags;
+mod feature_gates;
 mod program;
 mod restore;
 mod setting;
 mod snapshot;
+mod yaml;
 
 pub use crate::flags::{ConnectionFlags, Flags, PeerFlags};
 pub use program::main;

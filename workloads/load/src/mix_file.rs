@@ -1,8 +1,13 @@
 //! User-defined workloads from a TOML file.
 
 use super::{keys::Distribution, mix::Workload, values::Size, watchers::Watching};
-use serde::Deserialize;
-use std::{collections::BTreeMap, fmt::Display, path::Path, str::FromStr};
+use serde::{Deserialize, Deserializer, de};
+use std::{
+    collections::BTreeMap,
+    fmt::{self, Display},
+    path::Path,
+    str::FromStr,
+};
 
 /// Settings in the file. Missing ones are taken from the workload that it is based on.
 #[derive(Debug, Deserialize)]
@@ -25,11 +30,32 @@ struct File {
 }
 
 /// A number or a text, so that both `value-size = 256` and `value-size = "uniform:1-100"` are valid.
-#[derive(Debug, Deserialize)]
-#[serde(untagged)]
-enum Text {
-    Number(u64),
-    Text(String),
+#[derive(Debug)]
+struct Text(String);
+
+/// Not an untagged enum: that copies any value recursively first, and dotted keys can nest thousands of tables.
+impl<'de> Deserialize<'de> for Text {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Text, D::Error> {
+        deserializer.deserialize_any(TextVisitor)
+    }
+}
+
+struct TextVisitor;
+
+impl de::Visitor<'_> for TextVisitor {
+    type Value = Text;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a number or a text")
+    }
+
+    fn visit_i64<E: de::Error>(self, number: i64) -> Result<Text, E> {
+        Ok(Text(number.to_string()))
+    }
+
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<Text, E> {
+        Ok(Text(text.to_owned()))
+    }
 }
 
 impl Workload {
@@ -39,7 +65,8 @@ impl Workload {
     /// A text for the user that names the file and the line or setting.
     pub fn read(path: &Path) -> Result<Workload, String> {
         let name = path.display();
-        let text = checker::text_file::read(path).map_err(|error| format!("{name}: {error}"))?;
+        let text =
+            checker::text_file::read_configuration(path).map_err(|error| format!("{name}: {error}"))?;
         let file: File = toml::from_str(&text).map_err(|error| format!("{name}: {error}"))?;
         let stem =
             path.file_stem().map_or_else(|| name.to_string(), |stem| stem.to_string_lossy().into_owned());
@@ -61,11 +88,7 @@ impl File {
         if let Some(distribution) = self.key_distribution {
             workload.keys = parse::<Distribution>("key-distribution", &distribution)?;
         }
-        if let Some(size) = self.value_size {
-            let text = match size {
-                Text::Number(bytes) => bytes.to_string(),
-                Text::Text(text) => text,
-            };
+        if let Some(Text(text)) = self.value_size {
             workload.values = parse::<Size>("value-size", &text)?;
         }
         if let Some(watch) = self.watch {
@@ -119,6 +142,9 @@ mod tests {
             ("colour = 1", "colour"),
             ("based-on = \"nothing\"", "there is no workload"),
             ("value-size = \"big\"\n[mix]\nput = 1", "value-size"),
+            ("value-size.a.b = { c.d = 1 }", "expected a number or a text"),
+            (&format!("keys = {}", "[".repeat(100)), "recursion depth"),
+            (&"#".repeat(2 << 20), "larger than 1 MiB"),
             ("watch = \"many\"\n[mix]\nput = 1", "STREAMSxWATCHES"),
         ] {
             let error = read(text).unwrap_err();

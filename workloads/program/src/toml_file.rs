@@ -22,7 +22,7 @@ impl std::error::Error for SystemError {}
 /// `remedy` is the advice for a file that cannot be read.
 pub(crate) fn read<T: DeserializeOwned>(path: &Path, remedy: &str) -> Result<T, SystemError> {
     let error = |text: String| SystemError(format!("{}: {text}", path.display()));
-    let text = text_file::read(path).map_err(|why| error(format!("{why}; {remedy}")))?;
+    let text = text_file::read_configuration(path).map_err(|why| error(format!("{why}; {remedy}")))?;
     // A carriage return would become a part of the scripts.
     toml::from_str(&text.replace("\r\n", "\n"))
         .map_err(|why| error(format!("{}{}", why.to_string().trim_end(), suggestion(why.message()))))

@@ -111,7 +111,7 @@ impl PlanFile {
     /// A text that names the file and the error.
     pub fn read(folder: &Path) -> Result<PlanFile, String> {
         let path = folder.join(PlanFile::NAME);
-        let text = fs::read_to_string(&path).map_err(|error| {
+        let text = checker::text_file::read(&path).map_err(|error| {
             format!(
                 "{}: {error}; name the folder of a run that this version of assay has made",
                 path.display()

@@ -1,10 +1,7 @@
 //! The arguments of `--map`: settings, and files with a setting on each line.
 
 use checker::{history::import::Mapping, text_file};
-use std::{fs, path::Path};
-
-/// Maximum size of a file with settings, in bytes.
-const FILE_BYTES_MAX: u64 = 1 << 20;
+use std::path::Path;
 
 pub(super) const HELP: &str = "\
 Say how to read the file instead of letting Assay guess: a setting NAME=VALUE, or a file with one on each line. Repeat \
@@ -29,10 +26,7 @@ pub(super) fn mapping(arguments: &[String]) -> Result<Mapping, String> {
             mapping.set(argument).map_err(|why| format!("--map {argument}: {why}"))?;
             continue;
         }
-        if fs::metadata(argument).is_ok_and(|file| file.len() > FILE_BYTES_MAX) {
-            return Err(format!("--map {argument}: the file is larger than 1 MiB; is it the history?"));
-        }
-        let text = text_file::read(Path::new(argument))
+        let text = text_file::read_configuration(Path::new(argument))
             .map_err(|error| format!("--map {argument}: {error}; name a file, or write NAME=VALUE"))?;
         for (number, line) in (1..).zip(text.lines().map(str::trim)) {
             if !line.is_empty() && !line.starts_with('#') {
@@ -47,6 +41,7 @@ pub(super) fn mapping(arguments: &[String]) -> Result<Mapping, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     #[test]
     fn file_has_the_same_settings_as_flags() {

@@ -120,7 +120,7 @@ impl RunArgs {
     pub(super) fn in_plain_flags(mut self) -> Result<RunArgs, Failure> {
         let mut names = Vec::new();
         if let Some(path) = self.maelstrom.nodes_file.take() {
-            let text = text_file::read(&path)
+            let text = text_file::read_configuration(&path)
                 .map_err(|error| Failure::Usage(format!("--nodes-file: {}: {error}", path.display())))?;
             names.extend(text.split_whitespace().map(str::to_owned));
         }
