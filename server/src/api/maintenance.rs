@@ -4,7 +4,7 @@ use super::{Api, CLUSTER_VERSION, ETCD_VERSION};
 use crate::{
     auth::Needs,
     backend::Backend,
-    backup::{Backup, Origin, Pace},
+    backup::{Backup, Origin},
     error::ApiError,
     mvcc::{Record, Store},
     proto::{
@@ -31,13 +31,10 @@ use tonic::Status;
 const SNAPSHOT_RECORDS: usize = 64;
 /// Maximum number of concurrent snapshots. While a snapshot is sent, the store keeps data that was compacted since.
 pub(super) const SNAPSHOTS_MAX: usize = 8;
-/// Number of blobs of a snapshot, 32 KiB each, that wait for the client.
-const SNAPSHOT_BLOBS_AHEAD: usize = 8;
+/// Number of blobs of a snapshot, 256 KiB each, that wait for the client.
+const SNAPSHOT_BLOBS_AHEAD: usize = 4;
 /// Timeout for a client that takes no blob.
 const SNAPSHOT_STALL_MAX: Duration = Duration::from_secs(60);
-/// While writes arrive, a snapshot pauses this many times as long as it has worked. At full speed, sender and receiver
-/// would keep two processors busy for seconds and delay puts.
-const SNAPSHOT_PAUSE_FACTOR: u32 = 3;
 
 /// The stream of a snapshot's messages.
 type Snapshot = ReceiverStream<Result<SnapshotResponse, Status>>;
@@ -191,11 +188,7 @@ impl<B: Backend> Api<B> {
         let measured = tokio::task::spawn_blocking(move || {
             let origin = Origin { term: backend.status().term, cluster_version: CLUSTER_VERSION };
             let export = backend.state().begin_export();
-            let mut pace = Pace::beside(|| backend.status().applied.0);
-            let measured = Backup::measure(origin, export, |export| {
-                pace.rest(SNAPSHOT_PAUSE_FACTOR);
-                next_writes(&backend, export)
-            });
+            let measured = Backup::measure(origin, export, |export| next_writes(&backend, export));
             // The permit is held until the measurement ends, even if the client has gone.
             measured.map(|snapshot| (snapshot, permit))
         });
@@ -210,16 +203,11 @@ impl<B: Backend> Api<B> {
         let header = self.current_header();
         let (sender, receiver) = mpsc::channel(SNAPSHOT_BLOBS_AHEAD);
         let backend = self.backend.clone();
-        // Hashing a gigabyte would delay the other tasks of an async thread.
+        // Encoding a gigabyte would delay the other tasks of an async thread.
         tokio::task::spawn_blocking(move || {
-            let mut pace = Pace::beside(|| backend.status().applied.0);
             let send = |remaining_bytes, blob| {
-                pace.rest(SNAPSHOT_PAUSE_FACTOR);
                 let version = ETCD_VERSION.into();
-                let sent =
-                    send_message(&sender, Ok(SnapshotResponse { header, remaining_bytes, blob, version }));
-                pace.begin();
-                sent
+                send_message(&sender, Ok(SnapshotResponse { header, remaining_bytes, blob, version }))
             };
             let sent = snapshot.send(|export| next_writes(&backend, export), send);
             if let Err(error) = sent

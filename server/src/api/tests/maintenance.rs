@@ -327,7 +327,8 @@ async fn number_of_unread_snapshots_is_limited() {
     let server = Server::start().await;
     let channel = server.channel().await;
     let mut kv = KvClient::new(channel.clone());
-    for key in ["a", "b", "c"] {
+    // More than the windows and queues of a stream hold.
+    for key in ["a", "b", "c", "d", "e", "f"] {
         let put = PutRequest { key: key.into(), value: vec![7; 1 << 20].into(), ..PutRequest::default() };
         kv.put(put).await.expect("a put");
     }

@@ -5,7 +5,7 @@
 //! - `page` defines the format of pages; `writer` writes a database from ordered rows, `reader` reads its rows;
 //! - `rows` converts a state to rows, `load` creates a state from them;
 //! - `member_dir` reads the data directory of a stopped etcd member;
-//! - `send` streams a backup while the state changes; `pace` slows that down in favour of writes.
+//! - `send` streams a backup while the state changes.
 //!
 //! The secret that signs tokens is deliberately omitted: with a stolen backup, an attacker cannot create tokens for its
 //! users. A restored cluster generates a new secret at the first login.
@@ -13,7 +13,6 @@
 mod error;
 mod load;
 mod member_dir;
-mod pace;
 mod page;
 mod reader;
 mod rows;
@@ -23,10 +22,11 @@ mod writer;
 #[cfg(test)]
 mod tests;
 
+#[expect(deprecated, reason = "the released path")]
+pub use crate::compat::Pace;
 pub use error::BackupError;
 pub use load::{HashCheck, Revisions, Status, read, status};
 pub use member_dir::{MemberState, MoveError, data_dir_of, database_of, is_unused, read_member};
-pub use pace::Pace;
 pub use send::{Backup, Origin};
 
 use load::read_from;

@@ -32,6 +32,9 @@ pub(super) const COMPACTIONS: [&str; 2] = ["finishedCompactRev", "scheduledCompa
 pub(super) const AUTH_ENABLED: &str = "authEnabled";
 pub(super) const AUTH_REVISION: &str = "authRevision";
 
+/// Maximum size in bytes of a key in the bucket of the history: two numbers, a separator and a tombstone's mark.
+pub(super) const REVISION_BYTES_MAX: usize = 18;
+
 type Row = (Vec<u8>, Vec<u8>);
 
 /// A member in etcd's format.
@@ -84,12 +87,13 @@ pub(super) fn write<W: Write>(
     bucket(out, AUTH_USERS, users)?;
     bucket(out, "cluster", vec![("clusterVersion".into(), origin.cluster_version.into())])?;
     out.bucket(KEY)?;
-    let mut value = Vec::new();
+    let (mut key, mut value) = (Vec::new(), Vec::new());
     while let Some(records) = history(export)? {
         for Record { at, is_tombstone, kv } in records {
             value.clear();
             kv.encode(&mut value).map_err(io::Error::other)?;
-            out.row(&revision(at, is_tombstone), &value)?;
+            encode_revision(at, is_tombstone, &mut key);
+            out.row(&key, &value)?;
         }
     }
     out.bucket(LEASE)?;
@@ -112,11 +116,13 @@ fn bucket<W: Write>(out: &mut Writer<W>, name: &str, mut rows: Vec<Row>) -> io::
     rows.iter().try_for_each(|(key, value)| out.row(key, value))
 }
 
-/// Encodes a write's revision as a key.
-fn revision(at: Revision, is_tombstone: bool) -> Vec<u8> {
-    let mut key = [&at.main.to_be_bytes()[..], b"_", &u64::from(at.sub).to_be_bytes()].concat();
+/// Replaces `key` by the key of a write's revision.
+fn encode_revision(at: Revision, is_tombstone: bool, key: &mut Vec<u8>) {
+    key.clear();
+    key.extend(at.main.to_be_bytes());
+    key.push(b'_');
+    key.extend(u64::from(at.sub).to_be_bytes());
     key.extend(is_tombstone.then_some(b't'));
-    key
 }
 
 fn users_and_roles(auth: AuthState) -> (Vec<Row>, Vec<Row>) {
@@ -156,7 +162,8 @@ fn meta(origin: Origin, export: &Export) -> io::Result<Vec<Row>> {
     ];
     let compacted = export.compact_revision();
     if compacted > 0 {
-        let place = revision(Revision { main: compacted, sub: 0 }, false);
+        let mut place = Vec::new();
+        encode_revision(Revision { main: compacted, sub: 0 }, false, &mut place);
         rows.extend(COMPACTIONS.map(|name| (name.into(), place.clone())));
     }
     Ok(rows)

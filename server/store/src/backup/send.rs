@@ -1,7 +1,7 @@
 //! Streams a backup while the state changes.
 //!
-//! A database begins with its root and its length, which are known only after everything was written. So the history is
-//! processed twice, which avoids a temporary file.
+//! A database begins with its root and its length. So a quick pass over the history adds up its size first, which
+//! avoids a temporary file.
 
 use super::{
     rows,
@@ -10,16 +10,20 @@ use super::{
 use crate::{mvcc::Record, state_machine::Export};
 use bytes::Bytes;
 use raft::types::Term;
-use ring::digest::{Context, SHA256};
+use ring::digest::{Context, Digest, SHA256};
 use std::{
     io::{self, Write},
     mem,
+    sync::mpsc::{self, SyncSender},
+    thread::{self, JoinHandle},
 };
 
 /// Size in bytes of the hash at the end.
 pub(super) const HASH_BYTES: u64 = 32;
-/// Size in bytes of a streamed message. As in etcd.
-const BLOB_BYTES: usize = 32 << 10;
+/// Size in bytes of a streamed message. With etcd's 32 KiB, threads wake each other eight times as often.
+const BLOB_BYTES: usize = 256 << 10;
+/// Number of blobs that may wait for the hash.
+const UNHASHED_BLOBS_MAX: usize = 8;
 
 /// Additional cluster information in a backup.
 #[derive(Clone, Copy, Debug)]
@@ -50,8 +54,10 @@ impl Backup {
         history: impl FnMut(&mut Export) -> io::Result<Option<Vec<Record>>>,
     ) -> io::Result<Backup> {
         let mut writer = Writer::new(io::sink(), Layout::default())?;
+        export.history.begin_measuring();
         rows::write(&mut writer, origin, &mut export, history)?;
-        let (_, layout) = writer.finish()?;
+        let size = export.history.size();
+        let layout = writer.finish()?.1.with_rows(size.records, rows::REVISION_BYTES_MAX as u64, size.bytes);
         Ok(Backup { origin, export, layout })
     }
 
@@ -67,7 +73,7 @@ impl Backup {
     ) -> io::Result<()> {
         self.export.rewind();
         let remaining = self.layout.bytes() + HASH_BYTES;
-        let blobs = Blobs { send: blobs, next: Vec::new(), hash: Context::new(&SHA256), remaining };
+        let blobs = Blobs { send: blobs, next: Vec::new(), hasher: Hasher::start()?, remaining };
         let mut writer = Writer::new(blobs, self.layout)?;
         rows::write(&mut writer, self.origin, &mut self.export, history)?;
         let (blobs, layout) = writer.finish()?;
@@ -78,21 +84,43 @@ impl Backup {
     }
 }
 
+/// Hashes blobs in a thread of its own. Without SHA instructions, that takes longer than all other work of a backup.
+struct Hasher {
+    blobs: SyncSender<Bytes>,
+    thread: JoinHandle<Digest>,
+}
+
+impl Hasher {
+    fn start() -> io::Result<Hasher> {
+        let (blobs, received) = mpsc::sync_channel::<Bytes>(UNHASHED_BLOBS_MAX);
+        let thread = thread::Builder::new().name("backup-hash".into()).spawn(move || {
+            let mut hash = Context::new(&SHA256);
+            received.iter().for_each(|blob| hash.update(&blob));
+            hash.finish()
+        })?;
+        Ok(Hasher { blobs, thread })
+    }
+
+    fn finish(self) -> io::Result<Digest> {
+        drop(self.blobs);
+        self.thread.join().map_err(|_| io::Error::other("the thread of the hash has panicked"))
+    }
+}
+
 /// Splits the written data into blobs.
 struct Blobs<F> {
     send: F,
     next: Vec<u8>,
-    /// The hash of all data sent.
-    hash: Context,
+    hasher: Hasher,
     remaining: u64,
 }
 
 impl<F: FnMut(u64, Bytes) -> io::Result<()>> Blobs<F> {
     fn send_next(&mut self) -> io::Result<()> {
-        let blob = mem::replace(&mut self.next, Vec::with_capacity(BLOB_BYTES));
-        self.hash.update(&blob);
+        let blob = Bytes::from(mem::replace(&mut self.next, Vec::with_capacity(BLOB_BYTES)));
+        self.hasher.blobs.send(blob.clone()).map_err(io::Error::other)?;
         self.remaining = self.remaining.saturating_sub(blob.len() as u64);
-        (self.send)(self.remaining, blob.into())
+        (self.send)(self.remaining, blob)
     }
 
     /// The hash is sent as a separate blob. As in etcd.
@@ -100,7 +128,7 @@ impl<F: FnMut(u64, Bytes) -> io::Result<()>> Blobs<F> {
         if !self.next.is_empty() {
             self.send_next()?;
         }
-        let hash = self.hash.finish();
+        let hash = self.hasher.finish()?;
         (self.send)(0, Bytes::copy_from_slice(hash.as_ref()))
     }
 }

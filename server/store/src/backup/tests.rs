@@ -163,6 +163,29 @@ fn rows_are_read_as_they_were_written() {
 }
 
 #[test]
+fn layout_from_the_sizes_has_room_for_the_rows() {
+    for lens in [&[0][..], &[10], &[2020], &[0, 4050], &[4047, 4048], &[9000, 1], &[0, 5000, 7, 4096]] {
+        for count in [0, 1, 2, 3, 20, 700] {
+            let write = |layout, rows: &[Row]| {
+                let mut writer = Writer::new(Vec::new(), layout).expect("memory");
+                writer.bucket("key").expect("memory");
+                rows.iter().for_each(|(key, value)| writer.row(key, value).expect("memory"));
+                writer.finish().expect("memory")
+            };
+            let rows = rows(count, lens);
+            let value_bytes = rows.iter().map(|(_, value)| value.len() as u64).sum();
+            let layout = write(Layout::default(), &[]).1.with_rows(count, 17, value_bytes);
+            let (file, written) = write(layout, &rows);
+            assert_eq!((written, file.len() as u64), (layout, layout.bytes()), "{count} of {lens:?}");
+            assert!(
+                table_of(&file).expect("a file") == Table(vec![(b"key".into(), rows)]),
+                "{count} of {lens:?}"
+            );
+        }
+    }
+}
+
+#[test]
 fn state_survives_backup_and_restore() {
     for state in [StateMachine::new(), state()] {
         let whole = bytes_of(&state);
@@ -317,12 +340,14 @@ fn damaged_backup_is_an_error_and_never_a_panic() {
     apply(&mut state, (0..300).map(|n| put(format!("many {n}"), vec![1; 40], 0)));
     let whole = bytes_of(&state);
     let file = &whole[..whole.len() - 32];
-    let (mut failed, pages) = (0, file.len() / PAGE_BYTES);
+    let is_used = |page: &usize| file[page * PAGE_BYTES..][..HEADER_BYTES] != [0; HEADER_BYTES];
+    let used: Vec<usize> = (2..file.len() / PAGE_BYTES).filter(is_used).collect();
+    let mut failed = 0;
     for _ in 0..1000 {
         let mut file = file.to_vec();
         for _ in 0..rng.random_range(1..4) {
             // Change the structure: a page's header and its first elements.
-            let at = rng.random_range(2..pages) * PAGE_BYTES + rng.random_range(0..200);
+            let at = used[rng.random_range(0..used.len())] * PAGE_BYTES + rng.random_range(0..200);
             match rng.random_range(0..3) {
                 0 => file[at] ^= 1 << rng.random_range(0..8),
                 1 => file[at] = rng.random(),

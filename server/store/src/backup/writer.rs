@@ -1,16 +1,20 @@
 //! Writes a bbolt file from ordered rows, from beginning to end: first the two meta pages that name the root, then each
-//! page once, filled completely.
+//! page once.
+//!
+//! The meta pages need the position of the root before the rows are written. So the root gets a position after an upper
+//! bound of all other pages, and the pages in between are free. Large nodes keep that bound tight.
 
 use super::page::{
     BUCKET_BYTES, ELEMENT_BYTES, FLAG_BUCKET, HEADER_BYTES, Header, Kind, META_BYTES, Meta, PAGE_BYTES,
 };
-use std::{
-    io::{self, Write},
-    mem,
-};
+use std::io::{self, Read as _, Write};
 
 /// Maximum size in bytes of a page that is stored within its bucket's value. As in bbolt.
 const INLINE_MAX: usize = PAGE_BYTES / 4;
+
+/// Size in bytes up to which a node is filled; it continues in overflow pages. bbolt splits a node when it changes it.
+/// Small in tests, so that small buckets have several levels.
+const NODE_BYTES: usize = if cfg!(test) { PAGE_BYTES } else { 256 << 10 };
 
 /// The information at the beginning of a file: the root's page, and the number of pages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -24,12 +28,33 @@ impl Layout {
     pub(super) fn bytes(self) -> u64 {
         self.pages * PAGE_BYTES as u64
     }
+
+    /// Makes room for the rows of a bucket that was empty: their number, the maximum size of a key, and the total size
+    /// of the values, in bytes.
+    pub(super) fn with_rows(self, rows: u64, key_bytes: u64, value_bytes: u64) -> Layout {
+        let [node, page, header, element] =
+            [NODE_BYTES, PAGE_BYTES, HEADER_BYTES, ELEMENT_BYTES].map(|n| n as u64);
+        let (mut rows, mut value_bytes, mut pages) = (rows, value_bytes, 0);
+        loop {
+            let bytes = rows * (element + key_bytes) + value_bytes;
+            // Two neighbours have more than fits into one node. Each node wastes less than a page.
+            let nodes = rows.min(2 * (bytes / (node - header)) + 1);
+            pages += (bytes + nodes * (header + page - 1)) / page;
+            if nodes <= 1 {
+                break;
+            }
+            (rows, value_bytes) = (nodes, 0);
+        }
+        // A small bucket is stored within the root, which grows by less than a page.
+        Layout { root: self.root + pages, pages: self.pages + pages + 1 }
+    }
 }
 
 /// A file that is being written.
 #[derive(Debug)]
 pub(super) struct Writer<W> {
     out: W,
+    layout: Layout,
     /// Number of pages written.
     pages: u64,
     root: Tree,
@@ -38,8 +63,7 @@ pub(super) struct Writer<W> {
 }
 
 impl<W: Write> Writer<W> {
-    /// `layout` is the result of [`Writer::finish`] for the same rows. To determine it, the rows must first be written
-    /// once without it.
+    /// `layout` must have room for the rows. With the default, [`Writer::finish`] determines the smallest one.
     pub(super) fn new(mut out: W, layout: Layout) -> io::Result<Writer<W>> {
         let Layout { root, pages } = layout;
         for id in [0, 1] {
@@ -49,7 +73,7 @@ impl<W: Write> Writer<W> {
             out.write_all(&encoded)?;
             out.write_all(&[0; PAGE_BYTES - META_BYTES])?;
         }
-        Ok(Writer { out, pages: 2, root: Tree::default(), bucket: None })
+        Ok(Writer { out, layout, pages: 2, root: Tree::default(), bucket: None })
     }
 
     /// Begins the next bucket. The names must ascend.
@@ -67,10 +91,11 @@ impl<W: Write> Writer<W> {
         tree.push(&mut self.out, &mut self.pages, key, value, 0)
     }
 
-    /// Ends the file. Returns the information for its beginning.
+    /// Ends the file. Returns its layout, which is the given one if that had room for the rows.
     pub(super) fn finish(mut self) -> io::Result<(W, Layout)> {
         self.end_bucket()?;
-        let root = self.root.end(&mut self.out, &mut self.pages)?;
+        let root = self.root.end(&mut self.out, &mut self.pages, self.layout.root)?;
+        write_free_pages(&mut self.out, &mut self.pages, self.layout.pages)?;
         Ok((self.out, Layout { root, pages: self.pages }))
     }
 
@@ -80,12 +105,23 @@ impl<W: Write> Writer<W> {
         match tree.small() {
             Some(page) => value.extend(page),
             None => {
-                let root = tree.end(&mut self.out, &mut self.pages)?;
+                let root = tree.end(&mut self.out, &mut self.pages, 0)?;
                 value[..8].copy_from_slice(&root.to_le_bytes());
             }
         }
         self.root.push(&mut self.out, &mut self.pages, &name, &value, FLAG_BUCKET)
     }
+}
+
+/// Writes zeros until the file has at least `until` pages.
+fn write_free_pages(out: &mut impl Write, pages: &mut u64, until: u64) -> io::Result<()> {
+    let free = until.saturating_sub(*pages);
+    *pages += free;
+    write_zeros(out, free * PAGE_BYTES as u64)
+}
+
+fn write_zeros(out: &mut impl Write, bytes: u64) -> io::Result<()> {
+    io::copy(&mut io::repeat(0).take(bytes), out).map(drop)
 }
 
 /// A bucket's tree: the unfinished page of each level, leaves first.
@@ -118,35 +154,35 @@ impl Tree {
 
     /// Writes the page of a level, and adds it to the level above.
     fn end_page(&mut self, out: &mut impl Write, pages: &mut u64, level: usize) -> io::Result<()> {
-        let next = PageDraft::new(self.0[level].kind);
-        let page = mem::replace(&mut self.0[level], next);
-        let id = page.write(out, pages)?;
+        let id = self.0[level].write(out, pages)?;
+        let first_key = self.0[level].clear();
         let above = level + 1;
         if above == self.0.len() {
             self.0.push(PageDraft::new(Kind::Branch));
-        } else if !self.0[above].has_room(page.first_key.len()) {
+        } else if !self.0[above].has_room(first_key.len()) {
             self.end_page(out, pages, above)?;
         }
-        let key_len = u32::try_from(page.first_key.len()).map_err(io::Error::other)?;
+        let key_len = u32::try_from(first_key.len()).map_err(io::Error::other)?;
         let [low, high] = [id as u32, (id >> 32) as u32];
-        self.0[above].push(&page.first_key, &[], |place| [place, key_len, low, high]);
+        self.0[above].push(&first_key, &[], |place| [place, key_len, low, high]);
         Ok(())
     }
 
-    /// Writes the remaining pages. Returns the root's page.
-    fn end(mut self, out: &mut impl Write, pages: &mut u64) -> io::Result<u64> {
+    /// Writes the remaining pages. Returns the root's page, which is at least `root_min`.
+    fn end(mut self, out: &mut impl Write, pages: &mut u64, root_min: u64) -> io::Result<u64> {
         let mut level = 0;
         while level + 1 < self.0.len() {
             self.end_page(out, pages, level)?;
             level += 1;
         }
+        write_free_pages(out, pages, root_min)?;
         self.0[level].write(out, pages)
     }
 
     /// The only page, if it is small enough to be stored within the bucket's value.
     fn small(&self) -> Option<Vec<u8>> {
         let [page] = &self.0[..] else { return None };
-        (page.len() <= INLINE_MAX).then(|| page.encode(0, 0))
+        (page.len() <= INLINE_MAX).then(|| [&page.encode_head(0, 0)[..], &page.data].concat())
     }
 }
 
@@ -174,7 +210,7 @@ impl PageDraft {
     /// otherwise trees would grow without end.
     fn has_room(&self, data_len: usize) -> bool {
         let least = if self.kind == Kind::Branch { 2 } else { 1 };
-        self.elements.len() < least || self.len() + ELEMENT_BYTES + data_len <= PAGE_BYTES
+        self.elements.len() < least || self.len() + ELEMENT_BYTES + data_len <= NODE_BYTES
     }
 
     /// `element` creates the element from the position of the key.
@@ -188,17 +224,24 @@ impl PageDraft {
         self.data.extend_from_slice(value);
     }
 
-    fn encode(&self, id: u64, overflow: u32) -> Vec<u8> {
-        let count = u16::try_from(self.elements.len()).expect("a page has room for some hundred elements");
-        let mut out = Vec::with_capacity(self.len().next_multiple_of(PAGE_BYTES));
+    /// Removes the elements but keeps their memory. Returns the first key.
+    fn clear(&mut self) -> Vec<u8> {
+        self.elements.clear();
+        self.data.clear();
+        std::mem::take(&mut self.first_key)
+    }
+
+    /// Encodes the header and the elements, which `data` follows.
+    fn encode_head(&self, id: u64, overflow: u32) -> Vec<u8> {
+        let count = u16::try_from(self.elements.len()).expect("a node has room for at most 2^14 elements");
+        let mut out = Vec::with_capacity(self.len() - self.data.len());
         out.extend(Header { id, kind: self.kind as u16, count, overflow }.encode());
         let place_at = if self.kind == Kind::Branch { 0 } else { 1 };
         for (n, element) in self.elements.iter().enumerate() {
             let mut element = *element;
             element[place_at] += ((self.elements.len() - n) * ELEMENT_BYTES) as u32;
-            out.extend(element.iter().flat_map(|number| number.to_le_bytes()));
+            out.extend_from_slice(element.map(u32::to_le_bytes).as_flattened());
         }
-        out.extend_from_slice(&self.data);
         out
     }
 
@@ -206,9 +249,9 @@ impl PageDraft {
     fn write(&self, out: &mut impl Write, pages: &mut u64) -> io::Result<u64> {
         let taken = self.len().div_ceil(PAGE_BYTES);
         let id = *pages;
-        let mut page = self.encode(id, u32::try_from(taken - 1).map_err(io::Error::other)?);
-        page.resize(taken * PAGE_BYTES, 0);
-        out.write_all(&page)?;
+        out.write_all(&self.encode_head(id, u32::try_from(taken - 1).map_err(io::Error::other)?))?;
+        out.write_all(&self.data)?;
+        write_zeros(out, (taken * PAGE_BYTES - self.len()) as u64)?;
         *pages += taken as u64;
         Ok(id)
     }

@@ -14,7 +14,7 @@ use raft::types::LogIndex;
 /// An export of the state. While it exists, superseded versions are not freed.
 #[derive(Debug)]
 pub struct Export {
-    history: mvcc::Export,
+    pub(crate) history: mvcc::Export,
     /// Index of the last applied entry.
     pub applied: LogIndex,
     /// Members, alarms, users, roles.

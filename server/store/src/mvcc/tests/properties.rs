@@ -231,18 +231,31 @@ proptest! {
         }
         let whole = image(&store);
         let (mut export, mut import, mut last) = (store.begin_export(), Import::default(), Revision::default());
+        export.begin_measuring();
+        for (max, steps) in pieces.iter().cycle() {
+            let Some(records) = store.export(&mut export, *max) else { break };
+            prop_assert_eq!(records, []);
+            for step in steps {
+                advance(&mut store, &mut model, step);
+            }
+        }
+        export.rewind();
+        let mut size = crate::mvcc::export::HistorySize::default();
         for (max, steps) in pieces.iter().cycle() {
             let Some(records) = store.export(&mut export, *max) else { break };
             prop_assert!(records.len() <= *max);
             for record in records {
                 prop_assert!(record.at > last, "{record:?} behind {last:?}");
                 last = record.at;
+                size.records += 1;
+                size.bytes += prost::Message::encoded_len(&record.kv) as u64;
                 import.push(record).expect("it can follow");
             }
             for step in steps {
                 advance(&mut store, &mut model, step);
             }
         }
+        prop_assert_eq!(export.size(), size);
         let restored = import.finish(export.revision(), export.compact_revision(), lease_exists);
         prop_assert_eq!(image(&restored.expect("a history")), whole);
     }

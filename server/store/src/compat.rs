@@ -1,4 +1,5 @@
-//! Slows down background work in favour of concurrent writes.
+//! Released items that this workspace no longer uses.
+#![expect(deprecated, reason = "defines the deprecated items")]
 
 use std::{
     thread,
@@ -11,6 +12,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_millis(5);
 
 /// Pauses after each piece of work while writes arrive, which leaves them most of a processor.
+#[deprecated(note = "backups run at full speed")]
 #[derive(Debug)]
 pub struct Pace<F> {
     /// Returns a number that grows with each write.
