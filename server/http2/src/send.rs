@@ -15,6 +15,11 @@ const CONNECTION_HEADERS: [&str; 5] =
 impl<T> Connection<T> {
     /// Sends a complete successful gRPC response. `message` includes its length prefix.
     pub fn answer(&mut self, stream: u32, message: &[u8]) {
+        self.answer_shared(stream, Bytes::copy_from_slice(message));
+    }
+
+    /// Like [`answer`](Self::answer), but keeps a message that must wait instead of copying it.
+    pub fn answer_shared(&mut self, stream: u32, message: Bytes) {
         let Some(state) = self.streams.get_mut(&stream) else { return };
         let fits = state.pending.is_empty()
             && message.len() <= self.payload_max
@@ -25,11 +30,11 @@ impl<T> Connection<T> {
         });
         if fits {
             self.send_window -= message.len() as i64;
-            frame::write(&mut self.out, kind::DATA, 0, stream, message);
+            frame::write(&mut self.out, kind::DATA, 0, stream, &message);
             self.write_ok_trailers(stream);
             self.finish_response(stream);
         } else {
-            self.data(stream, Bytes::copy_from_slice(message));
+            self.data(stream, message);
             let mut trailers = HeaderMap::new();
             trailers.insert("grpc-status", header::HeaderValue::from_static("0"));
             self.end(stream, Some(trailers));

@@ -5,7 +5,8 @@
 
 use tonic::{Code, Status};
 
-/// An error that a client sees. Every variant but the last group proves that the request had no effect.
+/// An error that a client sees. Every error but the last group and [`ApiError::RESPONSE_DROPPED`] proves that the
+/// request had no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ApiError {
     /// The key is empty.
@@ -121,6 +122,18 @@ pub enum ApiError {
     Stopped,
 }
 
+/// Errors that etcd lacks. They are constants, because a further variant would break the `match` of other crates.
+impl ApiError {
+    /// The response would exceed the size limit of responses. The request had no effect.
+    pub const RESPONSE_TOO_LARGE: ApiError = ApiError::Unimplemented(
+        "the response would be too large: read fewer keys in one request, set a limit, or use RangeStream",
+    );
+    /// The request was carried out completely, but its response does not fit into the member's memory.
+    pub const RESPONSE_DROPPED: ApiError = ApiError::Unimplemented(
+        "the request was carried out, but the member has no memory for its response: read the result again",
+    );
+}
+
 /// The gRPC code of an error. Source: the error table of etcd's `rpctypes`.
 pub fn code(error: ApiError) -> Code {
     match error {
@@ -163,7 +176,10 @@ pub fn code(error: ApiError) -> Code {
         | ApiError::RoleNotGranted
         | ApiError::PermissionNotGranted
         | ApiError::AuthNotEnabled => Code::FailedPrecondition,
-        ApiError::TooManyRequests | ApiError::NoSpace => Code::ResourceExhausted,
+        ApiError::TooManyRequests
+        | ApiError::NoSpace
+        | ApiError::RESPONSE_TOO_LARGE
+        | ApiError::RESPONSE_DROPPED => Code::ResourceExhausted,
         ApiError::PermissionDenied => Code::PermissionDenied,
         ApiError::InvalidToken => Code::Unauthenticated,
         ApiError::Corrupt => Code::DataLoss,

@@ -1,6 +1,6 @@
 //! Generates the code under `src/generated` and checks that the committed files equal it. `UPDATE=1` rewrites them.
 
-use prost_build::Config;
+use prost_build::{Config, Service, ServiceGenerator};
 use protox::prost_reflect::{DescriptorPool, FieldDescriptor, Kind};
 use std::{
     env,
@@ -28,12 +28,8 @@ fn committed_code_equals_the_definitions() {
     fs::write(out.path().join("messages.in"), messages(&pool).expect("text")).expect("a written file");
     fs::write(out.path().join("methods.in"), methods(&pool).expect("text")).expect("a written file");
     let mut config = Config::new();
-    config.enable_type_names();
-    tonic_prost_build::configure()
-        .bytes(".")
-        .out_dir(out.path())
-        .compile_fds_with_config(descriptors, config)
-        .expect("generated code");
+    config.enable_type_names().bytes(["."]).out_dir(out.path()).service_generator(Box::new(Services));
+    config.compile_fds(descriptors).expect("generated code");
 
     let committed = root.join("src/generated");
     let mut changed = Vec::new();
@@ -51,6 +47,17 @@ fn committed_code_equals_the_definitions() {
         }
     }
     assert!(changed.is_empty(), "{changed:?} differ: run `UPDATE=1 cargo test -p assay-proto`");
+}
+
+/// Generates the clients and servers. The methods of the trait `Kv` have defaults, so that implementations without
+/// `RangeStream` compile. In other traits, defaults would remove the associated types of streams.
+struct Services;
+
+impl ServiceGenerator for Services {
+    fn generate(&mut self, service: Service, code: &mut String) {
+        let builder = tonic_prost_build::configure().generate_default_stubs(service.proto_name == "KV");
+        builder.service_generator().generate(service, code);
+    }
 }
 
 /// All messages of the API by name, for `table::MESSAGES`.

@@ -4,6 +4,8 @@ use http::HeaderMap;
 use std::{future::Future, time::Duration};
 use tonic::Status;
 
+pub(crate) const HEADER: &str = "grpc-timeout";
+
 /// Length of each time unit in nanoseconds.
 const UNITS: [(char, u64); 6] = [
     ('H', 3_600_000_000_000),
@@ -16,7 +18,7 @@ const UNITS: [(char, u64); 6] = [
 
 /// The time limit of a call: a number of at most eight digits and a unit. `None` if there is no valid one.
 pub(crate) fn from_headers(headers: &HeaderMap) -> Option<Duration> {
-    let text = headers.get("grpc-timeout")?.to_str().ok()?;
+    let text = headers.get(HEADER)?.to_str().ok()?;
     let unit = text.chars().next_back()?;
     let (_, nanoseconds) = UNITS.into_iter().find(|(name, _)| *name == unit)?;
     let digits = text.strip_suffix(unit)?;

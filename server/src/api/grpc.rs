@@ -5,9 +5,11 @@ use super::{
     bytes_codec::BytesCodec,
     election, health,
     lease::keep_alives,
+    memory::{self, REQUEST_COPIES},
     messages::MessageCounter,
-    methods::{self, Call, METHODS, MethodCounters, UNARY},
+    methods::{self, Call, MethodCounters, SERVED, UNARY},
     operations::{self, Format},
+    range_stream::range_stream,
     status,
     streams::End,
     watch::{Outgoing, WatchService},
@@ -16,17 +18,22 @@ use crate::{
     backend::Backend,
     proto::{
         etcdserverpb::{
-            LeaseKeepAliveRequest, LeaseKeepAliveResponse, SnapshotRequest, SnapshotResponse, WatchRequest,
+            LeaseKeepAliveRequest, LeaseKeepAliveResponse, RangeRequest, RangeStreamResponse,
+            SnapshotRequest, SnapshotResponse, WatchRequest,
         },
         health::{HealthCheckRequest, HealthCheckResponse},
         v3electionpb::{LeaderRequest, LeaderResponse},
     },
 };
 use bytes::Bytes;
+use futures_util::StreamExt as _;
 use http::{HeaderMap, Request, Response, header::CONTENT_TYPE};
-use http_body_util::BodyExt as _;
+use http_body_util::{BodyExt as _, BodyStream, StreamBody};
+use hyper::body::Frame;
+use parking_lot::Mutex;
 use std::{error::Error, sync::Arc};
-use tonic::{Code, Status, Streaming, body::Body};
+use store::pool::Claim;
+use tonic::{Status, Streaming, body::Body};
 use tonic_prost::ProstCodec;
 use tower::service_fn;
 
@@ -55,30 +62,26 @@ impl<B: Backend> Grpc<B> {
             return status::unknown(request.uri().path()).into_http();
         };
         let mut call = self.counters.start(at);
-        if let Err(error) = self.check_served(at, wants_leader(request.headers())) {
-            call.code = crate::error::code(error);
-            return Status::from(error).into_http();
-        }
-        let streams = METHODS[at].kind != UNARY;
+        let admitted = self.api.admit(&SERVED[at], wants_leader(request.headers()));
+        let call_bytes = memory::call_bytes(request.headers());
+        let claim = match admitted.and_then(|()| self.api.pool.claim(call_bytes)) {
+            Ok(claim) => Arc::new(Mutex::new(claim)),
+            Err(error) => {
+                call.code = crate::error::code(error);
+                return Status::from(error).into_http();
+            }
+        };
+        let streams = SERVED[at].kind != UNARY;
         if !streams {
             self.counters.add_received(at, 1);
         }
-        let (counters, mut messages) = (Arc::clone(&self.counters), MessageCounter::default());
-        // A single body type; otherwise every method would be compiled for each type.
-        let request = request.map(|body| {
-            Body::new(body.map_frame(move |frame| {
-                if let Some(bytes) = frame.data_ref().filter(|_| streams) {
-                    counters.add_received(at, messages.count(bytes));
-                }
-                frame
-            }))
-        });
+        let request = request.map(|body| self.count_request(at, call_bytes, Arc::clone(&claim), body));
         let response = if streams {
-            self.stream(METHODS[at].path, request).await
+            self.stream(SERVED[at].path, request).await
         } else {
             let api = &self.api;
             let operation = service_fn(move |request: tonic::Request<Bytes>| async move {
-                operations::unary(api, METHODS[at].path, Format::Protobuf, request.get_ref())
+                operations::unary(api, SERVED[at].path, Format::Protobuf, request.get_ref())
                     .await
                     .map(tonic::Response::new)
             });
@@ -86,12 +89,7 @@ impl<B: Backend> Grpc<B> {
         };
         // Only errors carry their status in the headers.
         let Some(refusal) = Status::from_header_map(response.headers()) else {
-            if streams {
-                return response.map(|body| count_response(call, body));
-            }
-            call.code = Code::Ok;
-            call.add_sent(1);
-            return response;
+            return response.map(|body| self.count_response(call, streams, claim, body));
         };
         let refusal = status::reword(refusal, self.api.limits().max_message_bytes());
         call.code = refusal.code();
@@ -115,6 +113,13 @@ impl<B: Backend> Grpc<B> {
                         Ok(tonic::Response::new(keep_alives(Arc::clone(api), request.into_inner(), end)))
                     });
                 self.framing(codec).streaming(renew, request).await
+            }
+            "/etcdserverpb.KV/RangeStream" => {
+                let codec = ProstCodec::<RangeStreamResponse, _>::default();
+                let read = service_fn(move |request: tonic::Request<RangeRequest>| async move {
+                    Ok(tonic::Response::new(range_stream(Arc::clone(api), request.into_inner()).await?))
+                });
+                self.framing(codec).server_streaming(read, request).await
             }
             "/v3electionpb.Election/Observe" => {
                 let codec = ProstCodec::<LeaderResponse, _>::default();
@@ -145,20 +150,53 @@ impl<B: Backend> Grpc<B> {
     fn framing<C: tonic::codec::Codec>(&self, codec: C) -> tonic::server::Grpc<C> {
         tonic::server::Grpc::new(codec).max_decoding_message_size(self.api.limits().max_message_bytes())
     }
-}
 
-/// A streaming response body that counts its messages and its end for the call's metrics.
-fn count_response(mut call: Call, body: Body) -> Body {
-    let mut messages = MessageCounter::default();
-    Body::new(body.map_frame(move |frame| {
-        if let Some(bytes) = frame.data_ref() {
-            call.add_sent(messages.count(bytes));
-        }
-        if let Some(status) = frame.trailers_ref().and_then(Status::from_header_map) {
-            call.code = status.code();
-        }
-        frame
-    }))
+    /// Counts the messages of a request, and raises the call's claim to the largest one. The gRPC library allocates the
+    /// length in a prefix at once, and keeps that buffer.
+    fn count_request<R>(&self, at: usize, call_bytes: usize, claim: Arc<Mutex<Claim>>, body: R) -> Body
+    where
+        R: hyper::body::Body<Data = Bytes> + Send + 'static,
+        R::Error: Into<Box<dyn Error + Send + Sync>> + Send,
+    {
+        let (counters, mut messages) = (Arc::clone(&self.counters), MessageCounter::default());
+        let limit = self.api.limits().max_message_bytes();
+        // A single body type; otherwise every method would be compiled for each type.
+        Body::new(StreamBody::new(BodyStream::new(body).map(move |frame| {
+            let frame = frame.map_err(|error| Status::from_error(error.into()))?;
+            if let Some(bytes) = frame.data_ref() {
+                let ended = messages.count(bytes);
+                if SERVED[at].kind != UNARY {
+                    counters.add_received(at, ended);
+                }
+                claim.lock().grow_to(call_bytes + REQUEST_COPIES * messages.largest.min(limit))?;
+            }
+            Ok::<_, Status>(frame)
+        })))
+    }
+
+    /// Counts the messages and the end of a response for the call's metrics, and its parts in the pool until they are
+    /// sent. A part that does not fit ends the call.
+    fn count_response(&self, mut call: Call, streams: bool, claim: Arc<Mutex<Claim>>, body: Body) -> Body {
+        let (pool, mut messages) = (self.api.pool.clone(), MessageCounter::default());
+        Body::new(body.map_frame(move |frame| {
+            let _until_the_end = &claim;
+            let frame = match frame.into_data().map(|bytes| pool.hold(bytes)) {
+                Ok(Ok(bytes)) => {
+                    call.add_sent(messages.count(&bytes));
+                    Frame::data(bytes)
+                }
+                Ok(Err(error)) => {
+                    let status = if streams { memory::stream_overloaded() } else { error.into() };
+                    Frame::trailers(status.into_http::<()>().into_parts().0.headers)
+                }
+                Err(trailers) => trailers,
+            };
+            if let Some(status) = frame.trailers_ref().and_then(Status::from_header_map) {
+                call.code = status.code();
+            }
+            frame
+        }))
+    }
 }
 
 /// Whether a request is a gRPC request.

@@ -1,12 +1,12 @@
 //! The KV service.
 
-use super::{Api, Caller, validate};
+use super::{Api, Caller, memory, validate};
 use crate::{
     alarm,
     auth::{self, Needs},
     backend::Backend,
     error::ApiError,
-    mvcc::is_read_only,
+    mvcc::{Forecast, is_read_only},
     proto::{
         etcdserverpb::{
             AlarmRequest, AlarmType, CompactionRequest, CompactionResponse, DeleteRangeRequest,
@@ -15,9 +15,10 @@ use crate::{
         },
         internal::command::Request,
     },
-    state_machine::Response,
+    state_machine::{Response, StateMachine},
 };
 use std::time::Duration;
+use store::pool::Claim;
 
 /// Bytes that etcd adds around a request before it checks the size: a header whose id takes nine or, as assumed here,
 /// ten bytes.
@@ -42,13 +43,17 @@ impl<B: Backend> Api<B> {
         }
         let mut response = {
             let state = self.backend.state();
-            let mut needs = Vec::new();
-            auth::range_needs(&request, &mut needs);
-            self.permit(&state, needs)?;
+            self.permit_range(&state, &request)?;
             state.kv().range(&request)?
         };
         self.complete(&mut response.header);
         Ok(response)
+    }
+
+    pub(super) fn permit_range(&self, state: &StateMachine, request: &RangeRequest) -> Result<(), ApiError> {
+        let mut needs = Vec::new();
+        auth::range_needs(request, &mut needs);
+        self.permit(state, needs)
     }
 
     /// Writes a key.
@@ -88,6 +93,7 @@ impl<B: Backend> Api<B> {
     /// Why the request is invalid, or why its outcome is unknown.
     pub async fn txn(&self, request: TxnRequest) -> Result<TxnResponse, ApiError> {
         validate::txn(&request, self.limits.max_txn_ops)?;
+        let _operations = self.pool.claim(memory::txn_bytes(&request))?;
         let mut response = if is_read_only(&request) {
             if !is_serializable(&request) {
                 self.backend.read_index().await?;
@@ -124,7 +130,8 @@ impl<B: Backend> Api<B> {
         Ok(response)
     }
 
-    /// Replicates a client's request, unless the request exceeds its size limit or the store exceeds its quota.
+    /// Replicates a client's request, unless the request or its response exceeds a size limit or the store exceeds its
+    /// quota.
     pub(super) async fn propose(&self, request: Request) -> Result<Response, ApiError> {
         if request.encoded_len() + ENVELOPE_BYTES > self.limits.max_request_bytes {
             return Err(ApiError::RequestTooLarge);
@@ -134,7 +141,20 @@ impl<B: Backend> Api<B> {
             self.raise_no_space().await;
             return Err(ApiError::NoSpace);
         }
-        self.backend.propose_as(request, self.proposer()?).await
+        let proposer = self.proposer()?;
+        let _response = self.claim_response(&request)?;
+        self.backend.propose_as(request, proposer).await
+    }
+
+    /// Claims the memory for the response to a write, if it may be large.
+    fn claim_response(&self, request: &Request) -> Result<Option<Claim>, ApiError> {
+        let Some(forecast) = Forecast::of(request) else { return Ok(None) };
+        let state = self.backend.state();
+        // A refusal would reveal sizes. This state may be stale, so the permission is decided when the command is applied.
+        if self.permit(&state, auth::needs_of(request)).is_err() {
+            return Ok(None);
+        }
+        forecast.claim(state.kv()).map(Some)
     }
 
     /// Raises the NOSPACE alarm for this member, unless it is already raised.

@@ -9,6 +9,8 @@ pub(super) struct MessageCounter {
     head_len: usize,
     /// Bytes of the current message that have not arrived yet.
     left: usize,
+    /// Largest length in a prefix so far, in bytes.
+    pub(super) largest: usize,
 }
 
 impl MessageCounter {
@@ -27,6 +29,9 @@ impl MessageCounter {
                 let taken = bytes.len().min(self.left);
                 self.left -= taken;
                 bytes = &bytes[taken..];
+            }
+            if self.head_len == self.head.len() {
+                self.largest = self.largest.max(self.left);
             }
             if self.head_len == self.head.len() && self.left == 0 {
                 self.head_len = 0;
@@ -48,7 +53,7 @@ mod tests {
         for piece in [1, 2, 3, 5, 8, 13, 100, 1000] {
             let mut messages = MessageCounter::default();
             let ended: u64 = stream.chunks(piece).map(|bytes| messages.count(bytes)).sum();
-            assert_eq!(ended, 3, "in pieces of {piece}");
+            assert_eq!((ended, messages.largest), (3, 256), "in pieces of {piece}");
             assert_eq!(messages.count(b"b"), 1, "the last byte of the last one");
         }
     }

@@ -91,7 +91,7 @@ const fn bidi_stream(service: Service, path: &'static str) -> Method {
     Method { service, path, kind: "bidi_stream" }
 }
 
-/// All methods, the most frequently called first.
+/// The methods of etcd 3.5, the most frequently called first.
 pub const METHODS: [Method; 50] = [
     unary(Service::Kv, "/etcdserverpb.KV/Range"),
     unary(Service::Kv, "/etcdserverpb.KV/Put"),
@@ -145,17 +145,24 @@ pub const METHODS: [Method; 50] = [
     server_stream(Service::Health, "/grpc.health.v1.Health/Watch"),
 ];
 
+/// All methods: [`METHODS`] at their indices, then those of later etcd releases.
+pub(crate) const SERVED: [Method; METHODS.len() + 1] = {
+    let mut all = [server_stream(Service::Kv, "/etcdserverpb.KV/RangeStream"); METHODS.len() + 1];
+    all.split_at_mut(METHODS.len()).0.copy_from_slice(&METHODS);
+    all
+};
+
 /// Number of gRPC codes.
 pub(crate) const CODES: usize = 17;
 
-/// For each of [`METHODS`]: the number of calls, their messages, results and durations.
+/// For each method, by its index in [`METHODS`]: the number of calls, their messages, results and durations.
 #[derive(Debug)]
 pub struct MethodCounters {
-    started: [Counter; METHODS.len()],
-    received: [Counter; METHODS.len()],
-    sent: [Counter; METHODS.len()],
-    handled: [[Counter; CODES]; METHODS.len()],
-    took: [Histogram; METHODS.len()],
+    started: [Counter; SERVED.len()],
+    received: [Counter; SERVED.len()],
+    sent: [Counter; SERVED.len()],
+    handled: [[Counter; CODES]; SERVED.len()],
+    took: [Histogram; SERVED.len()],
     slow: SlowCallLog,
 }
 
@@ -239,9 +246,9 @@ impl Drop for Call {
     }
 }
 
-/// The index of a request's method in [`METHODS`].
+/// The index of a request's method in [`SERVED`].
 pub(super) fn find(path: &str) -> Option<usize> {
-    METHODS.iter().position(|method| method.path == path)
+    SERVED.iter().position(|method| method.path == path)
 }
 
 #[cfg(test)]
@@ -250,11 +257,11 @@ mod tests {
 
     #[test]
     fn every_method_of_the_definitions_has_a_row() {
-        for (at, method) in METHODS.iter().enumerate() {
+        for (at, method) in SERVED.iter().enumerate() {
             assert_eq!(find(method.path), Some(at));
             assert_eq!(method.path, format!("/{}/{}", method.service.name(), method.name()));
         }
-        let mut rows: Vec<_> = METHODS.iter().map(|method| method.path).collect();
+        let mut rows: Vec<_> = SERVED.iter().map(|method| method.path).collect();
         let mut defined = proto::table::METHODS.to_vec();
         rows.sort_unstable();
         defined.sort_unstable();

@@ -6,6 +6,7 @@
 
 use crate::{backend::Backend, error::ApiError};
 use std::{sync::Arc, time::Duration};
+use store::pool::Pool;
 use tokens::Tokens;
 use tokio::sync::{Semaphore, watch as watch_channel};
 
@@ -24,9 +25,11 @@ mod kv;
 pub(crate) mod lease;
 pub(crate) mod lock;
 pub(crate) mod maintenance;
+pub(crate) mod memory;
 mod messages;
 mod methods;
 pub(crate) mod operations;
+mod range_stream;
 mod slow;
 pub mod status;
 pub(crate) mod streams;
@@ -41,6 +44,7 @@ pub(crate) mod tests;
 pub use crate::client_port::{App, ClientListener, Encryption, app, app_with, serve, serve_with};
 pub use crate::gateway::Body;
 pub use caller::{Caller, CommonName};
+pub(crate) use methods::{Call as CountedCall, SERVED};
 pub use methods::{METHODS, Method, MethodCounters};
 pub use slow::SlowAfter;
 
@@ -136,6 +140,8 @@ pub struct Api<B> {
     closing: watch_channel::Sender<bool>,
     /// Holds one permit for each snapshot that may run concurrently.
     snapshots: Arc<Semaphore>,
+    /// The memory of in-flight requests and responses, shared with the store.
+    pub(crate) pool: Pool,
 }
 
 impl<B: Backend> Api<B> {
@@ -147,7 +153,8 @@ impl<B: Backend> Api<B> {
     /// Creates the operations on `backend`.
     pub fn with_tokens(backend: B, limits: Limits, tokens: Arc<Tokens>) -> Api<B> {
         let snapshots = Arc::new(Semaphore::new(maintenance::SNAPSHOTS_MAX));
-        Api { backend, limits, tokens, closing: watch_channel::Sender::new(false), snapshots }
+        let pool = backend.state().kv().pool().clone();
+        Api { backend, limits, tokens, closing: watch_channel::Sender::new(false), snapshots, pool }
     }
 
     /// Ends all streams, because the server stops.
@@ -165,14 +172,18 @@ impl<B: Backend> Api<B> {
         self.limits
     }
 
-    /// Checks that this member serves the method: a learner serves only a few.
+    /// Checks that this member currently serves the method: a learner serves only a few. `wants_leader` says whether
+    /// the client requires a leader.
     ///
     /// # Errors
-    /// [`ApiError::NotForLearner`].
-    pub(crate) fn admit(&self, method: &Method) -> Result<(), ApiError> {
+    /// [`ApiError::NoLeader`], [`ApiError::NotForLearner`].
+    pub(crate) fn admit(&self, method: &Method, wants_leader: bool) -> Result<(), ApiError> {
+        if wants_leader && self.backend.status().leader.is_none() {
+            return Err(ApiError::NoLeader);
+        }
         // A learner serves only serializable reads; [`Api::range`] checks that.
-        const SERVED: [&str; 3] = ["Range", "Status", "Snapshot"];
-        let served = method.service == methods::Service::Health || SERVED.contains(&method.name());
+        const BY_LEARNERS: [&str; 3] = ["Range", "Status", "Snapshot"];
+        let served = method.service == methods::Service::Health || BY_LEARNERS.contains(&method.name());
         if !served && self.backend.status().is_learner { Err(ApiError::NotForLearner) } else { Ok(()) }
     }
 }

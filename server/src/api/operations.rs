@@ -135,7 +135,7 @@ impl Call<'_> {
 mod tests {
     use super::*;
     use crate::{
-        api::{METHODS, methods::UNARY},
+        api::{SERVED, methods::UNARY},
         fake::Fake,
     };
     use tonic::Code;
@@ -143,7 +143,7 @@ mod tests {
     #[tokio::test]
     async fn every_unary_method_has_an_operation() {
         let api = Arc::new(Api::new(Fake::new(), crate::api::Limits::default()));
-        for method in METHODS.iter().filter(|method| method.kind == UNARY) {
+        for method in SERVED.iter().filter(|method| method.kind == UNARY) {
             // A field whose length exceeds the message.
             let refused = unary(&api, method.path, Format::Protobuf, &[0x0a, 0x7f]).await;
             let refused = refused.expect_err(method.path);

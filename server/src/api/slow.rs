@@ -1,6 +1,6 @@
 //! Logs calls that take too long, with etcd's messages and fields, which operators' alerts look for.
 
-use super::methods::{METHODS, Service, UNARY};
+use super::methods::{SERVED, Service, UNARY};
 use parking_lot::Mutex;
 use std::time::{Duration, Instant};
 use tonic::Code;
@@ -40,7 +40,7 @@ impl SlowCallLog {
 
     /// Called at the end of a call of method `at`.
     pub(super) fn ended(&self, at: usize, took: Duration, code: Code) {
-        let method = &METHODS[at];
+        let method = &SERVED[at];
         let is_kv = method.service == Service::Kv;
         let after = if is_kv { self.after.kv } else { self.after.others };
         if took <= after || method.kind != UNARY || WAITS.contains(&method.name()) || !self.may_log() {

@@ -5,11 +5,11 @@
 use super::{
     Caller, CommonName, deadline,
     grpc::{Grpc, is_grpc, wants_leader},
-    methods::{self, METHODS},
+    memory::CALL_BYTES,
+    methods::{self, SERVED},
 };
 use crate::{
     backend::Backend,
-    error::ApiError,
     mvcc::is_read_only,
     proto::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest},
 };
@@ -25,7 +25,7 @@ const PREFIX_BYTES: usize = 5;
 /// The decoded headers of a call, shared by all calls with the same headers.
 #[derive(Clone, Debug)]
 pub(crate) struct Call {
-    /// Index of the method in [`METHODS`].
+    /// Index of the method in [`SERVED`].
     at: usize,
     caller: Caller,
     wants_leader: bool,
@@ -37,7 +37,7 @@ impl Call {
     pub(crate) fn of(request: &Request<()>, name: Option<&CommonName>) -> Option<Call> {
         let headers = request.headers();
         let at = methods::find(request.uri().path())?;
-        let is_served = matches!(METHODS[at].name(), "Range" | "Put" | "DeleteRange" | "Txn");
+        let is_served = matches!(SERVED[at].name(), "Range" | "Put" | "DeleteRange" | "Txn");
         let is_plain = request.method() == Method::POST
             && is_grpc(headers)
             && headers.get("grpc-encoding").is_none_or(|encoding| encoding == "identity");
@@ -71,12 +71,21 @@ impl Unary {
     /// Decodes bytes that passed [`is_one_message`]; `None` if they are malformed.
     pub(crate) fn decode(call: &Call, bytes: &Bytes) -> Option<Unary> {
         let message = bytes.slice(PREFIX_BYTES..);
-        match METHODS[call.at].name() {
+        match SERVED[call.at].name() {
             "Range" => Some(Unary::Range(RangeRequest::decode(message).ok()?)),
             "Put" => Some(Unary::Put(PutRequest::decode(message).ok()?)),
             "DeleteRange" => Some(Unary::DeleteRange(DeleteRangeRequest::decode(message).ok()?)),
             "Txn" => Some(Unary::Txn(TxnRequest::decode(message).ok()?)),
             _ => None,
+        }
+    }
+
+    fn encoded_len(&self) -> usize {
+        match self {
+            Unary::Range(request) => request.encoded_len(),
+            Unary::Put(request) => request.encoded_len(),
+            Unary::DeleteRange(request) => request.encoded_len(),
+            Unary::Txn(request) => request.encoded_len(),
         }
     }
 
@@ -93,7 +102,7 @@ impl Unary {
 
 impl<B: Backend> Grpc<B> {
     /// Serves a call. Returns the response message with its prefix, or the error.
-    pub(crate) async fn unary(&self, call: &Call, unary: Unary) -> Result<Vec<u8>, Status> {
+    pub(crate) async fn unary(&self, call: &Call, unary: Unary) -> Result<Bytes, Status> {
         let mut call_counter = self.counters.start(call.at);
         self.counters.add_received(call.at, 1);
         let answer = || call.caller.clone().calls(self.answer(call, unary));
@@ -112,25 +121,16 @@ impl<B: Backend> Grpc<B> {
         outcome
     }
 
-    async fn answer(&self, call: &Call, unary: Unary) -> Result<Vec<u8>, Status> {
-        self.check_served(call.at, call.wants_leader)?;
-        Ok(match unary {
+    async fn answer(&self, call: &Call, unary: Unary) -> Result<Bytes, Status> {
+        self.api.admit(&SERVED[call.at], call.wants_leader)?;
+        let _claim = self.api.pool.claim(CALL_BYTES + unary.encoded_len())?;
+        let response = match unary {
             Unary::Range(request) => framed(&self.api.range(request).await?),
             Unary::Put(request) => framed(&self.api.put(request).await?),
             Unary::DeleteRange(request) => framed(&self.api.delete_range(request).await?),
             Unary::Txn(request) => framed(&self.api.txn(request).await?),
-        })
-    }
-
-    /// Checks whether calls of the method `at` are currently served.
-    ///
-    /// # Errors
-    /// [`ApiError::NoLeader`], and [`Api::admit`](super::Api::admit).
-    pub(crate) fn check_served(&self, at: usize, wants_leader: bool) -> Result<(), ApiError> {
-        if wants_leader && self.api.backend().status().leader.is_none() {
-            return Err(ApiError::NoLeader);
-        }
-        self.api.admit(&METHODS[at])
+        };
+        Ok(self.api.pool.hold(response)?)
     }
 }
 
@@ -170,7 +170,7 @@ mod tests {
             for (name, value) in headers {
                 request = request.header(*name, *value);
             }
-            Call::of(&request.body(()).unwrap(), None).map(|call| METHODS[call.at].name())
+            Call::of(&request.body(()).unwrap(), None).map(|call| SERVED[call.at].name())
         };
         let grpc = ("content-type", "application/grpc");
         assert_eq!(call("POST", "/etcdserverpb.KV/Put", &[grpc]), Some("Put"));

@@ -81,7 +81,7 @@ impl<B: Backend> App<B> {
     }
 
     /// Serves a call of the KV service. Returns the encoded message with its length prefix, or the error.
-    pub(super) async fn unary(&self, call: &Call, unary: Unary) -> Result<Vec<u8>, tonic::Status> {
+    pub(super) async fn unary(&self, call: &Call, unary: Unary) -> Result<Bytes, tonic::Status> {
         self.grpc.unary(call, unary).await
     }
 

@@ -4,7 +4,7 @@
 //! others are counted where they occur.
 
 use crate::{
-    api::{CLUSTER_VERSION, ETCD_VERSION, METHODS, MethodCounters},
+    api::{CLUSTER_VERSION, ETCD_VERSION, MethodCounters, SERVED},
     backend::Backend,
     metrics::{Histogram, Metrics},
     mvcc::Store,
@@ -190,7 +190,7 @@ fn grpc(page: &mut Page, counters: &MethodCounters) {
     ];
     for (name, help, count) in counts {
         page.family(name, "counter", help);
-        for (at, method) in METHODS.iter().enumerate() {
+        for (at, method) in SERVED.iter().enumerate() {
             let labels = [
                 ("grpc_method", method.name()),
                 ("grpc_service", method.service.name()),
@@ -200,7 +200,7 @@ fn grpc(page: &mut Page, counters: &MethodCounters) {
         }
     }
     page.family("grpc_server_handled_total", "counter", "Calls ended, by what they came to");
-    for (at, method) in METHODS.iter().enumerate() {
+    for (at, method) in SERVED.iter().enumerate() {
         for (code, code_name) in CODE_NAMES {
             let labels = [
                 ("grpc_code", code_name),
@@ -218,7 +218,7 @@ fn grpc(page: &mut Page, counters: &MethodCounters) {
 fn handling_times(page: &mut Page, counters: &MethodCounters) {
     const NAME: &str = "grpc_server_handling_seconds";
     page.family(NAME, "histogram", "How long calls took");
-    for (at, method) in METHODS.iter().enumerate() {
+    for (at, method) in SERVED.iter().enumerate() {
         if method.service.name() == "etcdserverpb.KV" || counters.took(at).count() > 0 {
             let labels = [
                 ("grpc_method", method.name()),

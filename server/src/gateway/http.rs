@@ -1,24 +1,25 @@
 //! Routes HTTP requests and formats the responses.
 
 use super::{
-    exposition, json,
+    calls::Calls,
+    exposition,
+    input::Input,
+    json,
     routes::{self, JsonResponse},
-    streams,
+    streams, websocket,
 };
 use crate::{
-    api::{Api, CLUSTER_VERSION, ETCD_VERSION, METHODS, MethodCounters, status},
+    api::{Api, CLUSTER_VERSION, ETCD_VERSION, MethodCounters, status},
     backend::Backend,
     health::{self, Check},
     metrics::{Counter, Metrics},
 };
 use bytes::Bytes;
-use futures_util::StreamExt as _;
-use http::{HeaderValue, Method, Request, Response, StatusCode, Uri, header};
-use http_body_util::{BodyExt as _, Either, Full, LengthLimitError, Limited};
+use http::{HeaderValue, Method, Request, Response, StatusCode, Uri, header, request::Parts};
+use http_body_util::{Either, Full};
 use hyper::body::Body;
 use std::{error::Error, fmt::Write as _, sync::Arc};
-use tokio::sync::Semaphore;
-use tonic::{Code, Status};
+use tonic::Code;
 
 const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
@@ -27,9 +28,6 @@ const EXPOSITION: HeaderValue = HeaderValue::from_static("text/plain; version=0.
 
 const NO_PAGE: &str = "404 page not found\n";
 
-/// JSON is longer than the binary encoding: a body may exceed the message limit by this factor.
-const JSON_FACTOR: usize = 4;
-
 /// Handles all requests on the client port that are not gRPC.
 #[derive(Debug)]
 pub struct Gateway<B> {
@@ -37,15 +35,13 @@ pub struct Gateway<B> {
     metrics: Arc<Metrics>,
     healthy: Counter,
     unhealthy: Counter,
-    /// One permit for each call that may run. As in etcd, all callers of the gateway together count as one client of
-    /// `--max-concurrent-streams`; further calls wait.
-    calls: Arc<Semaphore>,
+    calls: Calls<B>,
 }
 
 impl<B: Backend> Gateway<B> {
     /// Creates a gateway to the operations of `api`.
     pub fn new(api: Arc<Api<B>>, metrics: Arc<Metrics>) -> Gateway<B> {
-        let calls = Arc::new(Semaphore::new(api.limits().connections.streams_max as usize));
+        let calls = Calls::new(Arc::clone(&api));
         Gateway { api, metrics, healthy: Counter::default(), unhealthy: Counter::default(), calls }
     }
 
@@ -83,7 +79,13 @@ impl<B: Backend> Gateway<B> {
         let (head, body) = request.into_parts();
         let path = head.uri.path();
         if let Some(below) = path.strip_prefix("/v3/").or_else(|| path.strip_prefix("/v3beta/")) {
-            return self.rpc(&head.method, below, body, counters).await;
+            return match routes::find(below) {
+                Some(at) if websocket::is_upgrade(&head.headers) => {
+                    full_body(self.upgrade(at, head, counters))
+                }
+                Some(at) => self.rpc(at, &head, body, counters).await,
+                None => full_body(refuse(StatusCode::NOT_FOUND, Code::NotFound, "Not Found")),
+            };
         }
         full_body(self.page(&head.method, &head.uri, counters).await)
     }
@@ -101,10 +103,20 @@ impl<B: Backend> Gateway<B> {
         })
     }
 
+    fn upgrade(&self, at: usize, head: Parts, counters: &Arc<MethodCounters>) -> Response<Full<Bytes>> {
+        if let Some(response) = websocket::accept(&self.calls, counters, at, head) {
+            return response.map(|()| Full::default());
+        }
+        let why = "a WebSocket needs GET over HTTP/1.1, Sec-WebSocket-Key, and Sec-WebSocket-Version: 13\n";
+        let mut response = text(StatusCode::BAD_REQUEST, why);
+        response.headers_mut().insert(header::SEC_WEBSOCKET_VERSION, websocket::VERSION);
+        response
+    }
+
     async fn rpc<R>(
         &self,
-        method: &Method,
-        path: &str,
+        at: usize,
+        head: &Parts,
         body: R,
         counters: &Arc<MethodCounters>,
     ) -> Response<super::Body>
@@ -112,59 +124,26 @@ impl<B: Backend> Gateway<B> {
         R: Body<Data = Bytes>,
         R::Error: Into<Box<dyn Error + Send + Sync>>,
     {
-        let Some(at) = routes::find(path) else {
-            return full_body(refuse(StatusCode::NOT_FOUND, Code::NotFound, "Not Found"));
-        };
-        if method != Method::POST {
+        if head.method != Method::POST {
             return full_body(refuse(StatusCode::NOT_IMPLEMENTED, Code::Unimplemented, "Method Not Allowed"));
         }
-        let permit = Arc::clone(&self.calls).acquire_owned().await.expect("it is never closed");
-        let mut call = counters.start(at);
-        counters.add_received(at, 1);
-        let result = match self.api.admit(&METHODS[at]) {
-            Ok(()) => self.call(METHODS[at].path, body).await,
-            Err(error) => Err(error.into()),
-        };
-        match result {
-            Ok(answer) => {
-                call.code = Code::Ok;
-                let mut response = match answer {
-                    JsonResponse::Whole(body) => {
-                        call.add_sent(1);
-                        full_body(reply(StatusCode::OK, JSON, body))
-                    }
-                    JsonResponse::Lines(lines) => {
-                        let lines = lines.inspect(move |_| {
-                            let _running = &permit;
-                            call.add_sent(1);
-                        });
-                        Response::new(Either::Left(streams::body(Box::pin(lines))))
-                    }
-                };
-                response.headers_mut().insert(header::CONTENT_TYPE, JSON);
-                response
-            }
+        let input = Input::of_body(body, self.calls.text_bytes_max(), &self.api.pool);
+        let mut response = match self.calls.run(counters, at, &head.headers, input).await {
+            Ok(JsonResponse::Whole(document)) => full_body(Response::new(Full::new(document))),
+            Ok(JsonResponse::Lines(lines)) => Response::new(Either::Left(streams::body(lines))),
             Err(status) => {
-                call.code = status.code();
-                full_body(refuse(status::http_status(status.code()), status.code(), status.message()))
+                return full_body(refuse(
+                    status::http_status(status.code()),
+                    status.code(),
+                    status.message(),
+                ));
             }
-        }
-    }
-
-    async fn call<R>(&self, rpc: &str, body: R) -> Result<JsonResponse, Status>
-    where
-        R: Body<Data = Bytes>,
-        R::Error: Into<Box<dyn Error + Send + Sync>>,
-    {
-        let limit = self.api.limits().max_message_bytes().saturating_mul(JSON_FACTOR);
-        let body = Limited::new(body, limit).collect().await.map_err(|error| {
-            if error.is::<LengthLimitError>() {
-                Status::resource_exhausted(format!("the body is larger than {limit} bytes"))
-            } else {
-                Status::invalid_argument(error.to_string())
-            }
-        })?;
-        routes::call(&self.api, rpc, &body.to_bytes()).await
+        };
+        let headers = response.headers_mut();
+        headers.insert(header::CONTENT_TYPE, JSON);
+        // grpc-gateway passes on the metadata of the gRPC response. etcd has only this one.
+        headers.insert("grpc-metadata-content-type", HeaderValue::from_static("application/grpc"));
+        response
     }
 
     async fn page(&self, method: &Method, uri: &Uri, counters: &MethodCounters) -> Response<Full<Bytes>> {

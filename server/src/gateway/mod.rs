@@ -2,6 +2,7 @@
 //!
 //! - `routes` maps the paths of the JSON API to operations, `json` encodes the responses;
 //! - `http` finds the page or route for a request, and formats errors;
+//! - `calls` runs a call for HTTP and for `websocket`, and `input` holds its requests;
 //! - `streams` are the operations with streamed responses, one JSON document per line;
 //! - `exposition` renders the metrics.
 //!
@@ -9,11 +10,14 @@
 //! allowed), and the v2 API.
 
 mod body;
+mod calls;
 mod exposition;
 mod http;
+mod input;
 mod json;
 mod routes;
 mod streams;
+mod websocket;
 
 #[cfg(test)]
 mod tests;

@@ -1,13 +1,15 @@
 //! The paths of the JSON API.
 
-use super::streams;
+use super::{input::Input, streams};
 use crate::{
     api::{
-        Api, METHODS,
+        Api, SERVED,
         operations::{self, Format},
+        streams::End,
     },
     backend::Backend,
 };
+use bytes::Bytes;
 use std::sync::Arc;
 use tonic::Status;
 
@@ -66,33 +68,39 @@ const ROUTES: &[(&str, &str)] = &[
     ("auth/role/revoke", "/etcdserverpb.Auth/RoleRevokePermission"),
 ];
 
-/// The index in [`METHODS`] of the method for a path below `/v3/`.
+/// The index in [`SERVED`] of the method for a path below `/v3/`.
 pub(super) fn find(path: &str) -> Option<usize> {
     let (_, rpc) = ROUTES.iter().find(|(known, _)| *known == path)?;
-    METHODS.iter().position(|method| method.path == *rpc)
+    SERVED.iter().position(|method| method.path == *rpc)
 }
 
 /// The response of an operation.
 pub(super) enum JsonResponse {
     /// A single document.
-    Whole(Vec<u8>),
+    Whole(Bytes),
     /// A stream of documents.
     Lines(streams::Lines),
 }
 
-/// Calls a gRPC method. Both the request in `body` and the response are JSON.
+/// Calls a gRPC method. Both the requests and the response are JSON. `end` creates the end of a stream.
 pub(super) async fn call<B: Backend>(
     api: &Arc<Api<B>>,
     rpc: &str,
-    body: &[u8],
+    input: Input,
+    end: impl FnOnce() -> End,
 ) -> Result<JsonResponse, Status> {
-    match rpc {
-        "/etcdserverpb.Watch/Watch" => streams::watch(api, body).map(JsonResponse::Lines),
-        "/etcdserverpb.Lease/LeaseKeepAlive" => streams::keep_alive(api, body).map(JsonResponse::Lines),
-        "/v3electionpb.Election/Observe" => streams::observe(api, body).map(JsonResponse::Lines),
-        "/etcdserverpb.Maintenance/Snapshot" => streams::snapshot(api).await.map(JsonResponse::Lines),
-        _one_answer => operations::unary(api, rpc, Format::Json, body).await.map(JsonResponse::Whole),
-    }
+    let lines = match rpc {
+        "/etcdserverpb.Watch/Watch" => streams::watch(api, input, end()),
+        "/etcdserverpb.Lease/LeaseKeepAlive" => streams::keep_alive(api, input, end()),
+        "/v3electionpb.Election/Observe" => streams::observe(api, &input.first, end()),
+        "/etcdserverpb.Maintenance/Snapshot" => streams::snapshot(api).await,
+        _one_answer => {
+            drop(input.more);
+            let document = operations::unary(api, rpc, Format::Json, &input.first).await?;
+            return Ok(JsonResponse::Whole(api.pool.hold(document)?));
+        }
+    };
+    lines.map(JsonResponse::Lines)
 }
 
 #[cfg(test)]
@@ -102,7 +110,7 @@ mod tests {
     #[test]
     fn every_route_has_a_method() {
         for (path, rpc) in ROUTES {
-            assert_eq!(find(path).map(|method| METHODS[method].path), Some(*rpc));
+            assert_eq!(find(path).map(|method| SERVED[method].path), Some(*rpc));
         }
         assert_eq!(find("kv/rag"), None);
         assert_eq!(find("kv/range/"), None);

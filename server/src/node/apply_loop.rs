@@ -24,6 +24,8 @@ use std::{
 };
 use tokio::sync::oneshot::error::TryRecvError;
 
+/// Size of commands in bytes at which a batch ends. Decoded, a command may take twenty times as much.
+const BATCH_BYTES: usize = 1 << 20;
 /// Retry interval of a scrub while an image pins the state.
 const SCRUB_RETRY: Duration = Duration::from_millis(20);
 /// Maximum number and size of the entries that the Raft thread applies itself. More of them are worth a thread switch.
@@ -149,7 +151,14 @@ impl<F: Files> ApplyWorker<F> {
         let shared = self.shared.clone();
         let mut rest = entries.into_iter();
         while rest.len() > 0 {
-            let entries: Vec<Entry> = rest.by_ref().take(shared.tuning.batch_entries).collect();
+            let mut bytes = 0;
+            let fits = |entry: &&[Entry]| {
+                let has_room = bytes < BATCH_BYTES;
+                bytes += command_bytes(entry);
+                has_room
+            };
+            let count = rest.as_slice().chunks(1).take(shared.tuning.batch_entries).take_while(fits).count();
+            let entries: Vec<Entry> = rest.by_ref().take(count).collect();
             self.snapshots.policy.count(command_bytes(&entries));
             let batch = Batch::prepare(entries);
             let begun = Instant::now();
@@ -244,6 +253,7 @@ impl<F: Files> ApplyWorker<F> {
         let mut current = self.shared.state.write();
         let revision = state.kv().revision();
         let old = std::mem::replace(&mut *current, state);
+        current.inherit_pool(&old);
         #[cfg(feature = "plant")]
         current.set_plant(self.shared.options.plant);
         drop(current);

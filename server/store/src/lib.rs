@@ -17,6 +17,7 @@ pub mod lease;
 pub mod mvcc;
 #[cfg(feature = "plant")]
 pub mod plant;
+pub mod pool;
 pub mod state_machine;
 
 use proto::{self, error};

@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 use tokio::{
-    io::AsyncReadExt,
+    io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
     sync::oneshot,
 };
@@ -204,4 +204,37 @@ async fn an_answer_without_a_header_is_malformed() {
     let answer = put(&mut client(address, PATIENT)).await.unwrap();
     let error = workloads::driver::revision(answer.header.as_ref()).unwrap_err();
     assert_eq!((error.kind(), error.certainty()), ("malformed", Certainty::Indeterminate));
+}
+
+#[tokio::test]
+async fn every_second_range_is_a_stream_of_chunks() {
+    let (listener, address) = listen().await;
+    let app = server::api::app(server::fake::Fake::new(), server::api::Limits::default(), Arc::default());
+    tokio::spawn(server::api::serve(listener, app, std::future::pending()));
+    let mut client = client(address, PATIENT);
+    for key in ["a", "b", "c"] {
+        client.put(PutRequest { key: key.into(), ..PutRequest::default() }).await.unwrap();
+    }
+    let all = RangeRequest { key: "a".into(), range_end: "z".into(), ..RangeRequest::default() };
+    for request in [RangeRequest { sort_order: 2, ..all.clone() }, all] {
+        let want = client.range(request.clone()).await.unwrap();
+        for _ in 0..4 {
+            assert_eq!(client.range_or_stream(request.clone()).await.unwrap(), want);
+        }
+    }
+    let (mut socket, mut metrics) = (TcpStream::connect(address).await.unwrap(), String::new());
+    socket.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").await.unwrap();
+    socket.read_to_string(&mut metrics).await.unwrap();
+    let count = |series: &str| {
+        let start = format!("grpc_server_{series}_total{{grpc_method=\"RangeStream\"");
+        metrics.lines().find(|line| line.starts_with(&start)).and_then(|line| line.rsplit(' ').next())
+    };
+    assert_eq!((count("started"), count("msg_sent")), (Some("2"), Some("4")));
+}
+
+#[tokio::test]
+async fn member_without_range_stream_gets_a_plain_range() {
+    let (address, _, _stop, _server) = serve(Vec::new()).await;
+    let error = client(address, PATIENT).range_or_stream(RangeRequest::default()).await.unwrap_err();
+    assert!(matches!(error, DriverError::Status { code: Code::FailedPrecondition, .. }), "{error}");
 }

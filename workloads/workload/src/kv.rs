@@ -73,7 +73,7 @@ impl Kv {
     async fn send(&self, request: &Request, client: &mut Client) -> Result<(Response, i64), DriverError> {
         match request {
             Request::Range(range) => {
-                let answer = client.range(convert::range_request(range)).await?;
+                let answer = client.range_or_stream(convert::range_request(range)).await?;
                 Ok((convert::range_response(range, &answer), revision(answer.header.as_ref())?))
             }
             Request::Put(put) => {

@@ -31,8 +31,11 @@ pub fn decode_all<T: Message + Name + Default>(mut body: &[u8]) -> Result<Vec<T>
     Ok(messages)
 }
 
-/// The first message and the rest of the body; `None` if the body is empty.
-fn next<T: Message + Name + Default>(body: &[u8]) -> Result<Option<(T, &[u8])>, Status> {
+/// Reads the first message of a body. Returns it and the rest of the body; `None` if the body is empty.
+///
+/// # Errors
+/// As [`decode`].
+pub fn next<T: Message + Name + Default>(body: &[u8]) -> Result<Option<(T, &[u8])>, Status> {
     let Some(value) = scan::first(body).map_err(Status::invalid_argument)? else { return Ok(None) };
     let rest = &body[value.end..];
     let message = read::message(&body[value]).map_err(Status::invalid_argument)?;

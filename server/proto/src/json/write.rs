@@ -9,8 +9,10 @@ use prost::{
 };
 
 pub(super) fn message<T: Message + Name>(message: &T) -> Vec<u8> {
-    let mut json = Vec::new();
-    object(fields(&T::full_name()), &message.encode_to_vec(), &mut json);
+    let encoded = message.encode_to_vec();
+    // Base64 adds a third. With room for it, a large response is not copied into a buffer of twice its size.
+    let mut json = Vec::with_capacity(encoded.len() + encoded.len() / 2);
+    object(fields(&T::full_name()), &encoded, &mut json);
     json
 }
 

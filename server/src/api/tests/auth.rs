@@ -2,7 +2,7 @@
 
 use super::Server;
 use crate::{
-    api::{Limits, METHODS, tokens::Tokens},
+    api::{Limits, SERVED, tokens::Tokens},
     backend::Backend,
     proto::etcdserverpb::{
         AuthEnableRequest, AuthRoleAddRequest, AuthRoleGrantPermissionRequest, AuthUserAddRequest,
@@ -40,6 +40,7 @@ use Right::{Open, Read, Root, User, Write};
 /// Every call: the method, the path below `/v3/` if there is one, its request as JSON, and the permission it needs.
 const CALLS: &[(&str, &str, &str, Right)] = &[
     ("KV/Range", "kv/range", r#"{"key":"YQ=="}"#, Read),
+    ("KV/RangeStream", "", r#"{"key":"YQ=="}"#, Read),
     ("KV/Put", "kv/put", r#"{"key":"YQ=="}"#, Write),
     ("KV/DeleteRange", "kv/deleterange", r#"{"key":"YQ=="}"#, Write),
     ("KV/Txn", "kv/txn", r#"{"success":[{"request_range":{"key":"YQ=="}}]}"#, Read),
@@ -138,7 +139,7 @@ fn encoded(method: &str, json: &str) -> Bytes {
         proto::json::decode::<T>(json.as_bytes()).expect(json).encode_to_vec().into()
     }
     match method {
-        "KV/Range" => of::<RangeRequest>(json),
+        "KV/Range" | "KV/RangeStream" => of::<RangeRequest>(json),
         "KV/Put" => of::<PutRequest>(json),
         "KV/DeleteRange" => of::<DeleteRangeRequest>(json),
         "KV/Txn" => of::<TxnRequest>(json),
@@ -245,7 +246,7 @@ async fn through_gateway(server: &Server, path: &str, body: &str, token: Option<
 #[tokio::test]
 async fn every_call_checks_exactly_its_permission() {
     let covered: BTreeSet<&str> = CALLS.iter().map(|(method, ..)| *method).collect();
-    for method in METHODS.iter().filter(|method| method.service.name().starts_with("etcdserverpb.")) {
+    for method in SERVED.iter().filter(|method| method.service.name().starts_with("etcdserverpb.")) {
         let name = method.path.trim_start_matches("/etcdserverpb.");
         // A watch without permission is refused within the stream: see below.
         assert!(covered.contains(name) || name == "Watch/Watch", "no row for {name}");

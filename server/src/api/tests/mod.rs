@@ -6,6 +6,8 @@ mod kv;
 mod lease;
 mod lock;
 mod maintenance;
+mod memory;
+mod range_stream;
 mod server;
 mod show;
 mod watch;

@@ -2,7 +2,7 @@
 
 use super::Outgoing;
 use crate::{
-    api::{Api, Caller, streams::End},
+    api::{Api, Caller, memory::WATCH_BYTES, streams::End},
     auth::Needs,
     backend::{Backend, Timer},
     proto::{
@@ -18,6 +18,7 @@ use futures_util::{Stream, StreamExt as _, stream};
 use prost::Message as _;
 use rustc_hash::FxHashMap;
 use std::{borrow::Cow, collections::VecDeque, sync::Arc};
+use store::pool::Claim;
 use tokio::sync::watch;
 use tonic::Status;
 
@@ -62,6 +63,7 @@ struct Watch {
     state: WatchState,
     /// Registered while the watch reads history.
     slow: Option<Slow>,
+    _memory: Claim,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -184,7 +186,9 @@ where
         };
         // As in etcd: permission errors have the format of Go's gRPC library, errors of the request itself are plain
         // text.
+        let bytes = WATCH_BYTES + request.key.len() + request.range_end.len();
         let new_id = permitted
+            .and_then(|()| self.api.pool.claim(bytes))
             .map_err(|error| {
                 format!(
                     "rpc error: code = {:?} desc = {}",
@@ -193,10 +197,10 @@ where
                 )
                 .into()
             })
-            .and_then(|()| self.choose_id(&request).map_err(Cow::from));
+            .and_then(|memory| Ok((self.choose_id(&request)?, memory)));
         let answer = match new_id {
-            Ok(id) => {
-                self.add(id, &request, revision);
+            Ok((id, memory)) => {
+                self.add(id, &request, revision, memory);
                 Outgoing { watch_id: id, created: true, ..Outgoing::default() }
             }
             Err(reason) => refuse(reason),
@@ -226,7 +230,7 @@ where
         Ok(self.next_id - 1)
     }
 
-    fn add(&mut self, id: i64, request: &WatchCreateRequest, revision: i64) {
+    fn add(&mut self, id: i64, request: &WatchCreateRequest, revision: i64, memory: Claim) {
         let filter = |filter: FilterType| request.filters.contains(&i32::from(filter));
         // Copied, because the request's bytes would keep the whole received message in memory.
         let key = if request.key.is_empty() {
@@ -251,6 +255,7 @@ where
             progress_notify: request.progress_notify,
             received_events: false,
             slow: joined.is_none().then(|| self.hub.slow()),
+            _memory: memory,
         };
         if watch.state == WatchState::Behind {
             self.behind.push_back(id);

@@ -40,7 +40,7 @@ pub(super) enum StreamMessage {
     /// Number of bytes of the request body that were consumed.
     Consumed(usize),
     /// The result of a call of the KV service.
-    CallResult(Result<Vec<u8>, Status>),
+    CallResult(Result<Bytes, Status>),
 }
 
 /// Sends the messages of one stream.

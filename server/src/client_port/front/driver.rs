@@ -163,7 +163,7 @@ pub(super) async fn serve<B: Backend>(
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send, B: Backend> Driver<S, B> {
-    fn poll<F: Future<Output = (u32, Result<Vec<u8>, Status>)>>(
+    fn poll<F: Future<Output = (u32, Result<Bytes, Status>)>>(
         &mut self,
         calls: &mut FuturesUnordered<F>,
         make_call: impl Fn(u32, Arc<Head>, Unary) -> F,
@@ -411,9 +411,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send, B: Backend> Driver<S, B> {
         }
     }
 
-    fn on_result(&mut self, stream: u32, result: Result<Vec<u8>, Status>) {
+    fn on_result(&mut self, stream: u32, result: Result<Bytes, Status>) {
         match result {
-            Ok(message) => self.connection.answer(stream, &message),
+            Ok(message) => self.connection.answer_shared(stream, message),
             Err(refusal) => {
                 let headers: HeaderMap = refusal.into_http::<()>().into_parts().0.headers;
                 self.connection.head(stream, 200, &headers, true);

@@ -2,6 +2,7 @@
 
 mod dashboards;
 mod streams;
+mod websocket;
 
 use crate::api::tests::Server;
 use serde_json::{Value, json};
@@ -28,9 +29,14 @@ impl HttpResponse {
 }
 
 async fn send(server: &Server, method: &str, path: &str, body: &[u8]) -> HttpResponse {
+    send_with(server, method, path, "", body).await
+}
+
+/// `headers` are complete lines.
+async fn send_with(server: &Server, method: &str, path: &str, headers: &str, body: &[u8]) -> HttpResponse {
     let mut socket = server.connect().await;
     let head = format!(
-        "{method} {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-length: {}\r\n\r\n",
+        "{method} {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n{headers}content-length: {}\r\n\r\n",
         body.len()
     );
     socket.write_all(&[head.as_bytes(), body].concat()).await.expect("the server reads");
@@ -367,4 +373,23 @@ async fn metrics_count_operations() {
             value.parse::<f64>().unwrap_or_else(|_| panic!("{line}"));
         }
     }
+}
+
+#[tokio::test]
+async fn metadata_travels_in_headers() {
+    let server = Server::start().await;
+    let range = br#"{"key":"Zm9v","serializable":true}"#;
+    server.fake.set_leaderless(true);
+    let served = send(&server, "POST", "/v3/kv/range", range).await;
+    assert!(served.head.contains("\r\ngrpc-metadata-content-type: application/grpc"), "{}", served.head);
+    for (header, want) in [
+        ("Grpc-Metadata-Hasleader: true\r\n", (503, refusal(14, "etcdserver: no leader"))),
+        ("Grpc-Timeout: x\r\n", (400, refusal(3, "invalid grpc-timeout: x"))),
+    ] {
+        let refused = send_with(&server, "POST", "/v3/kv/range", header, range).await;
+        assert_eq!((refused.code, refused.json()), want);
+    }
+    let watch = br#"{"create_request":{"key":"Zm9v"}}"#;
+    let ended = send_with(&server, "POST", "/v3/watch", "Grpc-Timeout: 1m\r\n", watch).await;
+    assert!(ended.body.contains("context deadline exceeded"), "{}", ended.body);
 }

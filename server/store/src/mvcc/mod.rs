@@ -8,7 +8,9 @@
 //! - `key_map` finds the history of a key;
 //! - `log` stores, for every revision since the compaction, the keys it wrote, and cumulative sums from which hashes
 //!   and sizes are calculated by a subtraction;
-//! - `write` creates one revision, `txn` makes several writes at one revision, `range` reads;
+//! - `write` creates one revision, `txn` makes several writes at one revision, `range` reads, `range_stream` does so
+//!   in chunks;
+//! - `answer` bounds the memory of responses, `forecast` estimates it before a write is proposed;
 //! - `compaction` changes the oldest readable revision at once, and frees memory later in small steps;
 //! - `audit` compares the index, the counts and the sums with the versions;
 //! - `image` and `restore` convert the store to bytes and back;
@@ -17,6 +19,7 @@
 //! Not in this module: permissions, limits on the size of requests, and leases (the caller tells a put whether its
 //! lease exists, and the store reports which keys are attached to which lease).
 
+mod answer;
 mod audit;
 mod checksum;
 pub(crate) mod codec;
@@ -25,6 +28,7 @@ mod compare;
 mod digest;
 mod events;
 mod export;
+mod forecast;
 mod history;
 mod image;
 mod import;
@@ -34,6 +38,7 @@ mod log;
 #[cfg(feature = "plant")]
 mod plant;
 mod range;
+mod range_stream;
 mod restore;
 mod revision;
 mod store;
@@ -52,8 +57,10 @@ pub use digest::HashKv;
 pub use events::Changes;
 pub(crate) use export::Export;
 pub use export::Record;
+pub use forecast::Forecast;
 pub(crate) use image::{Pinned, Totals};
 pub(crate) use import::Import;
+pub use range_stream::RangeCursor;
 pub(crate) use restore::Builder;
 pub use restore::Damage;
 pub use revision::Revision;

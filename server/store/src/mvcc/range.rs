@@ -1,20 +1,20 @@
 //! Reads.
 
-use super::{Key, Store, key_range::KeyRange, version::Version, write::header};
+use super::{
+    Store,
+    answer::{Answer, Pair},
+    key_range::KeyRange,
+    version::Version,
+    write::header,
+};
 use crate::{
     error::ApiError,
-    proto::{
-        etcdserverpb::{
-            RangeRequest, RangeResponse,
-            range_request::{SortOrder, SortTarget},
-        },
-        mvccpb::KeyValue,
+    pool::Progress,
+    proto::etcdserverpb::{
+        RangeRequest, RangeResponse,
+        range_request::{SortOrder, SortTarget},
     },
 };
-use bytes::Bytes;
-
-/// A key and its version.
-type Pair<'a> = (&'a Key, &'a Version);
 
 impl Store {
     /// Reads keys at the newest revision, or at an older one (a negative revision means the newest).
@@ -24,9 +24,18 @@ impl Store {
     ///
     /// # Errors
     /// [`ApiError::EmptyKey`], [`ApiError::InvalidSortOption`]; [`ApiError::Compacted`] below the compaction
-    /// revision, [`ApiError::FutureRevision`] above the newest one.
+    /// revision, [`ApiError::FutureRevision`] above the newest one; [`ApiError::TooManyRequests`] if the
+    /// [pool](Self::pool) has no room for the response.
     pub fn range(&self, request: &RangeRequest) -> Result<RangeResponse, ApiError> {
         let order = check_range(request)?;
+        let mut answer = Answer::new(Progress::Refusable);
+        let response =
+            self.read(request, order, self.readable_revision(request)?, self.revision(), &mut answer);
+        answer.check().map(|()| response)
+    }
+
+    /// The revision at which a range reads.
+    pub(super) fn readable_revision(&self, request: &RangeRequest) -> Result<i64, ApiError> {
         let current = self.revision();
         let future = request.revision > current;
         planted!(self, FutureRevisionServed => let future = false);
@@ -41,14 +50,40 @@ impl Store {
         if compacted {
             return Err(ApiError::Compacted);
         }
-        Ok(self.read(request, order, at, current))
+        Ok(at)
     }
 
     /// Reads at the readable revision `at`. `current` is the revision for the header.
-    pub(super) fn read(&self, request: &RangeRequest, order: Order, at: i64, current: i64) -> RangeResponse {
+    pub(super) fn read(
+        &self,
+        request: &RangeRequest,
+        order: Order,
+        at: i64,
+        current: i64,
+        answer: &mut Answer,
+    ) -> RangeResponse {
+        if answer.check().is_err() {
+            return RangeResponse::default();
+        }
+        let (pairs, more, count) = self.select(request, order, at);
+        RangeResponse {
+            header: header(current),
+            kvs: answer.kvs(self, &pairs, request.keys_only),
+            more,
+            count: i64::try_from(count).expect("fewer than 2^63 keys"),
+        }
+    }
+
+    /// The pairs that a range returns, whether the limit leaves out others, and the total number of keys.
+    pub(super) fn select(
+        &self,
+        request: &RangeRequest,
+        order: Order,
+        at: i64,
+    ) -> (Vec<Pair<'_>>, bool, usize) {
         let range = KeyRange::new(&request.key, &request.range_end);
         let limit = usize::try_from(request.limit).unwrap_or(0);
-        let (found, count) = if request.count_only {
+        let (mut found, count) = if request.count_only {
             (Vec::new(), self.visible(range, at).count())
         } else if order == Order::Key(Direction::Ascend) {
             self.read_in_key_order(request, range, at, limit)
@@ -59,13 +94,10 @@ impl Store {
         planted!(self, CountLimited if limit > 0 => let count = count.min(limit));
         let more = limit > 0 && found.len() > limit;
         planted!(self, MoreAtLimit if limit > 0 && found.len() == limit => let more = true);
-        let returned = if more { &found[..limit] } else { &found[..] };
-        RangeResponse {
-            header: header(current),
-            kvs: to_kvs(returned, request.keys_only),
-            more,
-            count: i64::try_from(count).expect("fewer than 2^63 keys"),
+        if more {
+            found.truncate(limit);
         }
+        (found, more, count)
     }
 
     /// Up to `limit + 1` pairs that pass the filters, in key order, and the total number of keys.
@@ -151,7 +183,7 @@ pub(super) fn check_range(request: &RangeRequest) -> Result<Order, ApiError> {
     }
 }
 
-fn has_filters(request: &RangeRequest) -> bool {
+pub(super) fn has_filters(request: &RangeRequest) -> bool {
     [
         request.min_mod_revision,
         request.max_mod_revision,
@@ -188,33 +220,4 @@ fn sort(found: &mut [Pair<'_>], order: Order) {
         Order::Mod(direction) => sort_by_field(found, direction, |pair| pair.1.main),
         Order::Value(direction) => sort_by_field(found, direction, |pair| pair.1.value()),
     }
-}
-
-/// The pairs as returned to clients. Keys and values that must be copied share one buffer: a buffer for each of them
-/// would take most of the time of a large response.
-fn to_kvs(pairs: &[Pair<'_>], keys_only: bool) -> Vec<KeyValue> {
-    let copied_value = |version: &Version| match version.shared_value() {
-        None if !keys_only => version.value().len(),
-        _ => 0,
-    };
-    let len = pairs.iter().map(|(key, version)| key.len() + copied_value(version)).sum();
-    let mut buffer = Vec::with_capacity(len);
-    for (key, version) in pairs {
-        buffer.extend_from_slice(key);
-        if copied_value(version) > 0 {
-            buffer.extend_from_slice(version.value());
-        }
-    }
-    let mut buffer = Bytes::from(buffer);
-    let to_kv = |(key, version): &Pair<'_>| {
-        let key = buffer.split_to(key.len());
-        let value = match version.shared_value() {
-            _ if keys_only => Bytes::new(),
-            Some(value) => value.clone(),
-            None => buffer.split_to(version.value().len()),
-        };
-        planted!(KeysOnlyHasLargeValues => let value = version.shared_value().cloned().unwrap_or(value));
-        version.with_bytes(key, value)
-    };
-    pairs.iter().map(to_kv).collect()
 }

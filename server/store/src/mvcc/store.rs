@@ -8,6 +8,7 @@ use super::{
     log::{Keys, RevisionLog, Sum},
     version::Version,
 };
+use crate::pool::Pool;
 use std::{mem, sync::Arc};
 
 /// The revision of an empty store; the first write creates the next one.
@@ -50,6 +51,8 @@ pub struct Store {
     pub(super) pin: Arc<()>,
     /// Not part of the replicated state; see `StateMachine::copy_medium_values`.
     pub(crate) copies_medium_values: bool,
+    /// Not part of the replicated state.
+    pub(crate) pool: Pool,
     #[cfg(feature = "plant")]
     pub(super) plant: Option<crate::plant::Plant>,
 }
@@ -93,6 +96,7 @@ impl Store {
             moved: Vec::new(),
             pin: Arc::new(()),
             copies_medium_values: false,
+            pool: Pool::default(),
             #[cfg(feature = "plant")]
             plant: None,
         }
@@ -111,6 +115,11 @@ impl Store {
     /// Write statistics of this process.
     pub fn written(&self) -> Written {
         self.written
+    }
+
+    /// The memory from which the pairs of responses are claimed.
+    pub fn pool(&self) -> &Pool {
+        &self.pool
     }
 
     /// Number of existing keys.

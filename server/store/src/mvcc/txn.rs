@@ -7,12 +7,14 @@
 
 use super::{
     Store,
+    answer::Answer,
     key_range::KeyRange,
     range::{Order, check_range},
     write::{LeaseExists, Write, check_delete, check_put, header},
 };
 use crate::{
     error::ApiError,
+    pool::Progress,
     proto::etcdserverpb::{
         DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, ResponseHeader, ResponseOp, TxnRequest,
         TxnResponse, request_op::Request, response_op::Response,
@@ -33,6 +35,7 @@ impl Store {
     ///
     /// # Errors
     /// The first error of an executed operation; puts are checked before ranges. Then nothing is written.
+    /// [`ApiError::RESPONSE_DROPPED`] after all writes.
     pub fn txn(
         &mut self,
         request: &TxnRequest,
@@ -42,7 +45,7 @@ impl Store {
         self.check_plan(&plan, lease_exists)?;
         let mut write = Write::begin(self);
         let mut response = plan.write(&mut write);
-        response.header = header(write.finish());
+        response.header = header(write.finish_with_response()?);
         Ok(response)
     }
 
@@ -50,11 +53,12 @@ impl Store {
     /// refused here.
     ///
     /// # Errors
-    /// As [`Store::txn`]; [`ApiError::KeyNotFound`] for a write operation.
+    /// As [`Store::txn`]; [`ApiError::KeyNotFound`] for a write operation; [`ApiError::RESPONSE_TOO_LARGE`];
+    /// [`ApiError::TooManyRequests`] if the [pool](Self::pool) has no room for the response.
     pub fn read_txn(&self, request: &TxnRequest) -> Result<TxnResponse, ApiError> {
         let plan = self.plan(request)?;
         self.check_plan(&plan, &|_| false)?;
-        let mut response = plan.read(self)?;
+        let mut response = plan.read(self, &mut Answer::new(Progress::Refusable))?;
         response.header = header(self.revision());
         Ok(response)
     }
@@ -152,12 +156,7 @@ impl<'a> TxnPlan<'a> {
 
     fn write(&self, write: &mut Write<'_>) -> TxnResponse {
         let responses = self.steps.iter().map(|step| match step {
-            Step::Range(range, order) => {
-                let current = write.revision();
-                let at = if range.revision > 0 { range.revision } else { current };
-                planted!(write.store(), StaleRange => let at = at.min(write.store().revision()));
-                Response::ResponseRange(write.store().read(range, *order, at, current))
-            }
+            Step::Range(range, order) => Response::ResponseRange(write.range(range, *order)),
             Step::Put(put) => Response::ResponsePut(write.put(put)),
             Step::Delete(delete) => Response::ResponseDeleteRange(write.delete_range(delete)),
             Step::Txn(nested) => Response::ResponseTxn(nested.write(write)),
@@ -166,15 +165,16 @@ impl<'a> TxnPlan<'a> {
         self.response(responses)
     }
 
-    fn read(&self, store: &Store) -> Result<TxnResponse, ApiError> {
+    fn read(&self, store: &Store, answer: &mut Answer) -> Result<TxnResponse, ApiError> {
         let current = store.revision();
         let responses = self.steps.iter().map(|step| match step {
             Step::Range(range, order) => {
                 let at = if range.revision > 0 { range.revision } else { current };
-                Ok(Response::ResponseRange(store.read(range, *order, at, current)))
+                let response = store.read(range, *order, at, current, answer);
+                answer.check().map(|()| Response::ResponseRange(response))
             }
             Step::Put(_) | Step::Delete(_) => Err(ApiError::KeyNotFound),
-            Step::Txn(nested) => Ok(Response::ResponseTxn(nested.read(store)?)),
+            Step::Txn(nested) => Ok(Response::ResponseTxn(nested.read(store, answer)?)),
         });
         let responses = responses
             .map(|response| response.map(|response| ResponseOp { response: Some(response) }))

@@ -2,15 +2,21 @@
 
 use super::{
     Key, Revision, Store,
+    answer::{Answer, Pair},
     history::KeyHistory,
     key_range::KeyRange,
     log::{Delta, Keys, Sum},
+    range::Order,
     store::Moved,
     version::Version,
 };
 use crate::{
     error::ApiError,
-    proto::etcdserverpb::{DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, ResponseHeader},
+    pool::Progress,
+    proto::etcdserverpb::{
+        DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
+        ResponseHeader,
+    },
 };
 
 pub type LeaseExists<'a> = &'a dyn Fn(i64) -> bool;
@@ -22,7 +28,7 @@ impl Store {
     /// # Errors
     /// [`ApiError::EmptyKey`], [`ApiError::ValueProvided`], [`ApiError::LeaseProvided`],
     /// [`ApiError::LeaseNotFound`]; [`ApiError::KeyNotFound`] if `ignore_value` or `ignore_lease` is set and the key
-    /// does not exist. Then nothing is written.
+    /// does not exist. Then nothing is written. [`ApiError::RESPONSE_DROPPED`] after the write.
     pub fn put(
         &mut self,
         request: &PutRequest,
@@ -39,20 +45,18 @@ impl Store {
         }
         let mut write = Write::begin(self);
         let response = write.put(request);
-        write.finish();
-        Ok(response)
+        write.finish_with_response().map(|_| response)
     }
 
     /// Deletes keys, at a new revision if any of them exists.
     ///
     /// # Errors
-    /// [`ApiError::EmptyKey`].
+    /// [`ApiError::EmptyKey`]; [`ApiError::RESPONSE_DROPPED`] after the deletion.
     pub fn delete_range(&mut self, request: &DeleteRangeRequest) -> Result<DeleteRangeResponse, ApiError> {
         check_delete(request)?;
         let mut write = Write::begin(self);
         let response = write.delete_range(request);
-        write.finish();
-        Ok(response)
+        write.finish_with_response().map(|_| response)
     }
 
     /// Deletes the existing ones of these keys in order, at a new revision if there are any.
@@ -114,36 +118,40 @@ pub(super) struct Write<'a> {
     first: Option<Key>,
     rest: Vec<Key>,
     delta: Delta,
+    answer: Answer,
 }
 
 impl<'a> Write<'a> {
     pub(super) fn begin(store: &'a mut Store) -> Write<'a> {
         let main = store.revision().checked_add(1).expect("fewer than 2^63 revisions");
-        Write { store, main, first: None, rest: Vec::new(), delta: Delta::default() }
+        let answer = Answer::new(Progress::CarriedOut);
+        Write { store, main, first: None, rest: Vec::new(), delta: Delta::default(), answer }
     }
 
     /// The revision that a read currently sees: the new one once something is written.
-    pub(super) fn revision(&self) -> i64 {
+    fn revision(&self) -> i64 {
         if self.first.is_some() { self.main } else { self.main - 1 }
     }
 
-    /// The store with the writes made so far.
-    pub(super) fn store(&self) -> &Store {
-        self.store
+    /// Reads the store with the writes made so far. The request must already be checked.
+    pub(super) fn range(&mut self, request: &RangeRequest, order: Order) -> RangeResponse {
+        let current = self.revision();
+        let at = if request.revision > 0 { request.revision } else { current };
+        planted!(self.store, StaleRange => let at = at.min(self.store.revision()));
+        self.store.read(request, order, at, current, &mut self.answer)
     }
 
     /// Puts one key. The request must already be checked.
     pub(super) fn put(&mut self, request: &PutRequest) -> PutResponse {
         self.store.written.puts += 1;
         let at = self.next_revision();
-        let mut prev_kv = None;
+        let previous =
+            request.prev_kv.then(|| self.store.visible(KeyRange::One(&request.key), i64::MAX).next());
+        let prev_kv = self.answer.kvs(self.store, previous.flatten().as_slice(), false).pop();
         let (key, added) = match self.store.keys.get_mut(&request.key) {
             Some((key, history)) => {
                 let key = key.clone();
                 let live = history.live();
-                if request.prev_kv {
-                    prev_kv = live.map(|version| version.to_kv(&key));
-                }
                 let version = next_version(request, at, live, self.store.copies_medium_values);
                 planted!(VersionSurvivesDeletion if live.is_none() => let version = version.as_second(&key));
                 self.store.live += usize::from(live.is_none());
@@ -176,20 +184,12 @@ impl<'a> Write<'a> {
     pub(super) fn delete_range(&mut self, request: &DeleteRangeRequest) -> DeleteRangeResponse {
         self.store.written.deletes += 1;
         let range = KeyRange::new(&request.key, &request.range_end);
-        let mut prev_kvs = Vec::new();
-        let keys: Vec<Key> = self
-            .store
-            .visible(range, i64::MAX)
-            .map(|(key, version)| {
-                if request.prev_kv {
-                    prev_kvs.push(version.to_kv(key));
-                }
-                key.clone()
-            })
-            .collect();
+        let pairs: Vec<Pair<'_>> = self.store.visible(range, i64::MAX).collect();
+        let prev_kvs = self.answer.kvs(self.store, if request.prev_kv { &pairs } else { &[] }, false);
+        let keys: Vec<Key> = pairs.into_iter().map(|(key, _)| key.clone()).collect();
         let deleted = i64::try_from(keys.len()).expect("fewer than 2^63 keys");
         planted!(self.store, DeletedCountsOne => let deleted = deleted.min(1));
-        planted!(self.store, PrevKvsShort => prev_kvs.pop());
+        planted!(self.store, PrevKvsShort => let prev_kvs = prev_kvs[..prev_kvs.len().saturating_sub(1)].to_vec());
         planted!(self.store, LastOfRangeKept if keys.len() > 1 => let keys = keys[..keys.len() - 1].to_vec());
         planted!(self.store, LostDelete if self.main % 3 == 0 => let keys = Vec::new());
         planted!(self.store, DeleteLostInScrub if !self.store.compaction_done() => let keys = Vec::new());
@@ -197,6 +197,13 @@ impl<'a> Write<'a> {
             self.delete(key);
         }
         DeleteRangeResponse { header: header(self.revision()), deleted, prev_kvs }
+    }
+
+    /// Like [`finish`](Self::finish), but fails afterwards if the responses lack pairs.
+    pub(super) fn finish_with_response(self) -> Result<i64, ApiError> {
+        let complete = self.answer.check();
+        let revision = self.finish();
+        complete.map(|()| revision)
     }
 
     /// Adds the revision to the log, if anything was written. Returns the store's newest revision.

@@ -22,7 +22,8 @@ use raft::{
     types::{LogIndex, NodeId},
 };
 
-/// The outcome of a command. An error guarantees that nothing was written.
+/// The outcome of a command. An error guarantees that nothing was written, except for
+/// [`ApiError::RESPONSE_DROPPED`].
 pub type Outcome = Result<Response, ApiError>;
 
 /// The response to a command. Only the `revision` of its headers is set, because the other fields are not part of the
@@ -127,6 +128,11 @@ impl StateMachine {
     /// 150 bytes smaller once the command is dropped.
     pub fn copy_medium_values(&mut self, copy: bool) {
         self.kv.copies_medium_values = copy;
+    }
+
+    /// Takes over the [pool](Store::pool) of the state that this one replaces.
+    pub fn inherit_pool(&mut self, replaced: &StateMachine) {
+        self.kv.pool = replaced.kv.pool.clone();
     }
 
     /// Returns the effects of all commands applied since the last call.

@@ -6,6 +6,7 @@ use super::{
     connection::Connection,
     error::DriverError,
     padding::{Padding, Values},
+    range_stream::Streaming,
     watch::Responses,
 };
 use bytes::Bytes;
@@ -93,6 +94,7 @@ pub struct Client {
     /// Replaces the connection, if set.
     port: Option<Box<dyn Port>>,
     pub(super) padding: Padding,
+    pub(super) streaming: Streaming,
 }
 
 impl Client {
@@ -135,6 +137,7 @@ impl Client {
             access,
             port: None,
             padding: Padding(0),
+            streaming: Streaming::Skipped,
         })
     }
 
@@ -149,6 +152,7 @@ impl Client {
             access: Access::default(),
             port: Some(port),
             padding: Padding(0),
+            streaming: Streaming::Unsupported,
         }
     }
 
@@ -317,7 +321,7 @@ impl Client {
         }
     }
 
-    async fn kv<Q: Values, A: Values>(
+    pub(super) async fn kv<Q: Values, A: Values>(
         &mut self,
         message: Q,
         send: impl AsyncFnOnce(&mut KvClient<Connection>, Request<Q>) -> Result<Response<A>, Status>,

@@ -13,6 +13,7 @@ mod encoded;
 mod error;
 mod lease;
 mod padding;
+mod range_stream;
 mod status;
 mod watch;
 

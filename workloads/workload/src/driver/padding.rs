@@ -64,6 +64,7 @@ pub(super) trait Values {
     fn visit(&mut self, _: &mut dyn FnMut(&mut Bytes)) {}
 }
 
+impl Values for () {}
 impl Values for RangeRequest {}
 impl Values for DeleteRangeRequest {}
 impl Values for CompactionRequest {}
