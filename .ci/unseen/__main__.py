@@ -1,0 +1,126 @@
+"""Measures how many random mutants of the server the searches find, without the unit tests.
+
+Takes the sources of the commit HEAD. The same command continues an interrupted measurement.
+"""
+
+import argparse
+import json
+import shutil
+import subprocess
+import sys
+from collections import Counter
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
+
+from build import build
+from draw import Mutant, draw
+from search import Search, Searcher, searches
+
+REPOSITORY = Path(__file__).resolve().parents[2]
+Json = dict[str, Any]
+
+
+def arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        prog="python3 .ci/unseen", description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter
+    )
+    parser.add_argument("--seed", type=int, default=1, help="seed of the draw and of the searches")
+    parser.add_argument("--count", type=int, default=100, help="number of mutants")
+    parser.add_argument("--profile", default="release", help="cargo's profile")
+    parser.add_argument("--seeds", type=int, default=1000, help="simulated clusters for each mutant")
+    parser.add_argument("--walks", type=int, default=100_000, help="walks of the model in each configuration")
+    parser.add_argument("--run-flags", default="--settings swarm --time-limit 60s", help="flags of the real run")
+    parser.add_argument("--out", type=Path, default=REPOSITORY / "target/unseen", help="gets a folder for the seed")
+    return parser.parse_args()
+
+
+def prepare(out: Path, options: Json) -> Json:
+    """Draws the mutants and builds their program, unless an earlier command has done so."""
+    file, tree = out / "draw.json", out / "tree"
+    if file.exists():
+        stored: Json = json.loads(file.read_text())
+        if stored["options"] != options:
+            sys.exit(f"{out} holds a measurement with {stored['options']}; use these options, or another --out")
+        return stored
+    if not shutil.which("cargo-mutants"):
+        sys.exit("cargo-mutants is missing; install it with `cargo install --locked cargo-mutants`")
+    commit = subprocess.check_output(["git", "rev-parse", "--short", "HEAD"], cwd=REPOSITORY, text=True).strip()
+    shutil.rmtree(tree, ignore_errors=True)
+    tree.mkdir(parents=True)
+    archive = subprocess.check_output(["git", "archive", commit], cwd=REPOSITORY)
+    # With the commit's times, cargo would mistake an earlier build in CARGO_TARGET_DIR for this one.
+    subprocess.run(["tar", "--extract", "--touch"], input=archive, cwd=tree, check=True)
+    drawn = draw(tree, options["seed"])
+    program, mutants = build(tree, drawn, options["count"], options["profile"])
+    shutil.copy(program, out / "assay")
+    shutil.rmtree(tree)
+    stored = {"options": options, "commit": commit, "listed": len(drawn), "mutants": list(map(asdict, mutants))}
+    store(file, stored)
+    return stored
+
+
+def store(file: Path, content: Json) -> None:
+    """An interrupt leaves the old content or the new one."""
+    temporary = file.with_suffix(".tmp")
+    temporary.write_text(json.dumps(content, indent=1) + "\n")
+    temporary.replace(file)
+
+
+def look_for(mutant: Mutant, searcher: Searcher, all_searches: list[Search]) -> Json:
+    ran_in = []
+    for search in all_searches:
+        if mutant.file.startswith(search.folder):
+            how, has_run = searcher.look_for(mutant, search)
+            ran_in += [search.name] if has_run else []
+            if how:
+                return {"found": f"{search.name}: {how}", "ran_in": ran_in}
+    return {"found": None, "ran_in": ran_in}
+
+
+def summary(drawn: Json, mutants: list[Mutant], results: Json) -> str:
+    finders = Counter(result["found"] for result in results.values() if result["found"])
+    return (
+        f"{finders.total()} of {len(mutants)} mutants found, with seed {drawn['options']['seed']} at commit "
+        f"{drawn['commit']}. They were drawn from {drawn['listed']}; {mutants[-1].number - len(mutants)} "
+        "did not compile and were replaced.\n\n"
+    ) + "".join(f"- {count} by {finder}\n" for finder, count in finders.most_common())
+
+
+def survivor(mutant: Mutant, ran_in: list[str]) -> str:
+    ran = f"The function ran in: {', '.join(ran_in)}." if ran_in else "No search ran the function."
+    return f"\n## {mutant.number}: `{mutant.name}`\n\n{ran} Harmless, or a miss?\n\n```diff\n{mutant.diff}```\n"
+
+
+def main() -> None:
+    args = arguments()
+    if args.count < 1 or args.seeds < 1 or args.seed < 0:
+        sys.exit("--count and --seeds must be at least 1, and --seed at least 0")
+    out = args.out.resolve() / str(args.seed)
+    (out / "logs").mkdir(parents=True, exist_ok=True)
+    drawn = prepare(out, {name: value for name, value in vars(args).items() if name != "out"})
+    mutants = [Mutant(**mutant) for mutant in drawn["mutants"]]
+    file = out / "results.json"
+    results: Json = json.loads(file.read_text()) if file.exists() else {}
+    left = [mutant for mutant in mutants if str(mutant.number) not in results]
+    searcher = Searcher(out / "assay", out / "logs")
+    all_searches = searches(args.seed, args.seeds, args.walks, args.run_flags)
+    for search in all_searches:
+        if any(mutant.file.startswith(search.folder) for mutant in left):
+            searcher.pass_baseline(search)
+            print(f"{search.name} passes without a mutant in {searcher.baselines_s[search.name]:.0f} s", flush=True)
+    for mutant in left:
+        result = results[str(mutant.number)] = look_for(mutant, searcher, all_searches)
+        store(file, results)
+        print(f"[{len(results)}/{len(mutants)}] {result['found'] or 'SURVIVED'}: {mutant.name}", flush=True)
+    ended = [(mutant, results[str(mutant.number)]) for mutant in mutants]
+    survivors = "".join(survivor(mutant, result["ran_in"]) for mutant, result in ended if not result["found"])
+    head = summary(drawn, mutants, results)
+    (out / "survivors.md").write_text(f"# Surviving mutants\n\n{head}{survivors}")
+    print(f"\n{head}\nJudge the survivors in {out / 'survivors.md'}")
+
+
+try:
+    main()
+except KeyboardInterrupt:
+    sys.exit("interrupted; the same command continues")
