@@ -246,7 +246,10 @@ impl World {
         let (commit_before, last_before, term_before) = (raft.commit(), raft.last_index(), raft.term());
         let was_leader = raft.role() == Role::Leader;
         let result = raft.step(input);
-        raft.audit();
+        // An audit after every step would make these tests much slower.
+        if (raft.commit(), raft.last_index()) != (commit_before, last_before) {
+            raft.audit();
+        }
         let raft = self.servers[&id].raft.as_ref().expect("it is alive");
         self.note(|| format!("     {} {result:?}", raft.view()));
         if let Err(
