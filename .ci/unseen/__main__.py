@@ -6,6 +6,7 @@ Takes the sources of the commit HEAD. The same command continues an interrupted 
 import argparse
 import json
 import shutil
+import signal
 import subprocess
 import sys
 from collections import Counter
@@ -120,6 +121,9 @@ def main() -> None:
     print(f"\n{head}\nJudge the survivors in {out / 'survivors.md'}")
 
 
+# A search has its own session, so only this program can end it.
+for ending in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+    signal.signal(ending, signal.default_int_handler)
 try:
     main()
 except KeyboardInterrupt:
