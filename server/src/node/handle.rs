@@ -75,12 +75,17 @@ impl Node {
     /// # Errors
     /// [`ApiError::Unhealthy`] if the peer does not answer.
     pub async fn ask(&self, peer: NodeId, question: Question) -> Result<Bytes, ApiError> {
+        self.exchange(peer, question.encode()).await
+    }
+
+    /// Like [`ask`](Self::ask), for an encoded question.
+    pub(super) async fn exchange(&self, peer: NodeId, question: Bytes) -> Result<Bytes, ApiError> {
         let shared = self.0.clone();
         let ask = move || {
             let urls = shared.roster.read().members.get(&peer).map(|member| member.peer_urls.clone());
             let mut last = io::Error::from(io::ErrorKind::NotFound);
             for address in addresses(&urls.unwrap_or_default()) {
-                match (shared.ask)(&address, peer, question.encode()) {
+                match (shared.ask)(&address, peer, question.clone()) {
                     Ok(answer) => return Ok(answer),
                     Err(error) => last = error,
                 }
@@ -90,7 +95,7 @@ impl Node {
         match runtime::blocking(ask).await {
             Some(Ok(answer)) => Ok(answer),
             Some(Err(error)) => {
-                tracing::warn!(%peer, ?question, %error, "a peer does not answer a question");
+                tracing::warn!(%peer, %error, "a peer does not answer a question");
                 Err(ApiError::Unhealthy)
             }
             None => Err(ApiError::Stopped),

@@ -5,6 +5,7 @@
 //! leads, otherwise by a message to the leader.
 
 use super::{
+    announce,
     handle::Node,
     peers::{QUEUED_BYTES_MAX, QUEUED_BYTES_MIN},
     shared::Event,
@@ -33,7 +34,7 @@ const SCAN_INTERVAL: Duration = Duration::from_millis(100);
 /// Pause before a question is repeated.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
-/// Answers peers and revokes expired leases, until the node stops.
+/// Answers peers, revokes expired leases and announces this member, until the node stops.
 pub(super) async fn run(node: Node, mut questions: mpsc::Receiver<LeaseQuestion>) {
     let mut stopped = node.0.leases.stopped.subscribe();
     let answer_peers = async {
@@ -55,6 +56,7 @@ pub(super) async fn run(node: Node, mut questions: mpsc::Receiver<LeaseQuestion>
         _ = stopped.wait_for(|stopped| *stopped) => {}
         () = revoke_expired => {}
         () = answer_peers => {}
+        () = announce::run(&node) => {}
     }
 }
 

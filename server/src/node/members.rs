@@ -20,6 +20,8 @@ use std::{
 const LINGER_ELECTIONS: u32 = 5;
 /// Number of election timeouts without a leader after which a removed member stops.
 const LEADERLESS_ELECTIONS: u32 = 10;
+/// Maximum number of peers whose announced addresses are kept. Each costs a thread.
+const ANNOUNCED_MAX: usize = 64;
 
 /// The members as seen by the Raft thread.
 pub(super) struct Members {
@@ -28,6 +30,8 @@ pub(super) struct Members {
     roster: Arc<Roster>,
     /// Members to connect to even if the roster does not contain them (yet).
     contacts: Roster,
+    /// The addresses that peers have told, as long as the roster does not have the same ones.
+    announced: BTreeMap<NodeId, Vec<Address>>,
     /// Removed members with their addresses, and the time until which they stay connected.
     leaving: BTreeMap<NodeId, (Vec<Address>, Instant)>,
     /// The time since which this member has been removed from the cluster.
@@ -41,6 +45,7 @@ impl Members {
             election: options.election,
             roster,
             contacts: options.contacts.clone(),
+            announced: BTreeMap::new(),
             leaving: BTreeMap::new(),
             removed_since: None,
         }
@@ -58,6 +63,20 @@ impl Members {
         self.connect(raft.membership(), network);
     }
 
+    /// Also connects to a peer at the URLs that it has told.
+    pub(super) fn add_announced(
+        &mut self,
+        peer: NodeId,
+        urls: &[String],
+        raft: &Raft,
+        network: &mut dyn Transport,
+    ) {
+        if self.announced.len() < ANNOUNCED_MAX || self.announced.contains_key(&peer) {
+            self.announced.insert(peer, addresses(urls));
+            self.connect(raft.membership(), network);
+        }
+    }
+
     /// Closes connections to members that were removed long enough ago. Raft may need their votes until then.
     pub(super) fn disconnect_removed(&mut self, now: Instant, raft: &Raft, network: &mut dyn Transport) {
         let before = self.leaving.len();
@@ -68,13 +87,20 @@ impl Members {
     }
 
     /// Connects to all current and recently removed members, and to those that Raft's membership still contains.
-    pub(super) fn connect(&self, membership: &Membership, network: &mut dyn Transport) {
+    pub(super) fn connect(&mut self, membership: &Membership, network: &mut dyn Transport) {
         let mut peers: BTreeMap<NodeId, Vec<Address>> =
             self.leaving.iter().map(|(id, (addresses, _))| (*id, addresses.clone())).collect();
         for (id, member) in self.contacts.members.iter().chain(&self.roster.members) {
             if !self.roster.removed.contains(id) || membership.contains(*id) {
                 peers.insert(*id, addresses(&member.peer_urls));
             }
+        }
+        self.announced.retain(|id, told| peers.get(id) != Some(told) && !self.roster.removed.contains(id));
+        for (id, told) in &self.announced {
+            // The roster may be older than the announcement, or newer.
+            let known = peers.entry(*id).or_default();
+            known.retain(|address| !told.contains(address));
+            known.splice(..0, told.iter().cloned());
         }
         if let Err(error) = network.set_peers(&peers) {
             tracing::error!(%error, "cannot start a thread for a peer; tried again when the members change");

@@ -5,6 +5,7 @@
 //! Requests that arrive during the flush form the next turn: that is the group commit. A second thread applies
 //! committed entries in order, a third writes images, a fourth passes changes to watchers, and a fifth checks the
 //! leases. Requests wait in tokio tasks.
+mod announce;
 mod apply_loop;
 pub mod corruption;
 mod handle;

@@ -133,7 +133,7 @@ impl<F: Files> Parts<F> {
         let receiver: Arc<dyn Receiver> =
             Arc::new(Peers { shared: shared.clone(), images: images.clone(), known: Mutex::new(peers) });
         let mut network = connect(receiver.clone()).map_err(StartError::Io)?;
-        let members = Members::new(options, shared.roster.read().clone());
+        let mut members = Members::new(options, shared.roster.read().clone());
         members.connect(&shared.membership.borrow(), network.as_mut());
 
         let mut replica = new_replica(&shared, raft);

@@ -1,6 +1,6 @@
 //! Questions between members, and from servers that want to join.
 
-use super::shared::Shared;
+use super::shared::{Event, Shared};
 use crate::{
     cluster::Roster,
     codec::{self, DecodeError, Decoder},
@@ -90,8 +90,32 @@ impl MembersAnswer {
     }
 }
 
+/// The first byte of an announcement. Releases that do not know it give an empty answer, as later ones do.
+const ANNOUNCEMENT: u8 = 4;
+/// Maximum size of an announcement in bytes.
+const ANNOUNCEMENT_BYTES_MAX: usize = 16 << 10;
+
+/// A question that tells the receiver the sender's peer URLs.
+pub(super) fn announcement(urls: &[String]) -> Bytes {
+    let mut out = vec![ANNOUNCEMENT];
+    codec::put_count(&mut out, urls.len());
+    urls.iter().for_each(|url| codec::put_bytes(&mut out, url.as_bytes()));
+    out.into()
+}
+
+/// The URLs in a question, if it is an announcement.
+fn announced_urls(question: Bytes) -> Option<Vec<String>> {
+    let is_small = question.len() <= ANNOUNCEMENT_BYTES_MAX;
+    let mut from = Decoder::new(question);
+    from.u8().ok().filter(|tag| *tag == ANNOUNCEMENT && is_small)?;
+    (0..from.count("URLs", 4).ok()?).map(|_| from.text().ok()).collect()
+}
+
 /// Answers a question. The answer is empty if the question is malformed or not permitted to the sender.
 pub(super) fn answer(shared: &Shared, from: Option<NodeId>, question: Bytes) -> Bytes {
+    if let Some((from, urls)) = from.zip(announced_urls(question.clone())) {
+        shared.events.push(Event::Announced(from, urls));
+    }
     match Question::decode(question) {
         Ok(Question::Members) => MembersAnswer {
             cluster_id: shared.options.cluster_id,

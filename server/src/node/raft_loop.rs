@@ -90,6 +90,9 @@ impl<F: Files> RaftLoop<F> {
             match (event, &mut self.deferred) {
                 (Event::Stop { graceful: true }, None) => return self.wal.flush().map(|()| Next::Stop),
                 (Event::Stop { .. }, _) => return Ok(Next::Stop),
+                (Event::Announced(peer, urls), _) => {
+                    self.members.add_announced(peer, &urls, self.replica.raft(), self.network.as_mut());
+                }
                 (Event::TakesPart, _) => self.take_part(clock()),
                 // Peers repeat important messages.
                 (Event::Input(Input::Receive { .. }), Some(_)) => {}

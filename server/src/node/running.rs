@@ -72,6 +72,8 @@ impl Running {
         let node = running.node();
         running.spawn("leases", move || {
             runtime.block_on(lease_loop::run(node, lease_questions));
+            // An announcement may still wait for a silent peer.
+            runtime.shutdown_background();
             Ok(())
         })?;
         Ok(running)

@@ -38,6 +38,8 @@ pub(super) enum Event {
     Send(Outgoing),
     /// The roster changed.
     Roster(Arc<Roster>),
+    /// A peer has told its URLs.
+    Announced(NodeId, Vec<String>),
     /// An image is durable; images older than `oldest` were removed.
     ImageWritten {
         /// Last entry of the image.

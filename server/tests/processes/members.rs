@@ -3,8 +3,9 @@
 
 use crate::fleet::{Fleet, PATIENCE, Writers, has_all, serves};
 use server::proto::etcdserverpb::{
-    MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest, PutRequest, RangeRequest,
-    cluster_client::ClusterClient, kv_client::KvClient,
+    MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest, MoveLeaderRequest,
+    PutRequest, RangeRequest, cluster_client::ClusterClient, kv_client::KvClient,
+    maintenance_client::MaintenanceClient,
 };
 use std::{
     future::Future,
@@ -248,4 +249,23 @@ async fn clusters_tolerate_the_documented_number_of_failures() {
             assert_eq!(stale.count, 1, "{size} members: what is there can still be read serializably");
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_catches_up_with_a_leader_that_was_added_while_it_was_down() {
+    let (mut fleet, mut members) = (Fleet::of(4), vec![0, 1, 2]);
+    for at in 0..3 {
+        fleet.spawn(at, &members, &[FLAGS, &["--strict-reconfig-check=false"]].concat());
+    }
+    serves(fleet.channel(2)).await;
+    fleet.kill(2);
+    grow(&mut fleet, 0, &mut members, 3).await;
+    let target_id = id_of(&fleet, 0, 3).await;
+    until_done("transfer", || async {
+        let leader = fleet.channel(fleet.leader(&[0, 1, 3]).await);
+        MaintenanceClient::new(leader).move_leader(MoveLeaderRequest { target_id }).await
+    })
+    .await;
+    fleet.spawn(2, &members[..3], FLAGS);
+    serves(fleet.channel(2)).await;
 }
