@@ -306,12 +306,16 @@ impl<F: Files> Stepped<F> {
         self.has_stopped().then(|| self.shared.failure.borrow().clone()).flatten()
     }
 
-    /// Compares the copies that the node publishes for other threads with their sources.
+    /// Compares all derived state, and the copies that the node publishes for other threads, with their sources.
     ///
     /// # Panics
     /// If one differs.
     pub fn audit(&self) {
         let (shared, raft, state) = (&self.shared, self.raft(), self.state());
+        raft.audit();
+        state.audit();
+        shared.hub.audit();
+        shared.leases.lessor.lock().audit(shared.status.leading().map(|term| term.0), state.leases());
         assert_eq!(
             shared.status.applied(),
             state.applied(),
