@@ -257,8 +257,9 @@ impl<F: Files> ApplyWorker<F> {
         #[cfg(feature = "plant")]
         current.set_plant(self.shared.options.plant);
         drop(current);
-        // Watches continue with the history of the new state. Leases are kept by the leader, and this member is a
-        // follower.
+        // This member may have been elected while the image was loaded, and then has timers for the old state's leases.
+        self.shared.leases.lessor.lock().demote();
+        // Watches continue with the history of the new state.
         self.shared.hub.publish(revision, Vec::new());
         drop(old); // may be large, so drop it after releasing the lock
         // The version counter of the new state cannot be compared with the old one.

@@ -315,7 +315,6 @@ impl<F: Files> Stepped<F> {
         raft.audit();
         state.audit();
         shared.hub.audit();
-        shared.leases.lessor.lock().audit(shared.status.leading().map(|term| term.0), state.leases());
         assert_eq!(
             shared.status.applied(),
             state.applied(),
@@ -329,6 +328,7 @@ impl<F: Files> Stepped<F> {
         );
         assert_eq!(shared.size_bytes.load(Relaxed), state.kv().size_bytes(), "the published size is stale");
         if self.takes_part() && !self.raft_loop.replica.has_turn() {
+            shared.leases.lessor.lock().audit(shared.status.leading().map(|term| term.0), state.leases());
             let status = shared.status.get(&shared.options);
             assert_eq!(
                 (
