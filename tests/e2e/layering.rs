@@ -218,7 +218,7 @@ fn dependencies(arguments: &[&str]) -> BTreeSet<String> {
 }
 
 #[test]
-fn cargo_test_reuses_the_dependencies_of_cargo_run() {
+fn cargo_test_reuses_the_dependencies_of_cargo_build() {
     let of_run = dependencies(&["--edges", "normal,build"]);
     let of_tests = dependencies(&["--workspace"]);
     let built_twice: Vec<&String> = of_run.difference(&of_tests).collect();
