@@ -13,6 +13,8 @@ use std::{
 
 /// Sector size in bytes: the unit that a disk writes atomically.
 const SECTOR: usize = 512;
+/// Maximum size of a file in bytes, far above any simulated state. An image without an end would use all memory.
+const FILE_BYTES_MAX: usize = 128 << 20;
 
 /// A simulated file system. All clones share the same data.
 #[derive(Clone, Debug, Default)]
@@ -90,6 +92,7 @@ impl Content {
     }
 
     fn append(&mut self, bytes: &[u8]) {
+        assert!(self.bytes.len() <= FILE_BYTES_MAX, "a file has no end after {} MiB", FILE_BYTES_MAX >> 20);
         self.flushed_before.get_or_insert(self.flushed);
         self.bytes.extend_from_slice(bytes);
     }
@@ -410,6 +413,14 @@ mod tests {
             assert_eq!(files.read(log).unwrap(), [&left[..], &[0; 3]].concat());
         }
         assert!(lengths.len() > 4, "cut in different places: {lengths:?}");
+    }
+
+    #[test]
+    #[should_panic(expected = "no end")]
+    fn endless_file_breaks_an_invariant() {
+        let (mut file, chunk) =
+            (SimFiles::default().create(Path::new("/d/image")).unwrap(), vec![0; 1 << 20]);
+        (0..FILE_BYTES_MAX / chunk.len() + 2).for_each(|_| file.append(&chunk).unwrap());
     }
 
     #[test]

@@ -132,17 +132,3 @@ fn an_image_for_a_member_that_crashes_is_sent_again() {
     plan.set_workload(workload::WorkloadName::Kv);
     assert_eq!(run(&plan, false).failure, None, "{plan}");
 }
-
-/// A regression: with keys out of order, an image returned to earlier keys without end and used all memory.
-#[cfg(feature = "plant")]
-#[test]
-fn an_endless_image_is_a_finding() {
-    let mut plan = Plan::of(7_000_002);
-    plan.set_workload(workload::WorkloadName::Api);
-    plan.plant = Some(server::plant::Plant::LeavesMergeBackwards);
-    let failure = run(&plan, false).failure;
-    assert!(
-        matches!(&failure, Some(Failure::Safety(text)) if text.contains("no end")),
-        "{failure:?}\n{plan}"
-    );
-}

@@ -21,7 +21,7 @@ impl fmt::Display for Plan {
         writeln!(
             f,
             "  messages take {} us, {}% lost, {}% twice, {}% late; flushes take {} us; image every {} entries, {} \
-             kept; log window of {} bytes, segments of {}, image chunks of {}; {} versions freed per tick; at most {} \
+             kept; log window of {} bytes, segments of {}, image chunks of {}; {} versions freed at once; at most {} \
              requests wait for a leader; crashes {}",
             self.delay_us,
             self.loss_percent,
@@ -50,7 +50,7 @@ impl fmt::Display for Plan {
         )?;
         writeln!(
             f,
-            "  an image takes {} ticks; at most {} bytes are uncommitted, and {} leases expire at once; progress every {} \
+            "  an image pauses {} ticks in 60 chunks; at most {} bytes are uncommitted, and {} leases expire at once; progress every {} \
              ms; members notice that a peer is down: {}",
             self.image_ticks,
             self.core.max_uncommitted_bytes,
@@ -61,15 +61,27 @@ impl fmt::Display for Plan {
         writeln!(
             f,
             "  watchers stall for {} ms; an isolated leader appends {} entries; members probe reads: {}, read their \
-             images back: {}; faults interrupt membership changes: {}, and installations of images: {}; a renewal is \
-             confirmed within {} ms",
+             images back: {}; faults interrupt membership changes: {}, and installations of images: {}",
             self.stall_us / 1000,
             self.isolated_entries,
             self.probes_reads,
             self.rereads_images,
             self.interrupts_changes,
             self.interrupts_installs,
-            self.request_us / 1000,
+        )?;
+        let shell = self.shell();
+        writeln!(
+            f,
+            "  members give a request up after {} ms, and apply {} entries at once after {} us, with at most {} waiting; \
+             a head start of elections: {}; large images delay the next: {}; sockets hold {} bytes, and windows {}",
+            shell.request_us / 1000,
+            shell.batch_entries,
+            shell.apply_us,
+            shell.unapplied_max,
+            shell.has_head_start,
+            shell.weighs_images,
+            shell.socket_bytes,
+            shell.window_bytes,
         )?;
         if self.watches != Limits::default() {
             let Limits {
