@@ -128,6 +128,9 @@ impl ApiError {
     pub const RESPONSE_TOO_LARGE: ApiError = ApiError::Unimplemented(
         "the response would be too large: read fewer keys in one request, set a limit, or use RangeStream",
     );
+    /// The operations of a transaction would visit too many keys. It had no effect.
+    pub const TXN_TOO_COSTLY: ApiError =
+        ApiError::Unimplemented("the transaction would visit too many keys: split it, or narrow its ranges");
     /// The request was carried out completely, but its response does not fit into the member's memory.
     pub const RESPONSE_DROPPED: ApiError = ApiError::Unimplemented(
         "the request was carried out, but the member has no memory for its response: read the result again",
@@ -179,6 +182,7 @@ pub fn code(error: ApiError) -> Code {
         ApiError::TooManyRequests
         | ApiError::NoSpace
         | ApiError::RESPONSE_TOO_LARGE
+        | ApiError::TXN_TOO_COSTLY
         | ApiError::RESPONSE_DROPPED => Code::ResourceExhausted,
         ApiError::PermissionDenied => Code::PermissionDenied,
         ApiError::InvalidToken => Code::Unauthenticated,

@@ -93,15 +93,18 @@ impl<B: Backend> Api<B> {
     /// Why the request is invalid, or why its outcome is unknown.
     pub async fn txn(&self, request: TxnRequest) -> Result<TxnResponse, ApiError> {
         validate::txn(&request, self.limits.max_txn_ops)?;
-        let _operations = self.pool.claim(memory::txn_bytes(&request))?;
+        let operations = memory::operations(&request);
+        let _operations = self.pool.claim(operations * memory::OPERATION_BYTES)?;
+        // Without nesting, `--max-txn-ops` bounds the time: it holds for the comparisons and for each branch.
+        if operations > self.limits.max_txn_ops.saturating_mul(3) {
+            self.check_effort(&request)?;
+        }
         let mut response = if is_read_only(&request) {
             if !is_serializable(&request) {
                 self.backend.read_index().await?;
             }
             let state = self.backend.state();
-            let mut needs = vec![Needs::User];
-            auth::txn_needs(&request, &mut needs);
-            self.permit(&state, needs)?;
+            self.permit_txn(&state, &request)?;
             state.kv().read_txn(&request)?
         } else {
             match self.propose(Request::Txn(request)).await? {
@@ -111,6 +114,18 @@ impl<B: Backend> Api<B> {
         };
         self.complete(&mut response.header);
         Ok(response)
+    }
+
+    fn permit_txn(&self, state: &StateMachine, request: &TxnRequest) -> Result<(), ApiError> {
+        let mut needs = vec![Needs::User];
+        auth::txn_needs(request, &mut needs);
+        self.permit(state, needs)
+    }
+
+    /// A refusal would reveal the number of keys to a caller without permission, who is denied later.
+    fn check_effort(&self, request: &TxnRequest) -> Result<(), ApiError> {
+        let state = self.backend.state();
+        self.permit_txn(&state, request).map_or(Ok(()), |()| state.kv().check_effort(request))
     }
 
     /// Compacts the history up to a revision. A `physical` compaction is answered once this member has freed the

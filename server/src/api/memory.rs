@@ -9,7 +9,7 @@ pub(crate) const CALL_BYTES: usize = 4 << 10;
 /// A request is in memory as received, decoded, and encoded as a command.
 pub(crate) const REQUEST_COPIES: usize = 3;
 /// Memory of a decoded operation and its response in bytes, without keys and values. Its encoding may have only 7.
-const OPERATION_BYTES: usize = 512;
+pub(super) const OPERATION_BYTES: usize = 512;
 /// Memory of a watch without its keys, in bytes.
 pub(super) const WATCH_BYTES: usize = 256;
 
@@ -18,13 +18,13 @@ pub(crate) fn call_bytes(headers: &HeaderMap) -> usize {
     CALL_BYTES + headers.iter().map(|(name, value)| name.as_str().len() + value.len()).sum::<usize>()
 }
 
-/// Memory of the comparisons and operations of a transaction and of those nested in it, in bytes.
-pub(super) fn txn_bytes(txn: &TxnRequest) -> usize {
+/// Number of the comparisons and operations of a transaction, and of those nested in it.
+pub(super) fn operations(txn: &TxnRequest) -> usize {
     let operations = txn.success.iter().chain(&txn.failure).map(|op| match &op.request {
-        Some(Request::RequestTxn(nested)) => OPERATION_BYTES + txn_bytes(nested),
-        _ => OPERATION_BYTES,
+        Some(Request::RequestTxn(nested)) => 1 + operations(nested),
+        _ => 1,
     });
-    txn.compare.len() * OPERATION_BYTES + operations.sum::<usize>()
+    txn.compare.len() + operations.sum::<usize>()
 }
 
 /// Ends a stream whose next response does not fit into the pool. With this code, etcd's clients resume their watches.

@@ -160,3 +160,26 @@ async fn stream_ends_if_its_response_does_not_fit() {
     let status = responses.message().await.map(drop).expect_err("no memory");
     assert!(status.code() == Code::Unavailable && status.message().contains("no memory"), "{status}");
 }
+
+#[tokio::test]
+async fn transaction_that_would_visit_too_many_keys_is_refused() {
+    let server = Server::start().await;
+    let mut kv = KvClient::new(server.channel().await);
+    let txn = |success| TxnRequest { success, ..TxnRequest::default() };
+    let nested = |op: &dyn Fn(usize) -> RequestOp, count: usize| {
+        let inner = |outer: usize| txn((0..40).map(|at| op(40 * outer + at)).collect()).into();
+        RequestOp::from(txn((0..count / 40).map(inner).collect()))
+    };
+    let count_all = |_| RangeRequest { range_end: "\0".into(), count_only: true, ..get("\0") }.into();
+    let writes = (0..4).map(|part| {
+        nested(&|at| PutRequest { key: format!("{part}/{at}").into(), ..PutRequest::default() }.into(), 1_600)
+    });
+    let (writes, reads) = (Vec::from_iter(writes), vec![nested(&count_all, 1_600); 4]);
+
+    // 6,400 ranges of 6,400 keys, which the transaction writes itself or finds in the store.
+    assert_refused(kv.txn(txn([writes.clone(), reads.clone()].concat())).await, ApiError::TXN_TOO_COSTLY);
+    assert_eq!(revision(&server), 1);
+    kv.txn(txn(reads.clone())).await.expect("the store is empty");
+    kv.txn(txn(writes)).await.expect("puts visit nothing");
+    assert_refused(kv.txn(txn(reads)).await, ApiError::TXN_TOO_COSTLY);
+}

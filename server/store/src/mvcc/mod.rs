@@ -26,6 +26,7 @@ pub(crate) mod codec;
 mod compaction;
 mod compare;
 mod digest;
+mod effort;
 mod events;
 mod export;
 mod forecast;
