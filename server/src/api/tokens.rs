@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::HashMap,
-    fmt, fs,
+    fmt,
     path::{Path, PathBuf},
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
@@ -49,7 +49,7 @@ pub struct JwtKeys {
 /// # Errors
 /// The file and its error.
 pub fn open(files: &JwtFiles) -> Result<Tokens, String> {
-    let read = |path: &Path| fs::read(path).map_err(|error| format!("{}: {error}", path.display()));
+    let read = |path: &Path| tls::read_key_file(path).map_err(|error| error.to_string());
     let bad = |path: &Path, error: jsonwebtoken::errors::Error| format!("{}: {error}", path.display());
     let verify = read(&files.verify)?;
     let sign = files.sign.as_deref().map(|path| Ok::<_, String>((path, read(path)?))).transpose()?;

@@ -5,7 +5,8 @@ use rustls::{
     pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer, pem::PemObject},
 };
 use std::{
-    fmt, fs, io,
+    fmt, fs,
+    io::{self, Read as _},
     path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, SystemTime},
@@ -48,7 +49,8 @@ pub(super) type Identity = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>
 
 impl Own {
     pub(super) fn read(&self) -> Result<Identity, TlsError> {
-        let key = PrivateKeyDer::from_pem_file(&self.key).map_err(|error| TlsError::new(&self.key, error))?;
+        let key = PrivateKeyDer::from_pem_slice(&read_key_file(&self.key)?)
+            .map_err(|error| TlsError::new(&self.key, error))?;
         Ok((read_pem_items(&self.cert, "certificate")?, key))
     }
 
@@ -105,7 +107,7 @@ pub(super) fn authorities(file: &Path) -> Result<Arc<RootCertStore>, TlsError> {
 
 /// Reads lists of revoked certificates: PEM, or a single list in DER format.
 pub(super) fn revoked(file: &Path) -> Result<Vec<CertificateRevocationListDer<'static>>, TlsError> {
-    let bytes = fs::read(file).map_err(|error| TlsError::new(file, error))?;
+    let bytes = read_key_file(file)?;
     // A DER sequence begins with this byte, which is not the beginning of a PEM file.
     if bytes.first() == Some(&0x30) {
         return Ok(vec![bytes.into()]);
@@ -113,8 +115,22 @@ pub(super) fn revoked(file: &Path) -> Result<Vec<CertificateRevocationListDer<'s
     read_pem_items(file, "list of revoked certificates")
 }
 
+/// Reads a file with keys, certificates or revocations, of at most 64 MiB: a device such as `/dev/zero` has no end.
+#[doc(hidden)]
+pub fn read_key_file(file: &Path) -> Result<Vec<u8>, TlsError> {
+    const BYTES_MAX: u64 = 64 << 20;
+    let mut bytes = Vec::new();
+    match fs::File::open(file).and_then(|opened| opened.take(BYTES_MAX + 1).read_to_end(&mut bytes)) {
+        Ok(read) if read as u64 <= BYTES_MAX => Ok(bytes),
+        Ok(_) => {
+            Err(TlsError::new(file, "it is larger than 64 MiB: name the file of a key or a certificate"))
+        }
+        Err(error) => Err(TlsError::new(file, error)),
+    }
+}
+
 fn read_pem_items<T: PemObject>(file: &Path, what: &str) -> Result<Vec<T>, TlsError> {
-    let found = T::pem_file_iter(file).and_then(Iterator::collect::<Result<Vec<T>, _>>);
+    let found = T::pem_slice_iter(&read_key_file(file)?).collect::<Result<Vec<T>, _>>();
     match found.map_err(|error| TlsError::new(file, error))? {
         found if found.is_empty() => Err(TlsError::new(file, format!("it has no {what} in PEM form"))),
         found => Ok(found),

@@ -20,6 +20,6 @@ pub use accept::{Accept, Tls};
 pub use call::PeerTls;
 pub use check::{Allowed, Anybody};
 pub use compat::*;
-pub use files::{Own, TlsError, system_authorities};
+pub use files::{Own, TlsError, read_key_file, system_authorities};
 pub use subject::common_name;
 pub use versions::TlsVersions;
