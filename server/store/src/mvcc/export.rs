@@ -1,20 +1,24 @@
 //! Exports the visible history in the order of its writes, piece by piece while the store changes.
 //!
-//! Writes since the compaction are in the log in that order. Older writes that the compaction kept are found by
-//! searching all keys, and sorted. If there are many, that takes several rounds, so that memory use stays bounded.
+//! The store is sorted by key, and looking each write up would cost several cache misses. So a first pass over all keys
+//! divides the history into parts of about equal size. Each further pass copies the writes of the next parts, and each
+//! part is sorted when it is due.
 
-use super::{Key, Revision, Store, image::Pinned, store::FIRST_REVISION, version::Version};
+use super::{Key, Revision, Store, image::Pinned, version::Version};
 use crate::proto::mvccpb::KeyValue;
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use prost::{Message as _, length_delimiter_len};
-use std::{ops::Bound, vec};
+use std::{collections::VecDeque, ops::Bound};
 
-/// Number of keys or writes that one call checks without returning them, which takes some hundred microseconds. Small in tests, like
-/// `SORTED_WRITES_MAX`.
-const SEARCHED_KEYS_MAX: usize = if cfg!(test) { 3 } else { 4096 };
-/// Maximum number of writes sorted in one round, at most about 50 MB. Small in tests, so that small stores need several
-/// rounds.
-const SORTED_WRITES_MAX: usize = if cfg!(test) { 4 } else { 1 << 19 };
+/// Keys and versions that one call looks at; a copy counts once more for each 256 B. Small in tests, as are the next two.
+const STEPS_MAX: usize = if cfg!(test) { 3 } else { 4096 };
+/// Memory of a part in bytes, unless the store would have more than [`PARTS_MAX`] parts.
+const PART_BYTES: usize = if cfg!(test) { 200 } else { 256 << 10 };
+/// Number of parts that one pass copies: 32 MiB, or 3 % of a large store.
+const PASS_PARTS: usize = if cfg!(test) { 2 } else { 128 };
+const PARTS_MAX: u64 = 4096;
+/// Size in bytes of a buffer that copies share.
+const BUFFER_BYTES: usize = 64 << 10;
 
 /// One write of one key.
 #[derive(Clone, Debug, PartialEq)]
@@ -27,12 +31,20 @@ pub struct Record {
     pub kv: KeyValue,
 }
 
-/// The progress of an export. While it exists, the data that it contains is not freed.
+/// An export in progress. While it exists, superseded versions are not freed.
 #[derive(Debug)]
 pub(crate) struct Export {
     pinned: Pinned,
     stage: Stage,
+    /// The key at which the pass goes on, and the last of its writes that is done.
+    place: Option<(Key, Option<Revision>)>,
     size: HistorySize,
+    /// The last write of each part; sorted after the first pass.
+    ends: Vec<Revision>,
+    /// Number of parts that earlier passes have copied.
+    copied: usize,
+    /// The parts of the latest pass that are not exported yet.
+    parts: VecDeque<Vec<Record>>,
 }
 
 /// The size of all records of an export.
@@ -45,71 +57,64 @@ pub(crate) struct HistorySize {
 
 #[derive(Debug)]
 enum Stage {
-    /// Adds up the size, in key order, which needs no search for a key. Holds the last write that was counted.
-    Measure(Option<(Key, Revision)>),
-    Search(Search),
-    /// The writes found by a search, and the position after which to search again if there are more.
-    Found(vec::IntoIter<(Revision, Key)>, Option<Revision>),
-    /// The next write of the log: a revision and a position within it.
-    Log(i64, usize),
-}
-
-/// Searches for the oldest writes after `after` that the compaction kept.
-#[derive(Debug)]
-struct Search {
-    after: Revision,
-    /// The last key that was checked.
-    passed: Option<Key>,
-    found: Vec<(Revision, Key)>,
-    is_cut: bool,
-}
-
-impl Search {
-    fn behind(after: Revision) -> Stage {
-        Stage::Search(Search { after, passed: None, found: Vec::new(), is_cut: false })
-    }
-
-    /// Keeps only the oldest writes.
-    fn cut(&mut self) {
-        if self.found.len() > SORTED_WRITES_MAX {
-            self.found.select_nth_unstable(SORTED_WRITES_MAX);
-            self.found.truncate(SORTED_WRITES_MAX);
-            self.is_cut = true;
-        }
-    }
+    /// The first pass. It has seen `unassigned` bytes since it chose the last end; with `is_last`, the export ends with it.
+    Measure {
+        unassigned: usize,
+        is_last: bool,
+    },
+    Copy(BytesMut),
+    /// The rest of the current part, sorted.
+    Send(std::vec::IntoIter<Record>),
 }
 
 impl Export {
+    /// The newest revision that is exported.
     pub(crate) fn revision(&self) -> i64 {
         self.pinned.revision()
     }
 
+    /// The oldest readable revision; -1 before the first compaction.
     pub(crate) fn compact_revision(&self) -> i64 {
         self.pinned.compact_revision()
     }
 
-    /// Makes the export return no records, but determine their [`size`](Self::size).
+    /// Until the next [`rewind`](Self::rewind), the export returns no records and only adds up their [`size`](Self::size).
     pub(crate) fn begin_measuring(&mut self) {
-        (self.stage, self.size) = (Stage::Measure(None), HistorySize::default());
+        self.stage = Stage::Measure { unassigned: 0, is_last: true };
+        (self.place, self.size, self.ends) = (None, HistorySize::default(), Vec::new());
     }
 
     pub(crate) fn size(&self) -> HistorySize {
         self.size
     }
 
-    /// Restarts the export from the first write.
+    /// Restarts from the first write.
     pub(crate) fn rewind(&mut self) {
-        self.stage = Search::behind(Revision::default());
+        if let Stage::Measure { is_last, .. } = &mut self.stage {
+            *is_last = false;
+        } else {
+            (self.stage, self.place) = (Stage::Send(Vec::new().into_iter()), None);
+        }
+        (self.copied, self.parts) = (0, VecDeque::new());
+    }
+
+    /// The place after all writes.
+    fn end(&self) -> Revision {
+        Revision { main: self.revision(), sub: u32::MAX }
     }
 }
 
 impl Store {
-    /// Begins to export the current history.
+    /// Pins the current state.
     pub(crate) fn begin_export(&self) -> Export {
         Export {
             pinned: self.pin(),
-            stage: Search::behind(Revision::default()),
+            stage: Stage::Measure { unassigned: 0, is_last: false },
+            place: None,
             size: HistorySize::default(),
+            ends: Vec::new(),
+            copied: 0,
+            parts: VecDeque::new(),
         }
     }
 
@@ -118,110 +123,118 @@ impl Store {
         self.owns(&export.pinned)
     }
 
-    /// Returns the next writes, at most `max`, and none while it searches; `None` after the last one. The store must be
-    /// the one on which the export was begun.
+    /// Returns the next writes: at most `max`, and sometimes none; `None` after the last one.
+    ///
+    /// # Panics
+    /// If the export was begun on another store.
     pub(crate) fn export(&self, export: &mut Export, max: usize) -> Option<Vec<Record>> {
         assert!(self.exports(export), "the export was begun on another store");
-        let (compacted, newest) = (export.compact_revision(), export.revision());
-        let first_in_log = Stage::Log(compacted.max(FIRST_REVISION) + 1, 0);
-        let mut records = Vec::new();
-        match &mut export.stage {
-            Stage::Measure(passed) => {
-                *passed = Some(self.measure(passed.as_ref(), compacted, newest, &mut export.size)?);
-            }
-            Stage::Search(_) if compacted < FIRST_REVISION => export.stage = first_in_log,
-            Stage::Search(search) => {
-                if !self.search(search, compacted) {
-                    search.cut();
-                    search.found.sort_unstable_by_key(|(at, _)| *at);
-                    let found = std::mem::take(&mut search.found);
-                    let more = found.last().map(|(at, _)| *at).filter(|_| search.is_cut);
-                    export.stage = Stage::Found(found.into_iter(), more);
-                }
-            }
-            Stage::Found(found, more) => {
-                for (at, key) in found.by_ref().take(max) {
-                    records.push(self.record(&key, at, compacted));
-                }
-                if found.len() == 0 {
-                    export.stage = more.map_or(first_in_log, Search::behind);
-                }
-            }
-            Stage::Log(main, _) if *main > newest => return None,
-            Stage::Log(main, place) => {
-                while *main <= newest && records.len() < max {
-                    let keys = self.log.keys_at(*main);
-                    let until = keys.len().min(*place + max - records.len());
-                    for (sub, key) in keys[*place..until].iter().enumerate() {
-                        let sub = u32::try_from(*place + sub).expect("a revision has fewer than 2^32 writes");
-                        records.push(self.record(key, Revision { main: *main, sub }, compacted));
+        let (compacted, end) = (export.compact_revision(), export.end());
+        let Export { stage, place, size, ends, copied, parts, .. } = export;
+        let sending = || Stage::Send(Vec::new().into_iter());
+        match stage {
+            Stage::Measure { unassigned, is_last } => {
+                let part_bytes = PART_BYTES.max((self.held_bytes / PARTS_MAX) as usize);
+                self.pass(place, compacted, (None, end), |key, version| {
+                    size.records += 1;
+                    size.bytes += encoded_bytes(key, version) as u64;
+                    // Each byte of the copies has the same chance to end a part.
+                    *unassigned += size_of::<Record>() + copied_bytes(key, version);
+                    if *unassigned >= part_bytes {
+                        *unassigned %= part_bytes;
+                        ends.push(version.modified());
                     }
-                    (*main, *place) = if until == keys.len() { (*main + 1, 0) } else { (*main, until) };
+                    0
+                });
+                if place.is_none() {
+                    ends.push(end);
+                    ends.sort_unstable();
+                    let goes_on = !*is_last;
+                    *stage = sending();
+                    return goes_on.then(Vec::new);
                 }
             }
+            Stage::Copy(buffer) => {
+                let (after, ends) = (ends[..*copied].last().copied(), &ends[*copied..][..parts.len()]);
+                self.pass(place, compacted, (after, ends[ends.len() - 1]), |key, version| {
+                    parts[ends.partition_point(|end| *end < version.modified())]
+                        .push(record(key, version, buffer));
+                    copied_bytes(key, version)
+                });
+                if place.is_none() {
+                    (*stage, *copied) = (sending(), *copied + parts.len());
+                }
+            }
+            Stage::Send(rest) if rest.len() > 0 => return Some(rest.take(max).collect()),
+            Stage::Send(rest) => match parts.pop_front() {
+                Some(mut part) => {
+                    part.sort_unstable_by_key(|record| record.at);
+                    *rest = part.into_iter();
+                }
+                None if *copied == ends.len() => return None,
+                None => {
+                    parts.resize_with(PASS_PARTS.min(ends.len() - *copied), Vec::new);
+                    *stage = Stage::Copy(BytesMut::new());
+                }
+            },
         }
-        Some(records)
+        Some(Vec::new())
     }
 
-    /// Adds the next writes after `passed` to `size`. Returns the new position, or `None` after the last write.
-    fn measure(
+    /// Continues a pass at `place`, which is `None` before and after it. It visits the writes after the first revision, up to
+    /// the second one. `visit` returns the bytes that it has copied.
+    fn pass(
         &self,
-        passed: Option<&(Key, Revision)>,
+        place: &mut Option<(Key, Option<Revision>)>,
         compacted: i64,
-        newest: i64,
-        size: &mut HistorySize,
-    ) -> Option<(Key, Revision)> {
-        let from = passed.map_or(Bound::Unbounded, |(key, _)| Bound::Included(&key[..]));
-        let mut after = passed.map(|(_, at)| *at);
-        let mut checked = 0;
-        // The export pins the store, so the first key is the one of `passed`.
-        for (key, history) in self.keys.range((from, Bound::Unbounded)) {
-            for version in history.visible(compacted, newest, after.take()) {
-                size.records += 1;
-                size.bytes += encoded_bytes(key, version) as u64;
-                checked += 1;
-                if checked >= SEARCHED_KEYS_MAX {
-                    return Some((key.clone(), version.modified()));
+        (after, until): (Option<Revision>, Revision),
+        mut visit: impl FnMut(&Key, &Version) -> usize,
+    ) {
+        let (first, mut resumed) = place.take().unzip();
+        let mut steps = 0;
+        // The export pins the store, so the first key is still there.
+        for (key, history) in
+            self.keys.range((first.as_deref().map_or(Bound::Unbounded, Bound::Included), Bound::Unbounded))
+        {
+            let mut done = resumed.take().unwrap_or(after);
+            let mut versions = history.visible(compacted, until.main, done);
+            loop {
+                if steps >= STEPS_MAX {
+                    *place = Some((key.clone(), done));
+                    return;
                 }
+                steps += 1;
+                let Some(version) = versions.next().filter(|version| version.modified() <= until) else {
+                    break;
+                };
+                steps += visit(key, version) / 256;
+                done = Some(version.modified());
             }
         }
-        None
     }
+}
 
-    /// Checks the next keys. Returns false once there are none left.
-    fn search(&self, search: &mut Search, compacted: i64) -> bool {
-        let passed = search.passed.take();
-        let from = passed.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
-        let mut keys = self.keys.range((from, Bound::Unbounded));
-        let mut last = None;
-        for (key, history) in keys.by_ref().take(SEARCHED_KEYS_MAX) {
-            // A compaction keeps at most one older version of a key.
-            let left = history.visible(compacted, compacted, None).next().map(Version::modified);
-            if let Some(at) = left.filter(|at| *at > search.after) {
-                search.found.push((at, key.clone()));
-            }
-            last = Some(key);
-        }
-        search.passed = last.cloned();
-        if search.found.len() >= 2 * SORTED_WRITES_MAX {
-            search.cut();
-        }
-        keys.next().is_some()
-    }
+/// Size in bytes of what a record cannot share with the store.
+fn copied_bytes(key: &[u8], version: &Version) -> usize {
+    key.len() + if version.shared_value().is_some() { 0 } else { version.value().len() }
+}
 
-    fn record(&self, key: &Key, at: Revision, compacted: i64) -> Record {
-        let written = self.keys.get(key).and_then(|(_, history)| {
-            history.versions_at(at.main, compacted).find(|version| version.sub == at.sub)
-        });
-        let Some(version) = written else { panic!("{key:?} was written at {at:?}, and is missing now") };
-        let is_tombstone = version.is_tombstone();
-        let kv = if is_tombstone {
-            KeyValue { key: Bytes::copy_from_slice(key), ..KeyValue::default() }
-        } else {
-            version.to_kv(key)
-        };
-        Record { at, is_tombstone, kv }
+fn record(key: &[u8], version: &Version, buffer: &mut BytesMut) -> Record {
+    if buffer.capacity() < copied_bytes(key, version) {
+        *buffer = BytesMut::with_capacity(BUFFER_BYTES.max(copied_bytes(key, version)));
     }
+    let mut copy = |bytes: &[u8]| {
+        buffer.extend_from_slice(bytes);
+        buffer.split().freeze()
+    };
+    let (key, is_tombstone) = (copy(key), version.is_tombstone());
+    let kv = match is_tombstone {
+        true => KeyValue { key, ..KeyValue::default() },
+        false => {
+            version.with_bytes(key, version.shared_value().cloned().unwrap_or_else(|| copy(version.value())))
+        }
+    };
+    Record { at: version.modified(), is_tombstone, kv }
 }
 
 /// Size in bytes of the encoded pair in the record of a write.
