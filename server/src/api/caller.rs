@@ -50,8 +50,9 @@ impl Caller {
     }
 
     /// Runs an operation on behalf of this caller.
-    pub async fn calls<F: Future>(self, operation: F) -> F::Output {
-        CALLER.scope(self, operation).await
+    pub fn calls<F: Future>(self, operation: F) -> impl Future<Output = F::Output> {
+        // An `async fn` would have room for the operation twice, and every call's future is copied.
+        CALLER.scope(self, operation)
     }
 
     /// The caller of the request that this task serves. Streams outlive that task and must keep their caller.
