@@ -418,7 +418,12 @@ impl Raft {
     /// need its log and its vote to complete its removal.
     pub fn has_left(&self) -> bool {
         let id = self.node.id();
-        !self.membership().contains(id) && !self.node.memberships.at(self.node.commit).contains(id)
+        !self.membership().contains(id) && !self.committed_membership().contains(id)
+    }
+
+    /// The latest membership that this node knows as committed.
+    pub fn committed_membership(&self) -> &Membership {
+        self.node.memberships.at(self.node.commit)
     }
 
     /// The newest state image.

@@ -88,14 +88,15 @@ impl Members {
 
     /// Connects to all current and recently removed members, and to those that Raft's membership still contains.
     pub(super) fn connect(&mut self, membership: &Membership, network: &mut dyn Transport) {
+        let is_wanted = |id: &NodeId| !self.roster.removed.contains(id) || membership.contains(*id);
         let mut peers: BTreeMap<NodeId, Vec<Address>> =
             self.leaving.iter().map(|(id, (addresses, _))| (*id, addresses.clone())).collect();
         for (id, member) in self.contacts.members.iter().chain(&self.roster.members) {
-            if !self.roster.removed.contains(id) || membership.contains(*id) {
+            if is_wanted(id) {
                 peers.insert(*id, addresses(&member.peer_urls));
             }
         }
-        self.announced.retain(|id, told| peers.get(id) != Some(told) && !self.roster.removed.contains(id));
+        self.announced.retain(|id, told| peers.get(id) != Some(told) && is_wanted(id));
         for (id, told) in &self.announced {
             // The roster may be older than the announcement, or newer.
             let known = peers.entry(*id).or_default();
@@ -131,8 +132,11 @@ impl Members {
     pub(super) fn should_stop(&mut self, shared: &Shared, raft: &Raft) -> bool {
         let removed = self.roster.removed.contains(&self.own) && raft.role() != Role::Leader;
         let left_membership = raft.has_left();
+        let Membership { voters, outgoing, .. } = raft.membership();
+        // The other one of two voters is never elected alone, however long it was down.
+        let is_one_of_two = [voters, outgoing].iter().any(|set| set.len() == 2 && set.contains(&self.own));
         // With its own removal in the log, but not committed, it is the one that can complete it.
-        let is_needed = !left_membership && !raft.membership().contains(self.own);
+        let is_needed = !left_membership && (is_one_of_two || !raft.membership().contains(self.own));
         if !removed || is_needed || !(left_membership || raft.leader().is_none()) {
             self.removed_since = None;
             return false;

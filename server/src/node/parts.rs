@@ -120,6 +120,7 @@ impl<F: Files> Parts<F> {
         shared.status.set(&raft);
         shared.status.set_applied(image.index);
         shared.membership.send_replace(raft.membership().clone());
+        shared.committed_membership.lock().clone_from(raft.committed_membership());
 
         let (options, tuning) = (&shared.options, &shared.tuning);
         if peers.count_on(other_voters(options)).map_err(StartError::Io)? {
@@ -199,6 +200,7 @@ fn new_shared(setting: Setting, epoch: u64, state: StateMachine, leases: SharedL
         state: RwLock::new(state),
         status: StatusCell::default(),
         membership: watch::Sender::new(Membership::default()),
+        committed_membership: Mutex::default(),
         caught_up: Mutex::default(),
         leader: watch::Sender::new(None),
         metrics,

@@ -96,8 +96,11 @@ impl<F: Files> Receiver for Peers<F> {
     }
 
     fn is_removed(&self, id: NodeId) -> bool {
-        // While Raft still counts it, the removal may need its vote.
-        self.shared.roster.read().removed.contains(&id) && !self.shared.membership.borrow().contains(id)
+        // Until Raft has committed a membership without it, the removal may need its vote or its log.
+        let shared = &self.shared;
+        let is_counted =
+            || shared.membership.borrow().contains(id) || shared.committed_membership.lock().contains(id);
+        shared.roster.read().removed.contains(&id) && !is_counted()
     }
 
     fn removed(&self, by: NodeId) {

@@ -226,6 +226,10 @@ impl<F: Files> RaftLoop<F> {
             }
             changed
         });
+        let mut committed = shared.committed_membership.lock();
+        if *committed != *raft.committed_membership() {
+            committed.clone_from(raft.committed_membership());
+        }
     }
 
     fn send_messages(&mut self, messages: Vec<Message>) {

@@ -71,6 +71,7 @@ pub(super) struct Shared {
     pub(super) state: RwLock<StateMachine>,
     pub(super) status: StatusCell,
     pub(super) membership: watch::Sender<Membership>,
+    pub(super) committed_membership: Mutex<Membership>,
     /// The roster as applied on this member.
     pub(super) roster: RwLock<Arc<Roster>>,
     /// Whether authentication is enabled, as applied on this member.
