@@ -10,6 +10,7 @@ import signal
 import subprocess
 import sys
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
@@ -32,6 +33,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--seeds", type=int, default=1000, help="simulated clusters for each mutant")
     parser.add_argument("--walks", type=int, default=100_000, help="walks of the model in each configuration")
     parser.add_argument("--run-flags", default="--settings swarm --time-limit 60s", help="flags of the real run")
+    parser.add_argument("--jobs", type=int, default=2, help="mutants at a time; a real run mostly waits")
     parser.add_argument("--out", type=Path, default=REPOSITORY / "target/unseen", help="gets a folder for the seed")
     return parser.parse_args()
 
@@ -95,11 +97,11 @@ def survivor(mutant: Mutant, ran_in: list[str]) -> str:
 
 def main() -> None:
     args = arguments()
-    if args.count < 1 or args.seeds < 1 or args.seed < 0:
-        sys.exit("--count and --seeds must be at least 1, and --seed at least 0")
+    if args.count < 1 or args.seeds < 1 or args.jobs < 1 or args.seed < 0:
+        sys.exit("--count, --seeds and --jobs must be at least 1, and --seed at least 0")
     out = args.out.resolve() / str(args.seed)
     (out / "logs").mkdir(parents=True, exist_ok=True)
-    drawn = prepare(out, {name: value for name, value in vars(args).items() if name != "out"})
+    drawn = prepare(out, {name: value for name, value in vars(args).items() if name not in ("out", "jobs")})
     mutants = [Mutant(**mutant) for mutant in drawn["mutants"]]
     file = out / "results.json"
     results: Json = json.loads(file.read_text()) if file.exists() else {}
@@ -109,11 +111,16 @@ def main() -> None:
     for search in all_searches:
         if any(mutant.file.startswith(search.folder) for mutant in left):
             searcher.pass_baseline(search)
-            print(f"{search.name} passes without a mutant in {searcher.baselines_s[search.name]:.0f} s", flush=True)
-    for mutant in left:
-        result = results[str(mutant.number)] = look_for(mutant, searcher, all_searches)
-        store(file, results)
-        print(f"[{len(results)}/{len(mutants)}] {result['found'] or 'SURVIVED'}: {mutant.name}", flush=True)
+            print(f"{search.name} passes without a mutant in {searcher.baselines[search.name].seconds:.0f} s", flush=True)
+    with ThreadPoolExecutor(args.jobs) as pool:
+        try:
+            for mutant, result in zip(left, pool.map(lambda it: look_for(it, searcher, all_searches), left), strict=True):
+                results[str(mutant.number)] = result
+                store(file, results)
+                print(f"[{len(results)}/{len(mutants)}] {result['found'] or 'SURVIVED'}: {mutant.name}", flush=True)
+        finally:
+            searcher.interrupted.set()
+            pool.shutdown(cancel_futures=True)
     ended = [(mutant, results[str(mutant.number)]) for mutant in mutants]
     survivors = "".join(survivor(mutant, result["ran_in"]) for mutant, result in ended if not result["found"])
     head = summary(drawn, mutants, results)

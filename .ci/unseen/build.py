@@ -51,10 +51,10 @@ def build(root: Path, drawn: list[Mutant], count: int, profile: str) -> tuple[Pa
     tree, waiting = Tree(root), iter(drawn)
     mutants: list[Mutant] = []
     # A check is faster, but some errors only show in a build.
-    for command in (["check"], ["build", "--profile", profile]):
+    for command in (["check", "--package", "assay-server"], ["build", "--profile", profile]):
         while True:
             # Spare mutants replace dropped ones without another round.
-            wanted = count * 3 // 2 + 1 if command == ["check"] else count
+            wanted = count * 3 // 2 + 1 if command[0] == "check" else count
             if len(mutants) < count:
                 mutants = filled(mutants, waiting, wanted)
             print(f"cargo {command[0]} with {len(mutants[:wanted])} mutants", flush=True)

@@ -10,8 +10,8 @@ from typing import Any
 
 # Code that no server runs, and code that only checks the server: its mutants would count false alarms as finds.
 LEFT_OUT_FILES = re.compile(
-    r"/(tests|examples|fuzz|generated)/"
-    r"|/(tests|fuzz|fake|compat|plant|planted|mutation|audit|invariants|rare|canonical|rename)\.rs$"
+    r"/(tests|examples|fuzz|generated|stepped)/"
+    r"|/(tests|fuzz|fake|compat|plant|planted|mutation|audit|invariants|rare|canonical|rename|simulated)\.rs$"
     # The program `assay` has its own `main`.
     r"|/main\.rs$"
 )

@@ -7,6 +7,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from contextlib import suppress
 from dataclasses import dataclass
@@ -21,6 +22,7 @@ LIMITS = {resource.RLIMIT_DATA: 6 << 30, resource.RLIMIT_FSIZE: 2 << 30, resourc
 CLEAN_UP_S = 20
 # Seconds after which a search without a mutant has hung.
 BASELINE_MAX_S = 3600
+POLL_S = 0.05
 
 
 @dataclass(frozen=True)
@@ -36,7 +38,8 @@ class Ending:
     # None after a hang.
     status: int | None
     seconds: float
-    has_run_mutant: bool
+    # The numbers of the mutants whose functions ran.
+    reached: frozenset[int]
 
 
 def searches(seed: int, seeds: int, walks: int, run_flags: str) -> list[Search]:
@@ -54,25 +57,29 @@ class Searcher:
     def __init__(self, program: Path, logs: Path) -> None:
         self.program = program
         self.logs = logs
-        self.baselines_s: dict[str, float] = {}
+        self.baselines: dict[str, Ending] = {}
+        # Ends the searches of all threads.
+        self.interrupted = threading.Event()
 
     def pass_baseline(self, search: Search) -> None:
         """Ends this program unless the search is valid without a mutant."""
         ending = self.execute(search, 0, BASELINE_MAX_S)
         if ending.status != VALID:
             sys.exit(f"the search {search.name} fails without a mutant; correct that first: {self.log(search, 0)}")
-        self.baselines_s[search.name] = ending.seconds
+        self.baselines[search.name] = ending
 
     def look_for(self, mutant: Mutant, search: Search) -> tuple[str | None, bool]:
         """Returns how the search found the mutant, if it did, and whether it ran the mutated function."""
+        if mutant.number not in self.baselines[search.name].reached:
+            return None, False
         ending = self.execute(search, mutant.number, self.limit_s(search))
         if ending.status not in (VALID, ANOMALY):
             # A busy machine can cause this too. So the baseline must pass now, and the mutant must fail again.
             self.pass_baseline(search)
             ending = self.execute(search, mutant.number, self.limit_s(search))
         if ending.status == VALID:
-            return None, ending.has_run_mutant
-        if not ending.has_run_mutant:
+            return None, mutant.number in ending.reached
+        if mutant.number not in ending.reached:
             log = self.log(search, mutant.number)
             sys.exit(f"the search {search.name} fails, although the mutated function never ran: {log}")
         if ending.status is None:
@@ -81,7 +88,7 @@ class Searcher:
 
     def limit_s(self, search: Search) -> float:
         """Seconds after which the search has hung."""
-        return 3 * self.baselines_s[search.name] + 30
+        return 3 * self.baselines[search.name].seconds + 30
 
     def log(self, search: Search, number: int) -> Path:
         return self.logs / f"{number}-{search.name}.log"
@@ -89,6 +96,7 @@ class Searcher:
     def execute(self, search: Search, number: int, limit_s: float) -> Ending:
         with tempfile.TemporaryDirectory() as folder, self.log(search, number).open("w") as log:
             ran, begun = Path(folder, "ran"), time.monotonic()
+            ran.mkdir()
             process = subprocess.Popen(
                 [self.program, *search.words],
                 cwd=folder,
@@ -102,12 +110,12 @@ class Searcher:
                 for limit, value in LIMITS.items():
                     with suppress(ProcessLookupError):
                         resource.prlimit(process.pid, limit, (value, value))
-                status = process.wait(limit_s)
-            except subprocess.TimeoutExpired:
-                status = None
+                while (status := process.poll()) is None and time.monotonic() < begun + limit_s:
+                    if self.interrupted.wait(POLL_S):
+                        raise KeyboardInterrupt
             finally:
                 end(process)
-            return Ending(status, time.monotonic() - begun, ran.exists())
+            return Ending(status, time.monotonic() - begun, frozenset(int(file.name) for file in ran.iterdir()))
 
 
 def end(process: subprocess.Popen[bytes]) -> None:

@@ -1,26 +1,33 @@
 // Appended to the root of each mutated crate.
-#[allow(dead_code)]
-mod unseen {
+#[doc(hidden)]
+pub mod unseen {
     use std::{
         env, fs,
+        path::Path,
         pin::Pin,
-        sync::{LazyLock, Once},
+        sync::atomic::{AtomicU8, Ordering::Relaxed},
         task::{Context, Poll},
     };
 
-    /// Whether `UNSEEN_MUTANT` names this mutant. If so, creates the file `UNSEEN_RAN` as proof that its function ran.
-    pub(crate) fn is_chosen(mutant: u32) -> bool {
-        static CHOSEN: LazyLock<Option<u32>> = LazyLock::new(|| env::var("UNSEEN_MUTANT").ok()?.parse().ok());
-        static RAN: Once = Once::new();
-        if *CHOSEN != Some(mutant) {
-            return false;
+    /// Whether `UNSEEN_MUTANT` names this mutant. Leaves a file in the folder `UNSEEN_RAN`, as proof that its function ran.
+    pub fn is_chosen<const MUTANT: usize>() -> bool {
+        const UNKNOWN: u8 = 0;
+        const CHOSEN: u8 = 2;
+        static STATES: [AtomicU8; 1 << 16] = [const { AtomicU8::new(UNKNOWN) }; 1 << 16];
+        if STATES[MUTANT].load(Relaxed) == UNKNOWN {
+            STATES[MUTANT].store(1 + u8::from(first_call(&MUTANT.to_string())), Relaxed);
         }
-        RAN.call_once(|| drop(env::var_os("UNSEEN_RAN").map(fs::File::create)));
-        true
+        STATES[MUTANT].load(Relaxed) == CHOSEN
+    }
+
+    #[cold]
+    fn first_call(mutant: &str) -> bool {
+        drop(env::var_os("UNSEEN_RAN").map(|folder| fs::File::create(Path::new(&folder).join(mutant))));
+        env::var("UNSEEN_MUTANT").is_ok_and(|chosen| chosen == mutant)
     }
 
     /// One type for both bodies of a function that returns `impl Iterator` or `impl Future`.
-    pub(crate) enum Either<M, O> {
+    pub enum Either<M, O> {
         Mutated(M),
         Original(O),
     }

@@ -36,7 +36,7 @@ def weave(source: str, mutants: list[Mutant]) -> tuple[str, list[Place]]:
         for mutant in group:
             before, after = offsets(mutant.span)
             mutated, original, close = wrappers(mutant.return_type)
-            woven += f"{{ if crate::unseen::is_chosen({mutant.number}) {{\n"
+            woven += f"{{ if crate::unseen::is_chosen::<{mutant.number}>() {{\n"
             line = line_after(woven)
             woven += f"{mutated}{source[brace:before]} {mutant.replacement} {source[after:end]}{close}\n"
             bodies.append((mutant, range(line, line_after(woven))))
