@@ -13,16 +13,13 @@ use crate::{
     error::ApiError,
     join::{JoinError, join},
     metrics::Metrics,
-    node::{Node, Options, Running, StartError, corruption},
-    proto::{
-        etcdserverpb::CompactionRequest,
-        internal::{MemberAttributes, command::Request},
-    },
+    node::{Node, Options, Running, StartError, corruption, startup},
+    proto::{etcdserverpb::CompactionRequest, internal::command::Request},
     tls::{PeerTls, Tls, TlsError},
 };
 use listen::{ClientPort, Schemes};
-use raft::types::{LogIndex, Role};
-use std::{fmt, future::Future, io, sync::Arc, time::Duration};
+use raft::types::Role;
+use std::{fmt, future::Future, io, sync::Arc};
 use tokio::{sync::watch, task::JoinSet};
 
 mod etcd_data;
@@ -32,10 +29,6 @@ mod notify;
 mod tests;
 mod transport;
 
-/// Interval at which the replay of the log is checked.
-const REPLAY_POLL: Duration = Duration::from_millis(2);
-/// Pause before a member publishes its attributes again.
-const PUBLISH_PAUSE: Duration = Duration::from_millis(50);
 /// Maximum size of a command beside its request: three numbers of at most eleven bytes each.
 const COMMAND_HEAD_BYTES_MAX: usize = 33;
 
@@ -127,7 +120,9 @@ pub async fn run(config: Config, shutdown: impl Future<Output = ()>) -> Result<(
         let mut shutdown = std::pin::pin!(shutdown);
         // The server can also be stopped before it is ready.
         tokio::select! {
-            fit = wait_until_ready(&config, &node, commit) => fit?,
+            fit = startup::wait_until_ready(&node, commit, config.initial_corrupt_check) => {
+                fit.map_err(RunError::Corrupt)?;
+            }
             () = &mut shutdown => return Ok(()),
         }
         let tls = transport::clients(&config)?;
@@ -151,21 +146,6 @@ pub async fn run(config: Config, shutdown: impl Future<Output = ()>) -> Result<(
     let _ = tokio::task::spawn_blocking(move || running.stop()).await;
     tracing::info!("stopped");
     outcome
-}
-
-/// Waits until this member may show its state to clients.
-async fn wait_until_ready(config: &Config, node: &Node, commit: LogIndex) -> Result<(), RunError> {
-    while !node.has_recovered(commit) {
-        tokio::time::sleep(REPLAY_POLL).await;
-    }
-    if config.initial_corrupt_check {
-        corruption::compare_at_start(node).await.map_err(RunError::Corrupt)?;
-    }
-    // A member of a new cluster waits for the first leader, whose term begins with an entry.
-    while node.status().applied == LogIndex::ZERO {
-        tokio::time::sleep(REPLAY_POLL).await;
-    }
-    Ok(())
 }
 
 fn open(
@@ -329,31 +309,10 @@ async fn serve_clients(
     Ok(())
 }
 
-/// Publishes this member's name and client URLs in the cluster, unless they are known already. Then reports that the
-/// server is ready.
+/// Reports that the server is ready, once the cluster knows its name and client URLs.
 async fn publish(node: Node, name: String, client_urls: Vec<String>) {
-    let status = node.status();
-    let attributes = MemberAttributes { member_id: status.id.0, name, client_urls };
-    loop {
-        let known =
-            match node.read_index().await {
-                Ok(()) => node.roster().members.get(&status.id).is_some_and(|own| {
-                    own.name == attributes.name && own.client_urls == attributes.client_urls
-                }),
-                Err(_) => false,
-            };
-        if known {
-            break;
-        }
-        match node.propose(Request::MemberAttributes(attributes.clone())).await {
-            Ok(_) => break,
-            Err(ApiError::Stopped) => return,
-            Err(error) => {
-                tracing::debug!(?error, "cannot tell the cluster this member's attributes yet");
-                tokio::time::sleep(PUBLISH_PAUSE).await;
-            }
-        }
+    if startup::publish(&node, name, client_urls).await {
+        tracing::info!(node = %node.status().id, "ready to serve client requests");
+        notify::ready();
     }
-    tracing::info!(node = %status.id, "ready to serve client requests");
-    notify::ready();
 }

@@ -3,8 +3,8 @@
 use super::{
     facts::Facts,
     pattern::fits,
-    record::{Call, Caller, Turn},
-    reference::{Input, Prediction, State, withdrawal},
+    record::{BEHIND_COMPACTION, Call, Caller, Turn},
+    reference::{Input, Prediction, State, alarm_after, withdrawal},
     refusal::Refusal,
 };
 use serde_json::Value;
@@ -81,12 +81,33 @@ impl Candidates {
             };
             for call in calls {
                 self.facts.note(call, next.is_some()).map_err(|expected| wrong(call, &expected))?;
+                self.require_answer(call)?;
+                if let Some(alarm) = alarm_after(call, self.facts.member) {
+                    self.add_doubt(alarm);
+                    self.candidates = self.with_doubts(self.candidates.clone())?;
+                }
             }
         }
         Ok(())
     }
 
-    /// etcd may report its quota after it has applied a write. The run's own stores are far below theirs.
+    /// In a calm run, a call may end without an answer only if it may have had to wait, or to be refused.
+    fn require_answer(&self, call: &Call) -> Result<(), Objection> {
+        let is_overtaken =
+            || call.error.as_ref().is_some_and(|error| error.text.ends_with(BEHIND_COMPACTION));
+        let is_due =
+            |candidate: &Candidate| candidate.state.clone().predict(self.input(call)).outcome.is_ok();
+        if self.facts.scope.is_calm
+            && !call.is_answered()
+            && !is_overtaken()
+            && self.candidates.iter().all(is_due)
+        {
+            return Err(wrong(call, "a response, since nothing fails in this run"));
+        }
+        Ok(())
+    }
+
+    /// etcd may report its quota after it has applied a write. A store of the run's own reaches it only by ballast.
     fn is_doubt(&self, call: &Call) -> bool {
         call.is_in_doubt() || !self.facts.scope.own_store && call.refusal() == Some(Refusal::NoSpace)
     }

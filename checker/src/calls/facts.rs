@@ -26,7 +26,11 @@ pub(super) struct Facts {
     tokens: u64,
     cluster: u64,
     /// The member of this turn; 0 before its first response.
-    member: u64,
+    pub(super) member: u64,
+    /// The term in the latest header of this turn.
+    term: u64,
+    /// Later headers of this turn have at least this term, since the member has handed over to another leader.
+    term_min: u64,
     /// Hashes by compacted and hashed revision.
     hashes: BTreeMap<(i64, i64), u64>,
     /// The latest response to `Hash`: its revision, its hash, and [`Facts::compacted`] before it.
@@ -44,6 +48,7 @@ fn require(holds: bool, expected: impl FnOnce() -> String) -> Result<(), String>
 impl Facts {
     pub(super) fn begin_turn(&mut self, scope: Scope) {
         (self.scope, self.member, self.old_tokens) = (scope, 0, self.tokens);
+        (self.term, self.term_min) = (0, 1);
     }
 
     /// Learns from a call. Returns what was expected, if the answer contradicts earlier ones.
@@ -60,6 +65,9 @@ impl Facts {
         match call.method.as_str() {
             "Authenticate" => self.tokens = unsigned(&response["token"]),
             "Status" => self.version = response["version"].as_str().map(str::to_owned),
+            "MoveLeader" if unsigned(&call.request["targetID"]) != self.member => {
+                self.term_min = self.term + 1
+            }
             "Hash" => self.note_whole_hash(response)?,
             "HashKV" => self.note_hash(signed(&call.request["revision"]), response)?,
             _ => {}
@@ -82,7 +90,8 @@ impl Facts {
             require(*known == 0 || *known == id, || format!("the {field} {known}, as before"))?;
             *known = id;
         }
-        require(unsigned(&header["raft_term"]) > 0, || "a header with a raft_term".into())?;
+        self.term = unsigned(&header["raft_term"]);
+        require(self.term >= self.term_min, || format!("a raft_term of at least {}", self.term_min))?;
         let least = match call.method.as_str() {
             method if method.starts_with("Member") => 0,
             _ if is_concurrent => 1,

@@ -19,4 +19,4 @@ mod refusal;
 mod tests;
 
 pub use candidates::{Candidates, Objection};
-pub use record::{Call, Caller, Failure, Scope, Turn};
+pub use record::{BEHIND_COMPACTION, Call, Caller, Failure, Scope, Turn};

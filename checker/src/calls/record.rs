@@ -4,6 +4,9 @@ use super::{json::text, refusal::Refusal};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+/// The error of a call on a stream whose watch has ended because its events were compacted.
+pub const BEHIND_COMPACTION: &str = "a watch fell behind a compaction";
+
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
@@ -29,6 +32,12 @@ pub struct Scope {
     /// not depend on its API.
     #[serde(skip_serializing_if = "is_default")]
     pub simulated: bool,
+    /// Nothing fails and nothing is late, so the store must answer every call that need not wait.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_calm: bool,
+    /// The store's quota in bytes, if the workload is meant to fill it; otherwise 0.
+    #[serde(skip_serializing_if = "is_default")]
+    pub quota_bytes: u64,
 }
 
 /// Consecutive calls over one connection. The first is a linearizable read, so the member has applied all earlier calls.
@@ -108,7 +117,7 @@ impl Call {
         Call { method: method.into(), request, ..Call::default() }
     }
 
-    /// Whether the store gave a response or a refusal. Other errors, such as timeouts, are not judged.
+    /// Whether the store gave a response or a refusal. Other errors, such as timeouts, are judged only in a calm run.
     pub fn is_answered(&self) -> bool {
         self.response.is_some() || self.refusal().is_some()
     }
@@ -137,9 +146,15 @@ impl Call {
         let names_root = |field: &str| self.request[field] == "root";
         match self.method.as_str() {
             "Alarm" | "Downgrade" | "AuthEnable" | "AuthDisable" => true,
+            "Put" => self.is_ballast(),
             "RoleDelete" => names_root("role"),
             method => method.starts_with("Member") || names_root("name") || names_root("user"),
         }
+    }
+
+    /// Whether the call puts more than half of the quota under a key that is never deleted. So it has room only once.
+    pub fn is_ballast(&self) -> bool {
+        self.method == "Put" && text(&self.request["key"]).ends_with("/ballast")
     }
 
     pub(super) fn is_auth_change(&self) -> bool {

@@ -16,6 +16,7 @@ use crate::{
         },
         internal::command::Request,
     },
+    runtime,
     state_machine::{Export, Response},
 };
 use raft::types::{NodeId, Role};
@@ -111,7 +112,7 @@ impl<B: Backend> Api<B> {
     pub async fn hash(&self, _request: HashRequest) -> Result<HashResponse, ApiError> {
         self.authorize(Needs::Root)?;
         let backend = self.backend.clone();
-        let hashed = crate::runtime::blocking(move || {
+        let hashed = runtime::blocking(move || {
             let state = backend.state();
             (state.kv().revision(), state.kv().hash())
         });
@@ -185,7 +186,7 @@ impl<B: Backend> Api<B> {
         self.authorize(Needs::Root)?;
         let permit = self.snapshots.clone().try_acquire_owned().map_err(|_| ApiError::TooManyRequests)?;
         let backend = self.backend.clone();
-        let measured = tokio::task::spawn_blocking(move || {
+        let measured = runtime::blocking(move || {
             let origin = Origin { term: backend.status().term, cluster_version: CLUSTER_VERSION };
             let export = backend.state().begin_export();
             let measured = Backup::measure(origin, export, |export| next_writes(&backend, export));
@@ -193,18 +194,18 @@ impl<B: Backend> Api<B> {
             measured.map(|snapshot| (snapshot, permit))
         });
         let (snapshot, permit) = match measured.await {
-            Ok(Ok(measured)) => measured,
-            Ok(Err(error)) => {
+            Some(Ok(measured)) => measured,
+            Some(Err(error)) => {
                 tracing::error!(%error, "cannot begin a snapshot");
                 return Err(ApiError::SnapshotFailed);
             }
-            Err(_) => return Err(ApiError::Stopped),
+            None => return Err(ApiError::Stopped),
         };
         let header = self.current_header();
-        let (sender, receiver) = mpsc::channel(SNAPSHOT_BLOBS_AHEAD);
+        runtime::preempt().await;
         let backend = self.backend.clone();
         // Encoding a gigabyte would delay the other tasks of an async thread.
-        tokio::task::spawn_blocking(move || {
+        let receiver = runtime::produce(SNAPSHOT_BLOBS_AHEAD, move |sender| {
             let send = |remaining_bytes, blob| {
                 let version = ETCD_VERSION.into();
                 send_message(&sender, Ok(SnapshotResponse { header, remaining_bytes, blob, version }))
@@ -249,7 +250,7 @@ fn next_writes<B: Backend>(backend: &B, export: &mut Export) -> io::Result<Optio
     if !state.exports(export) {
         return Err(io::Error::other("another state has taken the place of this one"));
     }
-    Ok(state.export(export, SNAPSHOT_RECORDS))
+    Ok(state.export(export, runtime::batch_size(SNAPSHOT_RECORDS)))
 }
 
 /// An alarm in the format of etcd's status response.

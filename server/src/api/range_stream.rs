@@ -6,6 +6,7 @@ use crate::{
     error::ApiError,
     mvcc::RangeCursor,
     proto::etcdserverpb::{RangeRequest, RangeStreamResponse},
+    runtime,
 };
 use futures_util::{Stream, stream};
 use std::sync::Arc;
@@ -30,7 +31,7 @@ pub(super) async fn range_stream<B: Backend>(
     let mut cursor = Some(cursor);
     Ok(stream::iter(std::iter::from_fn(move || {
         let mut rest = cursor.take()?;
-        let chunk = rest.next_chunk(api.backend.state().kv(), CHUNK_BYTES);
+        let chunk = rest.next_chunk(api.backend.state().kv(), runtime::batch_size(CHUNK_BYTES));
         Some(chunk.map_err(Status::from).map(|mut chunk| {
             match chunk.header {
                 Some(_) => api.complete(&mut chunk.header),

@@ -25,3 +25,5 @@ mod tests;
 pub use body::Body;
 pub use http::Gateway;
 pub(crate) use json::fuzz;
+#[doc(hidden)]
+pub use routes::paths_of;

@@ -74,6 +74,11 @@ pub(super) fn find(path: &str) -> Option<usize> {
     SERVED.iter().position(|method| method.path == *rpc)
 }
 
+/// The paths below `/v3/` of a gRPC method, for the simulator.
+pub fn paths_of(rpc: &str) -> impl Iterator<Item = &'static str> {
+    ROUTES.iter().filter(move |(_, known)| *known == rpc).map(|(path, _)| *path)
+}
+
 /// The response of an operation.
 pub(super) enum JsonResponse {
     /// A single document.

@@ -6,13 +6,13 @@
 //! after a partition ends. For https URLs, all of this is encrypted (`stream`).
 pub(crate) mod frame;
 mod fuzz;
-mod handshake;
+pub(crate) mod handshake;
 pub(crate) mod image;
-mod introduce;
+pub(crate) mod introduce;
 mod link;
 mod listener;
 mod network;
-mod question;
+pub(crate) mod question;
 mod receiver;
 mod settings;
 mod socket;

@@ -4,16 +4,15 @@
 //! The layers above define the content of questions and answers.
 
 use super::{
-    Party, Receiver, Settings,
+    Receiver, Settings,
     frame::{self, Frame, FrameError, FrameReader},
     handshake::{self, Purpose},
     socket::{self, Address},
-    stream::PeerStream,
 };
 use bytes::Bytes;
 use raft::types::NodeId;
 use std::{
-    io::{self, Write},
+    io::{self, Read, Write},
     time::Duration,
 };
 
@@ -33,11 +32,21 @@ pub fn ask(address: &Address, settings: &Settings, to: Option<NodeId>, question:
     };
     handshake_result.map_err(io::Error::other)?;
     stream.socket().set_read_timeout(Some(ANSWER_TIMEOUT))?;
+    let own = settings.own.node;
+    exchange(stream, own, to.unwrap_or(own), question)
+}
+
+/// Sends a question after the handshake, and reads its answer.
+pub(crate) fn exchange(
+    mut stream: impl Read + Write,
+    own: NodeId,
+    to: NodeId,
+    question: Bytes,
+) -> io::Result<Bytes> {
     let mut out = Vec::new();
     frame::put(&mut out, &Frame::Question(question));
     stream.write_all(&out)?;
-    let Party { node: own, .. } = settings.own;
-    match FrameReader::new(stream, to.unwrap_or(own), own).frame().map_err(io::Error::other)? {
+    match FrameReader::new(stream, to, own).frame().map_err(io::Error::other)? {
         Frame::Answer(answer) => Ok(answer),
         _ => Err(io::Error::other(FrameError::OutOfPlace)),
     }
@@ -45,7 +54,7 @@ pub fn ask(address: &Address, settings: &Settings, to: Option<NodeId>, question:
 
 /// Answers a question from member `from`, or from a server outside the cluster if `None`.
 pub fn serve(
-    mut reader: FrameReader<PeerStream>,
+    mut reader: FrameReader<impl Read + Write>,
     from: Option<NodeId>,
     receiver: &dyn Receiver,
 ) -> Result<(), FrameError> {

@@ -82,7 +82,7 @@ pub async fn compare_at_start(node: &Node) -> Result<(), String> {
 /// Compares the members at this interval while this member leads, and raises the CORRUPT alarm for those that differ.
 pub async fn compare_again_and_again(node: Node, every: Duration) {
     loop {
-        tokio::time::sleep(every).await;
+        crate::runtime::sleep(every).await;
         if node.status().role != Role::Leader {
             continue;
         }

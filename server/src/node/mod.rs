@@ -22,6 +22,7 @@ mod raft_loop;
 mod running;
 mod shared;
 mod shared_leases;
+pub(crate) mod startup;
 #[doc(hidden)]
 pub mod stepped;
 #[cfg(test)]

@@ -10,6 +10,7 @@ use crate::{
 use bytes::Bytes;
 use clap::Parser as _;
 use raft::types::{NodeId, SnapshotMeta};
+use std::time::Duration;
 use std::{net::TcpListener, sync::mpsc};
 
 /// Timeout that no correct run reaches.

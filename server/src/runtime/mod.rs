@@ -20,7 +20,7 @@ use std::{
     thread,
     time::{Duration, Instant, SystemTime},
 };
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc, oneshot};
 
 /// The monotonic clock.
 pub(crate) fn now() -> Instant {
@@ -80,6 +80,16 @@ pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send 
     tokio::task::spawn_blocking(work).await.ok()
 }
 
+/// Starts blocking work whose channel holds `ahead` items. A simulation cannot block, so there it holds all of them.
+pub(crate) fn produce<T: Send + 'static>(
+    ahead: usize,
+    work: impl FnOnce(mpsc::Sender<T>) + Send + 'static,
+) -> mpsc::Receiver<T> {
+    let (sender, receiver) = mpsc::channel(Simulated::current().map_or(ahead, |_| u16::MAX.into()));
+    spawn(blocking(move || work(sender)).map(drop));
+    receiver
+}
+
 /// Work that has a thread of its own.
 #[derive(Debug)]
 pub(crate) struct Thread<T> {
@@ -116,6 +126,11 @@ pub(crate) async fn preempt() {
     if let Some(pause) = Simulated::with(Simulated::preemption).flatten() {
         sleep(pause).await;
     }
+}
+
+/// The size of a batch. A simulation has too little data to fill one, so there it is often 1.
+pub(crate) fn batch_size(usual: usize) -> usize {
+    if Simulated::current().is_some() && random().is_multiple_of(2) { 1 } else { usual }
 }
 
 /// Random bytes; in a server they are fit for secrets.

@@ -7,9 +7,9 @@ use checker::{
     history::event::What,
 };
 use serde_json::{Value, json};
-use server::proto::table::{Field, Kind, MESSAGES, METHODS, fields};
+use server::proto::table::{Field, Kind, fields};
 use std::collections::BTreeSet;
-use workload::WorkloadName;
+use workload::{WorkloadName, driver::Signature};
 
 /// Maximum number of runs. The test ends as soon as everything is covered.
 const RUNS_MAX: u64 = 40;
@@ -45,7 +45,7 @@ const EXCEPTIONS: &[(&[&str], &str)] = &[
         ],
         "the workload `watch` sends them",
     ),
-    (&["Snapshot"], "it needs threads, so only real runs send it"),
+    (&["SnapshotResponse"], "the simulator restores whole backups, and compares their state"),
     (&["DefragmentResponse.header", "MoveLeaderResponse.header"], "etcd sends none"),
     (&["MemberPromoteResponse"], "no learner of the workload ever starts; faults promote others"),
 ];
@@ -69,21 +69,6 @@ fn turns_of(seed: u64) -> Vec<Turn> {
     assert_eq!(outcome.failure, None, "{plan}");
     turns.sort_by_key(|turn| turn.number);
     turns
-}
-
-/// The name of a method in a history, and the types of its request and its response.
-fn signature(path: &str) -> (String, [&'static str; 2]) {
-    let (service, name) = path[1..].split_once('/').unwrap();
-    let (package, service) = service.rsplit_once('.').unwrap();
-    let renamed = [("Compact", "Compaction"), ("Observe", "Leader"), ("RangeStream", "Range")];
-    let stem = renamed.iter().find(|(method, _)| *method == name).map_or(name, |(_, stem)| stem);
-    let (name, stem) =
-        if service == "Health" { (format!("Health{name}"), "Check") } else { (name.into(), stem) };
-    let types = ["Request", "Response"].map(|end| {
-        let ends = [format!("{package}.{stem}{end}"), format!("{package}.{service}{stem}{end}")];
-        MESSAGES.iter().find(|(known, _)| ends.iter().any(|name| name == known)).expect(path).0
-    });
-    (name, types)
 }
 
 /// What is not covered yet: `sent` or `compared`, and the name of a method or a field.
@@ -134,10 +119,9 @@ fn changed(field: &Field, old: &Value) -> Value {
 
 #[test]
 fn every_method_and_field_is_sent_and_compared() {
-    let signatures: Vec<_> = METHODS.iter().map(|path| signature(path)).collect();
     let mut missing = Missing::new();
-    for (method, [request, response]) in &signatures {
-        missing.insert(("sent", method.clone()));
+    for Signature { name, request, response, .. } in Signature::all() {
+        missing.insert(("sent", name.clone()));
         require_fields("sent", request, &mut missing);
         require_fields("compared", response, &mut missing);
     }
@@ -148,7 +132,8 @@ fn every_method_and_field_is_sent_and_compared() {
         let mut candidates = Candidates::default();
         for turn in turns_of(seed) {
             for (at, call) in turn.calls.iter().enumerate().filter(|(_, call)| call.is_answered()) {
-                let [request, response] = signatures.iter().find(|(name, _)| *name == call.method).unwrap().1;
+                let Signature { request, response, .. } =
+                    Signature::all().iter().find(|method| method.name == call.method).unwrap();
                 missing.remove(&("sent", call.method.clone()));
                 visit(request, &call.request, "", &mut |name, _, _, value| {
                     if !value.is_null() {

@@ -25,6 +25,7 @@ mod faults;
 mod field_coverage;
 mod mailbox;
 mod member;
+mod pages;
 mod plan;
 mod port;
 mod run;

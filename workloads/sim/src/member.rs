@@ -1,5 +1,6 @@
 //! A simulated member: its disk, and the server's node while it runs.
 
+mod backup;
 mod digest;
 mod reads;
 mod steps;
@@ -12,6 +13,7 @@ use super::{
     port::MemberApi,
     time::{Micros, SimTime, TICK_US},
 };
+use backup::Backup;
 use bytes::Bytes;
 use digest::Digester;
 use raft::{Entry, LogIndex, Membership, NodeId, Payload, Raft};
@@ -33,7 +35,7 @@ use std::{collections::BTreeSet, fmt, ops::Deref, path::Path, time::Duration};
 use steps::Steps;
 
 /// Id of the cluster.
-pub(super) const CLUSTER: u64 = 0xa55a;
+const CLUSTER: u64 = 0xa55a;
 /// Maximum number of attempts for a change of the roster.
 const ADMINISTER_TRIES: usize = 50;
 /// The lowest cost that bcrypt allows.
@@ -53,6 +55,8 @@ pub(super) struct Effects {
     pub(super) has_new_image: bool,
     /// The last entry of a snapshot and the digest of its state, if it was read back.
     pub(super) reread: Option<(LogIndex, StateDigest)>,
+    /// The last entry of a backup, and the digest of the state that was restored from it.
+    pub(super) restored: Option<(u64, StateDigest)>,
     /// The member had to stop, for this reason.
     pub(super) stopped: Option<String>,
     /// The member itself noticed a violated invariant.
@@ -94,6 +98,7 @@ pub(super) struct Running {
     pub(super) ticks: u64,
     steps: Steps,
     images: Images<SimFiles>,
+    backup: Option<Backup>,
 }
 
 /// A member, running or not.
@@ -193,7 +198,7 @@ impl Member {
             self.id
         );
         let (scheduled, connected) = (Scheduled::default(), BTreeSet::new());
-        self.running = Some(Running { node, scheduled, connected, ticks: 0, steps, images });
+        self.running = Some(Running { node, scheduled, connected, ticks: 0, steps, images, backup: None });
         Ok(())
     }
 
@@ -228,10 +233,14 @@ impl Member {
         (tuning.log_window_bytes, tuning.absence_elections) = (plan.log_window_bytes, 1);
         (tuning.expire_max, tuning.watches) = (plan.expire_max, plan.watches);
         let progress_interval = Duration::from_micros(plan.progress_us);
+        let quota_bytes =
+            Some(shell.quota_bytes).filter(|bytes| *bytes > 0).or(Limits::default().quota_bytes);
         Setup {
             options,
             tuning,
-            limits: Limits { progress_interval, bcrypt_cost: BCRYPT_COST, ..Limits::default() },
+            limits: Limits { progress_interval, bcrypt_cost: BCRYPT_COST, quota_bytes, ..Limits::default() },
+            client_url: format!("http://{}:2379", self.id),
+            compare_every: shell.compares.then_some(Duration::from_secs(1)),
             clock: Box::new(move || Duration::from_micros(time.us())),
             preemption: plan.image_ticks.min(50) as f64 / 60.0,
             directory: self.directory.clone(),
@@ -254,7 +263,7 @@ impl Member {
         let Some(running) = &mut self.running else { return };
         running.ticks += 1;
         if running.ticks.is_multiple_of(AUDIT_TICKS) {
-            running.node.audit();
+            running.node.audit(true);
         }
         running.node.tick();
         if running.node.has_scrub() && !running.node.has_work() {
@@ -269,7 +278,7 @@ impl Member {
     /// Runs the member until it waits for its disk, its apply thread, or the world. `committed` is the last entry that
     /// any member has found committed.
     pub(super) fn run(&mut self, committed: LogIndex, effects: &mut Effects) {
-        let Some(Running { node, steps, .. }) = &mut self.running else { return };
+        let Some(Running { node, steps, backup, .. }) = &mut self.running else { return };
         steps.set_committed(committed);
         self.api.take_sockets().into_iter().for_each(|socket| node.accept(socket));
         node.run(!self.api.is_stalled(self.id.0, self.time.us()));
@@ -279,6 +288,23 @@ impl Member {
         effects.packets = node.take_sent();
         effects.stopped = node.failure();
         steps.report(effects, || (!node.has_work()).then(|| node.applied()));
+        if let Some(outcome) = backup.as_mut().and_then(|backup| backup.poll(effects.has_new_image)) {
+            (*backup, effects.restored) = (None, outcome);
+        }
+    }
+
+    /// Audits the member after a step.
+    pub(super) fn audit(&self, effects: &Effects) {
+        if let Some(node) = self.node().filter(|_| effects.stopped.is_none()) {
+            node.audit(!effects.digests.is_empty() || node.has_scrub());
+        }
+    }
+
+    /// Asks for a backup, unless one is under way.
+    pub(super) fn back_up(&mut self) {
+        if let Some(running) = self.running.as_mut().filter(|_| self.api.is_open()) {
+            running.backup.get_or_insert_with(|| Backup::begin(&self.api, &self.time));
+        }
     }
 
     /// Reads the snapshot at `index`, and the log that the `oldest` one needs. A restart would read the older data only

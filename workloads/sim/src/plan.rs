@@ -203,7 +203,7 @@ impl Plan {
     pub fn set_workload(&mut self, workload: WorkloadName) {
         self.workload = workload;
         if matches!(workload, WorkloadName::Kv | WorkloadName::Register) {
-            self.deadline_us = 3 * SECOND;
+            self.deadline_us = self.deadline_us.max(3 * SECOND);
             self.loss_percent = self.loss_percent.min(15);
             self.faults.retain(|fault| fault.kind != FaultKind::Alarm);
         }
@@ -368,7 +368,7 @@ impl Plan {
 }
 
 /// One of the random streams of a seed. A new part of the plan takes a new one, which keeps all other choices unchanged.
-fn stream(seed: u64, number: u64) -> ChaCha8Rng {
+pub(super) fn stream(seed: u64, number: u64) -> ChaCha8Rng {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     rng.set_stream(number);
     rng

@@ -1,23 +1,27 @@
-//! The connection from simulated clients to a member: gRPC over HTTP/2, on a socket in memory.
+//! The connection from simulated clients to a member: gRPC or JSON over HTTP/2, on a socket in memory.
 
 mod connection;
+mod gateway;
 
 use super::{
     mailbox::Mailbox,
-    plan::{Plan, Shell},
+    plan::{self, Plan, Shell},
     time::{Micros, SimTime},
 };
 use bytes::Bytes;
 use connection::{Call, Connection};
 use parking_lot::Mutex;
 use prost::Message;
+use proto::table::{Field, fields};
+use rand::{RngExt as _, seq::IteratorRandom as _};
+use rand_chacha::ChaCha8Rng;
 use server::proto::etcdserverpb::{
     AuthRoleAddRequest, AuthRoleAddResponse, AuthRoleGetRequest, AuthRoleGetResponse,
     AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse, CompactionRequest, CompactionResponse,
     DeleteRangeRequest, DeleteRangeResponse, LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest,
     LeaseKeepAliveResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseTimeToLiveRequest,
-    LeaseTimeToLiveResponse, PutRequest, PutResponse, RangeRequest, RangeResponse, TxnRequest, TxnResponse,
-    WatchRequest, WatchResponse,
+    LeaseTimeToLiveResponse, PutRequest, PutResponse, RangeRequest, RangeResponse, RangeStreamResponse,
+    TxnRequest, TxnResponse, WatchRequest, WatchResponse,
 };
 use std::{
     future::poll_fn,
@@ -31,11 +35,10 @@ use std::{
 };
 use tokio::{io::DuplexStream, sync::mpsc};
 use tokio_stream::Stream;
-use tonic::Code;
-use workload::driver::{Answer, Clock, DriverError, Port, Responses};
+use workload::driver::{Answer, Clock, DriverError, Port, Responses, Signature};
 
-/// The method whose server side blocks a thread, which a simulation does not have.
-const SNAPSHOT: &str = "/etcdserverpb.Maintenance/Snapshot";
+/// The messages of a streamed response, and how it ended.
+pub(super) type Streamed<R> = Answer<(Vec<R>, Result<(), DriverError>)>;
 
 /// The client port of a member. All clones are the same one.
 #[derive(Clone)]
@@ -47,7 +50,12 @@ struct Listener {
     sockets: Mailbox<DuplexStream>,
     /// Number of watch streams so far.
     streams: AtomicU64,
+    /// The token of the latest call that had one. Backups are asked for with it.
+    token: Mutex<String>,
+    /// Chooses the calls that go through the JSON gateway, and their spelling.
+    rng: Mutex<ChaCha8Rng>,
     shell: Shell,
+    is_calm: bool,
     stall_us: Micros,
     safety_us: Micros,
 }
@@ -58,10 +66,17 @@ impl MemberApi {
             is_open: AtomicBool::new(false),
             sockets: Mailbox::default(),
             streams: AtomicU64::new(0),
+            token: Mutex::default(),
+            rng: Mutex::new(plan::stream(plan.seed, 61)),
             shell: plan.shell(),
+            is_calm: plan.is_calm(),
             stall_us: plan.stall_us,
             safety_us: plan.safety_us,
         }))
+    }
+
+    pub(super) fn last_token(&self) -> String {
+        self.0.token.lock().clone()
     }
 
     pub(super) fn open(&self) {
@@ -125,27 +140,74 @@ impl SimPort {
 
     /// Sends the requests on one stream, and returns the response to the last one.
     fn exchange(&self, method: &str, requests: &[&[u8]], token: Option<&str>) -> Answer<Bytes> {
-        let (clock, deadline, count) = (self.clock(), self.deadline, requests.len());
-        let timeout = format!("{}m", deadline.as_millis());
-        let headers = [("grpc-timeout", timeout.as_str()), ("token", token.unwrap_or_default())];
-        let call = self.begin(method, &headers[..1 + usize::from(token.is_some())]);
-        let call = call.inspect(|call| call.send(requests, true));
+        let (count, sent) = (requests.len(), self.send(method, requests, token));
+        self.within_deadline(async move {
+            let ((call, json_fields), mut last) = (sent?, None);
+            for _ in 0..count {
+                last = match (poll_fn(|context| call.poll_message(context)).await?, json_fields) {
+                    (Some(text), Some(of)) => Some(gateway::response(of, call.status(), &text)?),
+                    (message, _) => message,
+                };
+            }
+            last.ok_or_else(|| DriverError::Malformed { text: "the call ended without a response".into() })
+        })
+    }
+
+    /// Also returns the fields of the responses, if they are JSON.
+    fn send(
+        &self,
+        method: &str,
+        requests: &[&[u8]],
+        token: Option<&str>,
+    ) -> Result<(Call, Option<&'static [Field]>), DriverError> {
+        token.inspect(|token| *self.api.0.token.lock() = (*token).to_owned());
+        let rng = &mut *self.api.0.rng.lock();
+        let takes_gateway = self.api.0.shell.uses_gateway && rng.random();
+        let Some(path) = takes_gateway.then(|| server::gateway::paths_of(method).choose(rng)).flatten()
+        else {
+            let timeout = format!("{}m", self.deadline.as_millis());
+            let headers = [("grpc-timeout", timeout.as_str()), ("token", token.unwrap_or_default())];
+            let call = self.begin(method, &headers[..1 + usize::from(token.is_some())])?;
+            call.send(requests, true);
+            return Ok((call, None));
+        };
+        let signature = Signature::all().iter().find(|known| known.path == method).expect("it has a path");
+        let to_json = |request: &&[u8]| gateway::request(fields(signature.request), request, rng);
+        let body = String::from_iter(requests.iter().map(to_json));
+        let call =
+            self.begin(&format!("/v3/{path}"), token.map(|token| ("authorization", token)).as_slice())?;
+        call.send(&[body.as_bytes()], true);
+        Ok((call, Some(fields(signature.response))))
+    }
+
+    /// Reads a streamed response to its end, however long that takes.
+    pub(super) fn read_stream<R: Message + Default + 'static>(
+        &self,
+        method: &str,
+        request: &impl Message,
+        headers: &[(&str, &str)],
+    ) -> Streamed<R> {
+        let call = self.begin(method, headers).inspect(|call| call.send(&[&request.encode_to_vec()], true));
         Box::pin(async move {
-            let call = call?;
-            let last = async {
-                let mut last = None;
-                for _ in 0..count {
-                    last = poll_fn(|context| call.poll_message(context)).await?;
+            let (call, mut messages) = (call?, Vec::new());
+            loop {
+                match poll_fn(|context| call.poll_message(context)).await {
+                    Ok(Some(message)) => messages.push(decode(message)?),
+                    end => return Ok((messages, end.map(drop))),
                 }
-                last.ok_or_else(|| DriverError::Malformed {
-                    text: "the call ended without a response".into(),
-                })
-            };
+            }
+        })
+    }
+
+    fn within_deadline<T: Send>(
+        &self,
+        work: impl Future<Output = Result<T, DriverError>> + Send + 'static,
+    ) -> Answer<T> {
+        let (clock, deadline) = (self.clock(), self.deadline);
+        Box::pin(async move {
             let after_ms = u64::try_from(deadline.as_millis()).unwrap_or(u64::MAX);
-            clock
-                .timeout_at(clock.now() + deadline, last)
-                .await
-                .unwrap_or(Err(DriverError::Deadline { after_ms }))
+            let answer = clock.timeout_at(clock.now() + deadline, work).await;
+            answer.unwrap_or(Err(DriverError::Deadline { after_ms }))
         })
     }
 
@@ -161,15 +223,19 @@ fn decode<R: Message + Default>(bytes: Bytes) -> Result<R, DriverError> {
 
 impl Port for SimPort {
     fn call(&self, method: &'static str, request: Bytes, token: Option<&str>) -> Answer<Bytes> {
-        if method == SNAPSHOT {
-            let text = "backups are not simulated".into();
-            return Box::pin(async { Err(DriverError::Rejected { code: Code::Unimplemented, text }) });
-        }
         self.exchange(method, &[&request], token)
     }
 
     fn range(&self, request: RangeRequest) -> Answer<RangeResponse> {
         self.unary("/etcdserverpb.KV/Range", &request)
+    }
+
+    fn range_stream(&self, request: RangeRequest) -> Streamed<RangeResponse> {
+        let read = self.read_stream::<RangeStreamResponse>("/etcdserverpb.KV/RangeStream", &request, &[]);
+        self.within_deadline(async move {
+            let (chunks, end) = read.await?;
+            Ok((chunks.into_iter().map(|chunk| chunk.range_response.unwrap_or_default()).collect(), end))
+        })
     }
 
     fn put(&self, request: PutRequest) -> Answer<PutResponse> {
@@ -185,8 +251,8 @@ impl Port for SimPort {
     }
 
     fn compact(&self, request: CompactionRequest) -> Answer<CompactionResponse> {
-        // A simulated member frees little memory in a tick, so the client does not wait for that.
-        self.unary("/etcdserverpb.KV/Compact", &CompactionRequest { physical: false, ..request })
+        // In most runs a member frees little memory in a tick, so the client does not wait for that.
+        self.unary("/etcdserverpb.KV/Compact", &CompactionRequest { physical: self.api.0.is_calm, ..request })
     }
 
     fn lease_grant(&self, request: LeaseGrantRequest) -> Answer<LeaseGrantResponse> {

@@ -1,7 +1,7 @@
 //! Executes a plan, and checks the result.
 
 use super::{
-    absence,
+    absence, pages,
     plan::Plan,
     service,
     time::{SECOND, TICK_US},
@@ -24,6 +24,9 @@ const CONVERGE_US: u64 = 120 * SECOND;
 const IN_FLIGHT_US: u64 = 4 * SECOND;
 /// Election timeouts within which a healed cluster must have a leader.
 const ELECTIONS_MAX: u64 = 40;
+/// The kinds of errors that a calm run must not have.
+const OUTAGES: [&str; 7] =
+    ["deadline", "server_timeout", "lost", "leader_changed", "proposal_dropped", "no_leader", "malformed"];
 /// No minimum number of successes: the cluster may be down for most of a run, and other seeds make up for that.
 const OK_MIN: u64 = 0;
 
@@ -146,6 +149,7 @@ fn operations_of(plan: &Plan) -> Box<dyn Operations> {
     let processes = usize::try_from(plan.clients).unwrap_or(usize::MAX);
     let mut scope = Scope::default();
     (scope.alone, scope.simulated, scope.fixed_members) = (true, true, !plan.changes_membership());
+    (scope.is_calm, scope.quota_bytes) = (plan.is_calm(), plan.shell().quota_bytes);
     let setup = Setup {
         space: plan.workload.space(""),
         seed: plan.seed,
@@ -202,8 +206,23 @@ fn recover(plan: &Plan, world: &mut World) -> Result<(), String> {
         await_leader(plan, world)?;
         await_convergence(world)?;
     }
+    if plan.is_calm() {
+        world.history.iter().try_for_each(require_outcome)?;
+    }
     observe(world);
     check_services(plan, world)
+}
+
+/// Fails for an operation that an outage has ended.
+fn require_outcome(event: &Event) -> Result<(), String> {
+    match &event.what {
+        What::Info { f, error, .. } | What::Fail { f, error, .. }
+            if OUTAGES.contains(&error.kind.as_str()) =>
+        {
+            Err(format!("this run has no faults, but `{f}` has no answer: {}", error.text))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Uses all services of each member. The workload's checks must not see these requests.
@@ -218,14 +237,41 @@ fn check_services(plan: &Plan, world: &mut World) -> Result<(), String> {
             };
             return Err(format!("n{} lacks a service after all faults ended: {why}", member + 1));
         }
+        if plan.shell().reads_pages {
+            check_pages(plan, world, member)?;
+        }
         if world.members[member].has_read_older_than(plan.safety_us) && world.participants() == part {
             return Err(format!("n{} serves new reads, but has never answered an older one", member + 1));
+        }
+    }
+    for member in Vec::from_iter(part.iter().copied().filter(|at| !world.is_voter(*at))) {
+        let is_learner = |world: &World| world.participants() == part && !world.is_voter(member);
+        if !succeeds(plan, world, member, vec![service::of_learner(plan)])? && is_learner(world) {
+            return Err(format!(
+                "the learner n{} serves other requests than serializable reads, or none",
+                member + 1
+            ));
         }
     }
     if plan.absence {
         absence::check_writes(plan, world)?;
     }
     world.history.truncate(recorded);
+    Ok(())
+}
+
+/// Late effects of faults may spoil an attempt, and requests of the workload may wait until their timeout.
+fn check_pages(plan: &Plan, world: &mut World, member: usize) -> Result<(), String> {
+    let (part, until) = (world.participants(), world.now + CONVERGE_US);
+    while let Err(why) = pages::check(world, member) {
+        if world.participants() != part {
+            break;
+        } else if world.now >= until || world.violation.is_some() {
+            return Err(format!("n{} shows a wrong page after all faults ended: {why}", member + 1));
+        }
+        world.run_until(world.now + plan.election_timeout_us());
+        succeeds(plan, world, member, vec![service::operation(plan, false)])?;
+    }
     Ok(())
 }
 

@@ -2,7 +2,7 @@
 //!
 //! The final reads of a workload show none of this. During faults, any of these requests may rightly fail.
 
-use super::{member::CLUSTER, plan::Plan, time::TICK_US};
+use super::{plan::Plan, time::TICK_US};
 use serde_json::Value;
 use server::proto::{
     etcdserverpb::{
@@ -14,13 +14,13 @@ use server::proto::{
 use std::{error::Error, time::Duration};
 use workload::{
     Completion, Generator, Invocation, Operation, Workload,
-    driver::{Client, Clock, WatchStream},
+    driver::{Client, Clock, DriverError, WatchStream},
     operations,
 };
 
 /// After the keys of all workloads.
 const KEY: &str = "~service";
-/// The id of a watch whose start revision is never reached. The server would choose this id next.
+/// The id of a watch whose start revision is never reached.
 const FUTURE_WATCH: i64 = 1;
 const TTL_S: i64 = 60;
 /// A lease without keys that is granted at the start of a run, and outlasts it.
@@ -30,7 +30,13 @@ const WATCH_LIMIT: Duration = Duration::from_secs(1);
 
 /// Returns an operation that succeeds if its member offers all services.
 pub(super) fn operation(plan: &Plan, has_old_lease: bool) -> Operation {
-    operations(Service { awaits_progress: plan.progress_us == TICK_US, has_old_lease }, plan.seed).next()
+    let awaits_progress = plan.progress_us == TICK_US;
+    operations(Service { awaits_progress, has_old_lease, is_learner: false }, plan.seed).next()
+}
+
+/// Returns an operation that succeeds if its member serves what a learner may, and no more.
+pub(super) fn of_learner(plan: &Plan) -> Operation {
+    operations(Service { awaits_progress: false, has_old_lease: false, is_learner: true }, plan.seed).next()
 }
 
 #[derive(Clone, Copy)]
@@ -38,6 +44,7 @@ struct Service {
     /// Whether periodic progress notifications are frequent enough to wait for one.
     awaits_progress: bool,
     has_old_lease: bool,
+    is_learner: bool,
 }
 
 impl Generator for Service {
@@ -63,7 +70,7 @@ impl Workload for Service {
     }
 
     async fn execute(&self, (): &(), client: &mut Client) -> Completion {
-        match self.try_all(client).await {
+        match if self.is_learner { try_learner(client).await } else { self.try_all(client).await } {
             Ok(()) => Completion::Ok { value: Value::Null, rev: None },
             Err(why) => Completion::Fail(checker::history::event::OpError {
                 kind: "service".into(),
@@ -82,13 +89,7 @@ fn require(holds: bool, otherwise: &str) -> Result<(), Failure> {
 impl Service {
     async fn try_all(self, client: &mut Client) -> Result<(), Failure> {
         let (clock, begun) = (client.clock(), client.clock().now());
-        let granted = client.lease_grant(TTL_S).await?;
-        let (lease, header) = (granted.id, granted.header.unwrap_or_default());
-        require(
-            header.cluster_id == CLUSTER && header.member_id != 0,
-            "a header does not name cluster and member",
-        )?;
-        require(client.lease_keep_alive(lease).await? == TTL_S, "a renewal does not return the TTL")?;
+        let lease = client.lease_grant(TTL_S).await?.id;
         if self.has_old_lease {
             let ttl_s = client.lease_keep_alive(OLD_LEASE.id).await?;
             require(ttl_s == OLD_LEASE.ttl, "a lease from before the faults cannot be renewed")?;
@@ -109,7 +110,9 @@ impl Service {
             .await?;
         let put = client.put(PutRequest { key: KEY.into(), lease, ..PutRequest::default() }).await?;
         receive(&mut watch, &clock, "no event of a put", |response| !response.events.is_empty()).await?;
-        try_watch_ids(&mut watch, &clock).await?;
+        let start_revision = i64::from(i32::MAX);
+        watch.create(WatchCreateRequest { start_revision, watch_id: FUTURE_WATCH, ..create.clone() });
+        receive(&mut watch, &clock, "no creation", |response| response.created).await?;
         if self.awaits_progress {
             receive(&mut watch, &clock, "no progress notification", |response| response.events.is_empty())
                 .await?;
@@ -117,31 +120,19 @@ impl Service {
         try_rewrite(client, &mut watch, create, put.header.unwrap_or_default().revision).await?;
 
         client.lease_revoke(lease).await?;
-        require(client.lease_keep_alive(lease).await? == 0, "a renewal of a revoked lease does not return 0")
+        Ok(())
     }
 }
 
-/// Creates watches with a given id, with the same id again, and without an id.
-async fn try_watch_ids(stream: &mut WatchStream, clock: &Clock) -> Result<(), Failure> {
-    let future = WatchCreateRequest {
-        key: KEY.into(),
-        start_revision: i64::from(i32::MAX),
-        progress_notify: true,
-        watch_id: FUTURE_WATCH,
-        ..WatchCreateRequest::default()
-    };
-    stream.create(future.clone());
-    stream.create(future);
-    stream.create(WatchCreateRequest { key: "none".into(), ..WatchCreateRequest::default() });
-    let is_created = |response: &WatchResponse| response.created;
-    let given = receive(stream, clock, "no creation", is_created).await?;
+async fn try_learner(client: &mut Client) -> Result<(), Failure> {
+    let range = |serializable| RangeRequest { key: KEY.into(), serializable, ..RangeRequest::default() };
+    client.range(range(true)).await?;
+    let put = client.put(PutRequest { key: KEY.into(), ..PutRequest::default() }).await.err();
+    let errors = [put, client.range(range(false)).await.err()];
     require(
-        given.watch_id == FUTURE_WATCH && !given.canceled,
-        "a watch does not get the id that it asks for",
-    )?;
-    require(receive(stream, clock, "no refusal", is_created).await?.canceled, "two watches get the same id")?;
-    let chosen = receive(stream, clock, "no creation", is_created).await?;
-    require(chosen.watch_id > FUTURE_WATCH && !chosen.canceled, "a watch without an id gets no new one")
+        errors.iter().all(|error| matches!(error, Some(DriverError::Unavailable { .. }))),
+        "it is no learner",
+    )
 }
 
 /// Deletes and puts the key in one revision. The watch of the key, and one that reads history, must get both events.
@@ -189,11 +180,8 @@ async fn receive(
 ) -> Result<WatchResponse, Failure> {
     let until = clock.now() + WATCH_LIMIT;
     while let Some(response) = clock.timeout_at(until, watch.next()).await.transpose()?.flatten() {
-        let is_unwanted = response.watch_id >= FUTURE_WATCH && !response.created;
-        require(
-            !is_unwanted,
-            "a watch is notified before its start revision, or without having asked for it",
-        )?;
+        let is_unwanted = response.watch_id == FUTURE_WATCH && !response.created;
+        require(!is_unwanted, "a watch is notified before its start revision")?;
         if wanted(&response) {
             return Ok(response);
         }

@@ -132,3 +132,28 @@ fn an_image_for_a_member_that_crashes_is_sent_again() {
     plan.set_workload(workload::WorkloadName::Kv);
     assert_eq!(run(&plan, false).failure, None, "{plan}");
 }
+
+/// Regressions: the other one of two voters restarted from an image, which has no address of a removed member, before the
+/// removal was complete. And a learner that had an uncommitted membership without the removed member sent it away.
+#[test]
+fn a_removed_member_takes_part_while_it_is_needed() {
+    for plan in [21_740, 31_634].map(Plan::of) {
+        assert!(plan.nodes == 2 && plan.changes_membership(), "{plan}");
+        assert_eq!(run(&plan, false).failure, None, "{plan}");
+    }
+}
+
+/// The ballast is refused the second time, and the member raises an alarm for itself.
+#[test]
+fn the_workload_api_fills_a_quota() {
+    let is_calm_and_small = |plan: &Plan| plan.is_calm() && plan.shell().quota_bytes > 0 && plan.nodes == 1;
+    let raises_alarm = |plan: Plan| {
+        eprintln!("seed {}", plan.seed);
+        let mut history = String::new();
+        let outcome =
+            run::run_with_history(&plan, 0, &mut |events| history = serde_json::to_string(events).unwrap());
+        assert_eq!(outcome.failure, None, "{plan}");
+        history.contains(r#"{"alarm":"NOSPACE","memberID":1}"#)
+    };
+    assert!((1..).map(Plan::of).filter(is_calm_and_small).take(5).any(raises_alarm));
+}

@@ -58,8 +58,10 @@ pub(crate) fn operations_in(setup: Setup, mut scope: Scope) -> Box<dyn Operation
     scope.own_store = own_store;
     scope.alone &= own_store;
     let calls = Calls::new(Space::new(space.prefix(), "calls"), seed, scope);
+    // The sessions would fill a small quota at an unknown time.
+    let has_sessions = scope.quota_bytes == 0;
     let (sessions, compacted, is_over) = (AtomicU64::new(0), AtomicI64::new(base), AtomicBool::new(false));
-    operations(Api { space, may_compact, own_store, sessions, compacted, is_over, calls }, seed)
+    operations(Api { space, may_compact, own_store, has_sessions, sessions, compacted, is_over, calls }, seed)
 }
 
 struct Api {
@@ -68,6 +70,7 @@ struct Api {
     may_compact: bool,
     /// Whether the store has no other users. Then watches may reach beyond the workload's keys.
     own_store: bool,
+    has_sessions: bool,
     /// Number of sessions so far. Final operations are repeated, and each execution needs new keys.
     sessions: AtomicU64,
     /// The latest revision whose compaction was requested.
@@ -87,16 +90,19 @@ enum ApiOp {
     FinalTurn,
 }
 
-struct ApiGenerator(ChaCha8Rng);
+struct ApiGenerator {
+    rng: ChaCha8Rng,
+    has_sessions: bool,
+}
 
 impl Generator for ApiGenerator {
     type Op = ApiOp;
 
     fn next(&mut self) -> ApiOp {
-        if !self.0.random_ratio(1, SESSION_ONE_IN) {
+        if !self.has_sessions || !self.rng.random_ratio(1, SESSION_ONE_IN) {
             return ApiOp::Turn;
         }
-        ApiOp::Session { seed: self.0.random(), steps: self.0.random_range(STEPS) }
+        ApiOp::Session { seed: self.rng.random(), steps: self.rng.random_range(STEPS) }
     }
 
     fn final_reads(&self) -> Vec<ApiOp> {
@@ -109,7 +115,7 @@ impl Workload for Api {
     type Generator = ApiGenerator;
 
     fn generator(&self, seed: u64) -> ApiGenerator {
-        ApiGenerator(rng(seed, Purpose::Workload(DEFINITION.name)))
+        ApiGenerator { rng: rng(seed, Purpose::Workload(DEFINITION.name)), has_sessions: self.has_sessions }
     }
 
     fn invocation(&self, op: &ApiOp) -> Invocation {

@@ -18,7 +18,9 @@ impl State {
 
     pub(super) fn denial(&self, input: Input<'_>) -> Option<Refusal> {
         let (method, request) = (input.call.method.as_str(), &input.call.request);
-        if !self.checks_callers(input) || PUBLIC.contains(&method) {
+        // Of the requests on a stream, only the creation of a watch is checked.
+        let is_of_watches = input.call.on_stream && request["create_request"].is_null();
+        if !self.checks_callers(input) || PUBLIC.contains(&method) || is_of_watches {
             return None;
         }
         let name = match input.call.caller {

@@ -7,6 +7,7 @@ use super::{
 use crate::calls::{
     json::{list, signed, text, unsigned},
     pattern::{ANY, SOME, between, one_of, unordered},
+    record::Call,
     refusal::Refusal,
 };
 use serde_json::{Value, json};
@@ -32,7 +33,18 @@ pub(super) fn possible_refusals(input: Input<'_>) -> Vec<Refusal> {
     }
 }
 
+/// The alarm that a member raises when it refuses a call for its quota. It may fail to do so, and the refusal is the same.
+pub(in crate::calls) fn alarm_after(call: &Call, member: u64) -> Option<Call> {
+    let may_be_refused = !call.is_answered() || call.refusal() == Some(Refusal::NoSpace);
+    (call.is_ballast() && may_be_refused)
+        .then(|| Call::new("Alarm", json!({ "action": "ACTIVATE", "memberID": member, "alarm": "NOSPACE" })))
+}
+
 impl State {
+    pub(super) fn take_ballast(&mut self) -> Outcome {
+        refuse([(std::mem::replace(&mut self.has_ballast, true), Refusal::NoSpace)]).map(|()| json!({}))
+    }
+
     /// The refusal of a call that an active alarm forbids.
     pub(super) fn alarm_against(&self, input: Input<'_>) -> Option<Refusal> {
         let has = |wanted: &str| self.alarms.iter().any(|(kind, _)| kind == wanted);
@@ -107,11 +119,13 @@ impl State {
         let leader = if self.members.is_empty() { ANY.into() } else { one_of(voters.chain([0])) };
         // etcd has these fields since 3.6.
         let newer = if input.scope().simulated { SOME } else { ANY };
+        let quota =
+            Some(input.scope().quota_bytes).filter(|bytes| *bytes > 0).map_or(json!(newer), Value::from);
         json!({
             "version": SOME, "dbSize": SOME, "dbSizeInUse": between(1, signed(&answer["dbSize"])), "leader": leader,
             "raftIndex": SOME, "raftTerm": SOME, "raftAppliedIndex": SOME,
             "errors": unordered(self.alarms.iter().map(as_written).chain(no_leader)),
-            "storageVersion": newer, "dbSizeQuota": newer,
+            "storageVersion": newer, "dbSizeQuota": quota,
             "downgradeInfo": { "enabled": self.downgrade.is_some(), "targetVersion": self.downgrade },
         })
     }

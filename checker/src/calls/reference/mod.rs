@@ -10,6 +10,7 @@ mod state;
 mod users;
 mod watches;
 
+pub(super) use cluster::alarm_after;
 pub(super) use queues::withdrawal;
 pub(super) use state::{Input, State};
 
@@ -49,6 +50,7 @@ impl State {
     fn execute(&mut self, input: Input<'_>) -> Outcome {
         let (method, request) = (input.call.method.as_str(), &input.call.request);
         match method {
+            "Put" if input.call.is_ballast() => self.take_ballast(),
             "Range" | "Put" | "DeleteRange" | "Txn" => self.key_call(method, request, input.revision()),
             "Lock" | "Unlock" | "Campaign" | "Proclaim" | "Leader" | "Observe" | "Resign" => {
                 self.queue_call(input)

@@ -63,6 +63,8 @@ pub(in crate::calls) struct State {
     pub(super) watches: BTreeMap<i64, Watch>,
     /// Kind and member of each alarm.
     pub(super) alarms: BTreeSet<(String, u64)>,
+    /// Whether more than half of the quota is used.
+    pub(super) has_ballast: bool,
     /// Empty until the store has listed them.
     pub(super) members: Vec<Member>,
     /// The target version of a downgrade.

@@ -1,6 +1,8 @@
 //! A node with its client port, without threads and sockets: the caller decides which part takes the next step. This is
 //! what `assay sim` runs.
 
+mod connections;
+mod line;
 mod wire;
 
 pub use super::{
@@ -11,6 +13,7 @@ pub use wire::{Directory, Packet};
 
 use super::{
     apply_loop::{ApplyWorker, Work},
+    corruption,
     handle::Node,
     lease_loop,
     options::Options,
@@ -18,10 +21,10 @@ use super::{
     queue::Queue,
     raft_loop::{Next, RaftLoop},
     shared::{Event, Shared},
+    startup,
 };
 use crate::{
     api::{self, App, Limits},
-    client_port::front,
     disk::{Files, Opened},
     metrics::Metrics,
     mvcc::Scrub,
@@ -37,10 +40,13 @@ use std::{
     future::Future,
     ops::Deref,
     rc::Rc,
-    sync::{Arc, atomic::Ordering::Relaxed},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     time::{Duration, Instant},
 };
-use tokio::{io::DuplexStream, sync::watch};
+use tokio::sync::watch;
 use wire::Wire;
 
 /// The settings of a [`Stepped`] node, and its surroundings.
@@ -51,6 +57,10 @@ pub struct Setup {
     pub tuning: Tuning,
     /// The limits of the API.
     pub limits: Limits,
+    /// The URL that the member publishes for clients.
+    pub client_url: String,
+    /// The interval at which a leader compares the members' data. If it is set, members also do that at their start.
+    pub compare_every: Option<Duration>,
     /// Returns the time since the start of the simulation.
     pub clock: Box<dyn Fn() -> Duration>,
     /// The probability with which the writer of an image waits for a tick before a chunk.
@@ -80,8 +90,7 @@ pub struct Stepped<F: Files> {
     app: Arc<App<Node>>,
     /// Connections of clients end when this is dropped.
     stopping: watch::Sender<()>,
-    /// The last entry that was known to be committed at the start.
-    commit: LogIndex,
+    is_ready: Arc<AtomicBool>,
 }
 
 impl<F: Files> Stepped<F> {
@@ -90,7 +99,17 @@ impl<F: Files> Stepped<F> {
     /// # Errors
     /// See [`StartError`].
     pub fn start(setup: Setup, opened: Opened<F>) -> Result<Stepped<F>, StartError> {
-        let Setup { options, tuning, limits, clock, preemption, directory, observer } = setup;
+        let Setup {
+            options,
+            tuning,
+            limits,
+            client_url,
+            compare_every,
+            clock,
+            preemption,
+            directory,
+            observer,
+        } = setup;
         let runtime = Simulated::new(clock, options.seed, preemption);
         let _entered = runtime.enter();
         let (id, commit, metrics) = (options.id, opened.hard_state.commit, Arc::new(Metrics::default()));
@@ -101,6 +120,20 @@ impl<F: Files> Stepped<F> {
         directory.enter(id, &receiver);
         let node = Node(shared.clone());
         runtime.spawn(Box::pin(lease_loop::run(node.clone(), lease_questions)));
+        let is_ready = Arc::new(AtomicBool::new(false));
+        runtime.spawn(Box::pin({
+            let (node, is_ready) = (node.clone(), is_ready.clone());
+            async move {
+                if let Err(why) = startup::wait_until_ready(&node, commit, compare_every.is_some()).await {
+                    panic!("{id} refuses to serve: {why}");
+                }
+                is_ready.store(true, Relaxed);
+                startup::publish(&node, id.to_string(), vec![client_url]).await;
+                if let Some(every) = compare_every {
+                    corruption::compare_again_and_again(node, every).await;
+                }
+            }
+        }));
         Ok(Stepped {
             app: Arc::new(api::app(node, limits, shared.metrics.clone())),
             ticked: (runtime.now(), false),
@@ -115,7 +148,7 @@ impl<F: Files> Stepped<F> {
             receiver,
             wire,
             stopping: watch::Sender::new(()),
-            commit,
+            is_ready,
         })
     }
 
@@ -140,11 +173,6 @@ impl<F: Files> Stepped<F> {
     /// Starts a task of this member.
     pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         self.runtime.spawn(Box::pin(task));
-    }
-
-    /// Serves the connection of a client.
-    pub fn accept(&self, socket: DuplexStream) {
-        self.spawn(front::serve(Box::new(socket), None, self.app.clone(), self.stopping.subscribe()));
     }
 
     /// Reads the bytes of a peer's packet. Returns whether an image in them is stored.
@@ -294,7 +322,7 @@ impl<F: Files> Stepped<F> {
 
     /// Whether a server would have opened its client port.
     pub fn is_ready(&self) -> bool {
-        self.applied() > LogIndex::ZERO && self.node().has_recovered(self.commit)
+        self.is_ready.load(Relaxed)
     }
 
     fn has_stopped(&self) -> bool {
@@ -306,14 +334,17 @@ impl<F: Files> Stepped<F> {
         self.has_stopped().then(|| self.shared.failure.borrow().clone()).flatten()
     }
 
-    /// Compares all derived state, and the copies that the node publishes for other threads, with their sources.
+    /// Compares all derived state, and the copies that the node publishes for other threads, with their sources. That
+    /// of the store takes by far the longest, and is left out unless `of_store` is set.
     ///
     /// # Panics
     /// If one differs.
-    pub fn audit(&self) {
+    pub fn audit(&self, of_store: bool) {
         let (shared, raft, state) = (&self.shared, self.raft(), self.state());
         raft.audit();
-        state.audit();
+        if of_store {
+            state.audit();
+        }
         shared.hub.audit();
         assert_eq!(
             shared.status.applied(),
@@ -329,6 +360,11 @@ impl<F: Files> Stepped<F> {
         assert_eq!(shared.size_bytes.load(Relaxed), state.kv().size_bytes(), "the published size is stale");
         if self.takes_part() && !self.raft_loop.replica.has_turn() {
             shared.leases.lessor.lock().audit(shared.status.leading().map(|term| term.0), state.leases());
+            assert_eq!(
+                *shared.committed_membership.lock(),
+                *raft.committed_membership(),
+                "the published copy"
+            );
             let status = shared.status.get(&shared.options);
             assert_eq!(
                 (

@@ -1,10 +1,11 @@
 //! The peer connections of a stepped node: the bytes that it would write to sockets.
 
+use super::line::Line;
 use crate::{
     net::{
         Address, ImageSource, Receiver,
         frame::{self, Frame, FrameBuffer, FrameReader},
-        image,
+        image, question,
     },
     node::outside::{Ask, Transport},
     replica::PeerMessage,
@@ -82,7 +83,12 @@ impl Directory {
         let directory = self.clone();
         Box::new(move |_: &Address, to: NodeId, question: Bytes| {
             let peer = directory.0.lock().get(&to).and_then(Weak::upgrade);
-            Ok(peer.ok_or(io::ErrorKind::ConnectionRefused)?.question(Some(own), question))
+            let peer = peer.ok_or(io::ErrorKind::ConnectionRefused)?;
+            let line = Line::new(|end| {
+                let reader = FrameReader::new(end, own, to);
+                question::serve(reader, Some(own), peer.as_ref()).expect("a question can be read");
+            });
+            Ok(question::exchange(line, own, to, question).expect("an answer can be read"))
         })
     }
 }

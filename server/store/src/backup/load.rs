@@ -21,7 +21,7 @@ use prost::Message;
 use ring::digest::{Context, SHA256};
 use std::{
     fs::File,
-    io::{BufRead, BufReader, Read, Seek, SeekFrom},
+    io::{BufRead, BufReader, Cursor, Read, Seek, SeekFrom},
     path::Path,
 };
 
@@ -66,7 +66,7 @@ pub struct Status {
 /// # Errors
 /// See [`BackupError`].
 pub fn read(path: &Path, check: HashCheck, revisions: Revisions) -> Result<StateMachine, BackupError> {
-    let (file, len) = open(path, check)?;
+    let (file, len) = open(File::open(path)?, check)?;
     read_from(file, len, revisions)
 }
 
@@ -75,16 +75,22 @@ pub fn read(path: &Path, check: HashCheck, revisions: Revisions) -> Result<State
 /// # Errors
 /// See [`BackupError`].
 pub fn status(path: &Path, check: HashCheck) -> Result<Status, BackupError> {
-    let (file, len) = open(path, check)?;
+    let (file, len) = open(File::open(path)?, check)?;
     let mut reader = Reader::open(file, len)?;
     let mut counted = StatusReader::default();
     reader.rows(&mut counted)?;
     Ok(Status { bytes: reader.len(), ..counted.status })
 }
 
-/// Opens a file and checks its hash. Also returns the length of the database.
-fn open(path: &Path, check: HashCheck) -> Result<(File, u64), BackupError> {
-    let mut file = File::open(path)?;
+/// Reads a backup in memory, for the simulator. Also returns the last entry that the state contains.
+#[doc(hidden)]
+pub fn read_bytes(backup: &[u8]) -> Result<(StateMachine, u64), BackupError> {
+    let (file, len) = open(Cursor::new(backup), HashCheck::Needed)?;
+    read_all(file, len, Revisions::default()).map(|(state, cluster)| (state, cluster.applied))
+}
+
+/// Checks the hash of a file. Also returns the length of the database.
+fn open<F: Read + Seek>(mut file: F, check: HashCheck) -> Result<(F, u64), BackupError> {
     let len = file.seek(SeekFrom::End(0))?;
     let has_hash = len % BLOCK_BYTES == HASH_BYTES;
     if !has_hash {
@@ -93,7 +99,7 @@ fn open(path: &Path, check: HashCheck) -> Result<(File, u64), BackupError> {
     let len = len - HASH_BYTES;
     if check != HashCheck::Skipped {
         file.rewind()?;
-        let mut content = BufReader::with_capacity(1 << 18, &file).take(len);
+        let mut content = BufReader::with_capacity(1 << 18, &mut file).take(len);
         let mut hash = Context::new(&SHA256);
         while let read @ [_, ..] = content.fill_buf()? {
             hash.update(read);
@@ -131,7 +137,7 @@ pub(super) struct LoadedMember {
 
 /// Reads the database of a stopped member, which has no hash at its end.
 pub(super) fn read_member(path: &Path, revisions: Revisions) -> Result<LoadedMember, BackupError> {
-    let (file, len) = open(path, HashCheck::Skipped)?;
+    let (file, len) = open(File::open(path)?, HashCheck::Skipped)?;
     let (state, Cluster { members, removed, applied }) = read_all(file, len, revisions)?;
     let member = |(key, value): (Vec<u8>, Vec<u8>)| {
         let member = serde_json::from_slice(&value).map_err(|_| fault(MEMBERS, &key, "cannot be read"));

@@ -11,13 +11,13 @@ use std::hash::{Hash, Hasher as _};
 
 /// Digests of the parts of a replicated state, which members with equal logs share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct StateDigest([u64; 5]);
+pub(crate) struct StateDigest([u64; 6]);
 
 /// Computes the digests of one state while entries are applied to it.
 #[derive(Default)]
 pub(super) struct Digester {
-    /// The revision and the digest of users and roles. They are large and rarely change.
-    auth: Option<(u64, u64)>,
+    /// The revision and the digests of users and roles. They are large and rarely change.
+    auth: Option<(u64, [u64; 2])>,
 }
 
 impl Digester {
@@ -32,19 +32,23 @@ impl Digester {
         // Enabling authentication does not raise the revision.
         let revision = 2 * state.auth().revision + u64::from(state.auth().enabled);
         let known = self.auth.filter(|(known, _)| *known == revision);
-        self.auth = known.or_else(|| Some((revision, digest_auth(state.auth()))));
+        let (_, [auth, ages]) =
+            *self.auth.insert(known.unwrap_or_else(|| (revision, digest_auth(state.auth()))));
         StateDigest([
             digest([(keys, kv.revision(), kv.compact_revision())]),
             digest(leases),
+            digest([revision, auth]),
+            ages,
             digest([(digest(members), &state.roster().removed, state.downgrade())]),
-            digest(self.auth),
             digest(state.alarms().list(AlarmType::None)),
         ])
     }
 }
 
 impl StateDigest {
-    const PARTS: [&str; 5] = ["keys", "leases", "members", "users and roles", "alarms"];
+    const PARTS: [&str; 6] = ["keys", "leases", "users and roles", "ages of passwords", "members", "alarms"];
+    /// The parts that a restored backup has.
+    pub(crate) const RESTORED: &[&str] = StateDigest::PARTS.split_at(3).0;
 
     /// Returns a digest of the whole state.
     pub(crate) fn sum(&self) -> u64 {
@@ -58,18 +62,13 @@ impl StateDigest {
     }
 }
 
-/// # Panics
-/// If a user has a role that does not exist.
-fn digest_auth(auth: &AuthStore) -> u64 {
-    let users = auth.users().filter_map(|name| {
-        let User { hash, no_password, roles, since } = auth.user(name)?;
-        // The role `root` can be granted without being added.
-        for role in roles.iter().filter(|role| *role != server::auth::ROOT) {
-            assert!(auth.roles().any(|known| known == role), "{name} has {role}, which does not exist");
-        }
-        Some((name, hash, no_password, roles, since))
-    });
-    digest([digest(users), digest(auth.roles().map(|role| (role, auth.permissions(role))))])
+/// The digests of users and roles, and of the ages of passwords.
+fn digest_auth(auth: &AuthStore) -> [u64; 2] {
+    let users = || auth.users().filter_map(|name| Some((name, auth.user(name)?)));
+    let lasting =
+        users().map(|(name, User { hash, no_password, roles, since: _ })| (name, hash, no_password, roles));
+    let roles = auth.roles().map(|role| (role, auth.permissions(role)));
+    [digest([digest(lasting), digest(roles)]), digest(users().map(|(_, user)| user.since))]
 }
 
 fn digest(parts: impl IntoIterator<Item: Hash>) -> u64 {

@@ -1,6 +1,6 @@
 //! The text of a plan.
 
-use super::Plan;
+use super::{Plan, Shell};
 use crate::time::SECOND;
 use server::watch::Limits;
 use std::fmt;
@@ -82,6 +82,14 @@ impl fmt::Display for Plan {
             shell.weighs_images,
             shell.socket_bytes,
             shell.window_bytes,
+        )?;
+        let Shell { uses_gateway, backs_up, compares, reads_pages, audits_steps, quota_bytes, .. } = shell;
+        writeln!(
+            f,
+            "  calls as JSON: {uses_gateway}; backups: {backs_up}; members compare their data: {compares}; pages are \
+             read: {reads_pages}; each step is audited: {audits_steps}; a quota to fill: {quota_bytes} bytes; \
+             calm: {}",
+            self.is_calm()
         )?;
         if self.watches != Limits::default() {
             let Limits {

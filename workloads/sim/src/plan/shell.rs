@@ -2,9 +2,12 @@
 
 use super::{Plan, stream};
 use crate::time::{Micros, SECOND};
-use rand::seq::IndexedRandom as _;
+use rand::{RngExt as _, seq::IndexedRandom as _};
 use rand_chacha::ChaCha8Rng;
 use workload::WorkloadName;
+
+/// Large enough for some hundred writes beside the ballast of the workload `api`.
+const QUOTA_BYTES: u64 = 400_000;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shell {
@@ -23,6 +26,18 @@ pub(crate) struct Shell {
     pub(crate) socket_bytes: usize,
     /// The flow-control window with which a client's streams begin, in bytes.
     pub(crate) window_bytes: u32,
+    /// Whether half of the calls go through the JSON gateway.
+    pub(crate) uses_gateway: bool,
+    /// Whether backups are taken during the faults, and restored.
+    pub(crate) backs_up: bool,
+    /// Whether members compare their data, at their start and periodically.
+    pub(crate) compares: bool,
+    /// Whether the pages of metrics and health are read at the end.
+    pub(crate) reads_pages: bool,
+    /// Whether a member's state is audited after each of its steps, and not only now and then.
+    pub(crate) audits_steps: bool,
+    /// A quota in bytes that the workload fills; 0 for the usual one.
+    pub(crate) quota_bytes: u64,
 }
 
 impl Plan {
@@ -34,7 +49,7 @@ impl Plan {
         // With many unknown outcomes, the checks of `kv` and `register` cannot decide.
         let is_patient = matches!(self.workload, WorkloadName::Kv | WorkloadName::Register);
         let window_bytes = pick(rng, &[20, 1_000, 65_535, 65_535]);
-        Shell {
+        let mut shell = Shell {
             has_head_start: pick(rng, &[false, true]),
             request_us: self.request_us.max(if is_patient { 7 * SECOND } else { self.election_timeout_us() }),
             apply_us: pick(rng, &[20, 200, 200, 5_000]),
@@ -44,6 +59,19 @@ impl Plan {
             socket_bytes: pick(rng, &[200, 1 << 16, 1 << 16, 1 << 16]),
             // The server feels that a stream stands still only once its window is used up.
             window_bytes: if self.stall_us > 0 { 20 } else { window_bytes },
+            uses_gateway: rng.random_ratio(1, 5),
+            backs_up: rng.random_ratio(1, 6),
+            compares: rng.random_ratio(1, 6),
+            reads_pages: rng.random_ratio(1, 8),
+            audits_steps: rng.random_ratio(1, 50),
+            quota_bytes: 0,
+        };
+        if self.workload == WorkloadName::Api && rng.random_ratio(1, 6) {
+            (shell.quota_bytes, shell.socket_bytes) = (QUOTA_BYTES, 1 << 16);
         }
+        if self.is_calm() {
+            shell.unapplied_max = 5_000;
+        }
+        shell
     }
 }

@@ -1,4 +1,4 @@
-//! A client's side of gRPC over HTTP/2. It panics if the server breaks the protocol; the world reports that.
+//! A client's side of HTTP/2, for gRPC and for JSON. It panics if the server breaks the protocol; the world reports that.
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use parking_lot::Mutex;
@@ -21,6 +21,10 @@ use workload::driver::DriverError;
 const PREFIX_BYTES: usize = 5;
 /// The error code of a stream that is no longer needed. RFC 9113, section 7.
 const CANCEL: u32 = 8;
+/// One stream of this many uses the optional parts of frames: padding, a priority, a continuation.
+const UNUSUAL_ONE_IN: u32 = 8;
+const PADDING: [u8; 3] = [0; 3];
+const PING: &[u8; 8] = b"are you?";
 
 /// A connection. All clones are the same one.
 #[derive(Clone)]
@@ -51,6 +55,10 @@ struct Windows {
 }
 
 struct Stream {
+    /// Whether the messages are lines of JSON, and not those of gRPC.
+    is_json: bool,
+    /// The HTTP status of the response.
+    status: u16,
     windows: Windows,
     unsent: BytesMut,
     /// The last frame of `unsent` ends the requests.
@@ -95,24 +103,44 @@ impl Connection {
         state.is_open
     }
 
-    /// Opens a stream.
-    pub(super) fn begin(&self, method: &str, headers: &[(&str, &str)]) -> Call {
+    /// Opens a stream. The paths below `/v3/` are those of the JSON gateway.
+    pub(super) fn begin(&self, path: &str, headers: &[(&str, &str)]) -> Call {
+        let is_json = path.starts_with("/v3/");
         let state = &mut *self.0.lock();
         let id = state.next_stream;
         state.next_stream += 2;
         let usual = [
             (":method", "POST"),
             (":scheme", "http"),
-            (":path", method),
-            ("content-type", "application/grpc"),
+            (":path", path),
+            ("content-type", if is_json { "application/json" } else { "application/grpc" }),
         ];
         let mut block = Vec::with_capacity(16);
         state.encoder.encode(&mut block, &[&usual, headers].concat());
-        frame::write(&mut state.outgoing, kind::HEADERS, flag::END_HEADERS, id, &block);
+        if is_unusual(id) {
+            let (first, rest) = block.split_at(id as usize % block.len());
+            // The priority is a stream of four bytes, and a weight.
+            let first = padded(&[&[0; 5], first].concat());
+            frame::write(&mut state.outgoing, kind::PING, 0, 0, PING);
+            frame::write(&mut state.outgoing, kind::HEADERS, flag::PADDED | flag::PRIORITY, id, &first);
+            frame::write(&mut state.outgoing, kind::CONTINUATION, flag::END_HEADERS, id, rest);
+        } else {
+            frame::write(&mut state.outgoing, kind::HEADERS, flag::END_HEADERS, id, &block);
+        }
         let (windows, unsent, received) = (state.first_windows, BytesMut::new(), BytesMut::new());
-        state.streams.insert(id, Stream { windows, unsent, ends: false, received, outcome: None });
+        state
+            .streams
+            .insert(id, Stream { is_json, status: 0, windows, unsent, ends: false, received, outcome: None });
         Call { connection: self.clone(), id }
     }
+}
+
+fn is_unusual(stream: u32) -> bool {
+    stream / 2 % UNUSUAL_ONE_IN == 1
+}
+
+fn padded(payload: &[u8]) -> Vec<u8> {
+    [&[PADDING.len() as u8], payload, &PADDING].concat()
 }
 
 /// A stream. Dropping it cancels the call.
@@ -127,12 +155,20 @@ impl Call {
         let mut state = self.connection.0.lock();
         let stream = state.stream(self.id);
         for message in messages {
-            let [l0, l1, l2, l3] = u32::try_from(message.len()).expect("a request is small").to_be_bytes();
-            stream.unsent.extend_from_slice(&[0, l0, l1, l2, l3]);
+            if !stream.is_json {
+                let [l0, l1, l2, l3] =
+                    u32::try_from(message.len()).expect("a request is small").to_be_bytes();
+                stream.unsent.extend_from_slice(&[0, l0, l1, l2, l3]);
+            }
             stream.unsent.extend_from_slice(message);
         }
         stream.ends = ends;
         state.write();
+    }
+
+    /// The HTTP status, once a message has arrived.
+    pub(super) fn status(&self) -> u16 {
+        self.connection.0.lock().stream(self.id).status
     }
 
     /// The next message; `None` after the last one. The server gets window space only as messages are asked for.
@@ -141,12 +177,10 @@ impl Call {
         state.read();
         let (is_open, window) = (state.is_open, state.first_windows.server);
         let stream = state.stream(self.id);
-        let length = stream.received.get(1..PREFIX_BYTES).map(|mut length| length.get_u32() as usize);
-        let missing = (PREFIX_BYTES + length.unwrap_or(0)).saturating_sub(stream.received.len());
-        if let (Some(length), 0) = (length, missing) {
-            let message = stream.received.split_to(PREFIX_BYTES + length).freeze();
-            return Poll::Ready(Ok(Some(message.slice(PREFIX_BYTES..))));
-        }
+        let missing = match stream.take_message() {
+            Ok(message) => return Poll::Ready(Ok(Some(message))),
+            Err(missing) => missing,
+        };
         if let Some(outcome) = &stream.outcome {
             assert!(outcome.is_err() || stream.received.is_empty(), "a response ends within a message");
             return Poll::Ready(outcome.clone().map(|()| None));
@@ -175,6 +209,24 @@ impl Drop for Call {
         if state.streams.remove(&self.id).is_some_and(|stream| stream.outcome.is_none()) {
             frame::write(&mut state.outgoing, kind::RST_STREAM, 0, self.id, &CANCEL.to_be_bytes());
             state.write();
+        }
+    }
+}
+
+impl Stream {
+    /// Fails with the number of bytes to ask for.
+    fn take_message(&mut self) -> Result<Bytes, usize> {
+        let received = &mut self.received;
+        if self.is_json {
+            let rest = (self.outcome == Some(Ok(())) && !received.is_empty()).then_some(received.len());
+            let line = received.iter().position(|byte| *byte == b'\n').map(|end| end + 1).or(rest);
+            let missing = received.len() + 1;
+            return line.map(|length| received.split_to(length).freeze()).ok_or(missing);
+        }
+        let length = received.get(1..PREFIX_BYTES).map_or(0, |mut length| length.get_u32() as usize);
+        match (PREFIX_BYTES + length).saturating_sub(received.len()) {
+            0 => Ok(received.split_to(PREFIX_BYTES + length).freeze().slice(PREFIX_BYTES..)),
+            missing => Err(missing),
         }
     }
 }
@@ -220,18 +272,27 @@ impl State {
                 stream.windows.server -= head.length as i64;
                 assert!(stream.windows.server >= 0, "the server exceeds the window of a stream");
                 assert!(stream.outcome.is_none(), "the server sends data after the end of a response");
-                assert!(!head.has(flag::END_STREAM), "a response ends without a status");
                 stream.received.extend_from_slice(payload);
+                if head.has(flag::END_STREAM) {
+                    assert!(stream.is_json, "a response ends without a status");
+                    stream.outcome = Some(Ok(()));
+                }
             }
             kind::HEADERS => {
                 assert!(head.has(flag::END_HEADERS), "the headers of a response fit into one frame");
-                let outcome = read_status(&mut self.decoder, payload);
+                let (status, outcome) = read_status(&mut self.decoder, payload);
                 assert_eq!(
                     outcome.is_some(),
                     head.has(flag::END_STREAM),
                     "a status, and only it, ends a response"
                 );
                 if let Some(stream) = stream {
+                    stream.status = status.unwrap_or(stream.status);
+                    assert!(
+                        stream.is_json || stream.status == 200,
+                        "a gRPC response has status {}",
+                        stream.status
+                    );
                     stream.outcome = outcome;
                 }
             }
@@ -255,6 +316,7 @@ impl State {
                 frame::write(&mut self.outgoing, kind::SETTINGS, flag::ACK, 0, &[]);
             }
             kind::SETTINGS => {}
+            kind::PING => assert!(head.has(flag::ACK) && payload == PING, "the server's ping is no answer"),
             kind::GOAWAY => {
                 panic!("the server closes a connection: {}", String::from_utf8_lossy(&payload[8..]))
             }
@@ -267,14 +329,25 @@ impl State {
         for (id, stream) in &mut self.streams {
             while !stream.unsent.is_empty() && stream.outcome.is_none() {
                 let window = usize::try_from(stream.windows.client.min(self.windows.client)).unwrap_or(0);
-                let data = stream.unsent.split_to(stream.unsent.len().min(window).min(PAYLOAD_BYTES_MAX));
+                let (window, padding) =
+                    (window.min(PAYLOAD_BYTES_MAX), if is_unusual(*id) { 1 + PADDING.len() } else { 0 });
+                let data = stream.unsent.split_to(stream.unsent.len().min(window.saturating_sub(padding)));
                 if data.is_empty() {
                     break;
                 }
-                stream.windows.client -= data.len() as i64;
-                self.windows.client -= data.len() as i64;
+                stream.windows.client -= (data.len() + padding) as i64;
+                self.windows.client -= (data.len() + padding) as i64;
                 let flags = if stream.ends && stream.unsent.is_empty() { flag::END_STREAM } else { 0 };
-                frame::write(&mut self.outgoing, kind::DATA, flags, *id, &data);
+                match padding {
+                    0 => frame::write(&mut self.outgoing, kind::DATA, flags, *id, &data),
+                    _ => frame::write(
+                        &mut self.outgoing,
+                        kind::DATA,
+                        flags | flag::PADDED,
+                        *id,
+                        &padded(&data),
+                    ),
+                }
             }
         }
         let mut context = Context::from_waker(&self.socket_waker);
@@ -288,19 +361,22 @@ impl State {
     }
 }
 
-/// The gRPC status in a header block, if it has one.
-fn read_status(decoder: &mut Decoder, block: &[u8]) -> Option<Result<(), DriverError>> {
-    let (mut code, mut headers) = (None, HeaderMap::new());
+/// The HTTP status and the gRPC status in a header block, as far as it has them.
+fn read_status(decoder: &mut Decoder, block: &[u8]) -> (Option<u16>, Option<Result<(), DriverError>>) {
+    let (mut status, mut code, mut headers) = (None, None, HeaderMap::new());
     let decoded = decoder.decode(block, |name, value| match name {
-        b":status" => assert_eq!(value, b"200", "the HTTP status of a gRPC response"),
+        b":status" => status = String::from_utf8_lossy(value).parse().ok(),
         b"grpc-status" => code = Some(Code::from_bytes(value)),
         b"grpc-message" => drop(headers.insert("grpc-message", value.try_into().expect("a header's value"))),
         _ => {}
     });
     assert!(decoded.is_ok(), "the headers of a response cannot be decoded");
-    if code? == Code::Ok {
-        return Some(Ok(()));
-    }
-    headers.insert("grpc-status", i32::from(code?).into());
-    Some(Err(DriverError::from_status(&Status::from_header_map(&headers)?)))
+    let outcome = code.map(|code| {
+        if code == Code::Ok {
+            return Ok(());
+        }
+        headers.insert("grpc-status", i32::from(code).into());
+        Err(DriverError::from_status(&Status::from_header_map(&headers).expect("they have a status")))
+    });
+    (status, outcome)
 }

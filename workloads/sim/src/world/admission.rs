@@ -1,9 +1,8 @@
 //! The connections between members. Before any message they exchange the identities of their data directories.
 
 use super::World;
-use crate::member::Member;
 use raft::NodeId;
-use server::{cluster::Roster, disk::Meeting, net::Receiver};
+use server::cluster::Roster;
 
 impl World {
     /// Opens the connections that a member lacks.
@@ -24,7 +23,9 @@ impl World {
             return true;
         }
         let is_cut = self.blocked_links.contains(&(from, to)) || self.blocked_links.contains(&(to, from));
-        if is_cut || self.paused.contains_key(&to) || introduce(caller, called).is_none() {
+        let agree =
+            || caller.node().zip(called.node()).is_some_and(|(caller, called)| caller.connect(called));
+        if is_cut || self.paused.contains_key(&to) || !agree() {
             return false;
         }
         let id = called.id;
@@ -58,27 +59,4 @@ impl World {
     pub(super) fn contacts_of(&self, id: NodeId) -> Option<Roster> {
         self.newest_roster().filter(|roster| roster.members.contains_key(&id))
     }
-}
-
-/// Does what `server::net` does with the bytes of a handshake. `None` if no connection results.
-fn introduce(caller: &Member, called: &Member) -> Option<()> {
-    fn at<T>(member: &Member, act: impl FnOnce(&dyn Receiver) -> T) -> Option<T> {
-        member.node().map(|node| node.with_receiver(act))
-    }
-    if at(called, |called| called.is_removed(caller.id))? {
-        at(caller, |caller| caller.removed(called.id));
-        return None;
-    }
-    let (own, theirs) =
-        (at(caller, |caller| caller.introduction())??, at(called, |called| called.introduction())??);
-    let Meeting::Known { early } = at(called, |called| called.meet(caller.id, own))?.ok()? else {
-        at(caller, |caller| caller.replaced(called.id));
-        return None;
-    };
-    at(caller, |caller| {
-        matches!(caller.meet(called.id, theirs), Ok(Meeting::Known { .. })).then(|| {
-            caller.recorded_by_peer(called.id, early);
-            caller.reachable(called.id);
-        })
-    })?
 }

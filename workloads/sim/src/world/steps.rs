@@ -1,13 +1,20 @@
 //! Lets a member take a step, checks its effects, and schedules the parts of it that go on later.
 
 use super::{Event, Part, World};
-use crate::{diagram, faults::Moment, member::Effects, time::TICK_US};
+use crate::{
+    diagram,
+    faults::Moment,
+    member::{Effects, StateDigest},
+    time::TICK_US,
+};
 use rand::RngExt as _;
 use server::node::REMOVED;
 use std::hash::Hash as _;
 
 /// Ticks between the attempts of a member to open the connections that it lacks.
 const CONNECT_TICKS: u64 = 16;
+/// Mean number of ticks between two backups of a member.
+const BACKUP_TICKS: u32 = 500;
 
 impl World {
     pub(super) fn tick(&mut self, at: usize) {
@@ -16,6 +23,9 @@ impl World {
         let ticks = self.members[at].running.as_ref().map_or(0, |running| running.ticks);
         if ticks.is_multiple_of(CONNECT_TICKS) || !self.members[at].takes_part() {
             self.connect_peers(at);
+        }
+        if self.shell.backs_up && self.rng.random_ratio(1, BACKUP_TICKS) {
+            self.members[at].back_up();
         }
         let mut effects = Effects::default();
         self.members[at].tick(&mut effects);
@@ -46,6 +56,9 @@ impl World {
     pub(super) fn step(&mut self, at: usize, mut effects: Effects) {
         let took_part = self.members[at].takes_part();
         self.members[at].run(self.observer.committed(), &mut effects);
+        if self.shell.audits_steps {
+            self.members[at].audit(&effects);
+        }
         if !took_part && self.members[at].takes_part() {
             self.log(|| format!("n{} takes part", at + 1));
             self.on_admission(at);
@@ -89,6 +102,12 @@ impl World {
             && let Some(part) = self.digests.get(&index.0).and_then(|first| digest.difference(first))
         {
             return Err(format!("the image of {id} at entry {index} has other {part} than its state"));
+        }
+        if let Some((index, digest)) = effects.restored
+            && let Some(first) = self.digests.get(&index)
+            && let Some(part) = digest.difference(first).filter(|part| StateDigest::RESTORED.contains(part))
+        {
+            return Err(format!("the backup of {id} at entry {index} has other {part} than its state"));
         }
         self.check_newcomers(at)?;
         let raft = self.members[at].raft().filter(|_| self.members[at].takes_part());

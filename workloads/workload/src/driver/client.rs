@@ -68,6 +68,11 @@ pub trait Port: Send {
         let text = format!("this port does not implement {method}");
         Box::pin(async { Err(DriverError::Rejected { code: Code::Unimplemented, text }) })
     }
+    /// Reads keys with `RangeStream`. Returns the chunks, and how the stream ended.
+    fn range_stream(&self, _: RangeRequest) -> Answer<(Vec<RangeResponse>, Result<(), DriverError>)> {
+        let text = "this port does not implement RangeStream".into();
+        Box::pin(async { Err(DriverError::Rejected { code: Code::Unimplemented, text }) })
+    }
     /// Opens a stream of watches.
     ///
     /// # Errors
@@ -152,7 +157,7 @@ impl Client {
             access: Access::default(),
             port: Some(port),
             padding: Padding(0),
-            streaming: Streaming::Unsupported,
+            streaming: Streaming::Skipped,
         }
     }
 

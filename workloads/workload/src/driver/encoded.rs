@@ -6,7 +6,8 @@ use super::{
 };
 use bytes::{Buf as _, BufMut as _, Bytes};
 use http::uri::PathAndQuery;
-use std::time::Duration;
+use proto::table::{MESSAGES, METHODS};
+use std::{sync::LazyLock, time::Duration};
 use tonic::{
     Request, Status,
     client::Grpc,
@@ -17,6 +18,45 @@ use tonic::{
 const DEADLINE_MIN: Duration = Duration::from_secs(1);
 /// The methods that answer with a stream.
 const STREAMS: [&str; 4] = ["/Watch", "/LeaseKeepAlive", "/Snapshot", "/Observe"];
+
+/// A method of the protocol. Shared with the simulator.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct Signature {
+    pub path: &'static str,
+    /// The name in a history.
+    pub name: String,
+    /// The full names of the messages.
+    pub request: &'static str,
+    pub response: &'static str,
+}
+
+impl Signature {
+    /// Those of all methods.
+    pub fn all() -> &'static [Signature] {
+        static ALL: LazyLock<Vec<Signature>> =
+            LazyLock::new(|| METHODS.iter().map(|path| Signature::of(path).expect(path)).collect());
+        &ALL
+    }
+
+    fn of(path: &'static str) -> Option<Signature> {
+        let (service, method) = path.strip_prefix('/')?.split_once('/')?;
+        let (package, service) = service.rsplit_once('.')?;
+        let (prefix, stems) = match (service, method) {
+            ("Health", _) => ("Health", ["Check"; 2]),
+            (_, "Compact") => ("", ["Compaction"; 2]),
+            (_, "Observe") => ("", ["Leader"; 2]),
+            (_, "RangeStream") => ("", ["Range", method]),
+            _ => ("", [method; 2]),
+        };
+        let message = |stem: &str, end: &str| {
+            let names = [format!("{package}.{stem}{end}"), format!("{package}.{service}{stem}{end}")];
+            MESSAGES.iter().map(|(name, _)| *name).find(|name| names.iter().any(|known| known == name))
+        };
+        let (request, response) = (message(stems[0], "Request")?, message(stems[1], "Response")?);
+        Some(Signature { path, name: format!("{prefix}{method}"), request, response })
+    }
+}
 
 #[derive(Clone, Copy)]
 pub(crate) enum Credentials<'a> {

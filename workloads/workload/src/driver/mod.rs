@@ -22,5 +22,6 @@ pub use auth::AuthChange;
 pub use client::{Answer, Client, Port, revision};
 pub use clock::{Clock, VirtualTime};
 pub(crate) use encoded::Credentials;
+pub use encoded::Signature;
 pub use error::{Certainty, DriverError};
 pub use watch::{Responses, WatchStream};

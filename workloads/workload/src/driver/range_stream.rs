@@ -40,15 +40,12 @@ impl Client {
     }
 
     async fn range_stream(&mut self, request: RangeRequest) -> Result<RangeResponse, DriverError> {
-        let (reads_newest, mut chunks) = (request.revision <= 0, Vec::new());
-        let read = self.kv(request, async |kv, request| {
-            let mut stream = kv.range_stream(request).await?.into_inner();
-            while let Some(chunk) = stream.message().await? {
-                chunks.push(chunk.range_response.unwrap_or_default());
-            }
-            Ok(Response::new(()))
-        });
-        match read.await {
+        let reads_newest = request.revision <= 0;
+        let (chunks, end) = match self.port().map(|port| port.range_stream(request.clone())) {
+            Some(answer) => answer.await?,
+            None => self.read_chunks(request).await,
+        };
+        match end {
             Ok(()) => join(chunks).map(|joined| self.padding.strip(joined)),
             // A compaction has overtaken the revision of the first chunk. For a plain range, this error would be an anomaly.
             Err(DriverError::Revision { text }) if reads_newest && !chunks.is_empty() => {
@@ -56,6 +53,19 @@ impl Client {
             }
             Err(error) => Err(error),
         }
+    }
+
+    async fn read_chunks(&mut self, request: RangeRequest) -> (Vec<RangeResponse>, Result<(), DriverError>) {
+        let mut chunks = Vec::new();
+        let read = self.kv(request, async |kv, request| {
+            let mut stream = kv.range_stream(request).await?.into_inner();
+            while let Some(chunk) = stream.message().await? {
+                chunks.push(chunk.range_response.unwrap_or_default());
+            }
+            Ok(Response::new(()))
+        });
+        let end = read.await;
+        (chunks, end)
     }
 }
 

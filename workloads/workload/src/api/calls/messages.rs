@@ -1,9 +1,9 @@
 //! Converts between messages in a history and on the wire, by the table of all methods and fields.
 
+use crate::driver::Signature;
 use prost::encoding::{WireType, decode_key, decode_varint, encode_key, encode_varint};
-use proto::table::{Field, Kind, MESSAGES, METHODS, fields};
+use proto::table::{Field, Kind, fields};
 use serde_json::{Map, Value};
-use std::{collections::BTreeMap, sync::LazyLock};
 
 /// Longer bytes and texts are recorded as their length.
 const RECORDED_BYTES_MAX: usize = 1_024;
@@ -16,28 +16,11 @@ pub(super) struct Method {
     pub response: &'static [Field],
 }
 
-/// The methods by their names in a history.
-static BY_NAME: LazyLock<BTreeMap<String, Method>> =
-    LazyLock::new(|| METHODS.iter().filter_map(|path| parse(path)).collect());
-
-fn parse(path: &'static str) -> Option<(String, Method)> {
-    let (service, name) = path.strip_prefix('/')?.split_once('/')?;
-    let (package, service) = service.rsplit_once('.')?;
-    let (name, stem) = match (service, name) {
-        ("Health", _) => (format!("Health{name}"), "HealthCheck"),
-        (_, "Compact") => (name.to_owned(), "Compaction"),
-        (_, "Observe") => (name.to_owned(), "Leader"),
-        _ => (name.to_owned(), name),
-    };
-    let message = |end: &str| {
-        let names = [format!("{package}.{stem}{end}"), format!("{package}.{service}{stem}{end}")];
-        MESSAGES.iter().find(|(name, _)| names.iter().any(|known| known == name)).map(|(_, fields)| *fields)
-    };
-    Some((name, Method { path, request: message("Request")?, response: message("Response")? }))
-}
-
-pub(super) fn method(name: &str) -> &'static Method {
-    BY_NAME.get(name).unwrap_or_else(|| panic!("the workload calls {name}, which the definitions lack"))
+/// The method with this name in a history.
+pub(super) fn method(name: &str) -> Method {
+    let found = Signature::all().iter().find(|method| method.name == name);
+    let found = found.unwrap_or_else(|| panic!("the workload calls {name}, which the definitions lack"));
+    Method { path: found.path, request: fields(found.request), response: fields(found.response) }
 }
 
 /// Encodes a message that the workload has drawn.

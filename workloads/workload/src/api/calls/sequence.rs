@@ -16,7 +16,7 @@ use bytes::Bytes;
 use checker::calls::{Call, Caller, Failure, Turn};
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::{ops::RangeInclusive, time::Duration};
 
 /// Number of steps in a turn.
@@ -26,6 +26,10 @@ const PATIENCE: Duration = Duration::from_millis(60);
 /// Number of writes of unknown outcome after which only restoring ones may concern the whole cluster. No time is long
 /// enough to rule out that such a write still takes effect.
 const GLOBAL_DOUBTS_MAX: u32 = 5;
+/// With a quota to fill, one turn of this many ends with ballast.
+const BALLAST_ONE_IN: u32 = 12;
+/// Upper bound of the space that any other write takes, in bytes.
+const WRITE_BYTES_MAX: u64 = 400;
 
 pub(super) struct Sequence {
     space: Space,
@@ -34,7 +38,11 @@ pub(super) struct Sequence {
     episode: Option<Episode>,
     knowledge: Knowledge,
     global_doubts: u32,
-    /// Whether a final turn has begun. Later turns only read.
+    /// Number of writes so far.
+    writes: u64,
+    /// Whether ballast has an unknown outcome. A second one in flight could fill the store beyond its quota.
+    is_ballast_in_doubt: bool,
+    /// Whether a final turn has begun, or the writes have used up their part of the quota. Later turns only read.
     is_closed: bool,
     turns: u64,
     /// The turns that no operation has returned yet. The last one is in progress.
@@ -51,6 +59,8 @@ impl Sequence {
             episode: None,
             knowledge: Knowledge::default(),
             global_doubts: 0,
+            writes: 0,
+            is_ballast_in_doubt: false,
             is_closed: false,
             turns: 0,
             unreported: Vec::new(),
@@ -64,7 +74,8 @@ impl Sequence {
         client: &mut Client,
         is_final: bool,
     ) -> Result<Vec<Turn>, DriverError> {
-        self.is_closed |= is_final;
+        self.is_closed |=
+            is_final || (1..=3 * WRITE_BYTES_MAX * self.writes).contains(&self.scope.quota_bytes);
         let now = client.clock().now();
         if self.episode.as_ref().is_none_or(|episode| episode.is_over(now, self.is_closed)) {
             let number = self.episode.as_ref().map_or(0, |episode| episode.number + 1);
@@ -95,7 +106,20 @@ impl Sequence {
             let step = self.episode.as_mut().and_then(|it| it.next_step(&self.knowledge, may_affect_all));
             self.exchange_all(step.unwrap_or_default(), client).await?;
         }
-        Ok(())
+        let ballast = self.draw_ballast();
+        self.exchange_all(ballast.into_iter().collect(), client).await
+    }
+
+    /// Puts three fifths of the quota, at times.
+    fn draw_ballast(&mut self) -> Option<Call> {
+        // A refusal raises an alarm for the member, whose id the check takes from a header.
+        let is_member_known = self.unreported.last()?.calls[0].response.is_some();
+        let is_possible =
+            is_member_known && !self.is_ballast_in_doubt && self.global_doubts < GLOBAL_DOUBTS_MAX;
+        (self.scope.quota_bytes > 0 && is_possible && self.rng.random_ratio(1, BALLAST_ONE_IN)).then(|| {
+            let value = format!("*{}", self.scope.quota_bytes / 5 * 3);
+            Call::new("Put", json!({ "key": self.space.key("ballast"), "value": value }))
+        })
     }
 
     async fn conclude(&mut self, client: &mut Client) -> Result<(), DriverError> {
@@ -198,7 +222,10 @@ impl Sequence {
             }
         };
         self.knowledge.learn(&mut call, self.scope);
-        match (call.is_in_doubt(), call.is_global()) {
+        self.writes += u64::from(call.writes());
+        self.is_ballast_in_doubt |= call.is_ballast() && call.is_in_doubt();
+        // The alarm after a refusal of ballast has an unknown outcome.
+        match (call.is_in_doubt() || call.is_ballast() && call.error.is_some(), call.is_global()) {
             (true, true) => self.global_doubts += 1,
             (true, false) => self.episode().note_doubt(),
             (false, _) => {}

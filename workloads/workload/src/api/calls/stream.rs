@@ -2,6 +2,7 @@
 
 use super::messages::{decode, encode, method};
 use crate::driver::{Client, DriverError, WatchStream};
+use checker::calls::BEHIND_COMPACTION;
 use prost::Message as _;
 use proto::etcdserverpb::{WatchRequest, WatchResponse, watch_request::RequestUnion};
 use serde_json::{Value, json};
@@ -62,7 +63,7 @@ impl Stream {
             let message = decode(method("Watch").response, &response.encode_to_vec());
             let mut message = message.ok_or_else(|| lost("a response cannot be decoded"))?;
             if compact_revision != 0 {
-                return Err(DriverError::Revision { text: "a watch fell behind a compaction".into() });
+                return Err(DriverError::Revision { text: BEHIND_COMPACTION.into() });
             } else if let Value::Array(events) = message["events"].take() {
                 self.events.entry(watch_id).or_default().extend(events);
                 continue;

@@ -66,7 +66,10 @@ impl Draw<'_> {
             13 | 14 if !self.scope.has_auth => {
                 Call::new("MemberPromote", json!({ "ID": self.pick(&[&voter["ID"], &no_voter]) }))
             }
-            // The faults move the leader.
+            17 if self.scope.simulated && !self.scope.is_calm => {
+                Call::new("MoveLeader", json!({ "targetID": voter["ID"] }))
+            }
+            // In real runs, the faults move the leader.
             15 | 16 => {
                 let own = &self.knowledge.header["member_id"];
                 Call::new("MoveLeader", json!({ "targetID": self.pick(&[own, &no_voter]) }))
@@ -96,7 +99,7 @@ impl Draw<'_> {
             0 => Call::new("HealthCheck", json!({ "service": service })),
             1 => Call::new("HealthWatch", json!({ "service": service })),
             2 if self.scope.alone => Call::new("Defragment", json!({})),
-            3 if self.scope.alone && !self.scope.simulated => Call::new("Snapshot", json!({})),
+            3 if self.scope.alone => Call::new("Snapshot", json!({})),
             4 | 5 if self.scope.simulated => {
                 Call::new("Compact", json!({ "revision": FAR_FUTURE, "physical": self.one_in(2) }))
             }
