@@ -70,7 +70,8 @@ impl Plan {
         self.faults.clear();
         (self.loss_percent, self.late_percent, self.stall_us, self.absence) = (0, 0, 0, false);
         (self.deadline_us, self.request_us) = (CALM_DEADLINE_US, CALM_DEADLINE_US);
-        (self.scrub, self.parked_max) = (100, 100);
+        // A physical compaction waits for the scrub, and that for the writer of an image.
+        (self.scrub, self.image_ticks, self.parked_max) = (100, 0, 100);
         // An image would hide the outcome of a follower's proposals.
         (self.entries_kept, self.log_window_bytes) = (5_000, 8 << 20);
         let usual = raft::Config::new(self.core.id, 0);
