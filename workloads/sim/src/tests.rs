@@ -71,7 +71,7 @@ fn member_removed_during_healing_may_stop_serving() {
 /// other member could never win an election.
 #[test]
 fn a_removed_leader_completes_its_removal() {
-    let plan = Plan::of(209_931);
+    let plan = Plan::never_calm(209_931);
     assert!(plan.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Leave(_))), "{plan}");
     assert_eq!(run(&plan, false).failure, None, "{plan}");
 }
@@ -105,7 +105,7 @@ fn member_that_takes_part_without_its_disk_is_found() {
 /// the vote of that member.
 #[test]
 fn a_late_removal_may_need_an_absent_member() {
-    let plan = Plan::of(243_684);
+    let plan = Plan::never_calm(243_684);
     assert!(plan.absence, "{plan}");
     assert_eq!(run(&plan, false).failure, None, "{plan}");
 }
@@ -113,14 +113,14 @@ fn a_late_removal_may_need_an_absent_member() {
 /// A regression: every new leader lost power for as long as the faults lasted, and the store was blamed for the silence.
 #[test]
 fn silence_during_faults_is_no_anomaly() {
-    let plan = Plan::of(3_027_319);
+    let plan = Plan::never_calm(3_027_319);
     assert_eq!(run(&plan, false).failure, None, "{plan}");
 }
 
 /// A regression: the revocation of an expired lease timed out and was refused afterwards, and the lease never ended.
 #[test]
 fn a_revocation_that_is_refused_late_is_repeated() {
-    let mut plan = Plan::of(2_614);
+    let mut plan = Plan::never_calm(2_614);
     plan.set_workload(workload::WorkloadName::Lease);
     assert_eq!(run(&plan, false).failure, None, "{plan}");
 }
@@ -128,7 +128,7 @@ fn a_revocation_that_is_refused_late_is_repeated() {
 /// A regression: a paused member crashed with an unread image, and its leader waited for the outcome without end.
 #[test]
 fn an_image_for_a_member_that_crashes_is_sent_again() {
-    let mut plan = Plan::of(5_000_933);
+    let mut plan = Plan::never_calm(5_000_933);
     plan.set_workload(workload::WorkloadName::Kv);
     assert_eq!(run(&plan, false).failure, None, "{plan}");
 }

@@ -181,7 +181,7 @@ mod tests {
 
     #[test]
     fn less_of_a_plan_is_that_plan_with_less() {
-        let full = Plan::of(7);
+        let full = (1..).map(Plan::of).find(|plan| plan.faults.len() > 1).unwrap();
         let less =
             Less { without: vec![1], changes: vec!["seconds=2".parse().unwrap(), "loss=0".parse().unwrap()] };
         let plan = less.of(&full);

@@ -18,9 +18,6 @@ use workload::scenario::WorkloadName;
 const RARE_WORKLOADS: [(WorkloadName, u32, u64); 3] =
     [(WorkloadName::Txn, 10, 43), (WorkloadName::Roles, 25, 45), (WorkloadName::Api, 8, 46)];
 
-/// The timeout of requests in a calm run.
-const CALM_DEADLINE_US: Micros = 5 * SECOND;
-
 /// The random streams of a seed, by number.
 struct Streams {
     seed: u64,
@@ -60,31 +57,6 @@ impl Plan {
         self.draw_operator(streams.get(47));
         self.draw_scenario(streams.get(47));
         self.faults.sort_by_key(|fault| fault.at_us);
-        if streams.one_in(48, 12) {
-            self.calm_down(streams.get(48));
-        }
-    }
-
-    /// Removes every reason for which a request may time out, so that a request that hangs is a finding.
-    fn calm_down(&mut self, rng: &mut ChaCha8Rng) {
-        self.faults.clear();
-        (self.loss_percent, self.late_percent, self.stall_us, self.absence) = (0, 0, 0, false);
-        (self.deadline_us, self.request_us) = (CALM_DEADLINE_US, CALM_DEADLINE_US);
-        // A physical compaction waits for the scrub, and that for the writer of an image.
-        (self.scrub, self.image_ticks, self.parked_max) = (100, 0, 100);
-        // An image would hide the outcome of a follower's proposals.
-        (self.entries_kept, self.log_window_bytes) = (5_000, 8 << 20);
-        let usual = raft::Config::new(self.core.id, 0);
-        (self.core.election_ticks, self.core.max_uncommitted_bytes) = (50, usual.max_uncommitted_bytes);
-        if rng.random() {
-            self.workload = WorkloadName::Api;
-        }
-    }
-
-    /// Whether every request must be answered.
-    pub(crate) fn is_calm(&self) -> bool {
-        let has_faults = !self.faults.is_empty() || self.loss_percent > 0 || self.late_percent > 0;
-        self.deadline_us == CALM_DEADLINE_US && !has_faults
     }
 
     fn draw_rare_workload(&mut self, streams: &mut Streams) {
