@@ -253,6 +253,7 @@ fn simulation(limits: &Limits, mutant: Mutant, seed: u64) -> Option<String> {
                     Plant::ImageChecksumIgnored | Plant::IgnoreValueEmpties => {
                         plan.set_workload(WorkloadName::Lease);
                     }
+                    Plant::WatchIdReused => plan.set_workload(WorkloadName::Api),
                     Plant::ReadOfEarlierLife => plan.restart_often(),
                     // A proposal must arrive in a later term than that in which it was sent.
                     Plant::ForwardedTermIgnored => {
