@@ -37,7 +37,7 @@ pub(super) struct Facts {
     whole_hash: Option<(i64, u64, i64)>,
     /// Number of equal hashes of different revisions. One may be chance, since a hash has 32 bits.
     collisions: u32,
-    /// What members have published about themselves, by id and field.
+    /// The names and URLs that members have published, by id and field.
     attributes: BTreeMap<(u64, &'static str), Value>,
 }
 

@@ -122,7 +122,7 @@ impl<B: Backend> Api<B> {
         self.permit(state, needs)
     }
 
-    /// A refusal would reveal the number of keys to a caller without permission, who is denied later.
+    /// Skips a caller without permission: a refusal would reveal the number of keys. That caller is denied later.
     fn check_effort(&self, request: &TxnRequest) -> Result<(), ApiError> {
         let state = self.backend.state();
         self.permit_txn(&state, request).map_or(Ok(()), |()| state.kv().check_effort(request))

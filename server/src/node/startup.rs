@@ -1,4 +1,4 @@
-//! What a member does between its start and its first client.
+//! The steps of a member between its start and its first client.
 
 use super::{Node, corruption};
 use crate::{

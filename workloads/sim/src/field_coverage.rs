@@ -14,7 +14,7 @@ use workload::{WorkloadName, driver::Signature};
 /// Maximum number of runs. The test ends as soon as everything is covered.
 const RUNS_MAX: u64 = 40;
 
-/// What simulated calls do not cover: beginnings of names, with the reason.
+/// Prefixes of the methods and fields that simulated calls do not cover, with the reason.
 const EXCEPTIONS: &[(&[&str], &str)] = &[
     (&["RangeStream"], "the workload `kv` sends and compares it"),
     (
@@ -71,7 +71,7 @@ fn turns_of(seed: u64) -> Vec<Turn> {
     turns
 }
 
-/// What is not covered yet: `sent` or `compared`, and the name of a method or a field.
+/// The gaps so far: `sent` or `compared`, and the name of a method or a field.
 type Missing = BTreeSet<(&'static str, String)>;
 
 fn name_of(message: &str, field: &str) -> String {

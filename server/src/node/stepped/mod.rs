@@ -1,5 +1,5 @@
-//! A node with its client port, without threads and sockets: the caller decides which part takes the next step. This is
-//! what `assay sim` runs.
+//! A node with its client port, without threads and sockets: the caller decides which part takes the next step. `assay sim`
+//! runs it.
 
 mod connections;
 mod line;
