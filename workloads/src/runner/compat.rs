@@ -108,6 +108,8 @@ pub async fn run(config: Config, stop: Stop) -> Result<Results, RunError> {
         required: faults::FaultSet::default(),
         overlap: config.overlap,
         fault_time: config.fault_time,
+        rough: None,
+        must_recover: false,
         replay: config.replay.as_ref().map(Into::into),
         time_limit: config.time_limit,
         rate: config.rate,
@@ -162,6 +164,8 @@ pub async fn run_program(run: ProgramRun, stop: Stop) -> Result<Results, RunErro
         faults_named: true,
         overlap: 1,
         fault_time: config.fault_time,
+        rough: None,
+        must_recover: false,
         replay: None,
         time_limit: config.time_limit,
         rate: Rate::new(config.rate_per_s)

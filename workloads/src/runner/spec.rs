@@ -20,6 +20,10 @@ pub(crate) struct RunSpec {
     pub overlap: usize,
     /// Duration of each fault; `None` for one that follows from the time limit.
     pub fault_time: Option<Duration>,
+    /// Mean time between the starts of faults, if they come at random times. The store need not serve while they last.
+    pub rough: Option<Duration>,
+    /// Whether a crash, a failed restart and a store that does not serve after healing are anomalies.
+    pub must_recover: bool,
     /// Fault plan of an earlier run to repeat, instead of a new plan.
     pub replay: Option<PlanFile>,
     /// Time under load, shared by all phases. A phase lasts longer if its faults do.

@@ -71,6 +71,12 @@ pub(in crate::cli) struct RunArgs {
     /// Duration of each fault; default: random, within limits that depend on the length of the run.
     #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
     pub(super) fault_time: Option<Duration>,
+    /// Inject faults at random times, this far apart on average, as the rounds of `assay search` do.
+    #[arg(long, value_name = "DURATION", value_parser = duration::parse, conflicts_with = "nemesis_interval")]
+    pub(super) rough: Option<Duration>,
+    /// Count a dead store as an anomaly: a crash, a node that cannot start again, or no service after healing.
+    #[arg(long)]
+    pub(super) must_recover: bool,
     /// Check only after the load. Otherwise, workloads that support it are also checked during the
     /// load, and end at the first anomaly.
     #[arg(long)]

@@ -54,7 +54,9 @@ pub(super) fn words(args: &RunArgs, tested: &Tested, seed: u64) -> Vec<String> {
             words.push(switch.into());
         }
     }
-    for (given, switch) in [(args.trace, "--trace"), (args.auth, "--auth")] {
+    for (given, switch) in
+        [(args.trace, "--trace"), (args.auth, "--auth"), (args.must_recover, "--must-recover")]
+    {
         if given {
             words.push(switch.into());
         }
@@ -77,6 +79,9 @@ pub(super) fn words(args: &RunArgs, tested: &Tested, seed: u64) -> Vec<String> {
     }
     if let Some(time) = args.fault_time {
         flag("fault-time", &duration::format(time));
+    }
+    if let Some(gap) = args.rough {
+        flag("rough", &duration::format(gap));
     }
     if args.settings != Settings::default() {
         flag("settings", &args.settings.to_string());

@@ -142,6 +142,8 @@ impl Setting {
             faults_named: args.names_faults(&tested),
             overlap: args.overlap,
             fault_time: args.fault_time,
+            rough: args.rough,
+            must_recover: args.must_recover,
             replay: replay(args, &tested, &in_full)?,
             time_limit: args.time_limit(),
             rate: args.rate(),
