@@ -2,8 +2,9 @@
 
 use crate::{Clients, Completion, Gap, GapKind, Load, clients::is_service, open_loop::REFUSED_PAUSE};
 use checker::history::event::OpError;
-use futures_util::future::join_all;
+use futures_util::future::{join_all, try_join_all};
 use std::{
+    collections::VecDeque,
     io,
     sync::atomic::{AtomicBool, Ordering::Relaxed},
     time::Duration,
@@ -12,6 +13,38 @@ use tokio::time::{Instant, sleep};
 
 /// Kinds of errors that a node would repeat.
 const PERMANENT: [&str; 3] = ["not_supported", "malformed", "malformed_request"];
+/// Number of reads that a node gets at a time at first and after failures, if the load allows as many.
+const BATCH_MIN: usize = 4;
+/// A node that has answered a batch within this time gets a larger one. A slow node would miss its deadlines.
+const BATCH_QUICK: Duration = Duration::from_millis(500);
+/// Batches with a failed read may take this many times the limit for one answer, in all.
+const FAILING_TIMES: u32 = 3;
+/// Maximum number of keys in a sentence.
+const KEYS_SHOWN: usize = 5;
+
+/// Why a node has not answered all final reads.
+struct Unread {
+    /// Whether it has answered any.
+    has_served: bool,
+    /// The keys of the missing reads, those that failed first.
+    keys: Vec<String>,
+    error: OpError,
+}
+
+impl Unread {
+    fn gap(&self, node: &str) -> Gap {
+        let shown = self.keys[..self.keys.len().min(KEYS_SHOWN)].join(", ");
+        let keys = match self.keys.len() {
+            0 => String::new(),
+            1 => format!(" of key {shown}"),
+            2..=KEYS_SHOWN => format!(" of the keys {shown}"),
+            all => format!(" of the keys {shown} and {} more", all - KEYS_SHOWN),
+        };
+        let sentence = format!("{node} did not answer the final reads{keys}: {}", text(&self.error));
+        Gap::new(GapKind::Unread(node.to_owned()), sentence)
+            .outage_if(!self.has_served && !is_permanent(&self.error))
+    }
+}
 
 impl<L: Load> Clients<L> {
     /// Each node gets `limit` for every answer that it owes.
@@ -20,44 +53,72 @@ impl<L: Load> Clients<L> {
         let mut gaps: Vec<Gap> = open.into_iter().map(|why| Gap::new(GapKind::NotSettled, why)).collect();
         let (reads, nodes) = (self.load.final_reads(), &self.settings.nodes);
         let read = join_all((0..nodes.len()).map(|node| self.read_all(node, &reads, limit))).await;
-        let mut silent: Vec<Option<String>> = read.into_iter().collect::<io::Result<_>>()?;
+        let unread: Vec<Option<Unread>> = read.into_iter().collect::<io::Result<_>>()?;
+        gaps.extend(nodes.iter().zip(&unread).filter_map(|(node, unread)| Some(unread.as_ref()?.gap(node))));
         // Not recorded, since the checks would miss it in the final reads.
         let is_written = AtomicBool::new(false);
-        let answering: Vec<usize> = (0..nodes.len()).filter(|node| silent[*node].is_none()).collect();
+        let answers = |node: &usize| unread[*node].as_ref().is_none_or(|unread| unread.has_served);
+        let answering: Vec<usize> = (0..nodes.len()).filter(answers).collect();
         let written =
             join_all(answering.iter().map(|node| self.write(*node, !reads.is_empty(), &is_written, limit)));
         let mut refusal = None;
         for (&node, failure) in answering.iter().zip(written.await) {
-            let Some((has_served, error)) = failure else { continue };
+            let (Some((has_served, error)), node) = (failure, &nodes[node]) else { continue };
+            let gap = |kind, sentence: String| Gap::new(kind, sentence).outage_if(!is_permanent(&error));
             if has_served {
-                refusal.get_or_insert(format!("{}: {}", nodes[node], text(&error)));
+                let sentence = format!("no write succeeded after healing; {node}: {}", text(&error));
+                refusal.get_or_insert(gap(GapKind::NotSettled, sentence));
             } else {
-                silent[node] = Some(format!("served no request after healing: {}", text(&error)));
+                let sentence = format!("{node} served no request after healing: {}", text(&error));
+                gaps.push(gap(GapKind::Unread(node.clone()), sentence));
             }
         }
-        for (node, why) in nodes.iter().zip(silent) {
-            gaps.extend(why.map(|why| Gap::new(GapKind::Unread(node.clone()), format!("{node} {why}"))));
-        }
-        if let Some(refusal) = refusal.filter(|_| !is_written.load(Relaxed)) {
-            gaps.push(Gap::new(GapKind::NotSettled, format!("no write succeeded after healing; {refusal}")));
-        }
+        gaps.extend(refusal.filter(|_| !is_written.load(Relaxed)));
         Ok(gaps)
     }
 
-    /// Sends all reads to a node. A failed one is repeated as a new operation. Returns why the node did not answer.
-    async fn read_all(&self, node: usize, reads: &[L::Op], limit: Duration) -> io::Result<Option<String>> {
-        let mut process = self.late_process(node);
-        for read in reads {
-            let begun = Instant::now();
-            while let Completion::Fail(error) | Completion::Info(error) =
-                self.call(&mut process, read).await?
-            {
-                if !self.tries_again(&error, begun, limit).await {
-                    return Ok(Some(format!("did not answer the final reads: {}", text(&error))));
+    /// Sends all reads to a node, in batches. A failed one is repeated as a new operation after all others, so that it hides
+    /// no loss of theirs.
+    async fn read_all(&self, node: usize, reads: &[L::Op], limit: Duration) -> io::Result<Option<Unread>> {
+        let mut waiting: VecDeque<(&L::Op, Option<OpError>)> =
+            reads.iter().map(|read| (read, None)).collect();
+        let (mut processes, mut size) = (Vec::new(), BATCH_MIN);
+        let (mut progress, mut failing) = (Instant::now(), Duration::ZERO);
+        while !waiting.is_empty() {
+            size = size.min(L::FINAL_READS_AT_ONCE).min(waiting.len()).max(1);
+            processes.resize_with(processes.len().max(size), || self.late_process(node));
+            let (begun, batch) =
+                (Instant::now(), waiting.drain(..size).map(|(read, _)| read).collect::<Vec<_>>());
+            let calls = batch.iter().zip(&mut processes).map(|(read, process)| self.call(process, read));
+            let mut answered = 0;
+            for (read, completion) in batch.iter().zip(try_join_all(calls).await?) {
+                match completion {
+                    Completion::Ok(..) => (answered, progress) = (answered + 1, Instant::now()),
+                    Completion::Fail(error) | Completion::Info(error) => {
+                        waiting.push_back((read, Some(error)))
+                    }
                 }
             }
+            if answered == size {
+                size *= if begun.elapsed() < BATCH_QUICK { 4 } else { 1 };
+                continue;
+            }
+            (size, failing) = (answered.max(BATCH_MIN), failing + begun.elapsed() + REFUSED_PAUSE);
+            let is_hopeless = match answered {
+                0 => {
+                    waiting.iter().all(|(_, error)| error.as_ref().is_some_and(is_permanent))
+                        || !self.pause(progress, limit).await
+                }
+                _ => false,
+            };
+            if is_hopeless || failing >= limit * FAILING_TIMES {
+                break;
+            }
         }
-        Ok(None)
+        let Some(error) = waiting.iter().rev().find_map(|(_, error)| error.clone()) else { return Ok(None) };
+        waiting.make_contiguous().sort_by_key(|(_, error)| error.is_none());
+        let keys = waiting.iter().filter_map(|(read, _)| L::invocation(read).key).collect();
+        Ok(Some(Unread { has_served: waiting.len() < reads.len(), keys, error }))
     }
 
     /// Writes to a node until it has served, and some node has taken a write. Otherwise returns whether it has served, and
@@ -81,18 +142,21 @@ impl<L: Load> Clients<L> {
             if has_served && is_written.load(Relaxed) {
                 return None;
             }
-            if !self.tries_again(&error, begun, limit).await {
+            if is_permanent(&error) || !self.pause(begun, limit).await {
                 return Some((has_served, error));
             }
         }
     }
 
-    /// Pauses and returns true, unless another try is of no use.
-    async fn tries_again(&self, error: &OpError, begun: Instant, limit: Duration) -> bool {
+    /// Pauses before another try and returns true, unless the time is over.
+    async fn pause(&self, begun: Instant, limit: Duration) -> bool {
         begun.elapsed() < limit
-            && !PERMANENT.contains(&&*error.kind)
             && self.settings.stop.run_until_cancelled(sleep(REFUSED_PAUSE)).await.is_some()
     }
+}
+
+fn is_permanent(error: &OpError) -> bool {
+    PERMANENT.contains(&&*error.kind)
 }
 
 fn text(error: &OpError) -> String {

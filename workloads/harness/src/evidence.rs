@@ -37,11 +37,19 @@ pub fn is_answer(kind: &str) -> bool {
 pub struct Gap {
     pub kind: GapKind,
     pub sentence: String,
+    /// Whether the store or a node had its full time after healing, and did not serve or took no write.
+    pub is_outage: bool,
+    /// For an outage: the end of the log of the node that the sentence names first.
+    pub log_tail: String,
 }
 
 impl Gap {
     pub(crate) fn new(kind: GapKind, sentence: impl Into<String>) -> Gap {
-        Gap { kind, sentence: sentence.into() }
+        Gap { kind, sentence: sentence.into(), is_outage: false, log_tail: String::new() }
+    }
+
+    pub(crate) fn outage_if(self, is_outage: bool) -> Gap {
+        Gap { is_outage, ..self }
     }
 }
 

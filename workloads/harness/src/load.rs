@@ -34,6 +34,8 @@ pub trait Load: Send + Sync + Sized + 'static {
     const FAILS_OVER: bool;
     /// Minimum timeout of an operation after the load.
     const FINAL_DEADLINE: Duration = Duration::ZERO;
+    /// Maximum number of final reads that a node gets at a time.
+    const FINAL_READS_AT_ONCE: usize = 1;
 
     /// `deadline` is the timeout of each operation.
     fn open(&self, node: usize, process: ProcessId, deadline: Duration) -> Self::Client;

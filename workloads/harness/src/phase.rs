@@ -7,12 +7,16 @@ use checker::history::{
     recorder::{Record, Recorder},
 };
 use cluster::{
-    ProcessState,
+    Crash, ProcessState,
     faults::{self, Fault, Plan, Summary},
     testbed::Testbed,
 };
 use futures_util::future::join_all;
-use std::{io, sync::Arc, time::Duration};
+use std::{
+    io,
+    sync::{Arc, Mutex as StdMutex, PoisonError},
+    time::Duration,
+};
 use tokio::{
     sync::Mutex,
     time::{Instant, sleep, timeout},
@@ -20,8 +24,10 @@ use tokio::{
 
 /// Time limit for every node to serve, before the first fault begins anyway.
 const FIRST_SERVICE_LIMIT: Duration = Duration::from_secs(10);
-/// Maximum time for which the load goes on after a plan that has ended late.
+/// Maximum time for which the load goes on after a plan that has ended late...
 const RECOVERY_MAX: Duration = Duration::from_secs(10);
+/// ...and after a rough one, whose verdict relies on the final reads.
+const ROUGH_RECOVERY_MAX: Duration = Duration::from_millis(300);
 /// Time limit for answers after healing if a server has crashed, since it never answers...
 const CRASHED_LIMIT: Duration = Duration::from_secs(2);
 /// ...and if the nodes have already failed to agree. Nodes that still work answer quickly.
@@ -49,6 +55,16 @@ pub trait Driver: Send + Sync {
     /// Succeeds if the store could survive another fault. The error tells what it lacks.
     async fn recovered(&self) -> Result<(), String> {
         Ok(())
+    }
+
+    /// Whether faults are so dense that the store need not serve the load between them.
+    fn is_rough(&self) -> bool {
+        false
+    }
+
+    /// Whether the first crash of a server ends the load. Otherwise it goes on while any server runs.
+    fn ends_at_crash(&self) -> bool {
+        false
     }
 
     /// The name of a fault's events in the history.
@@ -139,6 +155,8 @@ pub struct PhaseResult {
     pub is_settled: bool,
     /// A sentence for each fault from which the store had not recovered within [`Driver::recovery_limit`].
     pub slow_recoveries: Vec<String>,
+    /// Servers that crashed where a fault allowed them to refuse their files. The testbed does not list them.
+    pub crashes_in_faults: Vec<Crash>,
 }
 
 impl Phase<'_> {
@@ -178,7 +196,31 @@ impl Phase<'_> {
         }
         // The nodes must agree again, as the reads may have caused changes.
         outcome.is_settled = self.settle(limit, outcome).await?;
+        if let Some(testbed) = self.driver.testbed() {
+            self.describe_outages(testbed, outcome).await;
+        }
         Ok(())
+    }
+
+    /// Adds the nodes that have not answered since a restart, and the logs.
+    async fn describe_outages(&self, testbed: &Testbed, outcome: &mut PhaseResult) {
+        for node in testbed.nodes() {
+            let kind = GapKind::Unread(node.name.clone());
+            if outcome.faults.outcomes.iter().any(|fault| fault.was_silent_at_start(&node.name))
+                && outcome.gaps.iter().all(|gap| gap.kind != kind)
+                && let Err(why) = testbed.database().answers(node).await
+            {
+                let sentence = format!("{} has not answered since its restart: {why}", node.name);
+                outcome.gaps.push(Gap::new(kind, sentence).outage_if(true));
+            }
+        }
+        for gap in outcome.gaps.iter_mut().filter(|gap| gap.is_outage) {
+            // Waits end early after a stop.
+            gap.is_outage = !self.stop.is_cancelled();
+            let mut words = gap.sentence.split([' ', ':', '"']);
+            let named = words.find_map(|word| testbed.nodes().iter().find(|node| node.name == word));
+            gap.log_tail = named.map(|node| testbed.log_tail(node.index)).unwrap_or_default();
+        }
     }
 
     fn recorders(&self) -> Vec<Arc<Recorder>> {
@@ -203,21 +245,23 @@ impl Phase<'_> {
             loaded.cancel();
             done
         };
-        let (mut unserved, slow_recoveries) = (None, Mutex::default());
+        let (mut unserved, slow_recoveries, crashes) = (None, Mutex::default(), Arc::default());
         let faults = async {
-            let summary = self.faults(&mut unserved, &slow_recoveries, &loaded).await;
+            let summary =
+                self.faults(self.sink(Arc::clone(&crashes)), &mut unserved, &slow_recoveries, &loaded).await;
             let planned_end = self.plan.faults.iter().map(|planned| planned.end_ms()).max();
             let rest = planned_end.map(|end| self.duration.saturating_sub(Duration::from_millis(end)));
-            loaded.run_until_cancelled(sleep(rest.unwrap_or_default().min(RECOVERY_MAX))).await;
+            let most = if self.driver.is_rough() { ROUGH_RECOVERY_MAX } else { RECOVERY_MAX };
+            loaded.run_until_cancelled(sleep(rest.unwrap_or_default().min(most))).await;
             may_end.cancel();
             summary
         };
         let watch = loaded.run_until_cancelled(async {
             let nodes = self.driver.testbed().map_or(usize::MAX, |testbed| testbed.nodes().len());
-            while self.crashed().await.len() < nodes {
+            let fatal = if self.driver.ends_at_crash() { 1 } else { nodes };
+            while self.crashed().await.len() < fatal {
                 sleep(CRASH_POLL).await;
             }
-            // The rest of the load would only be refused.
             self.stop.cancel();
         });
         let (done, summary, (), _) =
@@ -230,6 +274,7 @@ impl Phase<'_> {
         }
         self.note_faults(summary, outcome);
         outcome.slow_recoveries = slow_recoveries.into_inner();
+        outcome.crashes_in_faults.append(&mut crashes.lock().unwrap_or_else(PoisonError::into_inner));
         let mut errors = Vec::new();
         outcome.sent =
             done.into_iter().map(|sent| finished(sent).map_err(|error| errors.push(error)).ok()).collect();
@@ -239,6 +284,7 @@ impl Phase<'_> {
     /// Injects every fault of the plan, unless the load is stopped. Notes the nodes that had not served before the first.
     async fn faults(
         &self,
+        sink: faults::Sink,
         unserved: &mut Option<Vec<String>>,
         slow_recoveries: &Mutex<Vec<String>>,
         loaded: &Flag,
@@ -263,7 +309,7 @@ impl Phase<'_> {
                 slow_recoveries.lock().await.push(format!("after {fault}, {why}"));
             }
         };
-        faults::run_with_recovery(&plan, Arc::clone(testbed), self.sink(), all_serve, recovery, async {
+        faults::run_with_recovery(&plan, Arc::clone(testbed), sink, all_serve, recovery, async {
             stop.await.unwrap_or_default()
         })
         .await
@@ -294,7 +340,8 @@ impl Phase<'_> {
         self.jobs.iter().map(|job| job.served_counts()).reduce(add).unwrap_or_default()
     }
 
-    fn sink(&self) -> faults::Sink {
+    /// Records the events of faults, and collects the crashes in their proofs.
+    fn sink(&self, crashes: Arc<StdMutex<Vec<Crash>>>) -> faults::Sink {
         let name = |planned: &faults::Planned| (planned.number, self.driver.event_name(planned.fault));
         let names: Vec<(u64, String)> = self.plan.faults.iter().map(name).collect();
         let (recorders, show) = (self.recorders(), Arc::clone(&self.show));
@@ -305,6 +352,14 @@ impl Phase<'_> {
                 && let Some((_, name)) = names.iter().find(|(number, _)| number == fault)
             {
                 f.clone_from(name);
+            }
+            if let What::NemesisStart { proof, .. } | What::NemesisEnd { proof, .. } = &what {
+                let mut all = crashes.lock().unwrap_or_else(PoisonError::into_inner);
+                for crash in Crash::in_proof(proof) {
+                    if !all.contains(&crash) {
+                        all.push(crash);
+                    }
+                }
             }
             show(&what);
             // The recorders report the error again when the phase ends.
@@ -370,7 +425,7 @@ impl Phase<'_> {
             }
             Err(missing) => {
                 let sentence = format!("the members did not come to agree after healing: {missing}");
-                outcome.gaps.push(Gap::new(GapKind::NotSettled, sentence));
+                outcome.gaps.push(Gap::new(GapKind::NotSettled, sentence).outage_if(true));
                 Ok(false)
             }
         }

@@ -21,6 +21,7 @@ impl Load for Fake {
     type Client = usize;
     type Op = &'static str;
     const FAILS_OVER: bool = true;
+    const FINAL_READS_AT_ONCE: usize = 2;
 
     fn open(&self, node: usize, _: ProcessId, _: Duration) -> usize {
         node
@@ -31,7 +32,7 @@ impl Load for Fake {
     }
 
     fn invocation(f: &&'static str) -> Invocation {
-        Invocation { f, key: None, value: Value::Null }
+        Invocation { f, key: f.strip_suffix(" read").map(str::to_owned), value: Value::Null }
     }
 
     async fn execute(&self, f: &&'static str, node: &mut usize) -> Completion {
@@ -48,7 +49,7 @@ impl Load for Fake {
     }
 
     fn final_reads(&self) -> Vec<&'static str> {
-        vec!["read"]
+        vec!["first read", "read", "read", "read", "read", "read"]
     }
 
     fn last_write(&self) -> Option<&'static str> {
@@ -102,6 +103,31 @@ async fn each_missing_piece_of_evidence_is_a_gap() {
             kinds,
             "case {number}: {gaps:?}"
         );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn final_reads_go_on_past_an_unreadable_key() {
+    let (outcome, history) =
+        run(3, |f, node| if f == "first read" && node == 0 { "crash" } else { "ok" }).await;
+    let [gap] = &outcome.gaps[..] else { panic!("{:?}", outcome.gaps) };
+    assert_eq!(
+        (&*gap.sentence, gap.is_outage),
+        ("n1 did not answer the final reads of key first: crash", false)
+    );
+    assert_eq!(history.operations().iter().filter(|op| op.f == "read" && op.is_ok()).count(), 3 * 5);
+}
+
+#[tokio::test(start_paused = true)]
+async fn outage_is_a_silent_node_or_no_write() {
+    let cases: [(Answers, bool); 3] = [
+        (|f, node| if f != "load" && node == 2 { "deadline" } else { "ok" }, true),
+        (|f, _| if f == "write" { "info" } else { "ok" }, true),
+        (|f, _| if f == "write" { "not_supported" } else { "ok" }, false),
+    ];
+    for (answer, is_outage) in cases {
+        let gaps = run(3, answer).await.0.gaps;
+        assert_eq!(gaps.iter().map(|gap| gap.is_outage).collect::<Vec<_>>(), [is_outage], "{gaps:?}");
     }
 }
 

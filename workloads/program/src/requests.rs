@@ -104,6 +104,7 @@ impl Load for Requests {
     const FAILS_OVER: bool = false;
     /// A node may still work through the load.
     const FINAL_DEADLINE: Duration = Duration::from_secs(5);
+    const FINAL_READS_AT_ONCE: usize = 64;
 
     fn open(&self, node: usize, process: ProcessId, deadline: Duration) -> Client {
         Client { node, process, deadline }

@@ -139,9 +139,9 @@ impl Service {
         let due = u64::try_from(due).unwrap_or(u64::MAX);
         let before = |at: u64| self.answers.partition_point(|&answer| answer < at);
         let answered = before(to).saturating_sub(before(from)) as u64;
-        // Responses to operations from before the span may exceed the due number, and make up for no failure.
+        // A backlog from before the span is due in it too. So its responses hide no failure, and its failures no response.
         let Availability { due: invoked, served } = self.between(from, to);
-        Availability { due, served: answered.min(due.saturating_sub(invoked - served)) }
+        Availability { due: due.max(answered + invoked - served), served: answered }
     }
 
     /// Availability for the operations invoked in this time span.
@@ -260,7 +260,15 @@ mod tests {
         // Answers to calls from before the fault.
         service.answers.extend((0..50).map(|n| (2900 + n) * MS));
         service.answers.sort_unstable();
-        assert_eq!(service.during(2000 * MS, 3000 * MS), Availability { due: 100, served: 70 });
+        assert_eq!(service.during(2000 * MS, 3000 * MS), Availability { due: 150, served: 120 });
+    }
+
+    #[test]
+    fn a_backlog_that_is_refused_hides_no_response() {
+        let mut service = service(|ms| ms % 20 == 0);
+        service.calls.extend([Call { invoked: 2000 * MS, served: None }; 300]);
+        service.calls.sort_by_key(|call| call.invoked);
+        assert_eq!(service.during(2000 * MS, 3000 * MS), Availability { due: 400, served: 50 });
     }
 
     #[test]

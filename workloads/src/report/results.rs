@@ -248,9 +248,9 @@ pub struct FaultResult {
 }
 
 impl FaultResult {
-    /// Whether there is evidence that the fault took effect, and no error.
+    /// Whether there is evidence that the fault took effect. Its undoing may have failed.
     pub fn is_proved(&self) -> bool {
-        !self.proof.is_null() && self.errors.is_empty()
+        !self.proof.is_null()
     }
 }
 
@@ -321,9 +321,13 @@ impl Results {
     }
 
     fn valid_sentence(&self) -> String {
-        let mut text = match self.faults.is_empty() {
-            true => "every check passed; there were no faults".to_owned(),
-            false => "every check passed, and every fault is proved to have taken effect".to_owned(),
+        let (all, proved) = (self.faults.len(), self.faults.iter().filter(|fault| fault.is_proved()).count());
+        let mut text = match all {
+            0 => "every check passed; there were no faults".to_owned(),
+            _ if proved == all => {
+                "every check passed, and every fault is proved to have taken effect".to_owned()
+            }
+            _ => format!("every check passed, and {proved} of {all} faults are proved to have taken effect"),
         };
         if let Some(share) = during_faults(self).share() {
             text.push_str(&format!("; {:.0} % of the load was served during faults", share * 100.0));

@@ -9,6 +9,8 @@ use super::{
 
 /// Minimum served share of the whole load.
 const LOAD_MIN: f64 = 0.33;
+/// The same in a rough run, whose store need not serve while faults last.
+const ROUGH_LOAD_MIN: f64 = 0.05;
 /// With this many served operations, the load during an outage of the majority does not count: a store that takes long to
 /// start again has still shown enough.
 const AMPLE: u64 = 1000;
@@ -35,7 +37,7 @@ fn leaves_majority(fault: &FaultResult, members: usize) -> bool {
 
 /// Reasons why the run proves too little; empty if enough was served. `possible` is the number of due operations within
 /// the store's throughput: operations beyond it are not counted as an outage.
-pub(crate) fn too_little(results: &Results, possible: u64) -> Vec<Doubt> {
+pub(crate) fn too_little(results: &Results, possible: u64, is_rough: bool) -> Vec<Doubt> {
     let due = Availability { due: results.availability.due, served: possible.min(results.availability.due) };
     let Some(scale) = due.share().filter(|share| *share > 0.0) else { return Vec::new() };
     let share = |of: Availability| of.share().map(|share| (share / scale).min(1.0));
@@ -48,6 +50,14 @@ pub(crate) fn too_little(results: &Results, possible: u64) -> Vec<Doubt> {
         );
         Doubt::new(DoubtKind::HardlyServed, sentence)
     };
+    if is_rough {
+        let low = share(results.availability).filter(|share| *share < ROUGH_LOAD_MIN);
+        let remedy = "leave more time between faults, with --rough";
+        return low
+            .map(|share| doubt("in the whole run", share, ROUGH_LOAD_MIN, remedy))
+            .into_iter()
+            .collect();
+    }
     let mut doubts = Vec::new();
     let members = results.nodes.len();
     let mut whole = results.availability;
@@ -125,7 +135,7 @@ mod tests {
                 vec!["0 % of the load in the whole run", "0 % of the load during"],
             ),
         ] {
-            let found = too_little(&results, 1000);
+            let found = too_little(&results, 1000, false);
             assert_eq!(found.len(), doubts.len(), "{found:?}");
             assert!(
                 found.iter().zip(doubts).all(|(doubt, text)| doubt.sentence.starts_with(text)),
@@ -133,7 +143,9 @@ mod tests {
             );
         }
         // The rate is three times the throughput.
-        assert!(too_little(&run(312, vec![]), 333).is_empty());
+        assert!(too_little(&run(312, vec![]), 333, false).is_empty());
+        let rough = |served| too_little(&run(served, vec![fault(&["n1"], 0)]), 1000, true).len();
+        assert_eq!((rough(60), rough(40)), (0, 1));
         let both = run(900, vec![fault(&["n1"], 30), fault(&["n1", "n2"], 0)]);
         assert_eq!(during_faults(&both), Availability { due: 200, served: 30 });
     }
@@ -145,8 +157,12 @@ mod tests {
             let outage =
                 FaultResult { impact: Some(Impact { during, ..Impact::default() }), ..fault(nodes, 0) };
             let (availability, nodes) = (Availability { due, served }, vec![NodeResult::default(); 3]);
-            too_little(&Results { availability, nodes, faults: vec![outage], ..Results::default() }, due)
-                .len()
+            too_little(
+                &Results { availability, nodes, faults: vec![outage], ..Results::default() },
+                due,
+                false,
+            )
+            .len()
         };
         assert_eq!(doubts(10_000, 2800, &["n1", "n2", "n3"]), 0);
         assert_eq!(doubts(10_000, 2800, &["n1"]), 1, "a majority was there");

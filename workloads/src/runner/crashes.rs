@@ -1,14 +1,17 @@
-//! Checks whether the members kept running.
+//! Checks whether the members kept running, started again, and served again.
 
+use super::{known::Known, spec::RunSpec};
 use crate::{
     cluster::{
         Crash,
-        faults::{Family, FaultSet},
+        faults::{self, Family, FaultRecord, FaultSet},
         is_panic,
     },
-    report::{Anomaly, Check, Conclusion, cut},
+    report::{Anomaly, Check, Conclusion, Doubt, DoubtKind, cut},
 };
+use harness::{Gap, GapKind};
 
+const CHECK: &str = "members";
 /// Maximum length of the quoted reason of a crash. etcd writes its whole stack trace into the same line.
 const REASON_CHARS: usize = 300;
 
@@ -18,14 +21,13 @@ const REASON_CHARS: usize = 300;
 /// disks on purpose.
 pub(super) fn members_stay_up(crashes: &[Crash], faults: &FaultSet) -> Check {
     let fills_disks = faults.families().contains(&Family::Disk);
-    let mut check = Check { name: "members".into(), ..Check::default() };
-    for Crash { node, status, log_tail } in crashes {
-        if status.contains("SIGKILL") {
+    let mut check = Check { name: CHECK.into(), ..Check::default() };
+    for crash @ Crash { node, status, log_tail } in crashes {
+        if crash.is_kill() {
             check.verdict = check.verdict.max(Conclusion::Unknown);
             check.reasons.push(format!("{node} was killed, and not by this run: {status}"));
             continue;
         }
-        let words = cut(&last_words(log_tail), REASON_CHARS);
         if !fills_disks && log_tail.to_ascii_lowercase().contains("no space left on device") {
             check.verdict = check.verdict.max(Conclusion::Unknown);
             check.reasons.push(format!(
@@ -36,9 +38,9 @@ pub(super) fn members_stay_up(crashes: &[Crash], faults: &FaultSet) -> Check {
         check.verdict = Conclusion::Anomaly;
         check.anomalies.push(Anomaly {
             kind: "crash".into(),
-            sentence: format!(
-                "a member runs until it is told to end, but {node} ended by itself ({status}): {words}"
-            ),
+            sentence: format!("{}({status}): {}", opening(node), last_words(log_tail))
+                .trim_end_matches([':', ' '])
+                .to_owned(),
             text: log_tail.clone(),
             ..Anomaly::default()
         });
@@ -46,13 +48,100 @@ pub(super) fn members_stay_up(crashes: &[Crash], faults: &FaultSet) -> Check {
     check
 }
 
-/// The reason why a program ended: its panic message, or the last line of its log.
+/// The beginning of the sentence of a node's crash.
+fn opening(node: &str) -> String {
+    format!("a member runs until it is told to end, but {node} ended by itself ")
+}
+
+/// Completes the check of the members with what the phases have seen. A run has that check only if crashes are anomalies.
+pub(super) fn review(spec: &RunSpec, known: &mut Known, is_stopped: bool) {
+    let phases = known.phases.iter().map(|(_, phase)| phase);
+    let in_faults: Vec<Crash> = phases.flat_map(|phase| phase.crashes_in_faults.clone()).collect();
+    let Some(at) = known.checks.iter().position(|check| check.name == CHECK) else {
+        let doubt = |Crash { node, status, log_tail }: &Crash| {
+            Doubt::new(DoubtKind::NoStore, format!("{node} crashed ({status}): {}", last_words(log_tail)))
+        };
+        return known.doubts.extend(in_faults.iter().map(doubt));
+    };
+    let mut check = known.checks[at].clone();
+    check.anomalies.extend(members_stay_up(&in_faults, &spec.faults).anomalies);
+    if spec.must_recover {
+        name_failed_restarts(&mut check, known);
+        // A member that is gone, a broken adapter or damaged files explain an outage.
+        let is_explained = check.verdict != Conclusion::Valid
+            || !known.doubts.is_empty()
+            || records(known).any(damages_files);
+        if !is_stopped && !is_explained {
+            check.anomalies.extend(known.phases.iter().find_map(|(_, phase)| no_recovery(&phase.gaps)));
+        }
+    }
+    if !check.anomalies.is_empty() {
+        check.verdict = Conclusion::Anomaly;
+    }
+    known.checks[at] = check;
+}
+
+fn records(known: &Known) -> impl Iterator<Item = &FaultRecord> {
+    known.phases.iter().flat_map(|(_, phase)| &phase.faults.outcomes)
+}
+
+fn damages_files(record: &FaultRecord) -> bool {
+    let has_begun = !matches!(record.result, faults::Result::Skipped | faults::Result::NotReached);
+    has_begun && record.planned.fault.family() == Family::File
+}
+
+/// Whether the end may be the refusal of files that a fault has damaged, also at a later start.
+pub(super) fn may_be_refusal(crash: &Crash, known: &Known) -> bool {
+    let is_hit = |record: &FaultRecord| {
+        let mut hit = record.planned.nodes.iter().filter_map(|node| known.nodes.get(node.0));
+        record.planned.nodes.is_empty() || hit.any(|node| node.name == crash.node)
+    };
+    !crash.is_invalid_access() && records(known).filter(|record| damages_files(record)).any(is_hit)
+}
+
+/// Gives crashes at a restart their own kind, and puts them first: a later fault may have started the node once more.
+fn name_failed_restarts(check: &mut Check, known: &Known) {
+    for node in known.nodes.iter().map(|node| &node.name) {
+        let failed = records(known).find(|record| record.ended_at_start(node) && !damages_files(record));
+        let Some(fault) = failed.map(|record| record.planned.fault) else { continue };
+        for anomaly in &mut check.anomalies {
+            if let Some(end) = anomaly.sentence.strip_prefix(&opening(node)) {
+                anomaly.sentence = format!("{node} cannot start again after the fault {fault} {end}");
+                anomaly.kind = "no-restart".into();
+            }
+        }
+    }
+    check.anomalies.sort_by_key(|anomaly| anomaly.kind == "crash");
+    check.anomalies.dedup_by(|one, other| one.sentence == other.sentence);
+}
+
+/// The first outage after healing, if every node had served before, and every fault was undone.
+fn no_recovery(gaps: &[Gap]) -> Option<Anomaly> {
+    let is_excuse =
+        |gap: &Gap| matches!(gap.kind, GapKind::NotServed | GapKind::NotHealed | GapKind::Harness);
+    let gap = gaps.iter().find(|gap| gap.is_outage).filter(|_| !gaps.iter().any(is_excuse))?;
+    let log = match last_words(&gap.log_tail) {
+        words if words.is_empty() => words,
+        words => format!("; its log ends: {words}"),
+    };
+    Some(Anomaly {
+        kind: "no-recovery".into(),
+        sentence: format!("the store did not recover: {}{log}", gap.sentence),
+        text: gap.log_tail.clone(),
+        ..Anomaly::default()
+    })
+}
+
+/// The reason why a program ended: the panic message or the last line of its latest process.
 fn last_words(log_tail: &str) -> String {
-    let lines: Vec<&str> = log_tail.lines().filter(|line| !line.trim().is_empty()).collect();
-    match lines.iter().position(|line| is_panic(line)) {
+    let of_last_start = log_tail.lines().rev().take_while(|line| !line.starts_with("--- start "));
+    let mut lines: Vec<&str> = of_last_start.filter(|line| !line.trim().is_empty()).collect();
+    lines.reverse();
+    let words = match lines.iter().position(|line| is_panic(line)) {
         Some(at) => lines[at..].iter().take(2).copied().collect::<Vec<_>>().join(": "),
         None => lines.last().copied().unwrap_or_default().to_owned(),
-    }
+    };
+    cut(&words, REASON_CHARS)
 }
 
 #[cfg(test)]

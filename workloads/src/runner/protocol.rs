@@ -1,13 +1,14 @@
 //! Programs that speak Maelstrom's protocol, and stores behind adapters that do, as the [`Store`] of a run.
 
 use super::{
-    crashes::members_stay_up,
+    crashes::{may_be_refusal, members_stay_up},
     known::{SharedKnown, lock},
     spec::RunSpec,
     store::{Running, Store, Workload},
 };
 use crate::{
     cluster::{
+        Crash,
         faults::{Fault, Plan, Planned, Target},
         testbed::Testbed,
     },
@@ -89,6 +90,7 @@ impl Store for ProtocolStore {
         lock(known).system = Some(subject.name().to_owned());
         lock(known).nodes = names.iter().map(node).collect();
         let refuse = |error: program::RunError| lock(known).usage = Some(error.to_string());
+        self.mix.check_load(self.workload).map_err(|why| refuse(program::RunError::Setting(why))).ok()?;
         let create = program::Store::create(subject, (self.workload, &self.mix), &faults, &folder, spec.seed);
         let store = stop.run_until_cancelled(create).await?.map_err(refuse).ok()?;
         let is_up = stop.run_until_cancelled(store.start()).await.transpose().map_err(refuse);
@@ -155,7 +157,15 @@ impl Driver for RunningProtocol {
     }
 
     fn recovery_limit(&self) -> Option<Duration> {
-        self.store.recovery_limit()
+        self.store.recovery_limit().filter(|_| !self.is_rough())
+    }
+
+    fn is_rough(&self) -> bool {
+        self.spec.rough.is_some()
+    }
+
+    fn ends_at_crash(&self) -> bool {
+        self.spec.must_recover
     }
 
     async fn recovered(&self) -> Result<(), String> {
@@ -197,10 +207,21 @@ impl Running for RunningProtocol {
     async fn end(self: Box<Self>, known: &SharedKnown, _: &Progress) {
         let remarks = self.store.end(!self.stop.is_cancelled()).await;
         let (mut known, mut complaints) = (lock(known), remarks.complaints.clone());
-        match self.store.is_crash_an_anomaly() {
-            true => known.checks.push(members_stay_up(&remarks.crashes, &self.spec.faults)),
-            false => complaints.extend(self.store.complaints_of(&remarks.crashes)),
+        // A store that has not come up was given nothing to recover from.
+        let has_run = !known.phases.is_empty();
+        let (is_promised, must_recover) =
+            (self.store.is_crash_an_anomaly(), self.spec.must_recover && has_run);
+        let is_anomaly = |crash: &Crash| is_promised || must_recover && !may_be_refusal(crash, &known);
+        let (anomalies, others): (Vec<Crash>, _) = remarks.crashes.iter().cloned().partition(is_anomaly);
+        if is_promised || must_recover {
+            known.checks.push(members_stay_up(&anomalies, &self.spec.faults));
         }
+        // The final reads have shown whether a silent node serves.
+        let has_outage = known.phases.iter().flat_map(|(_, phase)| &phase.gaps).any(|gap| gap.is_outage);
+        if has_run && self.is_rough() || must_recover && has_outage {
+            complaints.retain(|complaint| complaint.kind != ComplaintKind::Silent);
+        }
+        complaints.extend(self.store.complaints_of(&others));
         known.lacks_answers = !complaints.is_empty();
         known.is_foreign = complaints.iter().any(|complaint| complaint.kind == ComplaintKind::NotSupported);
         known.doubts.extend(complaints.iter().map(|one| Doubt::new(doubt_kind(one.kind), one.to_string())));
@@ -212,7 +233,7 @@ impl Running for RunningProtocol {
             let deadline = duration::format(self.spec.deadline);
             let sentence =
                 format!("{late_answers} of {requests} answers came after {deadline}; raise --deadline");
-            match late_answers * 4 > requests * 3 {
+            match late_answers * 4 > requests * 3 && !self.is_rough() {
                 true => known.doubts.push(Doubt::new(DoubtKind::HardlyServed, sentence)),
                 false => known.notes.push(sentence),
             }

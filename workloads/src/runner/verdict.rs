@@ -5,8 +5,11 @@
 //! 3. After healing a write succeeded, and every node read back everything that was written.
 //! 4. Every answer followed the protocol, and every check of every history passed.
 //! 5. No node ended by itself.
+//!
+//! In a rough run, one fault with effect is enough for the first, and a small share of the load for the second.
 
 use super::{
+    crashes,
     judge::{CHECK_LIMIT, judge_guarded},
     known::{Known, Part},
     online::OnlineOutcome,
@@ -26,16 +29,14 @@ use std::path::Path;
 pub(super) fn judge_all(
     store: &dyn Store,
     spec: &RunSpec,
-    known: Known,
+    mut known: Known,
     cancel: &checker::Cancel,
     stopped: bool,
     results: &mut Results,
 ) {
+    crashes::review(spec, &mut known, stopped);
     // These explain a history with few answers, so they come first.
     known.doubts.iter().for_each(|doubt| results.doubt(doubt.clone()));
-    if !stopped && !known.phases.is_empty() {
-        report_faults_without_effect(spec, &known, results);
-    }
     let mut possible = 0;
     for (number, (parts, outcome)) in (1..).zip(&known.phases) {
         let (mut service, mut faults, mut not_begun) = (Service::default(), Vec::new(), 0);
@@ -85,14 +86,23 @@ pub(super) fn judge_all(
             }
         }
         service.impacts(&mut faults);
+        for gap in &outcome.gaps {
+            match gap.kind {
+                GapKind::FaultFailed if spec.rough.is_some() && !is_left_active(gap, &faults) => {
+                    results.notes.push(gap.sentence.clone());
+                }
+                _ => results.doubt(doubt_of(number, gap)),
+            }
+        }
         results.faults.extend(faults);
         results.availability = results.availability.plus(service.availability(not_begun));
         possible += service.possible(not_begun);
         results.notes.extend_from_slice(&outcome.slow_recoveries);
-        outcome.gaps.iter().for_each(|gap| results.doubt(doubt_of(number, gap)));
     }
-    if !stopped {
-        report::too_little(results, possible).into_iter().for_each(|doubt| results.doubt(doubt));
+    if !stopped && !known.phases.is_empty() {
+        report_faults_without_effect(spec, &known, results);
+        let doubts = report::too_little(results, possible, spec.rough.is_some());
+        doubts.into_iter().for_each(|doubt| results.doubt(doubt));
     }
     for check in known.checks {
         results.verdict = results.verdict.max(check.verdict);
@@ -132,6 +142,12 @@ fn judge_history(
     is_judged
 }
 
+/// Whether the gap is about a fault that took effect, and then could not be undone.
+fn is_left_active(gap: &Gap, faults: &[FaultResult]) -> bool {
+    let mut errors = faults.iter().filter(|fault| fault.is_proved()).flat_map(|fault| &fault.errors);
+    errors.any(|error| gap.sentence.ends_with(error))
+}
+
 fn doubt_of(phase: usize, gap: &Gap) -> Doubt {
     let kind = match gap.kind {
         GapKind::FaultFailed => DoubtKind::FaultWithoutEffect,
@@ -148,13 +164,22 @@ fn per_s(sent: Sent) -> u64 {
     (sent.invoked as f64 / sent.took.as_secs_f64().max(1.0)) as u64
 }
 
-/// Tells which faults never took effect. That is a doubt if the user named them, or if no fault did.
+/// Tells which faults never took effect. That is a doubt if no fault did, or if the user named them for a run that is not
+/// rough.
 fn report_faults_without_effect(spec: &RunSpec, known: &Known, results: &mut Results) {
-    let outcomes = || known.phases.iter().flat_map(|(_, phase)| &phase.faults.outcomes);
-    let with = |wanted: fn(&faults::Result) -> bool| -> FaultSet {
-        outcomes().filter(|outcome| wanted(&outcome.result)).map(|outcome| outcome.planned.fault).collect()
-    };
-    let proved = with(|result| matches!(result, faults::Result::Proved { .. }));
+    let (mut proved, mut skipped) = (Vec::new(), Vec::new());
+    for (phase, (_, outcome)) in (1..).zip(&known.phases) {
+        for faults::FaultRecord { planned, result, .. } in &outcome.faults.outcomes {
+            // A fault has taken effect even if it could not be undone.
+            let has_proof = |fault: &FaultResult| {
+                (fault.phase, fault.number) == (phase, planned.number) && fault.is_proved()
+            };
+            proved.extend(results.faults.iter().any(has_proof).then_some(planned.fault));
+            skipped.extend((*result == faults::Result::Skipped).then_some(planned.fault));
+        }
+    }
+    let (proved, skipped) = (FaultSet::from_iter(proved), FaultSet::from_iter(skipped));
+    let is_strict = spec.rough.is_none();
     let mut report = |is_doubt: bool, text: String| match is_doubt {
         true => results.doubt(Doubt::new(DoubtKind::FaultWithoutEffect, text)),
         false => results.notes.push(text),
@@ -171,12 +196,14 @@ fn report_faults_without_effect(spec: &RunSpec, known: &Known, results: &mut Res
             names.join(", ")
         );
         let is_required = spec.required.families().iter().any(|family| missing.contains(family));
-        report(spec.faults_named || is_required || missing.len() == planned.len(), text);
+        report(is_strict && (spec.faults_named || is_required) || missing.len() == planned.len(), text);
+    } else if !is_strict && proved.is_empty() {
+        report(true, "a rough run needs a fault; name some with --faults".to_owned());
     }
     let is_missed = |fault: &Fault| !proved.contains(*fault) && !missing.contains(&fault.family());
-    for fault in with(|result| *result == faults::Result::Skipped).iter().filter(is_missed) {
+    for fault in skipped.iter().filter(is_missed) {
         report(
-            spec.required.contains(fault),
+            is_strict && spec.required.contains(fault),
             format!("{fault} was planned, but found no free node or no suitable moment"),
         );
     }

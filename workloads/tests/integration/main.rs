@@ -6,6 +6,7 @@ mod broken_nodes;
 mod browser;
 mod cli;
 mod compose;
+mod dead_store;
 mod driver;
 mod guest;
 mod load;

@@ -2,7 +2,8 @@
 //!
 //! The damage may erase votes and acknowledged entries, and consensus promises nothing if further faults follow. So these
 //! faults run alone, the server starts only after the other nodes have taken over, and it is made whole before the next
-//! fault (`recovery`). A server that refuses to start or ends is right. The checks find wrong answers and losses.
+//! fault (`recovery`). A server that refuses to start or ends is right, unless it ends of an invalid memory access. The
+//! checks find wrong answers and losses.
 //!
 //! Proof: length and checksum of the files before and after, and the server's reaction. Undone when the node serves.
 
@@ -119,9 +120,7 @@ async fn start(scene: &mut Scene, damaged: &mut Damaged, damage: Damage) -> Resu
     if changes.len() > CHANGES_SHOWN {
         proof["files_changed"] = changes.len().into();
     }
-    if let Some(log) = reaction.log() {
-        proof["log"] = log.into();
-    }
+    reaction.note(&mut proof);
     Ok(json!({node.to_string(): proof}))
 }
 

@@ -9,6 +9,8 @@
 use super::{
     Family, Target,
     injection::{Active, FaultError, NodeFault, Scene, Started, Undoing, merged},
+    recovery::note_end,
+    summary::{ENDED_AT_START, SILENT_AT_START},
 };
 use crate::{
     Ended, NodeIndex, ProcessState,
@@ -31,6 +33,10 @@ const REFUSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Time limit for a server that survived a fault to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Time for which a restart waits for an answer while other faults are active: for a store with an operator's API, which
+/// answers only with a quorum, and for others, which may need that long on a busy machine to read their files.
+const BESIDE_TIMEOUTS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 
 /// Nodes whose processes were killed.
 #[derive(Debug)]
@@ -98,11 +104,20 @@ pub(super) async fn revive_all(scene: &Scene, nodes: &[NodeIndex]) -> Result<Val
         let family = scene.family;
         starts.spawn(async move { (node, revive_after(family, &testbed, node, &*others_active).await) });
     }
-    let mut proof = Map::new();
+    let (mut proof, mut failures) = (Map::new(), Vec::new());
     for (node, outcome) in starts.join_all().await {
-        proof.insert(node.to_string(), outcome?);
+        match outcome {
+            Ok(revived) => drop(proof.insert(node.to_string(), revived)),
+            Err(FaultError::NotUndone(why)) => failures.push(why),
+            Err(error) => return Err(error),
+        }
     }
-    Ok(Value::Object(proof))
+    failures.sort();
+    if failures.is_empty() {
+        Ok(Value::Object(proof))
+    } else {
+        Err(FaultError::NotUndone(failures.join("; ")))
+    }
 }
 
 /// Waits until a node answers whose process may have ended or hung because of a fault. A process that neither ends nor
@@ -135,11 +150,14 @@ async fn revive_after(
             && start.elapsed() < database.limits().start
         {
             if let Some(end) = testbed.expected_end(node).await {
-                let refusal = format!("{}: {}", end.status, last_lines(&testbed.log_tail(node)));
+                let log = last_lines(&testbed.log_tail(node));
                 let output =
                     database.repair(testbed.node(node)).await.transpose().map_err(FaultError::NotUndone)?;
                 testbed.sync_disk(node).await?;
-                proof = json!({"refused_to_start": refusal, "repaired": output.as_deref().map(last_lines)});
+                proof = json!({"repaired": output.as_deref().map(last_lines)});
+                if !note_end(&mut proof, &end.status, &log) {
+                    proof["refused_to_start"] = format!("{}: {log}", end.status).into();
+                }
                 break;
             }
             sleep(Duration::from_millis(20)).await;
@@ -156,17 +174,18 @@ pub(super) async fn revive(
 ) -> Result<Value, FaultError> {
     let start = Instant::now();
     let pid = testbed.start_node(node).await?;
+    let beside = BESIDE_TIMEOUTS[usize::from(testbed.database().admin().is_none())];
     loop {
         let answer = testbed.answers(node).await;
         let after_ms = start.elapsed().as_millis() as u64;
         match answer {
             Ok(()) => return Ok(json!({"pid": pid, "serves_after_ms": after_ms})),
-            Err(_) if others_active() && start.elapsed() > Duration::from_secs(1) => {
+            Err(_) if others_active() && start.elapsed() > beside => {
                 return Ok(json!({"pid": pid, "serves": "not yet, beside another fault"}));
             }
             Err(said) if start.elapsed() > testbed.database().limits().start => {
                 return Err(FaultError::NotUndone(format!(
-                    "{node} does not answer {after_ms} ms after its start: {said}"
+                    "{node} {SILENT_AT_START} {after_ms} ms ago: {said}"
                 )));
             }
             Err(_) => sleep(Duration::from_millis(20)).await,
@@ -174,7 +193,7 @@ pub(super) async fn revive(
         if let ProcessState::Exited { status } = testbed.state(node).await {
             let log = last_lines(&testbed.log_tail(node));
             return Err(FaultError::NotUndone(format!(
-                "{node} ended after its start ({status}); its log ends: {log}"
+                "{node} {ENDED_AT_START} ({status}); its log ends: {log}"
             )));
         }
     }

@@ -10,8 +10,9 @@
 use super::{
     injection::{Active, FaultError, Injection, Scene, Undoing, merged},
     kill, member,
+    recovery::note_end,
 };
-use crate::{NodeIndex, ProcessState};
+use crate::{NodeIndex, ProcessState, testbed::last_lines};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
@@ -44,7 +45,7 @@ pub(super) async fn inject(scene: &mut Scene) -> Result<Option<Injection>, Fault
 
 async fn lose(scene: &Scene, node: NodeIndex) -> Result<Value, FaultError> {
     let testbed = &scene.testbed;
-    let killed = kill::start(testbed, &[node]).await?;
+    let mut killed = kill::start(testbed, &[node]).await?;
     testbed.wipe(node).await?;
     testbed.start_doubtful(node).await?;
     let start = Instant::now();
@@ -58,5 +59,8 @@ async fn lose(scene: &Scene, node: NodeIndex) -> Result<Value, FaultError> {
         sleep(Duration::from_millis(50)).await;
     }
     let ended = testbed.expected_end(node).await.map(|end| end.status);
+    if let Some(status) = &ended {
+        note_end(&mut killed[node.to_string()], status, &last_lines(&testbed.log_tail(node)));
+    }
     Ok(merged(killed, json!({"disk": "lost", "stays_out": ended})))
 }

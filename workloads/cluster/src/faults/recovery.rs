@@ -10,10 +10,11 @@ use super::{
     kill, member,
 };
 use crate::{
-    NodeIndex, ProcessState,
+    Crash, NodeIndex, ProcessState,
     disk::work::OnFiles,
     process::{is_panic, last_lines},
 };
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use std::{
     fmt,
@@ -26,6 +27,57 @@ const STEADY: Duration = Duration::from_millis(300);
 /// Time after which a server that has stopped serving counts as out, unless it serves again.
 const PATIENCE: Duration = Duration::from_secs(3);
 const REASON_CHARS_MAX: usize = 600;
+
+/// The field of a node's proof that holds the status of a crash.
+const CRASHED: &str = "crashed";
+
+impl Crash {
+    /// Whether SIGKILL ended the process.
+    #[doc(hidden)]
+    pub fn is_kill(&self) -> bool {
+        self.status.contains("SIGKILL") || signal(&self.status) == Some(Signal::SIGKILL)
+    }
+
+    /// Whether the process ended of an invalid memory access.
+    #[doc(hidden)]
+    pub fn is_invalid_access(&self) -> bool {
+        is_invalid_access(&self.status)
+    }
+
+    /// The crashes that a fault has seen where it allowed a refusal. The testbed does not list them.
+    #[doc(hidden)]
+    pub fn in_proof(proof: &Value) -> Vec<Crash> {
+        let crash = |(node, seen): (&String, &Value)| {
+            let (status, log) = (seen[CRASHED].as_str()?, seen["log"].as_str().unwrap_or_default());
+            Some(Crash { node: node.clone(), status: status.to_owned(), log_tail: log.to_owned() })
+        };
+        proof.as_object().into_iter().flatten().filter_map(crash).collect()
+    }
+}
+
+/// The signal in a status. Shells and container runtimes report the signal n as the exit status 128 + n.
+fn signal(status: &str) -> Option<Signal> {
+    let number_after = |word: &str| {
+        let rest = status.split_once(word)?.1.trim_start_matches([':', ' ']);
+        rest.split(|letter: char| !letter.is_ascii_digit()).next()?.parse::<i32>().ok()
+    };
+    let code = number_after("exit status").or_else(|| number_after("exit code"));
+    Signal::try_from(number_after("signal").or_else(|| Some(code? - 128))?).ok()
+}
+
+/// A program may choose an exit status or an abort to refuse its files, but none of these signals.
+fn is_invalid_access(status: &str) -> bool {
+    matches!(signal(status), Some(Signal::SIGSEGV | Signal::SIGBUS | Signal::SIGILL | Signal::SIGFPE))
+}
+
+/// Adds the end of a server that may refuse to run to its node's proof, if the end is a crash. Returns whether it is.
+pub(super) fn note_end(proof: &mut Value, status: &str, log: &str) -> bool {
+    let is_crash = is_invalid_access(status);
+    if is_crash {
+        (proof[CRASHED], proof["log"]) = (status.into(), log.into());
+    }
+    is_crash
+}
 
 /// What a server does on damaged files.
 pub(super) enum Reaction {
@@ -69,11 +121,13 @@ impl Reaction {
         }
     }
 
-    /// The last lines of a server that does not serve.
-    pub(super) fn log(&self) -> Option<&str> {
-        match self {
-            Reaction::Serves => None,
-            Reaction::Ends { log, .. } | Reaction::StaysOut { log } => Some(log),
+    /// Adds the last lines of a server that does not serve to its node's proof, and its crash.
+    pub(super) fn note(&self, proof: &mut Value) {
+        if let Reaction::Ends { log, .. } | Reaction::StaysOut { log } = self {
+            proof["log"] = log.as_str().into();
+        }
+        if let Reaction::Ends { status, log } = self {
+            note_end(proof, status, log);
         }
     }
 }
@@ -82,6 +136,7 @@ impl fmt::Display for Reaction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Reaction::Serves => f.write_str("serves"),
+            Reaction::Ends { status, .. } if is_invalid_access(status) => f.write_str("does not survive"),
             Reaction::Ends { status, .. } => write!(f, "refuses to run ({status}), which is right"),
             Reaction::StaysOut { .. } => f.write_str("does not become ready, which is right"),
         }
@@ -113,14 +168,21 @@ impl Active for Damaged {
             }
             let reaction = Reaction::within(scene, node, PATIENCE).await;
             let mut proof = json!({"at_the_end": reaction.to_string()});
-            if let Some(log) = reaction.log() {
-                proof["log"] = log.into();
-            }
+            reaction.note(&mut proof);
             let means = self.make_whole(scene, matches!(reaction, Reaction::Serves)).await?;
             let revived = kill::revive(testbed, node, &*scene.others_active).await?;
             Ok(json!({node.to_string(): merged(merged(proof, means), revived)}))
         })
     }
+}
+
+/// Starts a server on mended files.
+async fn serves_again(scene: &Scene, node: NodeIndex, proof: &mut Value) -> Result<bool, FaultError> {
+    let reaction = Reaction::to_start(scene, node).await?;
+    if let Reaction::Ends { status, log } = &reaction {
+        note_end(proof, status, log);
+    }
+    Ok(matches!(reaction, Reaction::Serves))
 }
 
 impl Damaged {
@@ -134,7 +196,7 @@ impl Damaged {
         let mut proof = json!({});
         if std::mem::take(&mut self.has_flips) && serves && !has_members {
             proof["sectors_restored"] = testbed.on_files(node, OnFiles::TakeBackFlips).await?;
-            if let Reaction::Serves = Reaction::to_start(scene, node).await? {
+            if serves_again(scene, node, &mut proof).await? {
                 return Ok(proof);
             }
             testbed.kill(node).await?;
@@ -146,7 +208,7 @@ impl Damaged {
                 repaired.map_err(|error| FaultError::NotUndone(format!("repairing {node}: {error}")))?;
             testbed.sync_disk(node).await?;
             proof["repaired"] = last_lines(&output).into();
-            if let Reaction::Serves = Reaction::to_start(scene, node).await? {
+            if serves_again(scene, node, &mut proof).await? {
                 return Ok(proof);
             }
             testbed.kill(node).await?;
@@ -159,5 +221,32 @@ impl Damaged {
             }
         }
         Ok(proof)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn invalid_memory_access_is_no_refusal() {
+        for (status, is_crash) in [
+            ("signal: 11 (SIGSEGV) (core dumped)", true),
+            ("signal: 4 (SIGILL)", true),
+            ("exit status: 139", true),
+            ("docker: exited, exit status 135", true),
+            ("exit code 139 (Error)", true),
+            ("signal: 6 (SIGABRT)", false),
+            ("exit status: 134", false),
+            ("exit status: 11", false),
+            ("no status", false),
+        ] {
+            let (reaction, mut proof) =
+                (Reaction::Ends { status: status.into(), log: "bye".into() }, json!({}));
+            reaction.note(&mut proof);
+            let crash = Crash { node: "n1".into(), status: status.into(), log_tail: "bye".into() };
+            assert_eq!(Crash::in_proof(&json!({"n1": proof})), Vec::from_iter(is_crash.then_some(crash)));
+            assert_eq!(reaction.to_string().contains("which is right"), !is_crash, "{status}");
+        }
     }
 }

@@ -5,6 +5,11 @@ use crate::Crash;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
+/// Follows the name of a node in the error of a fault, if the node's process ended when it was started again...
+pub(super) const ENDED_AT_START: &str = "ended after its start";
+/// ...and if it ran without answering.
+pub(super) const SILENT_AT_START: &str = "does not answer after its start";
+
 /// The result of one fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "result", rename_all = "snake_case")]
@@ -37,6 +42,24 @@ pub struct FaultRecord {
     /// Its result.
     #[serde(flatten)]
     pub result: Result,
+}
+
+impl FaultRecord {
+    /// Whether this node's process ended when the fault started it again.
+    #[doc(hidden)]
+    pub fn ended_at_start(&self, node: &str) -> bool {
+        self.reports(node, ENDED_AT_START)
+    }
+
+    /// Whether this node did not answer in time when the fault started it again.
+    #[doc(hidden)]
+    pub fn was_silent_at_start(&self, node: &str) -> bool {
+        self.reports(node, SILENT_AT_START)
+    }
+
+    fn reports(&self, node: &str, words: &str) -> bool {
+        matches!(&self.result, Result::Failed { error } if error.contains(&format!(" {node} {words}")))
+    }
 }
 
 /// The results of a plan.

@@ -11,6 +11,24 @@ use std::{
     time::{SystemTime, UNIX_EPOCH},
 };
 
+const RATE_MAX: u32 = 1_000_000;
+/// The numbers that a workload may have besides its rate, each with its maximum.
+pub(super) const SETTINGS: [(&str, u32); 5] = [
+    ("keys", 1000),
+    ("uses-per-key", 1_000_000),
+    ("steps", 100),
+    ("value-bytes", 10_000),
+    ("amount", 1_000_000),
+];
+
+pub(super) fn in_range(name: &str, given: u32, max: u32) -> Result<u32, String> {
+    if (1..=max).contains(&given) {
+        Ok(given)
+    } else {
+        Err(format!("`{name}` is {given}; choose 1 to {max}"))
+    }
+}
+
 /// The settings of one workload. Each has a default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
@@ -35,12 +53,33 @@ pub struct Mix {
     /// The lowest key, account or queue.
     #[serde(skip)]
     pub(super) first_key: u64,
+    /// A setting of `--load` that the workload lacks.
+    #[serde(skip)]
+    pub(super) needless: Option<&'static str>,
 }
 
 impl Mix {
     /// Requests per second, if the file names a rate.
     pub fn rate_per_s(&self) -> Option<u64> {
         self.rate.map(u64::from)
+    }
+
+    /// Whether a file or a flag has made this setting.
+    #[doc(hidden)]
+    pub fn is_set(&self, name: &str) -> bool {
+        self.get(name).is_some() || name == "mix" && self.weights.is_some()
+    }
+
+    fn get(&self, name: &str) -> Option<u32> {
+        let Some(at) = SETTINGS.iter().position(|(other, _)| *other == name) else {
+            return self.rate.filter(|_| name == "rate");
+        };
+        *self.clone().numbers()[at]
+    }
+
+    /// The fields of [`SETTINGS`].
+    pub(super) fn numbers(&mut self) -> [&mut Option<u32>; SETTINGS.len()] {
+        [&mut self.keys, &mut self.uses_per_key, &mut self.steps, &mut self.value_bytes, &mut self.amount]
     }
 
     /// The same with keys that no run of the last three weeks has had, unless it took a thousand new ones a second. They fit
@@ -88,21 +127,12 @@ impl Mix {
         known.extend((!weights.is_empty()).then_some("mix"));
         let needless =
             |name| format!("`{name}` does not apply to this workload; it has {}", known.join(", "));
-        for (name, given, max) in [
-            ("rate", self.rate, 1_000_000),
-            ("keys", self.keys, 1000),
-            ("uses-per-key", self.uses_per_key, 1_000_000),
-            ("steps", self.steps, 100),
-            ("value-bytes", self.value_bytes, 10_000),
-            ("amount", self.amount, 1_000_000),
-        ] {
-            let Some(given) = given else { continue };
+        for (name, max) in [("rate", RATE_MAX)].into_iter().chain(SETTINGS) {
+            let Some(given) = self.get(name) else { continue };
             if !known.contains(&name) {
                 return Err(needless(name));
             }
-            if !(1..=max).contains(&given) {
-                return Err(format!("`{name}` is {given}; choose 1 to {max}"));
-            }
+            in_range(name, given, max)?;
         }
         let Some(given) = &self.weights else { return Ok(()) };
         let kinds: Vec<&str> = weights.iter().map(|(kind, _)| *kind).collect();

@@ -66,6 +66,12 @@ impl WorkloadName {
         self.definition().has_levels
     }
 
+    /// The names of its settings in a workload file and in `--load`, besides `rate` and `mix`.
+    #[doc(hidden)]
+    pub fn settings(self) -> &'static [&'static str] {
+        self.definition().settings
+    }
+
     /// The workload as which the checker judges the history.
     pub fn judged_as(self) -> &'static str {
         self.definition().judged_as

@@ -5,7 +5,7 @@ use crate::cli::{Failure, level};
 use checker::text_file;
 use clap::value_parser;
 use harness::duration;
-use program::{Overrides, Program, Topology};
+use program::{Mix, Overrides, Program, Topology};
 use std::{path::PathBuf, time::Duration};
 
 /// Maelstrom's flags.
@@ -42,6 +42,9 @@ pub(super) struct MaelstromArgs {
     /// Neighbours of the nodes of a broadcast: grid, line, total, tree2, tree3 or tree4 [default: grid].
     #[arg(long, value_name = "NAME", requires = "subject")]
     topology: Option<Topology>,
+    /// Settings of the workload, as in a workload file: keys, uses-per-key, steps, value-bytes, amount.
+    #[arg(long, value_name = "NAME=VALUE,...", value_parser = Overrides::of_load, requires = "subject")]
+    pub(super) load: Option<Overrides>,
     /// Number of keys that transactions and `kafka` use at a time [default: 5; with `test` 10].
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=1000), requires = "subject")]
     key_count: Option<u32>,
@@ -85,7 +88,7 @@ fn numbered(first: usize, count: usize) -> Vec<String> {
 
 impl MaelstromArgs {
     pub(super) fn overrides(&self) -> Overrides {
-        let mut given = Overrides::default();
+        let mut given = self.load.unwrap_or_default();
         (given.keys, given.steps) = (self.key_count, self.max_txn_length);
         (given.writes_per_key, given.topology) = (self.max_writes_per_key, self.topology);
         given.is_maelstrom = self.is_strict;
@@ -100,6 +103,7 @@ impl MaelstromArgs {
             ("consistency-models", Some(self.consistency_models.join(",")).filter(|all| !all.is_empty())),
             ("nemesis-interval", self.nemesis_interval.map(duration::format)),
             ("topology", self.topology.map(|topology| topology.to_string())),
+            ("load", self.load.map(|load| load.load_text())),
             ("key-count", number(self.key_count)),
             ("max-txn-length", number(self.max_txn_length)),
             ("max-writes-per-key", number(self.max_writes_per_key)),
@@ -118,6 +122,11 @@ impl MaelstromArgs {
 impl RunArgs {
     /// Moves the values of `--node`, `--nodes-file` and `--latency-dist` into `--nodes` and `--latency`.
     pub(super) fn in_plain_flags(mut self) -> Result<RunArgs, Failure> {
+        // Before the first of several runs. Workloads that only a file names are checked when they start.
+        for workload in self.workload.split(',').filter_map(|name| name.trim().parse().ok()) {
+            let mix = Mix::default().with(workload, &self.maelstrom.overrides());
+            mix.check_load(workload).map_err(Failure::Usage)?;
+        }
         let mut names = Vec::new();
         if let Some(path) = self.maelstrom.nodes_file.take() {
             let text = text_file::read_configuration(&path)

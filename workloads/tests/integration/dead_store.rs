@@ -1,0 +1,78 @@
+//! A node that crashes, cannot start again or never serves again, with `--must-recover` and without.
+
+use crate::program::without_python;
+use serde_json::Value;
+use std::{fs, process::Command};
+
+/// An echo node. Its argument names its trouble.
+const NODE: &str = r#"
+import json, os, sys
+trouble, mark = sys.argv[1], os.environ["ASSAY_DATA_DIR"] + "/mark"
+is_restart = os.path.exists(mark)
+open(mark, "w").close()
+if trouble == "never-starts" or trouble == "locked" and is_restart:
+    sys.exit("the folder is locked")
+for count, line in enumerate(sys.stdin):
+    message = json.loads(line)
+    body = message["body"]
+    answer = {**body, "type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
+    if trouble == "crashes" and count == 20:
+        sys.exit("out of luck")
+    if trouble == "stuck" and is_restart and body["type"] != "init":
+        print("waiting for a lease", file=sys.stderr, flush=True)
+        answer.update(type="error", code=11)
+    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": answer}), flush=True)
+"#;
+
+fn run(trouble: &str, flags: &str) -> Value {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("node.py"), NODE).unwrap();
+    let common =
+        "run --program /usr/bin/env --workload echo --nodes 1 --rate 50 --seed 1 --deadline 20s --out out";
+    let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
+    command.current_dir(&folder).args(common.split(' ')).args(flags.split(' '));
+    let output =
+        command.args(["--", "python3"]).arg(folder.path().join("node.py")).arg(trouble).output().unwrap();
+    let results = fs::read(folder.path().join("out/results.json")).unwrap_or_else(|_| panic!("{output:?}"));
+    serde_json::from_slice(&results).unwrap()
+}
+
+#[test]
+fn dead_store_is_an_anomaly_with_its_last_words() {
+    if without_python() {
+        return;
+    }
+    for (trouble, flags, kind, words) in [
+        ("crashes", "--faults none --time-limit 1h", "crash", "out of luck"),
+        ("locked", "--faults kill --time-limit 4s", "no-restart", "the folder is locked"),
+        ("stuck", "--faults kill --time-limit 4s", "no-recovery", "waiting for a lease"),
+    ] {
+        let results = run(trouble, &format!("{flags} --must-recover"));
+        let reason = results["reasons"][0].as_str().unwrap_or_default();
+        assert_eq!(results["verdict"], "anomaly", "{trouble}: {}", results["reasons"]);
+        assert!(reason.starts_with(&format!("members ({kind})")) && reason.ends_with(words), "{reason}");
+    }
+}
+
+#[test]
+fn store_that_never_starts_is_no_finding() {
+    if without_python() {
+        return;
+    }
+    let results = run("never-starts", "--faults kill --time-limit 4s --must-recover");
+    assert_eq!((&results["verdict"], &results["doubts"][0]["kind"]), (&"unknown".into(), &"no-store".into()));
+}
+
+#[test]
+fn kill_is_proved_even_if_the_restart_fails() {
+    if without_python() {
+        return;
+    }
+    let results = run("locked", "--faults kill --time-limit 4s");
+    let reasons = results["reasons"].to_string();
+    assert_eq!(results["verdict"], "unknown");
+    assert!(
+        reasons.contains("the folder is locked") && !reasons.contains("no fault of the kind"),
+        "{reasons}"
+    );
+}
