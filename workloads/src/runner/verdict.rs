@@ -257,20 +257,20 @@ fn doubts_of(
     }
 }
 
-/// One sentence for each check whose verdict is not `valid`.
+/// One sentence for each check whose verdict is not `valid`, the anomalies first.
 pub(super) fn verdict_reasons(results: &Results) -> Vec<String> {
     let of_workloads = results.workloads.iter().flat_map(|workload| {
         workload.checks.iter().map(|check| (format!("{}: {}", workload.name, check.name), check))
     });
     let of_run = results.checks.iter().map(|check| (check.name.clone(), check));
-    let mut reasons = Vec::new();
+    let (mut found, mut reasons) = (Vec::new(), Vec::new());
     for (name, check) in of_workloads.chain(of_run) {
-        reasons.extend(
+        found.extend(
             check.anomalies.iter().map(|anomaly| format!("{name} ({}): {}", anomaly.kind, anomaly.sentence)),
         );
         reasons.extend(check.reasons.iter().map(|reason| format!("{name}: {reason}")));
     }
-    reasons
+    [found, reasons].concat()
 }
 
 #[cfg(test)]
