@@ -8,11 +8,11 @@ use crate::{
     error_code::{KEY_DOES_NOT_EXIST, NOT_SUPPORTED, is_definite, name},
     message::Body,
     speakers::Speakers,
-    workload::{Request, Workload},
+    workload::{Request, Workload, abridge},
 };
 use checker::history::event::{OpError, ProcessId};
-use harness::{Clients, Completion, Invocation, Load};
-use rand::SeedableRng;
+use harness::{Clients, Completion, Invocation, Load, is_answer};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 use std::{
@@ -27,6 +27,11 @@ const DEADLINE: &str = "deadline";
 pub(crate) const REFUSED: &str = "refused";
 /// Maximum number of requests for one read.
 const PARTS_MAX: usize = 10_000;
+/// One of so many requests reads an old key: usually, and soon after a request that the store has not served. Restarts and
+/// elections show as such requests, with every kind of store.
+const REVISIT_EVERY: [u32; 2] = [16, 5];
+/// Number of requests that count as soon.
+const SOON: u64 = 200;
 /// Random stream of the requests.
 pub(crate) const STREAM: u64 = 102;
 
@@ -40,6 +45,8 @@ struct State {
     rng: ChaCha8Rng,
     /// Number of requests of the load.
     drawn: u64,
+    /// The number up to which old keys are read more often.
+    wary_until: u64,
 }
 
 pub(crate) struct Client {
@@ -52,7 +59,7 @@ impl Requests {
     pub(crate) fn new(speakers: Arc<Speakers>, workload: Box<dyn Workload>, seed: u64) -> Requests {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(STREAM);
-        Requests { speakers, state: Mutex::new(State { workload, rng, drawn: 0 }) }
+        Requests { speakers, state: Mutex::new(State { workload, rng, drawn: 0, wary_until: 0 }) }
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -111,19 +118,29 @@ impl Load for Requests {
     }
 
     fn next(&self) -> Request {
-        let State { workload, rng, drawn } = &mut *self.lock();
+        let State { workload, rng, drawn, wary_until } = &mut *self.lock();
         *drawn += 1;
-        workload.probe(rng).unwrap_or_else(|| workload.next(rng))
+        let revisits = rng.random_ratio(1, REVISIT_EVERY[usize::from(drawn < wary_until)]);
+        let revisit = if revisits { workload.revisit(rng) } else { None };
+        revisit.or_else(|| workload.probe(rng)).unwrap_or_else(|| workload.next(rng))
     }
 
     fn invocation(request: &Request) -> Invocation {
-        Invocation { f: request.f, key: request.key.clone(), value: request.value.clone() }
+        let mut value = request.value.clone();
+        abridge(&mut value);
+        Invocation { f: request.f, key: request.key.clone(), value }
     }
 
     async fn execute(&self, request: &Request, client: &mut Client) -> Completion {
         self.speakers.network.count_operation();
-        let completion = self.ask(request, client).await;
-        self.lock().workload.learn(request, &completion);
+        let mut completion = self.ask(request, client).await;
+        let state = &mut *self.lock();
+        state.workload.learn(request, &completion);
+        match &mut completion {
+            Completion::Ok(result, _) => abridge(result),
+            Completion::Fail(error) if is_answer(&error.kind) => {}
+            Completion::Fail(_) | Completion::Info(_) => state.wary_until = state.drawn + SOON,
+        }
         completion
     }
 

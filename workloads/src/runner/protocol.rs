@@ -122,7 +122,7 @@ impl Store for ProtocolStore {
     ) {
         results.notes.extend(first_crash(history, self.subject.is_program()));
         let has_writes = results.doubts.iter().all(|doubt| doubt.kind != DoubtKind::HardlyAnyWrite);
-        if let Some(missing) = never_succeeded(workload, spec.may_be_brief).filter(|_| has_writes) {
+        if let Some(missing) = never_succeeded(workload, spec).filter(|_| has_writes) {
             results.doubt(Doubt::new(DoubtKind::HardlyAnyWrite, format!("{}: {missing}", workload.name)));
         }
         results.notes.extend(
@@ -247,10 +247,11 @@ impl Running for RunningProtocol {
 }
 
 /// Describes a function that was called often and never succeeded. The history then says nothing about it.
-fn never_succeeded(workload: &WorkloadResult, may_be_brief: bool) -> Option<String> {
-    let calls_min = if may_be_brief { 5 } else { 50 };
-    let (f, counts) =
-        workload.counts.iter().find(|(_, counts)| counts.ok == 0 && counts.total() >= calls_min)?;
+fn never_succeeded(workload: &WorkloadResult, spec: &RunSpec) -> Option<String> {
+    let calls_min = if spec.may_be_brief { 5 } else { 50 };
+    // Among dense faults, the value to compare with may always be out of date.
+    let mut expected = workload.counts.iter().filter(|(f, _)| spec.rough.is_none() || *f != "cas");
+    let (f, counts) = expected.find(|(_, counts)| counts.ok == 0 && counts.total() >= calls_min)?;
     Some(format!("none of {} calls of `{f}` succeeded", counts.total()))
 }
 

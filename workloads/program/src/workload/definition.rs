@@ -84,6 +84,12 @@ pub(crate) trait Workload: Send {
         None
     }
 
+    /// Returns a read of a key that may have been replaced; `None` while none has been. A node that has lost old data may
+    /// serve it only for a while. A benchmark sends none.
+    fn revisit(&mut self, _rng: &mut ChaCha8Rng) -> Option<Request> {
+        None
+    }
+
     /// Returns a new write that a healthy store accepts, whatever the load left behind. It follows the final reads.
     fn last_write(&mut self) -> Request;
 

@@ -5,6 +5,9 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use std::ops::Range;
 
+/// Number of replaced keys that count as the latest. A rollback or a lost end of a log takes their writes first.
+const LATEST: u64 = 16;
+
 /// The keys in use.
 #[derive(Debug)]
 pub(super) struct Keys {
@@ -48,6 +51,15 @@ impl Keys {
             self.active[at].1 += 1;
         }
         self.active[at].0
+    }
+
+    /// Draws any key that was used, in half of the cases one of the latest; `None` while all are in use.
+    pub(super) fn any(&self, rng: &mut ChaCha8Rng) -> Option<u64> {
+        let (all, width) = (self.next - self.first, self.width() as u64);
+        let latest = all.min(width + LATEST);
+        (all > width).then(|| {
+            self.next - if rng.random() { rng.random_range(1..=latest) } else { rng.random_range(1..=all) }
+        })
     }
 
     /// The key that replaces the next one. It has not been written yet.

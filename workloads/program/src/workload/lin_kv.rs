@@ -19,12 +19,20 @@ pub(super) const LIN_KV: Definition = Definition {
     settings: &["keys", "uses-per-key", "value-bytes"],
     create: |mix| {
         let weights = mix.weights(LIN_KV.weights);
-        Box::new(LinKv { keys: Keys::new(mix), values: mix.values(), weights, last: BTreeMap::new() })
+        Box::new(LinKv {
+            keys: Keys::new(mix),
+            values: mix.values(),
+            weights,
+            last: BTreeMap::new(),
+            unsealed: None,
+        })
     },
 };
 
 /// One of so many requests is a compare-and-set that the store should refuse.
 const REFUSAL_EVERY: u32 = 12;
+/// One of so many requests writes a key that is sealed, or seals it.
+const SEAL_EVERY: u32 = 10;
 
 struct LinKv {
     keys: Keys,
@@ -32,6 +40,30 @@ struct LinKv {
     weights: Weights,
     /// The value of each key that was acknowledged last, as a guess for the next compare-and-set, and the one before.
     last: BTreeMap<String, (Value, Option<Value>)>,
+    /// The key that is sealed next, with its only write.
+    unsealed: Option<(u64, Value)>,
+}
+
+impl LinKv {
+    /// Writes a new key, or seals it: replaces that value by a compare-and-set, without waiting for the answer to the write.
+    /// The key is only read afterwards, so a write that takes effect twice stays visible.
+    fn seal(&mut self) -> Request {
+        let value = self.values.next();
+        if let Some((key, first)) = self.unsealed.take() {
+            return cas(key, first, value);
+        }
+        let key = self.keys.fresh();
+        self.unsealed = Some((key, value.clone()));
+        write(key, value)
+    }
+
+    /// Compares with an absent key, an overwritten value, or a value that was never written.
+    fn refusal(&mut self, rng: &mut ChaCha8Rng) -> Request {
+        let key = if rng.random_ratio(1, 3) { self.keys.upcoming() } else { self.keys.pick(rng, true) };
+        let overwritten = self.last.get(&key.to_string()).and_then(|(_, before)| before.clone());
+        let from = overwritten.filter(|_| rng.random()).unwrap_or_else(|| self.values.next());
+        cas(key, from, self.values.next())
+    }
 }
 
 impl Workload for LinKv {
@@ -48,15 +80,18 @@ impl Workload for LinKv {
         }
     }
 
-    /// Compares with an absent key, an overwritten value, or a value that was never written.
     fn probe(&mut self, rng: &mut ChaCha8Rng) -> Option<Request> {
-        if !self.weights.has("cas") || !rng.random_ratio(1, REFUSAL_EVERY) {
+        if !self.weights.has("cas") {
             return None;
         }
-        let key = if rng.random_ratio(1, 3) { self.keys.upcoming() } else { self.keys.pick(rng, true) };
-        let overwritten = self.last.get(&key.to_string()).and_then(|(_, before)| before.clone());
-        let from = overwritten.filter(|_| rng.random()).unwrap_or_else(|| self.values.next());
-        Some(cas(key, from, self.values.next()))
+        if rng.random_ratio(1, REFUSAL_EVERY) {
+            return Some(self.refusal(rng));
+        }
+        rng.random_ratio(1, SEAL_EVERY).then(|| self.seal())
+    }
+
+    fn revisit(&mut self, rng: &mut ChaCha8Rng) -> Option<Request> {
+        self.keys.any(rng).map(read)
     }
 
     fn last_write(&mut self) -> Request {

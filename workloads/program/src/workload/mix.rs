@@ -187,3 +187,19 @@ impl Values {
         }
     }
 }
+
+/// Replaces each long value of [`Values`] by its number and its length, so that histories and reports stay small. A damaged
+/// value stays different from the written one.
+pub(crate) fn abridge(found: &mut Value) {
+    const BYTES_MAX: usize = 32;
+    match found {
+        Value::String(text) if text.len() > BYTES_MAX => {
+            let head = text.trim_end_matches('-');
+            if head.strip_prefix('v').is_some_and(|number| number.bytes().all(|byte| byte.is_ascii_digit())) {
+                *text = format!("{head} ({} bytes)", text.len());
+            }
+        }
+        Value::Array(all) => all.iter_mut().for_each(abridge),
+        _ => {}
+    }
+}

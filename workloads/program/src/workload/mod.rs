@@ -25,6 +25,7 @@ use definition::{Definition, field_or};
 pub(crate) use definition::{Request, Workload};
 pub use file::Workloads;
 pub use mix::Mix;
+pub(crate) use mix::abridge;
 pub use name::WorkloadName;
 pub use overrides::Overrides;
 pub use topology::Topology;

@@ -47,6 +47,8 @@ struct Queues {
 struct Queue {
     enqueued: BTreeSet<String>,
     dequeued: BTreeSet<String>,
+    /// Whether it was found empty after the last of these. Otherwise it may still hold a second copy of an element.
+    is_emptied: bool,
 }
 
 impl Workload for Queues {
@@ -65,6 +67,7 @@ impl Workload for Queues {
     fn on_ok(&mut self, request: &Request, result: &Value) {
         let queue =
             &mut self.all[request.body["key"].as_u64().expect("keys are numbers") as usize - self.first];
+        queue.is_emptied = request.f == "dequeue" && result.is_null();
         match request.f {
             "enqueue" => queue.enqueued.insert(request.value.to_string()),
             _ => queue.dequeued.insert(result.to_string()),
@@ -72,8 +75,8 @@ impl Workload for Queues {
     }
 
     fn drains(&self) -> Vec<Request> {
-        let incomplete =
-            self.all.iter().enumerate().filter(|(_, queue)| !queue.enqueued.is_subset(&queue.dequeued));
+        let is_done = |queue: &Queue| queue.is_emptied && queue.enqueued.is_subset(&queue.dequeued);
+        let incomplete = self.all.iter().enumerate().filter(|(_, queue)| !is_done(queue));
         incomplete.map(|(at, _)| dequeue(self.first + at)).collect()
     }
 }

@@ -1,6 +1,6 @@
 //! Properties that several workloads share.
 
-use super::{Mix, Request, Workload, WorkloadName};
+use super::{Mix, Request, Workload, WorkloadName, abridge};
 use checker::history::event::{Event, OpError, What};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -34,6 +34,52 @@ fn final_reads_cover_replaced_keys() {
         assert!(keys(&requests).len() > 15, "{name}");
         assert_eq!(keys(&workload.final_reads()), keys(&requests), "{name}");
     }
+}
+
+#[test]
+fn replaced_keys_are_read_again() {
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
+    for name in [WorkloadName::LinKv, WorkloadName::TxnListAppend, WorkloadName::TxnRwRegister] {
+        assert!(name.create(&Mix::default()).revisit(&mut rng).is_none(), "{name}");
+        let (mut workload, requests) = load(name);
+        let reads: Vec<Request> = (0..2000).filter_map(|_| workload.revisit(&mut rng)).collect();
+        assert!(reads.iter().all(|read| read.read_only), "{name}");
+        assert_eq!(keys(&reads), keys(&requests), "{name}");
+    }
+}
+
+#[test]
+fn late_repetition_of_a_write_stays_visible() {
+    let (mut workload, mut rng) = (WorkloadName::LinKv.create(&Mix::default()), ChaCha8Rng::seed_from_u64(1));
+    let mut writes: BTreeMap<_, Vec<Request>> = BTreeMap::new();
+    for _ in 0..1000 {
+        let request = workload.probe(&mut rng).unwrap_or_else(|| workload.next(&mut rng));
+        writes.entry(request.key.clone()).or_default().extend((!request.read_only).then_some(request));
+    }
+    let is_sealed = |all: &&Vec<Request>| matches!(&all[..], [write, cas] if write.value == cas.value[0]);
+    assert!(writes.values().filter(is_sealed).count() > 20);
+}
+
+#[test]
+fn queue_is_drained_until_it_is_empty() {
+    let (mut queues, _) = load(WorkloadName::Queue);
+    let mut one = WorkloadName::Queue.create(&toml::from_str("keys = 1").unwrap());
+    let (enqueue, dequeue) = (queues.last_write(), queues.drains().remove(0));
+    one.on_ok(&enqueue, &Value::Null);
+    one.on_ok(&dequeue, &enqueue.value);
+    assert_eq!(one.drains().len(), 1, "it may hold the element twice");
+    one.on_ok(&dequeue, &Value::Null);
+    assert!(one.drains().is_empty());
+}
+
+#[test]
+fn long_values_are_abridged_unless_they_are_damaged() {
+    let value = toml::from_str::<Mix>("value-bytes = 900").unwrap().values().next();
+    let text = value.as_str().unwrap();
+    let damaged = format!("{}x", &text[..899]);
+    let mut found = json!([["r", "1", [text, text[..500], damaged, "v1--"]]]);
+    abridge(&mut found);
+    assert_eq!(found, json!([["r", "1", ["v1 (900 bytes)", "v1 (500 bytes)", damaged, "v1--"]]]));
 }
 
 #[test]

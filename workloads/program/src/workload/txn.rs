@@ -57,6 +57,10 @@ impl Workload for Txn {
         request(steps.collect())
     }
 
+    fn revisit(&mut self, rng: &mut ChaCha8Rng) -> Option<Request> {
+        Some(request(vec![json!(["r", self.keys.any(rng)?, null])]))
+    }
+
     fn last_write(&mut self) -> Request {
         request(vec![json!([self.write, self.keys.fresh(), self.values.next()])])
     }
