@@ -7,6 +7,7 @@ use crate::{
     network::Network,
     workload::Request,
 };
+use futures_util::future::join_all;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -20,10 +21,12 @@ pub(crate) async fn find_nothing(
     reads: Vec<Request>,
     limit: Duration,
 ) -> bool {
-    for request in reads.into_iter().take(READS_MAX) {
+    let responses =
+        join_all(reads.iter().take(READS_MAX).map(|read| network.ask(HARNESS, node, &read.body, limit)))
+            .await;
+    for (request, response) in reads.into_iter().zip(responses) {
         // Missing and malformed answers are found out by the load. An empty set may be null here, as Go writes it.
-        let response = network.ask(HARNESS, node, &request.body, limit).await;
-        let Some(Response::Body(answer)) = response else { return true };
+        let Some(Response::Body(answer)) = response else { continue };
         let found = (request.result)(&request, &answer).unwrap_or_default();
         if holds_data(&found) {
             let text = format!("{} found {found}; begin with an empty one", Value::from(request.body));
