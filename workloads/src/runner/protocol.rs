@@ -197,7 +197,10 @@ impl Running for RunningProtocol {
         _: &Value,
         options: &Options,
     ) -> Option<(&'static str, Box<dyn Check>)> {
-        self.workload.online(&Options { model: workload.level, ..options.clone() })
+        // With hundreds of unknown outcomes it takes seconds of CPU, and the check after the load only milliseconds.
+        self.workload
+            .online(&Options { model: workload.level, ..options.clone() })
+            .filter(|_| !self.is_rough())
     }
 
     fn job(&self, _: &Workload, _: &Value, settings: Settings) -> Arc<dyn Job> {
