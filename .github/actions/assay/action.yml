@@ -1,10 +1,15 @@
 name: Assay
 description: >-
-  Verifies an etcd-compatible store under load and faults. The job fails on an anomaly and on a verdict that could not
+  Verifies a replicated store under load and faults. The job fails on an anomaly and on a verdict that could not
   be reached; the summary is on the job's page, the report among its artifacts.
 inputs:
+  command:
+    description: "`run` for one run, or `search` for many short rounds until the first finding."
+    default: run
   arguments:
-    description: Arguments of `assay run`, as on a command line (no quotes or expansions).
+    description: >-
+      Arguments of the command, as on a command line (no quotes or expansions). A search ignores the default, and takes
+      `--time-limit` for all its rounds together.
     default: --profile smoke
   binary:
     description: >-
@@ -17,7 +22,7 @@ inputs:
       a branch or a commit, it builds the program.
     default: ""
   baseline:
-    description: Folder of an earlier run (one with results.json) that this one must not serve worse than.
+    description: Folder of an earlier run (one with results.json) that this one must not serve worse than; only for `run`.
     default: ""
   baseline-tolerance:
     description: By how much it may, in percent.
@@ -35,7 +40,9 @@ outputs:
     description: "`valid`, `anomaly`, `usage` or `unknown`."
     value: ${{ steps.run.outputs.verdict }}
   folder:
-    description: The run's folder, with report.html, results.json, junit.xml and summary.md.
+    description: >-
+      The folder with results.json, junit.xml and summary.md. A run adds report.html, and a search the run folders of its
+      findings.
     value: ${{ steps.run.outputs.folder }}
 runs:
   using: composite
@@ -70,6 +77,7 @@ runs:
     - id: run
       shell: bash
       env:
+        COMMAND: ${{ inputs.command }}
         ARGUMENTS: ${{ inputs.arguments }}
         BINARY: ${{ steps.program.outputs.path }}
         BASELINE: ${{ inputs.baseline }}
@@ -80,6 +88,19 @@ runs:
         JOB: ${{ strategy.job-index }}
       run: |
         set -f
+        refuse() {
+          echo "::error title=Assay::$1"
+          echo "verdict=usage" >>"$GITHUB_OUTPUT"
+          exit 2
+        }
+        case $COMMAND in
+          run) ;;
+          search)
+            [ -z "$BASELINE" ] || refuse "a search has no baseline; leave that input out"
+            [ "$ARGUMENTS" != "--profile smoke" ] || ARGUMENTS=
+            ;;
+          *) refuse "the input command must be run or search" ;;
+        esac
         folder="$RUNNER_TEMP/assay-$GITHUB_RUN_ID-$GITHUB_RUN_ATTEMPT-$RANDOM"
         gate=()
         if [ -n "$BASELINE" ]; then
@@ -92,7 +113,7 @@ runs:
         echo "artifact=$ARTIFACT" >>"$GITHUB_OUTPUT"
         status=0
         # The arguments are words: they are split, and nothing else is done with them.
-        "$BINARY" run $ARGUMENTS "${gate[@]}" --out "$folder" || status=$?
+        "$BINARY" "$COMMAND" $ARGUMENTS "${gate[@]}" --out "$folder" || status=$?
         verdicts=(valid anomaly usage unknown)
         echo "verdict=${verdicts[$status]:-unknown}" >>"$GITHUB_OUTPUT"
         echo "folder=$folder" >>"$GITHUB_OUTPUT"
