@@ -4,7 +4,7 @@ use super::{
     Mix, Topology, WorkloadName,
     mix::{SETTINGS, in_range},
 };
-use crate::toml_file::unknown;
+use crate::toml_file::{suggestion, unknown};
 
 /// Settings that flags make for all workloads. As in Maelstrom, those of keys apply only to transactions and `kafka`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -34,7 +34,10 @@ impl Overrides {
         for pair in text.split(',') {
             let (name, value) = pair.trim().split_once('=').ok_or("write NAME=VALUE, as keys=20,steps=2")?;
             let at = SETTINGS.iter().position(|(other, _)| *other == name);
-            let at = at.ok_or_else(|| unknown("setting", name, SETTINGS.map(|(name, _)| name)))?;
+            let at = at.ok_or_else(|| {
+                let error = unknown("setting", name, SETTINGS.map(|(name, _)| name));
+                format!("{error}{}", suggestion(&error))
+            })?;
             let max = SETTINGS[at].1;
             let value = value.parse().map_err(|_| format!("`{name}` needs a number from 1 to {max}"))?;
             given.load[at] = Some(in_range(name, value, max)?);
