@@ -10,7 +10,6 @@ use super::{
     Family, Target,
     injection::{Active, FaultError, NodeFault, Scene, Started, Undoing, merged},
     recovery::note_end,
-    summary::{ENDED_AT_START, SILENT_AT_START},
 };
 use crate::{
     Ended, NodeIndex, ProcessState,
@@ -26,6 +25,11 @@ use tokio::{
     task::JoinSet,
     time::{Instant, sleep},
 };
+
+/// Follows the name of a node in the error of a fault, if the node's process ended when it was started again...
+pub(super) const ENDED_AT_START: &str = "ended after its start";
+/// ...and if it ran without answering.
+pub(super) const SILENT_AT_START: &str = "does not answer after its start";
 
 /// Time limit until the port of an ended process refuses connections. This takes one packet in each direction, on a
 /// busy machine.
