@@ -20,6 +20,7 @@ pub mod faults;
 mod iptables;
 #[doc(hidden)]
 pub mod kubernetes;
+mod latency;
 mod layout;
 mod links;
 pub mod local;
@@ -43,6 +44,8 @@ pub use ability::{Ability, Lack};
 pub use compat::{Hosts, nemesis};
 pub use error::{ClusterError, Tool};
 pub use etcd::{Cluster, MemberStatus};
+#[doc(hidden)]
+pub use latency::Delays;
 pub use layout::lay_out;
 pub use links::{Block, Cuts, Disturbance, Disturbed, Hindrance, Link, Probe};
 pub use memory::MemoryLimit;

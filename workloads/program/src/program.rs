@@ -9,6 +9,9 @@ use std::path::{Path, PathBuf};
 pub struct Program {
     pub path: PathBuf,
     pub arguments: Vec<String>,
+    /// Additional environment variables of every node.
+    #[doc(hidden)]
+    pub environment: Vec<(String, String)>,
     /// The names of the nodes.
     pub nodes: Vec<String>,
     pub conditions: Conditions,

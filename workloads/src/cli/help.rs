@@ -25,9 +25,9 @@ const RUN: Groups = &[
     ),
     (
         "Load",
-        "workload workload-file time-limit rate concurrency deadline impatient seed profile scenario replay",
+        "workload workload-file load time-limit rate concurrency deadline impatient seed profile scenario replay",
     ),
-    ("Faults", "faults fault-time overlap rough upgrade-from latency loss duplication"),
+    ("Faults", "faults fault-time overlap rough fault-at upgrade-from latency loss duplication"),
     ("Other machines", "on hosts ssh-config context image storage-class"),
     ("Pods that exist in Kubernetes", "statefulset namespace container ports dry-run"),
     ("Checks", "model availability must-recover no-online baseline baseline-tolerance"),

@@ -45,7 +45,8 @@ impl Phases<'_> {
     /// Runs a phase. `number` counts from 1.
     ///
     /// # Errors
-    /// If the store does not answer, or no history can be created. No load and no fault has begun then.
+    /// If the store does not answer, its latency is not proved, or no history can be created. No load and no fault has
+    /// begun then.
     pub(super) async fn run(
         &mut self,
         number: usize,
@@ -54,6 +55,11 @@ impl Phases<'_> {
     ) -> io::Result<(Vec<Part>, PhaseResult)> {
         let (spec, store) = (self.spec, self.store);
         let base = store.begin(number, workloads.len()).await.map_err(io::Error::other)?;
+        let no_latency = |error| io::Error::other(format!("--latency did not take effect: {error}"));
+        let _delays = match store.testbed() {
+            Some(testbed) => testbed.delay_links(&spec.delays).await.map_err(no_latency)?,
+            None => None,
+        };
         let (stop, rate) = (&self.interrupt.child_token(), spec.rate.share(workloads.len()));
         let (mut parts, mut jobs, mut checks) = (Vec::new(), Vec::new(), Vec::new());
         for workload in workloads {

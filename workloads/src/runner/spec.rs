@@ -1,7 +1,10 @@
 //! The settings of a run that apply to every store.
 
 use crate::{
-    cluster::faults::{Fault, FaultSet, PlanFile},
+    cluster::{
+        Delays,
+        faults::{Fault, FaultSet, PlanFile},
+    },
     generator::Rate,
     report::{Results, Tolerance},
 };
@@ -22,6 +25,10 @@ pub(crate) struct RunSpec {
     pub fault_time: Option<Duration>,
     /// Mean time between the starts of faults, if they come at random times. The store need not serve while they last.
     pub rough: Option<Duration>,
+    /// The event at which each fault begins: `message:TYPE` or `log:TEXT`.
+    pub fault_at: Option<String>,
+    /// Steady delays between servers during each phase.
+    pub delays: Delays,
     /// Whether a crash, a failed restart and a store that does not serve after healing are anomalies.
     pub must_recover: bool,
     /// Fault plan of an earlier run to repeat, instead of a new plan.

@@ -95,7 +95,12 @@ fn flags_that_do_not_apply_to_programs_are_refused() {
             &["--program", "/bin/cat", "--workload", "echo", "--nodes", "1", "--faults", "partition"],
             "needs 2 nodes",
         ),
-        (&["--latency", "5ms"], "--program"),
+        (&["--loss", "5"], "--program"),
+        (
+            &["--program", "/bin/cat", "--workload", "echo", "--latency", "n1/n2=5ms"],
+            "groups are for servers",
+        ),
+        (&["--cluster", "local", "--latency", "5ms"], "--cluster netns"),
     ] {
         let run = assay(dir.path(), &[&["run"], args].concat());
         let errors = String::from_utf8_lossy(&run.stderr);

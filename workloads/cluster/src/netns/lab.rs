@@ -8,7 +8,7 @@ use super::{
     shaper::Shaper,
 };
 use crate::{
-    ClusterError, Disturbed, Hindrance, Link, Node, NodeIndex, Probe,
+    ClusterError, Disturbance, Disturbed, Hindrance, Link, Node, NodeIndex, Probe,
     disk::Disk,
     iptables,
     place::Place,
@@ -121,6 +121,25 @@ impl Lab {
         Ok(Lab { places, ports, clients, unreachable, responder, counters, shaper, disks })
     }
 
+    /// Starts a second shaper in the hub, for steady delays. Its rules have no effect after it has ended.
+    pub(crate) async fn start_delays(delays: &BTreeMap<Link, Disturbance>) -> Result<Shaper, ClusterError> {
+        if !entered() {
+            return Err(ClusterError::Namespaces(Why::NotEntered));
+        }
+        let (shaper, rules) =
+            (Shaper::start(rules::DELAY_QUEUE)?, rules::render_delays(delays.keys().copied()));
+        shaper.shape(delays);
+        run(Command::new("iptables-restore").arg("-w"), &rules).await?;
+        Ok(shaper)
+    }
+
+    /// Lets probes skip the delays of [`Lab::start_delays`]. Otherwise a slow link would count as blocked.
+    pub(crate) async fn exempt_probes() -> Result<(), ClusterError> {
+        run(Command::new("iptables-restore").args(["-w", "-n"]), &rules::render_exemption(PROBE_PORT))
+            .await
+            .map(drop)
+    }
+
     /// Blocks the clients beside these nodes, and no others.
     async fn block_inside(&self, nodes: &BTreeSet<NodeIndex>) -> Result<(), ClusterError> {
         let mut blocked = self.unreachable.lock().await;
@@ -164,7 +183,7 @@ impl Hosts for Lab {
 
     async fn apply(&self, all: &Hindrance) -> Result<(), ClusterError> {
         if !all.disturbed.is_empty() {
-            self.shaper.get_or_try_init(async || Shaper::start()).await?;
+            self.shaper.get_or_try_init(async || Shaper::start(rules::QUEUE)).await?;
         }
         if let Some(shaper) = self.shaper.get() {
             shaper.shape(&all.disturbed);

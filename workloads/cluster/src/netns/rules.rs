@@ -12,6 +12,8 @@ pub(super) const INSTALL: &str = "*filter\n:ASSAY - [0:0]\n-A FORWARD -j ASSAY\n
 
 /// Number of the kernel queue for packets that the shaper handles.
 pub(super) const QUEUE: u16 = 7;
+/// The same for packets with a steady delay.
+pub(super) const DELAY_QUEUE: u16 = 8;
 
 /// Input for `iptables-restore -n` that replaces the chain's rules with `all`, for nodes with these client ports.
 pub(super) fn render(all: &Hindrance, ports: &[u16]) -> String {
@@ -20,15 +22,26 @@ pub(super) fn render(all: &Hindrance, ports: &[u16]) -> String {
     };
     let clients = all.unreachable.iter().flat_map(|&node| drops(HUB, node, Block::ClientPort));
     let links = all.links.iter().flat_map(|(link, &block)| drops(address(link.from), link.to, block));
-    let disturbed = all.disturbed.keys().map(|link| {
-        // If no program reads the queue, packets pass.
-        format!(
-            "-s {} -d {} -j NFQUEUE --queue-num {QUEUE} --queue-bypass",
-            address(link.from),
-            address(link.to)
-        )
-    });
+    let disturbed = all.disturbed.keys().map(|link| enqueue(*link, QUEUE));
     iptables::chain(clients.chain(links).chain(disturbed))
+}
+
+/// The rule that sends the packets of a link to a queue. They pass if no program reads it.
+fn enqueue(link: Link, queue: u16) -> String {
+    format!("-s {} -d {} -j NFQUEUE --queue-num {queue} --queue-bypass", address(link.from), address(link.to))
+}
+
+/// Input for `iptables-restore` that queues the packets of these links after they have passed the rules of faults.
+pub(super) fn render_delays(links: impl Iterator<Item = Link>) -> String {
+    let rules: String =
+        links.map(|link| format!("-A POSTROUTING {}\n", enqueue(link, DELAY_QUEUE))).collect();
+    format!("*mangle\n{rules}COMMIT\n")
+}
+
+/// Input for `iptables-restore -n` that exempts the connections to a port from [`render_delays`].
+pub(super) fn render_exemption(port: u16) -> String {
+    let rules = ["sport", "dport"].map(|end| format!("-I POSTROUTING -p tcp --{end} {port} -j ACCEPT\n"));
+    format!("*mangle\n{}COMMIT\n", rules.concat())
 }
 
 /// Input for `iptables-restore` in a node's own namespace. It blocks the clients there from a port, or none.

@@ -36,7 +36,7 @@ const QUEUE_LENGTH: u32 = 8192;
 
 /// The thread that delays packets. It ends when this is dropped, and releases all waiting packets.
 #[derive(Debug)]
-pub(super) struct Shaper {
+pub(crate) struct Shaper {
     shared: Arc<Shared>,
     thread: Option<JoinHandle<()>>,
 }
@@ -60,13 +60,13 @@ pub(crate) fn available() -> io::Result<()> {
 }
 
 impl Shaper {
-    /// Starts to process the queue of this process's network namespace.
-    pub(super) fn start() -> Result<Shaper, ClusterError> {
+    /// Starts to process a queue of this process's network namespace.
+    pub(super) fn start(number: u16) -> Result<Shaper, ClusterError> {
         let open = || -> io::Result<(Queue, OwnedFd)> {
             let mut queue = Queue::open()?;
-            queue.bind(QUEUE)?;
-            queue.set_queue_max_len(QUEUE, QUEUE_LENGTH)?;
-            queue.set_fail_open(QUEUE, true)?;
+            queue.bind(number)?;
+            queue.set_queue_max_len(number, QUEUE_LENGTH)?;
+            queue.set_fail_open(number, true)?;
             queue.set_nonblocking(true);
             let raw = socket(AddressFamily::Inet, SockType::Raw, SockFlag::SOCK_CLOEXEC, SockProtocol::Raw)?;
             Ok((queue, raw))
@@ -92,7 +92,7 @@ impl Shaper {
     }
 
     /// Counters of all packets so far.
-    pub(super) fn counts(&self) -> BTreeMap<Link, Disturbed> {
+    pub(crate) fn counts(&self) -> BTreeMap<Link, Disturbed> {
         lock(&self.shared.counts).clone()
     }
 }

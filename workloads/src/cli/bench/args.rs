@@ -145,7 +145,7 @@ pub(in crate::cli) struct BenchArgs {
     /// Run a fixed set of benchmarks: etcd (this server next to the etcd in --etcd-bin), large (the same with a
     /// gigabyte of data: memory, stalls, backup, restart), or generator (the cost of this
     /// program itself, against a server that does nothing).
-    #[arg(long, value_enum, value_name = "SUITE")]
+    #[arg(long, value_enum, value_name = "SUITE", conflicts_with = "latency")]
     pub(super) suite: Option<Suite>,
     /// Program that measures the cost of the etcd-client crate, for --suite generator; `.ci/etcd-client` builds it.
     /// Default: etcd-client-bench next to this program.

@@ -67,6 +67,9 @@ impl BenchArgs {
         if let Some(faults) = &self.faults {
             set("faults", faults.clone());
         }
+        if let Some(latency) = self.of_program.latency.word().filter(|_| self.delays_servers()) {
+            set("latency", latency);
+        }
         if let Some(keys) = &self.check {
             set("check", keys.clone());
         }

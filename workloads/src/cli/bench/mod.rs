@@ -3,6 +3,7 @@
 mod args;
 mod config;
 mod finding;
+mod latency;
 mod objective;
 mod protocol;
 mod session;

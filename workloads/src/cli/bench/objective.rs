@@ -2,7 +2,6 @@
 
 use super::session::Session;
 use crate::{
-    bench::Place,
     cli::{Failure, Format, UNKNOWN, print},
     load::{Found, Load, Machine, Probe, Shape, Slo, Workload, search},
     report,
@@ -26,7 +25,7 @@ impl Session<'_> {
         let Load::Open { shape: Shape::Constant { per_s: start }, arrivals } = self.load else {
             return Err(Failure::Usage("--slo begins at a constant --rate, such as --rate 1000".into()));
         };
-        let place = self.runtime.block_on(Place::make(&self.target, &self.dir, None, &self.stop))?;
+        let place = self.start(&self.target, &self.dir)?;
         let name = place.name();
         let mut failure = None;
         let mut preload = self.workload.preload;

@@ -145,7 +145,7 @@ impl BenchArgs {
     }
 
     /// Whether this process must stay in the machine's network, which its own namespaces would hide.
-    fn needs_own_network(&self) -> Result<bool, Failure> {
+    pub(super) fn needs_own_network(&self) -> Result<bool, Failure> {
         let is_running = |system: &str| system.starts_with("endpoints:");
         let mut needs = self.metrics.is_some() || !self.endpoints.is_empty() || is_running(&self.system);
         needs |= self.vs.as_deref().is_some_and(is_running);

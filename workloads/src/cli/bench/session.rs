@@ -49,10 +49,12 @@ impl<'a> Session<'a> {
         }
         let site = args.of_workers.site(&args.remote)?;
         // These may move the process into namespaces, so they must happen before any thread starts.
+        args.prepare_latency(&workload)?;
         let (target, second) = (args.target()?, args.second_target()?);
         let hosts = args.remote.site(args.cluster)?;
         let target = args.on_hosts(target, hosts.as_ref())?;
         let second = second.map(|second| args.on_hosts(second, hosts.as_ref())).transpose()?;
+        second.iter().chain([&target]).try_for_each(|target| args.delays(target).map(drop))?;
         let strain = Strain::of(args, (&target, second.as_ref()), &workload)?;
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let stop = Arc::new(AtomicBool::new(false));
@@ -86,13 +88,20 @@ impl<'a> Session<'a> {
         })
     }
 
+    /// Starts the target on a network that supports the faults and the latency.
+    pub(super) fn start(&self, target: &Target, dir: &Path) -> Result<Place, Failure> {
+        let no_faults = FaultSet::default();
+        let network = self.faults().or(self.args.delays_servers().then_some((Kind::Netns, &no_faults)));
+        self.runtime.block_on(Place::make(target, dir, network, &self.stop))
+    }
+
     /// Starts the target, runs the load, and stops the target.
     pub(super) fn measure(&self, target: &Target, dir: &Path, load: Load) -> Result<BenchResults, Failure> {
         let place = match self.workload.kind {
             // The store runs in this process, so there is nothing to start.
             load::Kind::Store => Place::Running(Vec::new()),
             load::Kind::Calls | load::Kind::KeepAlive | load::Kind::Replay { .. } => {
-                self.runtime.block_on(Place::make(target, dir, self.faults(), &self.stop))?
+                self.start(target, dir)?
             }
         };
         let outcome =
@@ -196,6 +205,11 @@ impl<'a> Session<'a> {
         if self.team.is_none() {
             bench.plan.endpoints = self.runtime.block_on(self.endpoints(place))?;
         }
+        let delays = self.args.delays(target)?;
+        let delayed = place.testbed().map(|testbed| self.runtime.block_on(testbed.delay_links(&delays)));
+        let _delays = delayed
+            .transpose()
+            .map_err(|error| Failure::Unknown(format!("--latency did not take effect: {error}")))?;
         bench.watched = self.runtime.block_on(place.watched());
         if place.is_guest() {
             let guest = self.args.as_guest(&bench.plan.workload, &self.own_prefix);

@@ -74,6 +74,9 @@ pub(in crate::cli) struct RunArgs {
     /// Inject faults at random times, this far apart on average, as the rounds of `assay search` do.
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, conflicts_with = "nemesis_interval")]
     pub(super) rough: Option<Duration>,
+    /// Begin each fault at the next such event: message:TYPE between the nodes of a --program, or log:TEXT in a node's log.
+    #[arg(long, value_name = "EVENT")]
+    pub(super) fault_at: Option<String>,
     /// Count a dead store as an anomaly: a crash, a node that cannot start again, or no service after healing.
     #[arg(long)]
     pub(super) must_recover: bool,

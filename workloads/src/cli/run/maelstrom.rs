@@ -148,9 +148,9 @@ impl RunArgs {
             None => Some(Nodes::Names(names)),
         };
         if let Some(name) = self.maelstrom.latency_dist.take() {
-            let latency = self.of_program.latency.to_string();
+            let latency = self.of_program.latency.base.to_string();
             let mean = latency.rsplit(':').next().unwrap_or_default();
-            self.of_program.latency = format!("{name}:{mean}").parse().map_err(Failure::Usage)?;
+            self.of_program.latency.base = format!("{name}:{mean}").parse().map_err(Failure::Usage)?;
         }
         Ok(self)
     }
@@ -162,8 +162,8 @@ impl RunArgs {
             Some(Nodes::Names(names)) => names.clone(),
             Some(Nodes::Count(_)) | None => numbered(usize::from(flags.node_count.is_none()), self.nodes()),
         };
-        let mut program = Program::new(self.of_program.program.as_deref()?, nodes);
-        (program.conditions, program.is_maelstrom) = (self.of_program.conditions(), flags.is_strict);
+        let mut program = self.of_program.program_on(self.of_program.program.as_deref()?, nodes);
+        program.is_maelstrom = flags.is_strict;
         (program.logs_sent, program.logs_received) = (flags.log_net_send, flags.log_net_recv);
         (program.logs_stderr, program.arguments) = (flags.log_stderr, flags.arguments.clone());
         Some(program)

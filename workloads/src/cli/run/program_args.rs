@@ -1,16 +1,18 @@
 //! The flags of `assay run` for programs, system files and compose files.
 
+mod latency;
+
 use crate::{
     catalogue::Entry,
     cli::{Failure, level, stores},
 };
-use program::{Conditions, Subject, SystemFile, Workloads};
+use latency::Latencies;
+use program::{Conditions, Program, Subject, SystemFile, Workloads};
 use std::path::{Path, PathBuf};
 
 /// Arguments for programs and system files only.
 #[derive(Clone, Debug, PartialEq, clap::Args)]
 #[command(group(clap::ArgGroup::new("subject").args(["program", "store", "system_file", "compose_file"])))]
-#[command(group(clap::ArgGroup::new("described").args(["store", "system_file"])))]
 #[command(group(clap::ArgGroup::new("adapted").args(["compose_file"])))]
 pub(in crate::cli) struct ProgramArgs {
     /// Test a program that speaks Maelstrom's protocol: messages as lines of JSON on standard input and output. Every
@@ -47,17 +49,17 @@ pub(in crate::cli) struct ProgramArgs {
     /// each pod of a StatefulSet.
     #[arg(long, value_name = "FILE", requires = "adapted")]
     pub(in crate::cli) adapter: Option<PathBuf>,
-    /// Replace a variable in the [environment] of the --store or --system-file.
-    #[arg(long, value_name = "NAME=VALUE", requires = "described", conflicts_with_all = ["program", "compose_file"], value_parser = variable)]
+    /// Set an environment variable of the --program, or replace one in the [environment] of the --store or --system-file.
+    #[arg(long, value_name = "NAME=VALUE", requires = "subject", conflicts_with = "compose_file", value_parser = variable)]
     pub(in crate::cli) env: Vec<(String, String)>,
     /// Consistency level to check the transactions of a --program or a --system-file against; `assay check --explain`
     /// describes the levels [default: what the system file promises, or strict-serializable].
     #[arg(long, value_name = "LEVEL", value_parser = level)]
     pub(in crate::cli) model: Option<&'static str>,
-    /// Time that a message between nodes of a --program takes: 10ms for all, or a distribution with its mean, as
-    /// uniform:10ms or exponential:10ms.
-    #[arg(long, value_name = "LATENCY", default_value = "0ms", requires = "program", conflicts_with_all = ["store", "system_file", "compose_file"])]
-    pub(super) latency: program::Latency,
+    /// One-way delay between nodes: 10ms, or a distribution with its mean, as uniform:10ms or, for a --program,
+    /// exponential:10ms. Servers need --cluster netns, and also take delays between groups: 2ms,n1+n2/n3=40ms.
+    #[arg(long, value_name = "LATENCY", default_value = "0ms", conflicts_with_all = ["endpoints", "compose_file"])]
+    pub(in crate::cli) latency: Latencies,
     /// Percentage of the messages between nodes of a --program that are lost.
     #[arg(long, value_name = "PERCENT", default_value_t = 0, requires = "program", conflicts_with_all = ["store", "system_file", "compose_file"], value_parser = clap::value_parser!(u8).range(0..=100))]
     pub(super) loss: u8,
@@ -97,9 +99,20 @@ impl ProgramArgs {
         stores::system_file(self.store, self.system_file.as_deref())
     }
 
-    pub(super) fn conditions(&self) -> Conditions {
+    /// The program at `path`, with the network and the environment of these flags.
+    pub(super) fn program_on(&self, path: &Path, nodes: Vec<String>) -> Program {
+        let mut program = Program::new(path, nodes);
+        (program.conditions, program.environment) = (self.conditions(), self.env.clone());
+        program
+    }
+
+    fn conditions(&self) -> Conditions {
         let share = |percent: u8| f64::from(percent) / 100.0;
-        Conditions { latency: self.latency, loss: share(self.loss), duplication: share(self.duplication) }
+        Conditions {
+            latency: self.latency.base,
+            loss: share(self.loss),
+            duplication: share(self.duplication),
+        }
     }
 
     /// The flag that names what is tested.
@@ -144,7 +157,7 @@ impl ProgramArgs {
             ("data-folder", self.data_folder.clone()),
             ("workload-file", self.workload_file.as_ref().map(path)),
             ("model", self.model.map(str::to_owned)),
-            ("latency", (self.latency != Conditions::default().latency).then(|| self.latency.to_string())),
+            ("latency", self.latency.word()),
             ("loss", share(self.loss)),
             ("duplication", share(self.duplication)),
         ];

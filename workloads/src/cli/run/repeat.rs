@@ -37,6 +37,7 @@ pub(super) fn words(args: &RunArgs, tested: &Tested, seed: u64) -> Vec<String> {
                 System::Assay { plant: None, .. } => {}
             }
             flag("nodes", &nodes.to_string());
+            args.of_program.latency.word().iter().for_each(|latency| flag("latency", latency));
             args.upgrade_from.iter().for_each(|path| flag("upgrade-from", &path.display().to_string()));
         }
         Tested::Etcd(Target::Running { .. }, ..) => {
@@ -82,6 +83,9 @@ pub(super) fn words(args: &RunArgs, tested: &Tested, seed: u64) -> Vec<String> {
     }
     if let Some(gap) = args.rough {
         flag("rough", &duration::format(gap));
+    }
+    if let Some(event) = &args.fault_at {
+        flag("fault-at", event);
     }
     if args.settings != Settings::default() {
         flag("settings", &args.settings.to_string());

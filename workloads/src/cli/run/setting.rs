@@ -27,8 +27,17 @@ const BCRYPT_COST: u32 = 4;
 /// Minimum load of each workload of a smoke test.
 const SMOKE_MIN: Duration = Duration::from_secs(5);
 /// Flags that make a replayed run draw its faults anew, if they are changed. With etcd's API only the first one does.
-const OF_PLAN: [&str; 7] =
-    ["--faults", "--seed", "--fault-time", "--nodes", "--node-count", "--nemesis-interval", "--overlap"];
+const OF_PLAN: [&str; 9] = [
+    "--faults",
+    "--seed",
+    "--fault-time",
+    "--nodes",
+    "--node-count",
+    "--nemesis-interval",
+    "--overlap",
+    "--rough",
+    "--fault-at",
+];
 
 /// State shared by all runs of one command.
 pub(in crate::cli) struct Setting {
@@ -143,6 +152,8 @@ impl Setting {
             overlap: args.overlap,
             fault_time: args.fault_time,
             rough: args.rough,
+            fault_at: args.fault_at.clone(),
+            delays: tested.delays(args)?,
             must_recover: args.must_recover,
             replay: replay(args, &tested, &in_full)?,
             time_limit: args.time_limit(),

@@ -72,7 +72,7 @@ impl TestArgs {
         args.concurrency.get_or_insert(Concurrency::PerNode(1));
         args.maelstrom.nemesis_interval.get_or_insert(Duration::from_secs(10));
         let (Latency::Constant(mean) | Latency::Uniform(mean) | Latency::Exponential(mean)) =
-            args.of_program.latency;
+            args.of_program.latency.base;
         args.deadline.get_or_insert(match args.workload.as_str() {
             "lin-kv" => (mean * 10).max(Duration::from_secs(1)),
             _ => Duration::from_secs(5),

@@ -4,7 +4,7 @@ use super::{RunArgs, program_args::ProgramArgs};
 use crate::{
     cli::{ClusterArg, Failure},
     cluster::{
-        Kind, Lack, etcd,
+        Ability, Delays, Kind, Lack, etcd,
         faults::{Fault, FaultSet, UnknownFault},
         netns,
         remote::Site,
@@ -94,7 +94,10 @@ impl ProgramArgs {
                     );
                     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(survey)
                 }
-                (.., Some(program)) => Subject::program(program, nodes.unwrap_or(3), self.conditions()),
+                (.., Some(program)) => {
+                    let names = (1..=nodes.unwrap_or(3)).map(|number| format!("n{number}"));
+                    Subject::of_program(self.program_on(program, names.collect()))
+                }
                 _ => {
                     return Err(Failure::Usage(
                         "name a --program, a --store, a --system-file or a --compose-file".to_owned(),
@@ -174,6 +177,12 @@ pub(in crate::cli) fn isolate(subject: &Subject, faults: &FaultSet) -> Result<()
 impl Tested {
     /// Must be called before any thread starts, since the process may move into namespaces.
     pub(super) fn of(args: &RunArgs, notes: &mut Vec<String>) -> Result<Tested, Failure> {
+        let tested = Tested::open(args, notes)?;
+        tested.delays(args)?;
+        Ok(tested)
+    }
+
+    fn open(args: &RunArgs, notes: &mut Vec<String>) -> Result<Tested, Failure> {
         if args.of_program.subject().is_some() {
             args.refuse_flags_of_etcd()?;
         }
@@ -267,7 +276,22 @@ impl Tested {
         {
             return set.possible(faults);
         }
-        faults.possible(|need| match self {
+        faults.possible(|need| self.lack(need))
+    }
+
+    /// The delays that `--latency` gives to the links between servers.
+    pub(super) fn delays(&self, args: &RunArgs) -> Result<Delays, Failure> {
+        let latency = &args.of_program.latency;
+        match self {
+            Tested::Etcd(..) => {
+                latency.of_members(self.members(), || self.lack(Need::Hosts(Ability::Packets)))
+            }
+            Tested::Protocol(subject) => latency.of_subject(subject),
+        }
+    }
+
+    pub(in crate::cli) fn lack(&self, need: Need) -> Option<Lack> {
+        match self {
             Tested::Etcd(Target::Start { kind, system, .. }, upgrades, site) => match (site, need) {
                 (Some(site), Need::Hosts(_) | Need::Links | Need::DataFiles) => site.lack(need),
                 _ => etcd::lack(need, *kind, system, *upgrades),
@@ -276,6 +300,6 @@ impl Tested {
                 Lack::always("a store that was not started here gets no faults")
             }
             Tested::Protocol(subject) => subject.lack(need),
-        })
+        }
     }
 }
