@@ -32,6 +32,7 @@ wsrep_node_name = $NODE
 wsrep_node_address = $IP:23317
 wsrep_sst_receive_address = $IP:23319
 wsrep_cluster_address = gcomm://$(echo "$IPS" | sed 's/ /:23317,/g'):23317
+wsrep_slave_threads = $APPLIERS
 wsrep_sync_wait = $SYNC_WAIT
 END
 set -- --defaults-file="$DATA/my.cnf"

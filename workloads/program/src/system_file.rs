@@ -4,7 +4,7 @@ use crate::{
     requirements::{Requirement, packages},
     system_keys::{
         FaultName, Folder, Glob, GroupName, Level, OwnFault, OwnTarget, Pattern, Size, duration, environment,
-        list,
+        list, vary,
     },
     toml_file::{self, SystemError, suggestion, unknown},
     workload::{WorkloadName, Workloads},
@@ -67,6 +67,8 @@ pub struct SystemFile {
     pub(crate) time_limits: TimeLimits,
     #[serde(default, deserialize_with = "environment")]
     pub(crate) environment: BTreeMap<String, String>,
+    #[serde(default, deserialize_with = "vary")]
+    vary: BTreeMap<String, Vec<String>>,
     /// The consistency level that the store promises, by workload.
     #[serde(default)]
     pub promises: BTreeMap<WorkloadName, Level>,
@@ -217,6 +219,12 @@ impl SystemFile {
         if self.join.is_some() != self.leave.is_some() {
             return Some("`join` and `leave` belong together; add the other one".to_owned());
         }
+        if let Some(name) = self.vary.keys().find(|name| !self.environment.contains_key(*name)) {
+            let similar = suggestion(&unknown("variable", name, self.environment.keys().map(String::as_str)));
+            return Some(format!(
+                "[vary] lists `{name}`, which has no default; add that to [environment]{similar}"
+            ));
+        }
         let upgrade = self.upgrade.as_ref()?;
         if upgrade.image.is_none() && upgrade.environment.is_empty() {
             return Some("[upgrade] changes nothing; give it an `image` or an `environment`".to_owned());
@@ -231,6 +239,18 @@ impl SystemFile {
     /// If the file has no such variable.
     pub fn set(&mut self, name: &str, value: &str) -> Result<(), SystemError> {
         set(&mut self.environment, &self.path, name, value)
+    }
+
+    /// The variables of `[vary]`, each with the values from which a search draws. No list is empty.
+    #[doc(hidden)]
+    pub fn varied(&self) -> &BTreeMap<String, Vec<String>> {
+        &self.vary
+    }
+
+    /// The memory that one node needs, if the file says so.
+    #[doc(hidden)]
+    pub fn node_memory_bytes(&self) -> Option<u64> {
+        self.memory.as_ref().map(|size| size.0)
     }
 
     /// The faults of a run that names none, as a value of `--faults`.
@@ -423,6 +443,8 @@ mod tests {
             (format!("{LEAST}[workloads.bank]\nsteps = 1"), 4, "`steps` does not apply"),
             (format!("{LEAST}[environment]\nA = 'b'\nfaults = 'kill'"), 6, "above the first table"),
             (format!("{LEAST}[environment]\nfaults = ['kill']"), 5, "above the first table"),
+            (format!("{LEAST}[vary]\nA = []"), 5, "the list is empty"),
+            (format!("{LEAST}[vary]\nA = [3.10]"), 5, "in quotes"),
             (format!("{LEAST}laeder = 'x'"), 4, "did you mean `leader`?"),
             (format!("{LEAST}log-files = ['wal/***']"), 4, "no pattern of files"),
             (format!("{LEAST}crash-patterns = 'PANIC('"), 4, "no regular expression"),
@@ -460,6 +482,15 @@ mod tests {
         let file = read(&format!("{LEAST}log-files = ['$DATA/pg_wal/', '*.aof']")).unwrap();
         let is_log = |path: &str| file.log_files.iter().any(|pattern| pattern.matches(Path::new(path)));
         assert!(is_log("pg_wal/0001") && is_log("dir/a.aof") && !is_log("base/1"));
+    }
+
+    #[test]
+    fn varied_variables_need_a_default_and_keep_it() {
+        let file = read(&format!("{LEAST}[environment]\nSIZE = 1\n[vary]\nSIZE = ['a', 2, true]")).unwrap();
+        assert_eq!(file.environment["SIZE"], "1");
+        assert_eq!(file.varied()["SIZE"], ["a", "2", "true"]);
+        let error = read(&format!("{LEAST}[environment]\nSIZE = 1\n[vary]\nSISE = [2]")).unwrap_err();
+        assert!(error.ends_with("add that to [environment]; did you mean `SIZE`?"), "{error}");
     }
 
     #[test]

@@ -115,17 +115,59 @@ from_string! {
         const KEYS: &str = "nodes port ready user image prepare start adapter faults log-files data-files crash-patterns \
                             start-in-turn fault-time recovered";
         match KEYS.split_whitespace().any(|key| key == name) {
-            true => Err(format!("`{name}` is below [environment], so it would be a variable; move it above the first table")),
+            true => Err(format!("`{name}` is below [environment] or [vary], so it would be a variable; move it above the first table")),
             false => Ok(name),
         }
     }
 }
 
+/// The value of a variable. Fractions need quotes, or the version 3.10 would become 3.1.
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "write a string in quotes, a whole number, `true` or `false`")]
+enum Scalar {
+    Text(String),
+    Number(i64),
+    Boolean(bool),
+}
+
+impl Scalar {
+    fn into_text(self) -> String {
+        match self {
+            Scalar::Text(text) => text,
+            Scalar::Number(number) => number.to_string(),
+            Scalar::Boolean(boolean) => boolean.to_string(),
+        }
+    }
+}
+
+/// The values of a variable in `[vary]`.
+#[derive(Deserialize)]
+#[serde(try_from = "Vec<Scalar>")]
+struct Choices(Vec<String>);
+
+impl TryFrom<Vec<Scalar>> for Choices {
+    type Error = &'static str;
+
+    fn try_from(values: Vec<Scalar>) -> Result<Choices, Self::Error> {
+        match values.is_empty() {
+            true => Err("the list is empty; give it a value, or remove the line"),
+            false => Ok(Choices(values.into_iter().map(Scalar::into_text).collect())),
+        }
+    }
+}
+
+pub(crate) fn vary<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<BTreeMap<String, Vec<String>>, D::Error> {
+    let variables = BTreeMap::<Variable, Choices>::deserialize(deserializer)?;
+    Ok(variables.into_iter().map(|(Variable(name), Choices(values))| (name, values)).collect())
+}
+
 pub(crate) fn environment<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<BTreeMap<String, String>, D::Error> {
-    let variables = BTreeMap::<Variable, String>::deserialize(deserializer)?;
-    Ok(variables.into_iter().map(|(Variable(name), value)| (name, value)).collect())
+    let variables = BTreeMap::<Variable, Scalar>::deserialize(deserializer)?;
+    Ok(variables.into_iter().map(|(Variable(name), value)| (name, value.into_text())).collect())
 }
 
 /// A value that people write in more than one way.
