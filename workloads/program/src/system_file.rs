@@ -68,7 +68,7 @@ pub struct SystemFile {
     #[serde(default, deserialize_with = "environment")]
     pub(crate) environment: BTreeMap<String, String>,
     #[serde(default, deserialize_with = "vary")]
-    vary: BTreeMap<String, Vec<String>>,
+    pub(crate) vary: BTreeMap<String, Vec<String>>,
     /// The consistency level that the store promises, by workload.
     #[serde(default)]
     pub promises: BTreeMap<WorkloadName, Level>,
