@@ -10,6 +10,7 @@ mod gallery;
 mod mutants;
 pub mod report;
 pub mod runner;
+mod search;
 mod series;
 mod shrink;
 pub mod store;

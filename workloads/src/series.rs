@@ -1,6 +1,6 @@
 //! The results of several consecutive runs.
 //!
-//! Each run has its own folder and report, and its histories are removed from memory at its end. The series has a
+//! Each run has its own process, folder and report. The series has a
 //! `series.json` and a `summary.md`, which are rewritten after every run, so that they exist even if a later run
 //! crashes.
 
@@ -96,7 +96,6 @@ impl Series {
         results: &Results,
         expected: Option<Conclusion>,
     ) -> io::Result<()> {
-        give_memory_back();
         let done = Done::of(name, results, expected);
         let _ = writeln!(io::stderr(), "{}", done.line());
         self.take(done);
@@ -298,18 +297,6 @@ impl Done {
         )
     }
 }
-
-/// Makes the allocator return unused memory to the system. By default it keeps some of the memory of every run, so that
-/// usage seems to grow.
-#[cfg(target_env = "gnu")]
-#[expect(unsafe_code, reason = "nix has no call for it")]
-fn give_memory_back() {
-    // SAFETY: it takes no pointer, and locks what it touches.
-    unsafe { nix::libc::malloc_trim(0) };
-}
-
-#[cfg(not(target_env = "gnu"))]
-fn give_memory_back() {}
 
 /// Memory usage of this program, in KiB.
 fn resident_kib() -> Option<u64> {

@@ -57,11 +57,6 @@ pub trait Driver: Send + Sync {
         Ok(())
     }
 
-    /// Whether faults are so dense that the store need not serve the load between them.
-    fn is_rough(&self) -> bool {
-        false
-    }
-
     /// Whether the first crash of a server ends the load. Otherwise it goes on while any server runs.
     fn ends_at_crash(&self) -> bool {
         false
@@ -251,7 +246,7 @@ impl Phase<'_> {
                 self.faults(self.sink(Arc::clone(&crashes)), &mut unserved, &slow_recoveries, &loaded).await;
             let planned_end = self.plan.faults.iter().map(|planned| planned.end_ms()).max();
             let rest = planned_end.map(|end| self.duration.saturating_sub(Duration::from_millis(end)));
-            let most = if self.driver.is_rough() { ROUGH_RECOVERY_MAX } else { RECOVERY_MAX };
+            let most = if self.plan.is_rough { ROUGH_RECOVERY_MAX } else { RECOVERY_MAX };
             loaded.run_until_cancelled(sleep(rest.unwrap_or_default().min(most))).await;
             may_end.cancel();
             summary
@@ -293,7 +288,9 @@ impl Phase<'_> {
             return Summary::default();
         };
         let mut plan = self.plan.clone();
-        plan.time_limit_ms = u64::MAX;
+        if !plan.is_rough {
+            plan.time_limit_ms = u64::MAX;
+        }
         let all_serve = async {
             let wait = async {
                 while !self.unserved().is_empty() {

@@ -28,7 +28,7 @@ pub enum Fate {
     Delivered,
     /// A partition dropped it.
     Cut,
-    /// `--loss` dropped it.
+    /// `--loss` or the fault `message-drop` dropped it.
     Lost,
     /// Its receiver did not run, or did not read.
     Down,

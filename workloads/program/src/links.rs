@@ -13,9 +13,13 @@ pub(crate) struct Links {
 }
 
 impl Links {
+    pub(crate) fn is_blocked(&self, src: &str, dest: &str) -> bool {
+        self.blocked.get(src).is_some_and(|blocked| blocked.contains(dest))
+    }
+
     /// Whether a message passes. Counts it if not.
     pub(crate) fn passes(&mut self, src: &str, dest: &str) -> bool {
-        let is_blocked = self.blocked.get(src).is_some_and(|blocked| blocked.contains(dest));
+        let is_blocked = self.is_blocked(src, dest);
         if is_blocked {
             *self.dropped.entry((src.to_owned(), dest.to_owned())).or_default() += 1;
         }

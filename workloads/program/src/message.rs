@@ -19,6 +19,18 @@ pub(crate) struct Message<'a> {
     pub(crate) body: &'a RawValue,
 }
 
+impl Message<'_> {
+    /// The `type` of the body; empty if that is no string.
+    pub(crate) fn type_name(&self) -> Cow<'_, str> {
+        #[derive(Deserialize)]
+        struct Typed<'a> {
+            #[serde(borrow, rename = "type")]
+            name: Cow<'a, str>,
+        }
+        serde_json::from_str::<Typed<'_>>(self.body.get()).map(|typed| typed.name).unwrap_or_default()
+    }
+}
+
 #[derive(Serialize)]
 struct Outgoing<'a, B> {
     src: &'a str,

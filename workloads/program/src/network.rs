@@ -11,6 +11,7 @@ use crate::{
     router::{Cost, Router},
     schema,
 };
+use cluster::testbed::Traffic;
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
@@ -24,6 +25,7 @@ pub(crate) struct Network {
     pub(crate) complaints: Complaints,
     /// See [`Program::is_maelstrom`].
     pub(crate) is_maelstrom: bool,
+    pub(crate) traffic: Traffic,
     router: Mutex<Router>,
     /// Notified if a message is due earlier than all others.
     earlier: Notify,
@@ -38,6 +40,7 @@ impl Network {
             is_maelstrom: program.is_maelstrom,
             router: Mutex::new(Router::new(nodes, program, seed)),
             earlier: Notify::new(),
+            traffic: Traffic::default(),
         }
     }
 
@@ -143,7 +146,7 @@ impl Network {
         }
         let mut router = self.lock();
         let first = router.first_due();
-        let sent = router.send(node, &message, text);
+        let sent = router.send(node, &message, text, &self.traffic);
         if router.first_due() != first {
             self.earlier.notify_one();
         }

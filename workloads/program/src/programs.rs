@@ -4,7 +4,7 @@ use crate::{Program, network::Network, speakers::Speakers};
 use async_trait::async_trait;
 use cluster::{
     Ability, ClusterError, Hindrance, Kind, Lack, Link, Node, NodeIndex, Probe, netns,
-    testbed::{Database, Disk, Hosts, Launch, Limits, Need, Port},
+    testbed::{Database, Disk, Hosts, Launch, Limits, Need, Port, Traffic, View},
 };
 use std::{collections::BTreeMap, fs, io, net::IpAddr, path::Path, process::Command, sync::Arc};
 use tokio::process::Child;
@@ -13,11 +13,13 @@ use tokio::process::Child;
 pub(crate) fn lack(need: Need) -> Option<Lack> {
     match need {
         Need::Links
+        | Need::Leader
+        | Need::Messages
         | Need::DataFiles
         | Need::LogFiles
         | Need::Hosts(Ability::ClientLinks | Ability::Payload) => None,
         Need::Hosts(Ability::Packets) => {
-            Lack::always("programs send no packets; use --latency, --loss and --duplication")
+            Lack::always("programs send no packets; use `message`, --latency, --loss and --duplication")
         }
         // The mounts must disappear with the run's namespaces.
         Need::Hosts(ability @ (Ability::Disks | Ability::SlowDisks)) => ability
@@ -39,7 +41,7 @@ pub(crate) struct Programs {
 impl Database for Programs {
     fn launch(&self, node: &Node) -> Result<Launch, ClusterError> {
         let mut command = Command::new(&self.program.path);
-        command.args(&self.program.arguments);
+        command.args(&self.program.arguments).envs(self.program.environment.iter().cloned());
         Ok(self.speakers.launch(node.index.0, command, &node.data))
     }
 
@@ -53,6 +55,11 @@ impl Database for Programs {
 
     async fn prepare(&self, node: &Node) -> Result<(), String> {
         fs::create_dir_all(&node.data).map_err(|error| format!("{}: {error}", node.data.display()))
+    }
+
+    async fn view(&self) -> Option<View> {
+        let only = (self.program.nodes.len() == 1).then_some(NodeIndex(0));
+        Some(View { leader: Some(only.or(self.speakers.network.traffic.likely_leader())?), lagging: None })
     }
 
     fn is_log(&self, _file: &Path) -> bool {
@@ -102,6 +109,10 @@ impl Hosts for Routed {
             Some((Link::new(index(from)?, index(to)?), *count))
         };
         Ok(self.network.with_links(|links| links.dropped.iter().filter_map(count).collect()))
+    }
+
+    fn traffic(&self) -> Option<&Traffic> {
+        Some(&self.network.traffic)
     }
 
     async fn knock(&self, node: &Node) -> Port {

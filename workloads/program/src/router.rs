@@ -11,6 +11,10 @@ use crate::{
     message::{Message, line, parse},
     services::{Services, is_service},
 };
+use cluster::{
+    Link, NodeIndex,
+    testbed::{Traffic, Treatment},
+};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::{
@@ -128,6 +132,7 @@ impl Router {
         node: &str,
         message: &Message<'_>,
         text: &[u8],
+        traffic: &Traffic,
     ) -> Result<(), ComplaintKind> {
         let ends = [node, &message.dest];
         let line = match self.program.is_maelstrom {
@@ -144,18 +149,42 @@ impl Router {
         self.sent += 1;
         self.count(&line);
         let Conditions { latency, loss, duplication } = self.program.conditions;
-        if loss > 0.0 && self.rng.random_bool(loss) {
+        let treatment = self.treatment(node, message, traffic);
+        if treatment.is_dropped || loss > 0.0 && self.rng.random_bool(loss) {
             self.note(ends, &line, None, Fate::Lost);
             return Ok(());
         }
+        if let Some(delay) = treatment.repeat {
+            let delay = delay + latency.draw(&mut self.rng);
+            self.carry(ends, line.clone(), delay)?;
+        }
         let copy = (duplication > 0.0 && self.rng.random_bool(duplication)).then(|| line.clone());
         copy.into_iter().chain([line]).try_for_each(|line| match latency {
-            Latency::Constant(latency) if self.program.is_maelstrom => self.carry_spaced(ends, line, latency),
+            Latency::Constant(latency) if self.program.is_maelstrom && treatment.delay.is_zero() => {
+                self.carry_spaced(ends, line, latency)
+            }
             _ => {
                 let latency = latency.draw(&mut self.rng);
-                self.carry(ends, line, latency)
+                self.carry(ends, line, latency + treatment.delay)
             }
         })
+    }
+
+    /// Faults spare the messages of a node to itself. They do not repeat a client's request that a node passes on, since
+    /// clients never send one twice.
+    fn treatment(&self, node: &str, message: &Message<'_>, traffic: &Traffic) -> Treatment {
+        let index = |name: &str| self.program.nodes.iter().position(|other| other == name).map(NodeIndex);
+        let Some((from, to)) = index(node).zip(index(&message.dest)).filter(|(from, to)| from != to) else {
+            return Treatment::default();
+        };
+        let is_cut = self.links.is_blocked(node, &message.dest);
+        traffic.on_send(
+            Link::new(from, to),
+            &message.type_name(),
+            is_cut,
+            message.src == node,
+            Instant::now(),
+        )
     }
 
     /// Keeps the order of a link.

@@ -225,6 +225,9 @@ impl Subject {
             Form::Pods(pods) => pods.set.lack(need),
             _ if need == Need::Pods => Lack::always("only the pods of a --statefulset can be deleted"),
             Form::Program(..) => programs::lack(need),
+            _ if need == Need::Messages => {
+                Lack::always("only a --program has single messages; servers get the faults `packet`")
+            }
             Form::System(file, kind) => file.lack(need).or_else(|| match (need, kind) {
                 (_, Kind::Compose) => Containers::lack(need),
                 (Need::Upgrade, _)
@@ -269,8 +272,11 @@ impl Subject {
             let custom = || {
                 own.iter().copied().find(|fault| fault.to_string() == format!("{}-{name}", Family::Custom))
             };
-            // System files could call a fault of their own `delete` before that was a family.
-            let is_known = || name != Family::Delete.name() && FaultSet::parse(name, &[], |_| None).is_ok();
+            // System files could call a fault of their own `delete` or `message` before these were families.
+            let is_known = || {
+                ![Family::Delete, Family::Message].map(Family::name).contains(&name)
+                    && FaultSet::parse(name, &[], |_| None).is_ok()
+            };
             custom().filter(|_| !is_known()).or(short).map(|fault| vec![fault])
         })
     }

@@ -38,6 +38,9 @@ pub struct SystemFile {
     /// Default number of nodes.
     #[serde(default = "three")]
     pub nodes: usize,
+    /// Whether the file has no key `nodes`.
+    #[serde(skip)]
+    pub(crate) is_size_open: bool,
     pub(crate) port: u16,
     pub(crate) ready: Option<String>,
     pub(crate) user: Option<String>,
@@ -182,6 +185,8 @@ impl SystemFile {
     pub fn read(path: &Path) -> Result<SystemFile, SystemError> {
         let error = |why: &dyn std::fmt::Display| SystemError(format!("{}: {why}", path.display()));
         let mut file: SystemFile = toml_file::read(path, "`assay init FILE` writes a system file")?;
+        let keys: BTreeMap<String, serde::de::IgnoredAny> = toml_file::read(path, "")?;
+        file.is_size_open = !keys.contains_key("nodes");
         file.path = fs::canonicalize(path).map_err(|why| error(&why))?;
         file.contradiction().map_or(Ok(file), |why| Err(error(&why)))
     }
@@ -259,6 +264,12 @@ impl SystemFile {
         (!names.is_empty()).then(|| names.join(","))
     }
 
+    /// Whether a search may choose the number of nodes.
+    #[doc(hidden)]
+    pub fn leaves_size_open(&self) -> bool {
+        self.is_size_open
+    }
+
     /// The duration of each fault in a run that names none.
     pub fn default_fault_time(&self) -> Option<Duration> {
         self.fault_time
@@ -289,7 +300,7 @@ impl SystemFile {
         };
         match need {
             Need::Leader => add(self.leader.is_some(), "`leader`"),
-            Need::LogFiles => add(!self.log_files.is_empty(), "`log-files`"),
+
             Need::Members => add(self.leave.is_some(), "`join` and `leave`"),
             Need::Upgrade => add(self.upgrade.is_some(), "[upgrade]"),
             Need::Hosts(Ability::TimeOfDay) => add(self.clock.is_some(), "`clock`"),

@@ -9,7 +9,7 @@ use std::io;
 const EXAMPLES: &str = "\
 Examples:
   assay                                       test three members of Assay's own server under faults
-  assay run --program ./node.py -w lin-kv     test your program
+  assay search --program ./node.py            search your program for bugs
   assay check history.edn                     check a stored history
 
 Without a command, `assay` is `assay run`. `assay COMMAND --help` lists the flags of a command.

@@ -70,6 +70,9 @@ enum Command {
         #[arg(last = true, value_name = "ARGUMENT", requires = "program", help_heading = "Arguments")]
         words: Vec<String>,
     },
+    /// Search a store for bugs, with many short runs under dense faults.
+    #[command(mut_args = run::as_in_search)]
+    Search(Box<run::SearchArgs>),
     /// Run a program with the command line and the defaults of `maelstrom test`.
     #[command(mut_args = run::as_in_maelstrom)]
     Test(Box<run::TestArgs>),
@@ -141,6 +144,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         None => run::run(&cli.run, &program),
         Some(Command::Run { args, words }) => run::run(&args.with_arguments(words), &program),
         Some(Command::Test(args)) => args.into_run().and_then(|args| run::run(&args, &program)),
+        Some(Command::Search(args)) => run::search(&args, &program),
         Some(Command::Init(args)) => init::init(&args),
         Some(Command::Requirements(args)) => requirements::requirements(&args),
         Some(Command::Bench(args)) => bench::bench(&args, &program),

@@ -8,12 +8,15 @@ mod maelstrom;
 mod program;
 mod program_args;
 mod repeat;
+mod search;
 mod series;
 mod setting;
+mod space;
 mod statefulset;
 mod swarm;
 mod test;
 mod tested;
+mod typed;
 
 use super::{ClusterArg, Failure, Format, colour, containers, log, out, output::tell_ci, print, print_json};
 use crate::{
@@ -24,6 +27,7 @@ use crate::{
 };
 pub(super) use args::{Profile, RunArgs};
 pub(super) use program_args::ProgramArgs;
+pub(super) use search::{SearchArgs, as_in_search, search};
 use setting::Run;
 pub(super) use setting::Setting;
 use std::{

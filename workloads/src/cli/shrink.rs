@@ -56,7 +56,7 @@ pub(super) fn shrink(args: &ShrinkArgs) -> Result<u8, Failure> {
     }
     let on_smaller =
         |run: &Path| interrupt::reached(format!("the smallest failing run so far is {}", run.display()));
-    let effort = Effort { tries: args.tries, budget: args.budget };
+    let effort = Effort { tries: args.tries, budget: args.budget, width: trial::Width::ONE };
     print(&run::shrink(&results, &file, folder, effort, on_smaller)?)?;
     Ok(Conclusion::Anomaly.exit_code())
 }

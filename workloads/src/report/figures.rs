@@ -1,16 +1,29 @@
 //! The figures by which Maelstrom's challenges are graded. They are counts of checks, so `results.json` has them too.
 
 use super::results::{Check, Results};
+use std::collections::BTreeMap;
 
 const MESSAGES: &str = "server_messages";
 const OPERATIONS: &str = "operations";
+/// Begins the name of the count of a type of messages.
+const OF_TYPE: &str = "type ";
 /// The counts that the check of a broadcast or a set reports.
 const STABLE: [&str; 4] = ["stable_median_ms", "stable_p95_ms", "stable_p99_ms", "stable_max_ms"];
 
 /// The check that all messages followed the protocol, with the number of those among nodes and services.
-pub(crate) fn of_messages(messages: u64, operations: u64) -> Check {
-    let counts = [(MESSAGES.to_owned(), messages), (OPERATIONS.to_owned(), operations)].into();
+pub(crate) fn of_messages(messages: u64, operations: u64, types: BTreeMap<String, u64>) -> Check {
+    let types = types.into_iter().map(|(name, count)| (format!("{OF_TYPE}{name}"), count));
+    let counts = [(MESSAGES.to_owned(), messages), (OPERATIONS.to_owned(), operations)]
+        .into_iter()
+        .chain(types)
+        .collect();
     Check { name: "protocol".into(), decided_by: "reading each message".into(), counts, ..Check::default() }
+}
+
+/// Number of the messages of each type between the nodes of a program.
+pub(crate) fn message_types(results: &Results) -> impl Iterator<Item = (String, u64)> {
+    let counts = results.checks.iter().flat_map(|check| &check.counts);
+    counts.filter_map(|(name, count)| Some((name.strip_prefix(OF_TYPE)?.to_owned(), *count)))
 }
 
 /// The figures of all checks, a line each.

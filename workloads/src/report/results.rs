@@ -275,7 +275,7 @@ impl Anomaly {
 
 impl Results {
     /// Of the anomalies like the first one, that with the smallest witness.
-    pub(super) fn clearest_anomaly(&self) -> Option<(&str, &Check, &Anomaly)> {
+    pub(crate) fn clearest_anomaly(&self) -> Option<(&str, &Check, &Anomaly)> {
         let (workload, _, first) = self.anomalies().next()?;
         let like =
             self.anomalies().filter(|(other, _, anomaly)| *other == workload && anomaly.kind == first.kind);

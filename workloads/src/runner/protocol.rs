@@ -24,6 +24,9 @@ use std::{sync::Arc, time::Duration};
 /// Maximum length of a quoted error, in characters.
 const CRASH_CHARS_MAX: usize = 240;
 
+/// Minimum time for an answer after dense faults, which may have driven up the backoff of retries and elections.
+const ROUGH_FINAL_LIMIT: Duration = Duration::from_secs(30);
+
 /// A subject with one workload.
 #[derive(Clone, Debug)]
 pub(crate) struct ProtocolStore {
@@ -103,8 +106,15 @@ impl Store for ProtocolStore {
             lock(known).system = Some(format!("{} ({version})", subject.name()));
         }
         let (is_program, spec, stop) = (subject.is_program(), Arc::clone(spec), stop.clone());
-        let running =
-            Box::new(RunningProtocol { store, is_program, workload: self.workload, names, spec, stop });
+        let running = Box::new(RunningProtocol {
+            store,
+            is_program,
+            names_faults: subject.system_file().is_some_and(|(file, _)| file.default_faults().is_some()),
+            workload: self.workload,
+            names,
+            spec,
+            stop,
+        });
         if is_up {
             return Some(running);
         }
@@ -140,10 +150,18 @@ impl Store for ProtocolStore {
 struct RunningProtocol {
     store: program::Store,
     is_program: bool,
+    /// Whether the system file lists its faults. It promises to survive them only one at a time.
+    names_faults: bool,
     workload: WorkloadName,
     names: Vec<String>,
     spec: Arc<RunSpec>,
     stop: Flag,
+}
+
+impl RunningProtocol {
+    fn is_rough(&self) -> bool {
+        self.spec.rough.is_some()
+    }
 }
 
 #[async_trait]
@@ -153,15 +171,15 @@ impl Driver for RunningProtocol {
     }
 
     fn final_limit(&self, had_faults: bool) -> Duration {
-        self.store.final_limit(had_faults)
+        self.store.final_limit(had_faults).max(if self.is_rough() {
+            ROUGH_FINAL_LIMIT
+        } else {
+            Duration::ZERO
+        })
     }
 
     fn recovery_limit(&self) -> Option<Duration> {
-        self.store.recovery_limit().filter(|_| !self.is_rough())
-    }
-
-    fn is_rough(&self) -> bool {
-        self.spec.rough.is_some()
+        self.store.recovery_limit().filter(|_| !self.is_rough() || self.names_faults)
     }
 
     fn ends_at_crash(&self) -> bool {
@@ -229,7 +247,12 @@ impl Running for RunningProtocol {
         known.is_foreign = complaints.iter().any(|complaint| complaint.kind == ComplaintKind::NotSupported);
         known.doubts.extend(complaints.iter().map(|one| Doubt::new(doubt_kind(one.kind), one.to_string())));
         if self.is_program && complaints.is_empty() && remarks.operations > 0 {
-            known.checks.push(figures::of_messages(remarks.server_messages, remarks.operations));
+            let types = self.testbed().and_then(|testbed| Some(testbed.hosts().traffic()?.types()));
+            known.checks.push(figures::of_messages(
+                remarks.server_messages,
+                remarks.operations,
+                types.unwrap_or_default(),
+            ));
         }
         let Remarks { requests, late_answers, messages, repeated_answers, troubles, .. } = remarks;
         if late_answers * 2 > requests {

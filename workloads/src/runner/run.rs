@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     cluster::{
-        faults::{Plan, PlanFile},
+        faults::{Plan, PlanFile, Rough},
         testbed::Testbed,
     },
     report::{self, Conclusion, Doubt, DoubtKind, Progress, Results, Run},
@@ -78,7 +78,9 @@ pub(crate) async fn run_store(store: Arc<dyn Store>, spec: RunSpec, stop: Stop) 
     progress.phase("checking", Vec::new());
     let mut results = skeleton(&*store, &spec, &known, started);
     // If the checks crash this process, there is still a report.
-    write_early(&spec.out, &results, &[]);
+    if !spec.is_round {
+        write_early(&spec.out, &results, &[]);
+    }
     let cancel = checker::Cancel::default();
     let checking = tokio::task::spawn_blocking({
         let (spec, cancel, stopped) =
@@ -103,6 +105,12 @@ pub(crate) async fn run_store(store: Arc<dyn Store>, spec: RunSpec, stop: Stop) 
         && !stop.is_stopped()
     {
         results.add_check(report::compare_all(&results, baselines, *tolerance));
+    }
+    if spec.is_round
+        && (results.verdict == Conclusion::Valid
+            || stop.is_stopped() && results.verdict == Conclusion::Unknown)
+    {
+        return report::write(&spec.out, &results).map(|()| results).map_err(RunError::Report);
     }
     if results.verdict == Conclusion::Valid {
         remove_data(&spec.out.join("nodes"));
@@ -138,13 +146,26 @@ pub(crate) fn plans(store: &dyn Store, spec: &RunSpec) -> Result<Vec<Plan>, Stri
     let (phases, duration) = (store.phases().len(), phase_duration(store, spec));
     let (mut plans, mut earlier, mut needed) = (Vec::new(), Vec::new(), None);
     for phase in 1..=phases {
-        let plan = match &spec.replay {
-            Some(file) => Plan::again(file.of_phase(phase), duration),
-            None => store.plan(spec, phase, duration, &earlier).unwrap_or_else(|time| {
+        let mut plan = match (&spec.replay, spec.rough) {
+            (Some(file), None) => Plan::again(file.of_phase(phase), duration),
+            (Some(file), Some(_)) => Plan::again(file.of_phase(phase), duration).roughly(spec.overlap),
+            (None, Some(gap)) => Rough {
+                seed: spec.seed.wrapping_add(phase as u64),
+                time_limit: duration,
+                faults: store.faults_of(spec, phase),
+                gap,
+                fault_time: spec.fault_time,
+                overlap: spec.overlap,
+            }
+            .plan(),
+            (None, None) => store.plan(spec, phase, duration, &earlier).unwrap_or_else(|time| {
                 needed = Some(time);
                 Plan::again(Vec::new(), duration)
             }),
         };
+        if spec.fault_at.is_some() {
+            plan.faults.iter_mut().for_each(|planned| planned.trigger.clone_from(&spec.fault_at));
+        }
         earlier.extend(plan.faults.iter().cloned());
         plans.push(plan);
     }
@@ -179,7 +200,7 @@ async fn body(
     };
     // Even a run without a phase can be repeated from its folder.
     phases.write_plan();
-    let yardstick = Yardstick::start(&spec.out);
+    let yardstick = (!spec.is_round).then(|| Yardstick::start(&spec.out));
     let all_phases = async {
         for ((number, workloads), plan) in (1..).zip(store.phases()).zip(plans) {
             if stop.is_stopped() {
@@ -203,7 +224,7 @@ async fn body(
     };
     while_hosts_last(all_phases, running.testbed(), &known, &stop).await;
     progress.phase(if running.testbed().is_some() { "ending the cluster" } else { "ending" }, Vec::new());
-    lock(&known).yardstick_ms = tokio::task::spawn_blocking(|| yardstick.stop()).await.ok().flatten();
+    lock(&known).yardstick_ms = tokio::task::spawn_blocking(|| yardstick?.stop()).await.ok().flatten();
     running.end(&known, &progress).await;
 }
 

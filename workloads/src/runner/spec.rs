@@ -3,7 +3,7 @@
 use crate::{
     cluster::{
         Delays,
-        faults::{Fault, FaultSet, PlanFile},
+        faults::{Fault, FaultSet, PlanFile, Trigger},
     },
     generator::Rate,
     report::{Results, Tolerance},
@@ -26,7 +26,9 @@ pub(crate) struct RunSpec {
     /// Mean time between the starts of faults, if they come at random times. The store need not serve while they last.
     pub rough: Option<Duration>,
     /// The event at which each fault begins: `message:TYPE` or `log:TEXT`.
-    pub fault_at: Option<String>,
+    pub fault_at: Option<Trigger>,
+    /// Whether a search deletes the folder unless there is something to see. A valid run then writes only its results.
+    pub is_round: bool,
     /// Steady delays between servers during each phase.
     pub delays: Delays,
     /// Whether a crash, a failed restart and a store that does not serve after healing are anomalies.

@@ -2,7 +2,7 @@
 
 use super::{known::SharedKnown, spec::RunSpec};
 use crate::{
-    cluster::faults::{Fault, Plan, Planned},
+    cluster::faults::{Fault, FaultSet, Plan, Planned},
     report::{FaultResult, Progress, Results, WorkloadResult},
 };
 use async_trait::async_trait;
@@ -41,6 +41,11 @@ pub(crate) trait Store: Send + Sync {
     /// The levels that transactions must have besides [`Workload::level`].
     fn further_levels(&self) -> &[&'static str] {
         &[]
+    }
+
+    /// The faults that the workloads of a phase allow.
+    fn faults_of(&self, spec: &RunSpec, _phase: usize) -> FaultSet {
+        spec.faults.clone()
     }
 
     /// Draws the faults of a phase, counted from 1. The error is the duration that the phase would need.

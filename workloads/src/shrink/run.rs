@@ -8,8 +8,9 @@
 use crate::{
     cluster::faults::{PlanFile, PlanLine},
     failure::Failure,
-    report::{Conclusion, Results, WorkloadResult},
-    trial::{self, Trial},
+    report::{Conclusion, DoubtKind, Results, WorkloadResult},
+    runner::Stop,
+    trial::{self, Order, Pool, Width},
 };
 use harness::duration;
 use std::{
@@ -43,6 +44,7 @@ pub(crate) struct Effort {
     /// Executions of a candidate before it counts as one that does not fail.
     pub(crate) tries: u32,
     pub(crate) budget: Duration,
+    pub(crate) width: Width,
 }
 
 /// Searches for the smallest run that fails like the one with these results and this plan, and describes it. The runs go
@@ -54,21 +56,18 @@ pub(crate) fn shrink(
     effort: Effort,
     on_smaller: fn(&Path),
 ) -> Result<String, Failure> {
-    let mut shrinker = Shrinker {
-        tries: effort.tries,
-        on_smaller,
-        folder,
-        header: file.header.args.clone(),
-        kinds: kinds(results),
-        end: Instant::now() + effort.budget,
-        trials: 0,
-        best: None,
-    };
-    let whole = whole(results, file);
-    let mut best = shrinker.start(results, &whole)?;
-    best = shrinker.fewer_faults(best)?;
-    best = shrinker.less_of_the_rest(best)?;
-    shrinker.conclude(&whole, &best)
+    let mut shrinker = Shrinker::new(results, file, folder, effort, &Stop::default());
+    shrinker.on_smaller = Some(on_smaller);
+    let starts = [shrinker.starts.clone(), vec![shrinker.whole.clone()]].concat();
+    if !shrinker.try_each(&starts)? {
+        return Err(Failure::Unknown(format!(
+            "the run does not fail again in {} tries, whole or in part; more --tries may help",
+            shrinker.trials
+        )));
+    }
+    shrinker.fewer_faults()?;
+    shrinker.less_of_the_rest()?;
+    shrinker.conclude()
 }
 
 impl Candidate {
@@ -81,7 +80,7 @@ impl Candidate {
 fn whole(results: &Results, file: &PlanFile) -> Candidate {
     Candidate {
         workloads: results.workloads.iter().map(|workload| workload.name.clone()).collect(),
-        lines: file.lines.clone(),
+        lines: file.lines.iter().filter(|line| line.outcome["result"] != "not_reached").cloned().collect(),
         time: Duration::from_secs_f64(results.run.time_limit_s),
         rate: results.run.rate_per_s,
         processes: results.run.concurrency as u64,
@@ -124,143 +123,213 @@ fn alone(whole: &Candidate, results: &Results, workload: &WorkloadResult) -> Can
     }
 }
 
-struct Shrinker {
+pub(crate) struct Shrinker {
     tries: u32,
-    on_smaller: fn(&Path),
+    /// If it is set, each try is printed too.
+    on_smaller: Option<fn(&Path)>,
     folder: PathBuf,
     header: Vec<String>,
     kinds: BTreeSet<String>,
     end: Instant,
     trials: u32,
-    /// Folder and results of the smallest failing run.
-    best: Option<(PathBuf, Results)>,
+    /// Each run is tagged with the index of its candidate.
+    pool: Pool<usize>,
+    whole: Candidate,
+    /// Each failing workload alone.
+    starts: Vec<Candidate>,
+    /// The smallest failing candidate, and the folder and results of its run.
+    best: Candidate,
+    smallest: Option<(PathBuf, Results)>,
 }
 
 impl Shrinker {
-    /// The first candidate that fails again: a single failing workload, or else the whole run.
-    fn start(&mut self, results: &Results, whole: &Candidate) -> Result<Candidate, Failure> {
+    /// The runs go into `folder`.
+    pub(crate) fn new(
+        results: &Results,
+        file: &PlanFile,
+        folder: PathBuf,
+        effort: Effort,
+        stop: &Stop,
+    ) -> Shrinker {
+        let whole = whole(results, file);
         let failing = results.workloads.iter().filter(|workload| workload.verdict == Conclusion::Anomaly);
-        let candidates: Vec<Candidate> = failing.map(|workload| alone(whole, results, workload)).collect();
-        for candidate in candidates.into_iter().chain([whole.clone()]) {
-            if self.fails(&candidate)? {
-                return Ok(candidate);
-            }
+        Shrinker {
+            tries: effort.tries,
+            on_smaller: None,
+            folder,
+            header: file.header.args.clone(),
+            kinds: kinds(results),
+            end: Instant::now() + effort.budget,
+            trials: 0,
+            pool: Pool::new(effort.width, stop),
+            starts: failing
+                .map(|workload| alone(&whole, results, workload))
+                .filter(|one| *one != whole)
+                .collect(),
+            best: whole.clone(),
+            whole,
+            smallest: None,
         }
-        Err(Failure::Unknown(format!(
-            "the run does not fail again in {} tries, whole or in part; more --tries may help",
-            self.trials
-        )))
     }
 
-    /// Removes faults as long as the run still fails.
-    fn fewer_faults(&mut self, mut best: Candidate) -> Result<Candidate, Failure> {
-        let none = Candidate { lines: Vec::new(), ..best.clone() };
-        if none != best && self.fails(&none)? {
-            return Ok(none);
+    /// Replays the run up to `most` times, within a third of the budget. Returns the numbers of failures and of replays. A
+    /// rare failure gives each candidate more tries.
+    pub(crate) fn count_failures(&mut self, most: u32) -> Result<(u32, u32), Failure> {
+        let until = Instant::now() + self.end.saturating_duration_since(Instant::now()) / 3;
+        let mut orders = self.orders(&[self.whole.clone()], most, until)?;
+        let (mut failures, mut replays) = (0, 0);
+        while let Some((order, trial)) = self.pool.next(|| orders.next()) {
+            if let Ok(trial) = trial
+                && trial.results.doubts.iter().all(|doubt| doubt.kind != DoubtKind::Interrupted)
+            {
+                replays += 1;
+                failures += u32::from(!kinds(&trial.results).is_disjoint(&self.kinds));
+            }
+            trial::remove(&order.out);
         }
+        self.tries = self.tries.max(replays / failures.max(1));
+        Ok((failures, replays))
+    }
+
+    /// Shrinks a run that is known to fail again.
+    pub(crate) fn shrink(&mut self) -> Result<(), Failure> {
+        self.try_each(&self.starts.clone())?;
+        self.fewer_faults()?;
+        self.less_of_the_rest()
+    }
+
+    pub(crate) fn smallest(&self) -> Option<&(PathBuf, Results)> {
+        self.smallest.as_ref()
+    }
+
+    /// Removes faults as long as the run still fails: all, all of one name, or a part of the plan.
+    fn fewer_faults(&mut self) -> Result<(), Failure> {
         let mut parts = 2;
-        while best.lines.len() > 1 && !self.is_over() {
-            let chunk = best.lines.len().div_ceil(parts);
-            let mut smaller = None;
+        let mut none = Some(Vec::new());
+        while !self.best.lines.is_empty() && !self.is_over() {
+            let lines = &self.best.lines;
+            let chunk = lines.len().div_ceil(parts);
             // Later faults are tried first, because the anomaly often happens before them.
-            let starts: Vec<usize> = (0..best.lines.len()).step_by(chunk).collect();
-            for &start in starts.iter().rev() {
-                let mut lines = best.lines.clone();
-                lines.drain(start..(start + chunk).min(lines.len()));
-                let candidate = Candidate { lines, ..best.clone() };
-                if self.fails(&candidate)? {
-                    smaller = Some(candidate);
-                    break;
+            let without_part = (0..lines.len())
+                .step_by(chunk)
+                .rev()
+                .map(|start| [&lines[..start], &lines[lines.len().min(start + chunk)..]].concat());
+            let names: BTreeSet<_> =
+                lines.iter().map(|line| line.planned.fault).filter(|_| parts == 2).collect();
+            let without_name = names
+                .into_iter()
+                .map(|name| lines.iter().filter(|line| line.planned.fault != name).cloned().collect());
+            let mut candidates = Vec::new();
+            for lines in none
+                .take()
+                .into_iter()
+                .chain(without_part.chain(without_name).filter(|lines| !lines.is_empty()))
+            {
+                let candidate = Candidate { lines, ..self.best.clone() };
+                if !candidates.contains(&candidate) {
+                    candidates.push(candidate);
                 }
             }
-            match smaller {
-                Some(candidate) => {
-                    best = candidate;
-                    parts = parts.saturating_sub(1).max(2);
-                }
-                None if chunk == 1 => break,
-                None => parts = (parts * 2).min(best.lines.len()),
+            if self.try_each(&candidates)? {
+                parts = parts.saturating_sub(1).max(2);
+            } else if chunk == 1 {
+                break;
+            } else {
+                parts *= 2;
             }
         }
-        Ok(best)
+        Ok(())
     }
 
     /// Reduces time, rate and processes as long as the run still fails.
-    fn less_of_the_rest(&mut self, mut best: Candidate) -> Result<Candidate, Failure> {
-        let last_ms = best.lines.iter().map(|line| line.planned.start_ms + line.planned.duration_ms).max();
-        let needed = Duration::from_millis(last_ms.unwrap_or(0)) + AFTERMATH;
-        if needed < best.time {
-            let candidate = Candidate { time: needed, ..best.clone() };
-            if self.fails(&candidate)? {
-                best = candidate;
-            }
-        }
-        let steps: [fn(&Candidate) -> Candidate; 3] = [
-            |c| Candidate { time: whole_seconds(c.time / 2).max(TIME_MIN), ..c.clone() },
-            |c| Candidate { rate: (c.rate / 2).max(RATE_MIN), ..c.clone() },
-            |c| Candidate { processes: (c.processes / 2).max(PROCESSES_MIN), ..c.clone() },
+    fn less_of_the_rest(&mut self) -> Result<(), Failure> {
+        let last_ms = self.best.lines.iter().map(|line| line.planned.end_ms()).max();
+        let needed = (Duration::from_millis(last_ms.unwrap_or(0)) + AFTERMATH).max(TIME_MIN);
+        let steps: [&dyn Fn(Candidate) -> Candidate; 4] = [
+            &|c| Candidate { time: needed.min(c.time), ..c },
+            &|c| Candidate { time: whole_seconds(c.time / 2).max(needed).min(c.time), ..c },
+            &|c| Candidate { rate: (c.rate / 2).max(RATE_MIN).min(c.rate), ..c },
+            &|c| Candidate { processes: (c.processes / 2).max(PROCESSES_MIN).min(c.processes), ..c },
         ];
         for step in steps {
-            loop {
-                let candidate = step(&best);
-                let smaller = candidate.time < best.time
-                    || candidate.rate < best.rate
-                    || candidate.processes < best.processes;
-                // The remaining faults must have enough time.
-                let room = candidate.lines.is_empty() || candidate.time >= needed;
-                if !smaller || !room || self.is_over() || !self.fails(&candidate)? {
+            while let Some(smaller) = Some(step(self.best.clone())).filter(|next| *next != self.best) {
+                if !self.try_each(&[smaller])? {
                     break;
                 }
-                best = candidate;
             }
         }
-        Ok(best)
+        Ok(())
     }
 
     fn is_over(&self) -> bool {
         Instant::now() >= self.end
     }
 
-    /// Whether the candidate fails with an anomaly of the same kind in one of several attempts.
-    fn fails(&mut self, candidate: &Candidate) -> Result<bool, Failure> {
-        for _ in 0..self.tries {
-            if self.is_over() {
-                return Ok(false);
-            }
+    /// Executes the candidates until one fails with an anomaly of the same kind, and makes that the best one.
+    fn try_each(&mut self, candidates: &[Candidate]) -> Result<bool, Failure> {
+        let mut orders = self.orders(candidates, self.tries, self.end)?;
+        while let Some((order, trial)) = self.pool.next(|| orders.next()) {
             self.trials += 1;
-            let folder = self.folder.join(format!("{}", self.trials));
-            let outcome = self.carry_out(candidate, &folder)?;
-            let failed = !kinds(&outcome).is_disjoint(&self.kinds);
-            self.tell(candidate, &outcome, failed)?;
-            if failed {
-                (self.on_smaller)(&folder.join("run"));
-                if let Some((previous, _)) = self.best.replace((folder, outcome)) {
-                    // Only the smallest failing run is kept.
-                    fs::remove_dir_all(previous)?;
-                }
-                return Ok(true);
+            let results = match trial {
+                Ok(trial) => trial.results,
+                Err(usage @ Failure::Usage(_)) => return Err(usage),
+                Err(Failure::Unknown(_)) => Results { verdict: Conclusion::Unknown, ..Results::default() },
+            };
+            let failed = !kinds(&results).is_disjoint(&self.kinds);
+            if self.on_smaller.is_some() {
+                self.tell(&candidates[order.tag], &results, failed)?;
             }
-            fs::remove_dir_all(&folder)?;
+            if !failed {
+                trial::remove(&order.out);
+                continue;
+            }
+            self.pool.cancel();
+            self.on_smaller.inspect(|notify| notify(&order.out));
+            self.best = candidates[order.tag].clone();
+            if let Some((previous, _)) = self.smallest.replace((order.out, results)) {
+                trial::remove(&previous);
+            }
+            return Ok(true);
         }
         Ok(false)
     }
 
-    fn carry_out(&self, candidate: &Candidate, folder: &Path) -> Result<Results, Failure> {
-        let plan = folder.join("plan");
-        fs::create_dir_all(&plan)?;
-        let mut file = PlanFile::new(self.header.clone());
-        file.lines.clone_from(&candidate.lines);
-        file.write(&plan)?;
-        let mut words: Vec<String> = vec!["--replay".into(), plan.display().to_string()];
-        let mut flag = |name: &str, value: String| words.extend([format!("--{name}"), value]);
-        flag("workload", candidate.workloads.join(","));
-        flag("time-limit", duration::format(candidate.time));
-        flag("rate", candidate.rate.to_string());
-        flag("concurrency", candidate.processes.to_string());
-        let limit = candidate.time + trial::OVERHEAD;
-        let Trial { results, .. } =
-            trial::run(&words, &folder.join("run"), limit).map_err(Failure::Unknown)?;
-        Ok(results)
+    /// The runs of the candidates in turn, as far as they begin in time.
+    fn orders(
+        &self,
+        candidates: &[Candidate],
+        tries: u32,
+        until: Instant,
+    ) -> io::Result<impl Iterator<Item = Order<usize>> + use<>> {
+        let mut all = Vec::new();
+        for (at, candidate) in candidates.iter().enumerate() {
+            let plan = self.folder.join("plans").join(at.to_string());
+            fs::create_dir_all(&plan)?;
+            let mut file = PlanFile::new(self.header.clone());
+            file.lines.clone_from(&candidate.lines);
+            file.write(&plan)?;
+            let words = vec![
+                format!("--replay={}", plan.display()),
+                format!("--workload={}", candidate.workloads.join(",")),
+                format!("--time-limit={}", duration::format(candidate.time)),
+                format!("--rate={}", candidate.rate),
+                format!("--concurrency={}", candidate.processes),
+                "--round".to_owned(),
+            ];
+            all.push((at, words, candidate.time + trial::OVERHEAD));
+        }
+        let (folder, earlier) = (self.folder.clone(), self.trials);
+        let turns = all
+            .into_iter()
+            .cycle()
+            .take(candidates.len() * tries as usize)
+            .take_while(move |_| Instant::now() < until);
+        Ok(turns.zip(1..).map(move |((tag, words, limit), turn)| Order {
+            words,
+            out: folder.join(format!("{earlier}-{turn}")),
+            limit,
+            tag,
+        }))
     }
 
     fn tell(&self, candidate: &Candidate, outcome: &Results, failed: bool) -> io::Result<()> {
@@ -278,9 +347,10 @@ impl Shrinker {
     }
 
     /// Describes the result.
-    fn conclude(self, whole: &Candidate, best: &Candidate) -> Result<String, Failure> {
+    fn conclude(self) -> Result<String, Failure> {
+        let Shrinker { whole, best, .. } = &self;
         let over = self.is_over();
-        let Some((folder, results)) = self.best else {
+        let Some((run, results)) = &self.smallest else {
             return Err(Failure::Unknown("nothing failed".into()));
         };
         let operations = |results: &Results| -> u64 {
@@ -298,9 +368,9 @@ impl Shrinker {
             whole.faults().len(),
             if faults.is_empty() { "" } else { ": " },
             faults.join(", "),
-            operations(&results),
+            operations(results),
         ));
-        if let Some(witness) = witness(&results, &self.kinds) {
+        if let Some(witness) = witness(results, &self.kinds) {
             text.push_str(&format!("witness     {witness} operations\n"));
         }
         text.push_str(&format!(
@@ -308,7 +378,7 @@ impl Shrinker {
             self.trials,
             if over { ", then the --budget was used up" } else { "" }
         ));
-        let run = folder.join("run");
+
         text.push_str(&format!(
             "report      {}\nrepeat      assay run --replay {}\n",
             run.join("report.html").display(),

@@ -128,7 +128,11 @@ impl RunFolders {
     fn walk(&self, dir: &Path, depth: usize, found: &mut Vec<Arc<RunSummary>>) {
         let name = dir.strip_prefix(&self.root).unwrap_or(dir).display().to_string();
         let results = dir.join(report::RESULTS);
-        if let Ok(metadata) = fs::metadata(&results) {
+        // The runs of a search are below its folder.
+        let is_search = || !dir.join(report::PAGE).exists() && crate::search::Outcome::read(dir).is_ok();
+        if let Ok(metadata) = fs::metadata(&results)
+            && !is_search()
+        {
             let modified = metadata.modified().unwrap_or(SystemTime::UNIX_EPOCH);
             found.push(self.summary(name, &results, modified, metadata.len()));
             return;

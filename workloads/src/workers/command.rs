@@ -1,17 +1,14 @@
 //! A worker runs another subcommand of this program.
 
 use super::protocol::Report;
-use crate::failure::Failure;
+pub(super) use crate::trial::GRACE;
+use crate::{failure::Failure, trial::end_with_this_thread};
 use nix::{
-    sys::{
-        prctl::set_pdeathsig,
-        signal::{Signal, kill},
-    },
+    sys::signal::{Signal, kill},
     unistd::Pid,
 };
 use std::{
     io::{BufRead, BufReader},
-    os::unix::process::CommandExt,
     path::Path,
     process::{Command, Stdio},
     sync::{
@@ -22,8 +19,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Time in which a stopped command must heal its faults and end its nodes. Then it is killed.
-pub(super) const GRACE: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(20);
 /// Maximum wait for the last lines. A process that the command has left behind may keep the pipe open.
 const LAST_LINES_LIMIT: Duration = Duration::from_secs(2);
@@ -64,11 +59,4 @@ pub(super) fn run(
         }
         thread::sleep(POLL);
     }
-}
-
-/// Has the kernel interrupt the command if the worker is killed.
-#[expect(unsafe_code, reason = "only the child itself can ask for it, between fork and exec")]
-fn end_with_this_thread(command: &mut Command) {
-    // SAFETY: it makes one system call.
-    unsafe { command.pre_exec(|| Ok(set_pdeathsig(Signal::SIGTERM)?)) };
 }

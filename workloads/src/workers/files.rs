@@ -29,7 +29,8 @@ fn send_one(folder: &Path, path: &Path) -> io::Result<Vec<PathBuf>> {
         Ok(found) if found.is_dir() => {
             return fs::read_dir(whole)?.map(|entry| Ok(path.join(entry?.file_name()))).collect();
         }
-        Ok(found) if found.is_file() => {}
+        // The disk of a node is a sparse file of gigabytes.
+        Ok(found) if found.is_file() && !path.to_string_lossy().ends_with(".disk.img") => {}
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         Ok(_) | Err(_) => return Ok(Vec::new()),
     }

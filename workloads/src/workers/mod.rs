@@ -8,7 +8,7 @@
 //! |---|---|---|
 //! | streams | `site`, `link`, `crew` | `serve` |
 //! | loads | `team`, `merge`, `clock`, `history` | `generate` |
-//! | searches | `search`, `soak` | `command` |
+//! | searches | `search`, `rounds`, `soak` | `command` |
 
 mod clock;
 mod command;
@@ -19,6 +19,7 @@ mod history;
 mod link;
 mod merge;
 mod protocol;
+mod rounds;
 mod search;
 mod serve;
 mod site;
@@ -28,6 +29,7 @@ mod team;
 pub(crate) use crew::Crew;
 pub(crate) use history::Seen;
 pub(crate) use protocol::Store;
+pub(crate) use rounds::rounds;
 pub(crate) use search::{Ending, search};
 pub(crate) use serve::serve;
 pub(crate) use site::{On, Site};

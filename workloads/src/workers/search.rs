@@ -15,6 +15,14 @@ use std::{
     sync::atomic::{AtomicBool, Ordering::Relaxed},
 };
 
+/// Distance between the first seeds of two workers. Each round takes the next seed.
+const SEEDS_EACH: u64 = 1_000_000;
+
+/// The words of each worker, with seeds of its own.
+pub(super) fn seeded(words: &[String], seed: u64) -> impl Fn(usize) -> Vec<String> {
+    move |worker| [&[format!("--seed={}", seed.wrapping_add(worker as u64 * SEEDS_EACH))], words].concat()
+}
+
 /// How a worker's command has ended.
 #[derive(Debug)]
 pub(crate) enum Ending {
@@ -46,6 +54,16 @@ pub(crate) fn search(
     words: impl Fn(usize) -> Vec<String>,
     stop: &AtomicBool,
 ) -> Result<Vec<Ending>, Failure> {
+    search_until(crew, (subcommand, out), words, stop, true)
+}
+
+pub(super) fn search_until(
+    crew: &mut Crew,
+    (subcommand, out): (&str, &str),
+    words: impl Fn(usize) -> Vec<String>,
+    stop: &AtomicBool,
+    ends_at_anomaly: bool,
+) -> Result<Vec<Ending>, Failure> {
     let names: Vec<String> = (0..crew.len()).map(|worker| crew.name(worker).to_owned()).collect();
     let (mut endings, mut last_lines, mut refusal) =
         (BTreeMap::new(), vec![String::new(); names.len()], None);
@@ -63,7 +81,7 @@ pub(crate) fn search(
             }
             Report::Exited { status } => match status.and_then(|status| u8::try_from(status).ok()) {
                 Some(ANOMALY) => {
-                    stop.store(true, Relaxed);
+                    stop.fetch_or(ends_at_anomaly, Relaxed);
                     Ending::Finished(Conclusion::Anomaly, last_line.clone())
                 }
                 Some(USAGE) => {

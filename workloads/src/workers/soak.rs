@@ -3,7 +3,7 @@
 use super::{
     crew::Crew,
     files::is_below,
-    search::{Ending, search},
+    search::{Ending, search, seeded},
 };
 use crate::{
     failure::Failure,
@@ -15,8 +15,6 @@ use std::{
     sync::atomic::{AtomicBool, Ordering::Relaxed},
 };
 
-/// Distance between the first seeds of two workers. Each round takes the next seed.
-const SEEDS_EACH: u64 = 1_000_000;
 /// A worker's output folder.
 const OUT: &str = "soak";
 
@@ -29,10 +27,7 @@ pub(crate) fn soak(
     series: &mut Series,
     stop: &AtomicBool,
 ) -> Result<(), Failure> {
-    let seeded = |worker: usize| {
-        [&[format!("--seed={}", seed.wrapping_add(worker as u64 * SEEDS_EACH))], words].concat()
-    };
-    let endings = search(crew, ("run", OUT), seeded, stop)?;
+    let endings = search(crew, ("run", OUT), seeded(words, seed), stop)?;
     let found = endings.iter().map(Ending::verdict).max().unwrap_or(Conclusion::Unknown);
     let (out, theirs) = (series.out().to_owned(), Path::new(OUT));
     crew.fetch(&out, |_| vec![theirs.join(series::FILE)]);

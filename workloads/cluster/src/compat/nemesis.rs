@@ -235,7 +235,7 @@ impl Plan {
     pub fn draw_after(options: &Options, earlier: &[Planned]) -> Plan {
         let mut new = faults::Options::new(options.seed, options.time_limit, options.faults.0.clone());
         (new.pace, new.overlap) = (options.pace.clone(), options.overlap);
-        let faults::Plan { faults, overlap, time_limit_ms, gap_min_ms } =
+        let faults::Plan { faults, overlap, time_limit_ms, gap_min_ms, .. } =
             faults::Plan::draw_after(&new, &convert::<Vec<_>>(&earlier));
         Plan { faults: convert(&faults), overlap, time_limit_ms, gap_min_ms }
     }
@@ -251,7 +251,7 @@ impl Plan {
 
     fn successor(&self) -> faults::Plan {
         let &Plan { overlap, time_limit_ms, gap_min_ms, .. } = self;
-        faults::Plan { faults: convert(&self.faults), overlap, time_limit_ms, gap_min_ms }
+        faults::Plan { faults: convert(&self.faults), overlap, time_limit_ms, gap_min_ms, is_rough: false }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::{
     Ability, Kind, Lack, Spec, System,
-    faults::{Call, Family, Fault},
+    faults::{Call, CrashPoint, Fault},
     testbed::Need,
 };
 
@@ -15,7 +15,7 @@ pub fn fault_names(name: &str) -> Option<Vec<Fault>> {
     let classic = Fault::all().filter(|fault| fault.is_classic());
     match name {
         "all" => Some(classic.collect()),
-        "disk" => Some(classic.filter(|fault| fault.family() == Family::Disk).collect()),
+        "disk" | "syscall" => Some(classic.filter(|fault| fault.family().name() == name).collect()),
         _ => None,
     }
 }
@@ -29,6 +29,9 @@ pub fn lack(need: Need, kind: Kind, system: &System, upgrades: bool) -> Option<L
         }
         Need::Upgrade if !upgrades => Lack::always("name the older version with --upgrade-from"),
         Need::Custom(_) => Lack::always("faults of your own need a system file"),
+        Need::Messages => {
+            Lack::always("only a --program has single messages; servers get the faults `packet`")
+        }
         Need::Pods => Lack::always("only the pods of a --statefulset can be deleted"),
         Need::Links
         | Need::DataFiles
@@ -43,7 +46,10 @@ pub fn lack(need: Need, kind: Kind, system: &System, upgrades: bool) -> Option<L
 /// Configures a cluster so that these faults are possible, with adjustable disks and clocks if needed.
 pub fn prepare(spec: &mut Spec, faults: impl IntoIterator<Item = Fault>) {
     for fault in faults {
-        let renames = matches!(fault, Fault::Syscall(Call::FailedRename | Call::KillAtRename));
+        let renames = matches!(
+            fault,
+            Fault::Syscall(Call::FailedRename | Call::KillAtRename) | Fault::PowerLossAt(CrashPoint::Rename)
+        );
         // etcd renames a file when it is told to defragment.
         if renames && matches!(spec.system, System::Assay { .. }) {
             spec.tuning.snapshot_count.get_or_insert(SNAPSHOT_COUNT);

@@ -1,11 +1,15 @@
 //! Starts a planned fault, and ends it.
 
 use super::{
-    Planned,
+    Family, Planned, Trigger, View,
     injection::{Active, FaultError, Held, Injection, Scene, merged},
+    shape::minority,
     target,
 };
-use crate::testbed::Testbed;
+use crate::{
+    NodeIndex,
+    testbed::{Need, Testbed},
+};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -14,11 +18,16 @@ use std::{
     time::{Duration, Instant},
 };
 
+/// Time limit for the roles of the nodes in a rough plan, if the fault can do without them.
+const VIEW_TIMEOUT: Duration = Duration::from_millis(500);
+
 /// A fault that has taken effect.
 #[derive(Debug)]
 pub(super) struct InjectedFault {
     active: Box<dyn Active>,
     scene: Scene,
+    /// Whether [`aim`] chose the nodes, and will do so in a repetition.
+    is_aimed: bool,
     /// Kind, targets and parameters of the fault.
     pub(super) value: Value,
     /// Evidence that the fault took effect.
@@ -28,8 +37,42 @@ pub(super) struct InjectedFault {
 impl InjectedFault {
     /// Notes the selection of nodes in the plan, so that a repetition hits the same ones.
     pub(super) fn note(&self, planned: &mut Planned) {
-        (planned.view, planned.nodes) =
-            (self.scene.has_roles.then_some(self.scene.view), self.scene.named.clone());
+        planned.view = self.scene.has_roles.then_some(self.scene.view);
+        if !self.is_aimed {
+            planned.nodes.clone_from(&self.scene.named);
+        }
+    }
+}
+
+/// The roles of the nodes; `None` if the fault should take the nodes in turn.
+async fn view(testbed: &Testbed, planned: &Planned, is_rough: bool) -> Option<View> {
+    let needs_roles = planned.fault.family() == Family::Custom
+        || planned.fault.needs().iter().any(|need| matches!(need, Need::Leader | Need::Admin));
+    match testbed.hosts().traffic() {
+        Some(_) if is_rough || needs_roles => testbed.database().view().await,
+        Some(_) => None,
+        None if is_rough && !needs_roles && !planned.fault.needs_quorum() => {
+            tokio::time::timeout(VIEW_TIMEOUT, testbed.database().view()).await.ok()?
+        }
+        None => target::view(testbed).await,
+    }
+}
+
+/// The nodes of a fault that leaves them open, if an event or a rough plan chooses them.
+fn aim(scene: &Scene, planned: &Planned, at_event: Option<NodeIndex>) -> Option<Vec<NodeIndex>> {
+    let (fault, members) = (planned.fault, scene.testbed.members());
+    let needs_data = matches!(fault.family(), Family::Disk | Family::Syscall);
+    let nodes = if needs_data { members } else { scene.testbed.nodes().len() };
+    let size = if fault.hits_minority() {
+        1 + planned.choice as usize % minority(members).max(1)
+    } else {
+        fault.hits_any_node().then_some(1)?
+    };
+    match at_event.filter(|node| node.0 < nodes) {
+        Some(node) => Some(vec![node]),
+        None => {
+            scene.is_rough.then(|| target::around_leader(nodes, size, scene.view, &mut scene.rng.clone()))
+        }
     }
 }
 
@@ -39,17 +82,26 @@ pub(super) async fn begin(
     held: &Arc<Held>,
     planned: &Planned,
     is_last: bool,
+    is_rough: bool,
     others_active: Arc<dyn Fn() -> bool + Send + Sync>,
 ) -> Result<Option<InjectedFault>, FaultError> {
-    let view = match planned.view {
-        Some(view) => Some(view),
-        None => target::view(testbed).await,
-    };
+    let mut view = self::view(testbed, planned, is_rough).await;
+    let mut event = None;
+    if let Some(trigger) = &planned.trigger {
+        event = trigger.wait(testbed, planned.choice).await;
+        if event.is_none() && *trigger != Trigger::Rare {
+            return Ok(None);
+        }
+        if planned.fault.needs().contains(&Need::Leader) {
+            view = self::view(testbed, planned, is_rough).await;
+        }
+    }
     let mut scene = Scene {
         testbed: Arc::clone(testbed),
         number: planned.number,
         lasts: Duration::from_millis(planned.duration_ms),
         is_last,
+        is_rough,
         fault: planned.fault.to_string(),
         family: planned.fault.family(),
         named: planned.nodes.clone(),
@@ -60,6 +112,9 @@ pub(super) async fn begin(
         held: Arc::clone(held),
         taken: Vec::new(),
     };
+    let aimed = aim(&scene, planned, event.as_ref().map(|event| event.node));
+    let is_aimed = aimed.is_some();
+    scene.named = aimed.unwrap_or(scene.named);
     let injection = match planned.fault.inject(&mut scene).await {
         Ok(Some(injection)) => injection,
         Ok(None) => {
@@ -79,9 +134,12 @@ pub(super) async fn begin(
     };
     let Injection { mut active, detail, act_at, proof } = injection;
     let leader = scene.view.leader.map(|leader| leader.to_string());
-    let value = merged(json!({"fault": planned.fault.to_string(), "leader": leader}), detail);
+    let mut value = merged(json!({"fault": planned.fault.to_string(), "leader": leader}), detail);
+    if let Some(event) = event {
+        value["at"] = event.text.into();
+    }
     match proof {
-        Ok(proof) => Ok(Some(InjectedFault { active, scene, value, proof: timed(proof, act_at) })),
+        Ok(proof) => Ok(Some(InjectedFault { active, scene, is_aimed, value, proof: timed(proof, act_at) })),
         Err(error) => {
             let undone = active.undo(&scene).await;
             scene.release();

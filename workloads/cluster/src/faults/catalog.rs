@@ -1,12 +1,13 @@
 //! All faults and their names.
 
 use super::{
-    Call, Change, ClockTrouble, CustomName, Damage, DiskTrouble, Effect, Family, Laggard, Moment, PowerLoss,
-    Shape, Target, Task, admin, client, clock, cpu, custom, delete, disk, file,
+    Call, Change, ClockTrouble, CrashPoint, CustomName, Damage, DiskTrouble, Effect, Family, Laggard,
+    MessageTrouble, Moment, NetworkCall, PowerLoss, Shape, Target, Task, admin, client, clock, cpu,
+    crash_point, custom, delete, disk, file,
     injection::{Definition, FaultError, Injection, Scene},
     kill,
     kinds::Word,
-    lag, member, memory, moment, packet, partition, pause, power, rolling, stop, syscall, vanish,
+    lag, member, memory, message, moment, packet, partition, pause, power, rolling, stop, syscall, vanish,
 };
 use crate::{Ability, testbed::Need};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
@@ -134,6 +135,12 @@ faults! {
     Custom(name: CustomName) = custom::Scripted,
     /// Deletes pods.
     Delete(target: Target) = delete::Delete,
+    /// Disturbs single messages.
+    Message(trouble: MessageTrouble) = message::Message,
+    /// Kills a process at a message.
+    NetworkCall(call: NetworkCall) = crash_point::KillAtSend,
+    /// Cuts the power of a node at a system call.
+    PowerLossAt(point: CrashPoint) = crash_point::PowerLossAt,
 }
 
 impl Fault {
@@ -150,6 +157,37 @@ impl Fault {
     /// Whether no other fault may be active at the same time.
     pub(super) fn runs_alone(self) -> bool {
         matches!(self.family(), Family::File | Family::Delete)
+    }
+
+    /// Whether the fault cannot end while others keep the store from serving.
+    pub(super) fn needs_quorum(self) -> bool {
+        self.runs_alone()
+            || matches!(
+                self,
+                Fault::Member(_) | Fault::Rolling | Fault::Upgrade | Fault::Disk(DiskTrouble::Lost)
+            )
+    }
+
+    /// Whether the fault may hit any one node.
+    pub(super) fn hits_any_node(self) -> bool {
+        self.to_string().ends_with("-one") && !matches!(self, Fault::Custom(_))
+            || self.family() == Family::Syscall
+            || matches!(
+                self,
+                Fault::PowerLossAt(_)
+                    | Fault::Disk(DiskTrouble::PowerLoss)
+                    | Fault::Power(PowerLoss::TornWrite)
+            )
+    }
+
+    /// Whether the fault hits a minority of a random size.
+    pub(super) fn hits_minority(self) -> bool {
+        matches!(
+            self,
+            Fault::Kill(Target::Minority)
+                | Fault::Pause(Target::Minority)
+                | Fault::Partition(Shape::Minority)
+        )
     }
 
     /// Whether no store can serve during the fault.

@@ -80,6 +80,8 @@ pub(super) struct Scene {
     pub(super) number: u64,
     /// How long the fault lasts.
     pub(super) lasts: Duration,
+    /// See [`Plan::is_rough`](super::Plan::is_rough).
+    pub(super) is_rough: bool,
     /// Whether the plan has no later fault.
     pub(super) is_last: bool,
     /// The leader and the most lagging node when the fault started.
@@ -166,6 +168,17 @@ impl Scene {
         let is_free = self.held.lock().nodes.insert(node);
         self.taken.extend(is_free.then_some(node));
         is_free
+    }
+
+    /// Time limit for the server to reach the moment that the fault waits for. A rough plan has many more faults.
+    pub(super) fn patience(&self) -> Duration {
+        Duration::from_secs(if self.is_rough { 2 } else { 10 })
+    }
+
+    /// Asks for a defragmentation, at whose end etcd renames the new database. Whether it succeeds does not matter.
+    pub(super) fn provoke_rename(&self, node: NodeIndex) {
+        let testbed = Arc::clone(&self.testbed);
+        tokio::spawn(async move { Some(testbed.database().admin()?.defragment(node).await) });
     }
 
     /// The node that leads now.

@@ -77,6 +77,8 @@ words! {
         Custom = "custom",
         /// Pods are deleted, and their StatefulSet creates them again.
         Delete = "delete",
+        /// Single messages between nodes are held, repeated, reordered or dropped.
+        Message = "message",
     }
 }
 
@@ -93,7 +95,7 @@ impl Family {
             Family::Packet => {
                 "packets between nodes are delayed, lost, reordered, duplicated or throttled (NFQUEUE)"
             }
-            Family::Syscall => "system calls on the log are delayed, fail, or trigger a kill (strace)",
+            Family::Syscall => "system calls are delayed, fail, or trigger a kill (strace)",
             Family::Disk => {
                 "unsynced data is lost or torn, the disk is full, read-only or slow (loop mounts, as root); lost: a start with an \
                  empty disk, which must stay out until it is replaced"
@@ -109,6 +111,7 @@ impl Family {
             Family::File => {
                 "a restart on a corrupted, truncated, missing or stale file; the node may refuse to start"
             }
+            Family::Message => "single messages of a --program are held, repeated, reordered or dropped",
             Family::Custom => "faults of your own, as scripts in a system file",
             Family::Delete => "a pod of a --statefulset is deleted, and comes back with another address",
         }

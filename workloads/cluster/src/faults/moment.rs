@@ -167,6 +167,8 @@ async fn after_election(
     let second = loop {
         match scene.leader().await.filter(|&leader| leader != first) {
             Some(leader) => break leader,
+            // Other faults may prevent an election. The first kill has taken effect.
+            None if scene.is_rough && start.elapsed() > scene.patience() => return Ok(proof),
             None if start.elapsed() > ELECTION_TIMEOUT.max(testbed.database().limits().start / 2) => {
                 return Err(FaultError::NotProved(format!("no leader was elected after {first}")));
             }
@@ -175,6 +177,9 @@ async fn after_election(
     };
     let elected_ms = start.elapsed().as_millis() as u64;
     if !scene.take_node(second) {
+        if scene.is_rough {
+            return Ok(proof);
+        }
         return Err(FaultError::NotProved(format!("another fault holds the new leader, {second}")));
     }
     nodes.push(second);

@@ -1,6 +1,6 @@
 //! The schedule of faults, drawn from the seed before the run.
 
-use super::{Family, Fault, FaultSet, View};
+use super::{Family, Fault, FaultSet, Trigger, View};
 use crate::NodeIndex;
 use rand::{RngExt, SeedableRng, seq::SliceRandom};
 use rand_chacha::ChaCha8Rng;
@@ -82,18 +82,30 @@ pub struct Planned {
     pub duration_ms: u64,
     /// Seed for the selection of nodes.
     pub choice: u64,
-    /// The leader and the most lagging node when the fault started. It is set after the plan was executed, so that a
-    /// repetition hits the same nodes. Otherwise the current leader and most lagging node are used.
+    /// The leader and the most lagging node when the fault started. A repetition asks the store again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub view: Option<View>,
     /// The nodes that the fault hits; empty if it selects them at its start.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<NodeIndex>,
+    /// The event that the fault waits for after its start time.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trigger: Option<Trigger>,
 }
 
 impl Planned {
     pub(super) fn new(fault: Fault, start_ms: u64, duration_ms: u64, choice: u64) -> Planned {
-        Planned { number: 0, fault, start_ms, duration_ms, choice, view: None, nodes: Vec::new() }
+        Planned {
+            number: 0,
+            fault,
+            start_ms,
+            duration_ms,
+            choice,
+            view: None,
+            nodes: Vec::new(),
+            trigger: None,
+        }
     }
 
     /// The planned end, in milliseconds from the start of the plan.
@@ -114,6 +126,11 @@ pub struct Plan {
     pub time_limit_ms: u64,
     /// Minimum pause after a fault that took long to undo, in milliseconds.
     pub gap_min_ms: u64,
+    /// Whether faults are so dense that the store need not serve between them. Times then count from when every node
+    /// serves, and faults that cannot begin within the time limit are left out.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub is_rough: bool,
 }
 
 impl Plan {
@@ -137,6 +154,7 @@ impl Plan {
             overlap: options.overlap.max(1),
             time_limit_ms: limit_ms,
             gap_min_ms: *options.pace.gap_ms.start(),
+            is_rough: false,
         };
         if options.faults.is_empty() {
             return plan;
@@ -182,7 +200,14 @@ impl Plan {
         let active_at =
             |ms| faults.iter().filter(|other| (other.start_ms..other.end_ms()).contains(&ms)).count();
         let overlap = faults.iter().map(|planned| active_at(planned.start_ms)).max().unwrap_or(0).max(1);
-        Plan { overlap, faults, time_limit_ms, gap_min_ms: 0 }
+        Plan { overlap, faults, time_limit_ms, gap_min_ms: 0, is_rough: false }
+    }
+
+    /// The same faults as a rough plan.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn roughly(self, overlap: usize) -> Plan {
+        Plan { overlap: overlap.max(1), is_rough: true, ..self }
     }
 
     /// Number of planned faults per family.

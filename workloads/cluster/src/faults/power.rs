@@ -19,7 +19,7 @@ use super::{
 use crate::{
     Ability, Failpoint, NodeIndex, Tampering,
     disk::work::{OnDisk, OnFiles},
-    testbed::{Need, Testbed},
+    testbed::{Need, SYNCS, Testbed},
 };
 use futures_util::future::join_all;
 use rand::RngExt;
@@ -43,7 +43,7 @@ words! {
 
 /// Nodes whose processes were killed.
 #[derive(Debug)]
-struct Off {
+pub(super) struct Off {
     nodes: Vec<NodeIndex>,
     /// Those whose disks have no power.
     unplugged: Vec<NodeIndex>,
@@ -59,8 +59,12 @@ impl Active for Off {
 }
 
 impl Off {
+    pub(super) fn new(nodes: Vec<NodeIndex>) -> Off {
+        Off { nodes, unplugged: Vec::new() }
+    }
+
     /// Ends all processes, and then stops all disks.
-    async fn cut(&mut self, testbed: &Testbed) -> Result<Map<String, Value>, FaultError> {
+    pub(super) async fn cut(&mut self, testbed: &Testbed) -> Result<Map<String, Value>, FaultError> {
         for &node in &self.nodes {
             testbed.expect_end(node).await;
         }
@@ -122,8 +126,7 @@ pub(super) async fn end(testbed: &Testbed, node: NodeIndex) -> Result<Option<Str
 /// Kills a server, if possible between a write and its sync. Returns whether that succeeded, and how the server ended.
 async fn kill_before_sync(testbed: &Testbed, node: NodeIndex) -> Result<(bool, Option<String>), FaultError> {
     testbed.expect_end(node).await;
-    let failpoint =
-        Failpoint { calls: "fdatasync,fsync", tampering: Tampering::Kill, when: Some(1), on_log: false };
+    let failpoint = Failpoint { calls: SYNCS, tampering: Tampering::Kill, when: Some(1), on_log: false };
     let armed = match testbed.pids(node).await.is_empty() {
         true => None,
         false => testbed.arm(node, &failpoint).await.ok(),
@@ -160,7 +163,7 @@ impl Definition for Power {
         };
         let Some(&first) = nodes.first() else { return Ok(None) };
         let (detail, act_at) = (json!({"nodes": names(&nodes)}), Instant::now());
-        let mut off = Off { nodes, unplugged: Vec::new() };
+        let mut off = Off::new(nodes);
         let proof = match loss {
             PowerLoss::All => off.cut(&scene.testbed).await.map(Value::Object),
             PowerLoss::TornWrite => off.tear(scene, first).await,

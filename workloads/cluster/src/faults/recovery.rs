@@ -74,9 +74,14 @@ fn is_invalid_access(status: &str) -> bool {
 pub(super) fn note_end(proof: &mut Value, status: &str, log: &str) -> bool {
     let is_crash = is_invalid_access(status);
     if is_crash {
-        (proof[CRASHED], proof["log"]) = (status.into(), log.into());
+        note_crash(proof, status, log);
     }
     is_crash
+}
+
+pub(super) fn note_crash(proof: &mut Value, status: &str, log: &str) {
+    proof[CRASHED] = status.into();
+    proof["log"] = log.into();
 }
 
 /// What a server does on damaged files.

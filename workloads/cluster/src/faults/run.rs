@@ -1,7 +1,7 @@
 //! Executes a plan.
 
 use super::{
-    Fault, FaultRecord, Plan, Planned, Result as FaultResult, Summary, begin,
+    Family, Fault, FaultRecord, Plan, Planned, Result as FaultResult, Summary, begin,
     injection::{FaultError, Held},
     rename,
 };
@@ -32,6 +32,9 @@ struct Shared {
     sink: Sink,
     start: Instant,
     held: Arc<Held>,
+    is_rough: bool,
+    /// In a rough plan, faults that began late end at this time.
+    end_ms: u64,
     /// Number of the plan's last fault.
     last: Option<u64>,
     /// Number of active faults.
@@ -66,7 +69,22 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
     recovery: impl Fn(Fault) -> F,
     stop: impl Future<Output = ()>,
 ) -> Summary {
+    let mut summary = Summary::default();
+    let mut stop = std::pin::pin!(stop);
+    let mut ready = Some(ready);
+    if let Some(ready) = ready.take_if(|_| plan.is_rough) {
+        tokio::select! {
+            () = ready => {}
+            () = &mut stop => summary.stopped = true,
+        }
+    }
     let shared = Arc::new(Shared {
+        is_rough: plan.is_rough,
+        end_ms: if plan.is_rough {
+            plan.faults.iter().map(Planned::end_ms).fold(plan.time_limit_ms, u64::max)
+        } else {
+            u64::MAX
+        },
         testbed,
         sink,
         start: Instant::now(),
@@ -78,14 +96,12 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
     let crashes_before = shared.testbed.crashes().await;
     let lanes = Arc::new(Semaphore::new(plan.overlap));
     let (stopping, _) = watch::channel(false);
-    let mut summary = Summary::default();
     let mut under_way = JoinSet::new();
-    let mut stop = std::pin::pin!(stop);
-    let mut ready = Some(ready);
     let mut previous = None;
     for planned in plan.faults.iter().cloned() {
         let turn = async {
-            if let Some(fault) = previous.take().filter(|_| plan.overlap == 1) {
+            if let Some(fault) = previous.take_if(|_| plan.overlap == 1 && lanes_of(plan, planned.fault) > 0)
+            {
                 drop(lanes.acquire().await);
                 recovery(fault).await;
                 shared.begin_pause();
@@ -130,6 +146,15 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
     summary.crashes = shared.testbed.crashes().await;
     summary.crashes.retain(|crash| !crashes_before.contains(crash));
     summary
+}
+
+/// Number of lanes that a fault occupies.
+fn lanes_of(plan: &Plan, fault: Fault) -> usize {
+    if fault.runs_alone() || plan.is_rough && fault.needs_quorum() {
+        plan.overlap
+    } else {
+        usize::from(!plan.is_rough || fault.family() != Family::Message)
+    }
 }
 
 /// Undoes all remaining faults, and checks the servers, and the links if faults have `cuts`. Returns the problems.
@@ -178,7 +203,7 @@ impl Shared {
         if let Some(ready) = ready {
             ready.await;
         }
-        let wanted = if planned.fault.runs_alone() { plan.overlap } else { 1 };
+        let wanted = lanes_of(plan, planned.fault);
         let waited = lanes.available_permits() < wanted;
         let lane =
             Arc::clone(lanes).acquire_many_owned(wanted as u32).await.expect("nobody closes the lanes");
@@ -186,7 +211,8 @@ impl Shared {
         if let Some(last_end) = last_end.filter(|_| waited || self.active.load(Ordering::SeqCst) == 0) {
             sleep_until(last_end + Duration::from_millis(plan.gap_min_ms)).await;
         }
-        (self.now_ms().saturating_add(planned.duration_ms) <= plan.time_limit_ms).then_some(lane)
+        let needed_ms = if plan.is_rough { 0 } else { planned.duration_ms };
+        (self.now_ms().saturating_add(needed_ms) <= plan.time_limit_ms).then_some(lane)
     }
 
     /// Executes one fault from start to end. The returned plan contains the actual start time and the basis for the
@@ -204,29 +230,33 @@ impl Shared {
         let active = Arc::clone(&self.active);
         let others_active = Arc::new(move || active.load(Ordering::SeqCst) > 1);
         let (began_ms, is_last) = (self.now_ms(), self.last == Some(planned.number));
-        let result = match begin::begin(&self.testbed, &self.held, &planned, is_last, others_active).await {
-            Err(error) => failed(error),
-            Ok(None) => FaultResult::Skipped,
-            Ok(Some(mut injected)) => {
-                injected.note(&mut planned);
-                planned.start_ms = began_ms;
-                let start_ms = self.now_ms();
-                let [value, proof] =
-                    [&injected.value, &injected.proof].map(|found| rename::value(nodes, found.clone()));
-                (self.sink)(What::NemesisStart { f: f.clone(), fault, value, proof });
-                tokio::select! {
-                    () = sleep(Duration::from_millis(planned.duration_ms)) => {}
-                    _ = stopped.wait_for(|&stopped| stopped) => {}
-                }
-                match begin::undo(&mut injected).await {
-                    Ok(proof) => {
-                        (self.sink)(What::NemesisEnd { f, fault, proof: rename::value(nodes, proof) });
-                        FaultResult::Proved { start_ms, end_ms: self.now_ms() }
+        let result =
+            match begin::begin(&self.testbed, &self.held, &planned, is_last, self.is_rough, others_active)
+                .await
+            {
+                Err(error) => failed(error),
+                Ok(None) => FaultResult::Skipped,
+                Ok(Some(mut injected)) => {
+                    injected.note(&mut planned);
+                    planned.start_ms = began_ms;
+                    let start_ms = self.now_ms();
+                    let [value, proof] =
+                        [&injected.value, &injected.proof].map(|found| rename::value(nodes, found.clone()));
+                    (self.sink)(What::NemesisStart { f: f.clone(), fault, value, proof });
+                    let duration_ms = planned.duration_ms.min(self.end_ms.saturating_sub(start_ms));
+                    tokio::select! {
+                        () = sleep(Duration::from_millis(duration_ms)) => {}
+                        _ = stopped.wait_for(|&stopped| stopped) => {}
                     }
-                    Err(error) => failed(error),
+                    match begin::undo(&mut injected).await {
+                        Ok(proof) => {
+                            (self.sink)(What::NemesisEnd { f, fault, proof: rename::value(nodes, proof) });
+                            FaultResult::Proved { start_ms, end_ms: self.now_ms() }
+                        }
+                        Err(error) => failed(error),
+                    }
                 }
-            }
-        };
+            };
         self.begin_pause();
         self.active.fetch_sub(1, Ordering::SeqCst);
         FaultRecord { planned, result }

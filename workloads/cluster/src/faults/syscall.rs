@@ -4,10 +4,8 @@
 //! `slow-sync` and `slow-write-kill` extend the time between a write and its sync. A crash in that time loses entries
 //! that were acknowledged too early. `stuck-sync` blocks a leader in the middle of its work, while clocks and leases
 //! continue. `failed-sync` returns `EIO`, after which no later sync guarantees anything about earlier writes.
-//! `kill-at-write` and `kill-at-sync` end the process between two given steps. `failed-rename` and `kill-at-rename` do
-//! the same when a file gets its final name: the next segment of a log, one of our snapshots
-//! (`--settings snapshot-count=100` makes them frequent), or etcd's defragmented database. A defragmentation is
-//! requested for this purpose. If no file is renamed within ten seconds, these faults are skipped.
+//! `failed-rename` hits a file that gets its final name: the next segment of a log, one of our snapshots, or etcd's
+//! defragmented database. It is skipped if no file is renamed. The kills at a call are in `crash_point`.
 //!
 //! Proof: strace's report of the affected calls, or, for the sync that does not return, the blocked thread. Undone when
 //! strace has detached, and the node answers itself. `netns` and `local` support it if strace is installed and may
@@ -15,33 +13,22 @@
 
 use super::{
     Family,
+    crash_point::{self, CrashPoint},
     injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged},
-    kill::{self, prove_end},
+    kill,
     kinds::words,
 };
-use crate::{Ability, Armed, Failpoint, NodeIndex, Tampering, testbed::Need};
+use crate::{
+    Ability, Armed, Failpoint, NodeIndex, Tampering,
+    testbed::{Need, RENAMES, SYNCS, WRITES},
+};
 use rand::RngExt;
 use serde_json::{Value, json};
 use std::{
     fs,
-    sync::Arc,
     time::{Duration, Instant},
 };
 use tokio::time::sleep;
-
-/// Time limit until the server executes such a call.
-const EFFECT_TIMEOUT: Duration = Duration::from_secs(10);
-
-const SYNCS: &str = "fdatasync,fsync";
-const WRITES: &str = "write,pwrite64,writev,pwritev";
-/// Only calls that the architecture has, because strace rejects unknown ones.
-const RENAMES: &str = if cfg!(any(target_arch = "x86_64", target_arch = "x86", target_arch = "arm")) {
-    "rename,renameat,renameat2"
-} else if cfg!(target_arch = "aarch64") {
-    "renameat,renameat2"
-} else {
-    "renameat2"
-};
 
 #[derive(Debug)]
 struct Tampered {
@@ -106,12 +93,22 @@ impl Definition for Syscall {
     }
 
     fn needs(_: Call) -> Vec<Need> {
-        vec![Need::Hosts(Ability::Syscalls), Need::LogFiles]
+        vec![Need::Hosts(Ability::Syscalls)]
     }
 
     async fn inject(scene: &mut Scene, call: Call) -> Result<Option<Injection>, FaultError> {
+        let (calls, when) = match call {
+            Call::KillAtWrite => return crash_point::inject(scene, CrashPoint::Write).await,
+            Call::KillAtSync => return crash_point::inject(scene, CrashPoint::Sync).await,
+            Call::KillAtRename => return crash_point::inject(scene, CrashPoint::Rename).await,
+            Call::SlowSync => (SYNCS, None),
+            Call::StuckSync | Call::FailedSync => (SYNCS, Some(1)),
+            Call::SlowWriteKill => (WRITES, None),
+            Call::FailedRename => (RENAMES, Some(1)),
+        };
         let Some(node) = scene.take_leader_or_one() else { return Ok(None) };
-        let failpoint = draw(scene, call);
+        let failpoint =
+            Failpoint { calls, tampering: draw(scene, call), when, on_log: call != Call::FailedRename };
         // A server that cannot sync its log may end, so this is no crash.
         scene.testbed.expect_end(node).await;
         let act_at = Instant::now();
@@ -122,9 +119,7 @@ impl Definition for Syscall {
             "tampering": format!("{:?}", failpoint.tampering),
         });
         if !failpoint.on_log {
-            // At the end of a defragmentation, etcd renames the new database. Whether it succeeds does not matter.
-            let testbed = Arc::clone(&scene.testbed);
-            tokio::spawn(async move { Some(testbed.database().admin()?.defragment(node).await) });
+            scene.provoke_rename(node);
         }
         let proof = prove(scene, node, call, &armed).await;
         if proof.is_err() && !failpoint.on_log {
@@ -138,51 +133,27 @@ impl Definition for Syscall {
     }
 }
 
-fn draw(scene: &mut Scene, call: Call) -> Failpoint {
-    let lasts = scene.lasts;
-    let rng = &mut scene.rng;
-    let (calls, tampering, when) = match call {
-        Call::SlowSync => (SYNCS, Tampering::Delay(Duration::from_millis(rng.random_range(20..=400))), None),
-        Call::StuckSync => (SYNCS, Tampering::Delay(lasts), Some(1)),
-        Call::SlowWriteKill => (WRITES, Tampering::Delay(Duration::from_millis(100)), None),
-        Call::FailedSync => (SYNCS, Tampering::Error("EIO"), Some(1)),
-        Call::FailedRename => (RENAMES, Tampering::Error("EIO"), Some(1)),
-        Call::KillAtRename => (RENAMES, Tampering::Kill, Some(1)),
-        Call::KillAtWrite => (WRITES, Tampering::Kill, Some(rng.random_range(1..=8))),
-        Call::KillAtSync => (SYNCS, Tampering::Kill, Some(rng.random_range(1..=4))),
-    };
-    let on_log = !matches!(call, Call::FailedRename | Call::KillAtRename);
-    Failpoint { calls, tampering, when, on_log }
+fn draw(scene: &mut Scene, call: Call) -> Tampering {
+    match call {
+        Call::SlowSync => Tampering::Delay(Duration::from_millis(scene.rng.random_range(20..=400))),
+        Call::StuckSync => Tampering::Delay(scene.lasts),
+        Call::SlowWriteKill => Tampering::Delay(Duration::from_millis(100)),
+        Call::FailedSync | Call::FailedRename => Tampering::Error("EIO"),
+        Call::KillAtWrite | Call::KillAtSync | Call::KillAtRename => Tampering::Kill,
+    }
 }
 
 async fn prove(scene: &Scene, node: NodeIndex, call: Call, armed: &Armed) -> Result<Value, FaultError> {
     let start = Instant::now();
     loop {
-        let effects = armed.effects();
-        match call {
-            Call::KillAtWrite | Call::KillAtSync | Call::KillAtRename => {
-                let end = match scene.testbed.expected_end(node).await {
-                    // strace has killed one of several processes.
-                    None if !effects.is_empty() => scene.testbed.kill(node).await?,
-                    end => end,
-                };
-                if let Some(end) = end {
-                    let port = prove_end(&scene.testbed, node, &end).await?;
-                    return Ok(json!({node.to_string(): port, "strace": effects.last()}));
-                }
+        if call == Call::StuckSync {
+            if let Some(thread) = stuck_thread(&armed.pids).await {
+                return Ok(json!({node.to_string(): {"pid": armed.pid, "thread_stands_still": thread}}));
             }
-            Call::StuckSync => {
-                if let Some(thread) = stuck_thread(&armed.pids).await {
-                    return Ok(json!({node.to_string(): {"pid": armed.pid, "thread_stands_still": thread}}));
-                }
-            }
-            Call::SlowSync | Call::SlowWriteKill | Call::FailedSync | Call::FailedRename => {
-                if let Some(told) = effects.last() {
-                    return Ok(json!({node.to_string(): {"pid": armed.pid, "strace": told}}));
-                }
-            }
+        } else if let Some(told) = armed.effects().last() {
+            return Ok(json!({node.to_string(): {"pid": armed.pid, "strace": told}}));
         }
-        if start.elapsed() > EFFECT_TIMEOUT {
+        if start.elapsed() > scene.patience() {
             let state = scene.testbed.state(node).await;
             let files = armed.files.len();
             return Err(FaultError::NotProved(format!(

@@ -26,6 +26,15 @@ pub(super) async fn view(testbed: &Testbed) -> Option<View> {
     }
 }
 
+/// Draws `size` nodes. They are counted from the leader, so that a repetition hits the same roles. The leader is preferred.
+pub(super) fn around_leader(nodes: usize, size: usize, view: View, rng: &mut ChaCha8Rng) -> Vec<NodeIndex> {
+    let mut offsets: Vec<usize> = (0..nodes).collect();
+    let fixed = usize::from(rng.random_ratio(2, 5) && view.leader.is_some());
+    offsets[fixed..].shuffle(rng);
+    let leader = view.leader.map_or(0, |leader| leader.0);
+    offsets.into_iter().take(size).map(|offset| NodeIndex((leader + offset) % nodes)).collect()
+}
+
 /// Selects the nodes for a target among `nodes` nodes, of which the first `members` hold data, without
 /// those that other faults have reserved. Returns
 /// no nodes if all candidates are reserved.

@@ -42,6 +42,12 @@ pub(crate) fn entered() -> bool {
     matches!(part(), Part::Inside)
 }
 
+/// Lets another run of this program make namespaces of its own, instead of taking those of this process for them.
+#[doc(hidden)]
+pub fn set_apart(command: &mut Command) {
+    command.env_remove(PART).env_remove(Throttle::VARIABLE);
+}
+
 enum Part {
     Outside,
     Init { parent: String },

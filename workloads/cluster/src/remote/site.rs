@@ -37,6 +37,7 @@ pub trait Site: Send + Sync + Debug {
             | Need::Admin
             | Need::Upgrade
             | Need::Custom(_)
+            | Need::Messages
             | Need::Pods => &None,
         };
         text.clone().map(|text| Lack { text, of_machine: true })

@@ -5,13 +5,8 @@
 //! armed. Only calls on the selected files are affected. Source: strace(1), "Tampering".
 
 use super::Testbed;
-use crate::{ClusterError, NodeIndex, ProcessState};
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    process::Stdio,
-    time::Duration,
-};
+use crate::{ClusterError, NodeIndex, ProcessState, disk::files};
+use std::{fs, path::PathBuf, process::Stdio, time::Duration};
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
     process::{Child, Command},
@@ -20,6 +15,33 @@ use tokio::{
 
 /// Time limit for strace to attach or detach on a busy machine.
 const STRACE_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub(crate) const SYNCS: &str = "fdatasync,fsync";
+pub(crate) const WRITES: &str = "write,pwrite64,writev,pwritev";
+/// Only calls that the architecture has, because strace rejects unknown ones.
+pub(crate) const RENAMES: &str =
+    if cfg!(any(target_arch = "x86_64", target_arch = "x86", target_arch = "arm")) {
+        "rename,renameat,renameat2"
+    } else if cfg!(target_arch = "aarch64") {
+        "renameat,renameat2"
+    } else {
+        "renameat2"
+    };
+pub(crate) const SENDS: &str = "write,writev,sendto,sendmsg";
+/// Maximum number of files that strace watches besides the open ones. Those that changed last are taken.
+const CLOSED_FILES_MAX: usize = 200;
+
+/// The files on which calls are affected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Scope {
+    Any,
+    /// The open logs. If there are none, the same as `Data`.
+    Logs,
+    /// The files that exist in the data folder.
+    Data,
+    /// The open sockets, or standard output if that carries the node's messages.
+    Connections,
+}
 
 /// The effect on a system call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,26 +100,33 @@ impl Testbed {
     /// # Errors
     /// If the process does not run, has no matching file open, or strace cannot attach to it.
     pub(crate) async fn arm(&self, index: NodeIndex, failpoint: &Failpoint) -> Result<Armed, ClusterError> {
+        self.arm_on(index, failpoint, if failpoint.on_log { Scope::Logs } else { Scope::Any }).await
+    }
+
+    pub(crate) async fn arm_on(
+        &self,
+        index: NodeIndex,
+        failpoint: &Failpoint,
+        scope: Scope,
+    ) -> Result<Armed, ClusterError> {
         let node = self.node(index);
         let doing = || ClusterError::io(format!("attaching strace to {}", node.name));
         let ProcessState::Running { pid } = self.state(index).await else {
             return Err(doing()(std::io::Error::other("it does not run")));
         };
         let pids = self.pids(index).await;
-        let mut files: Vec<PathBuf> = pids.iter().flat_map(|pid| open_for_writing(*pid)).collect();
-        let is_log =
-            |file: &Path| file.strip_prefix(&node.data).is_ok_and(|file| self.database().is_log(file));
-        files.retain(|file| failpoint.on_log && is_log(file));
+        let mut files = self.files_in(scope, index, &pids);
         files.sort();
         files.dedup();
-        if failpoint.on_log && files.is_empty() {
-            return Err(doing()(std::io::Error::other("it has no log open for writing")));
+        if scope != Scope::Any && files.is_empty() {
+            let what = if scope == Scope::Connections { "connection" } else { "file in its data folder" };
+            return Err(doing()(std::io::Error::other(format!("it has no {what}"))));
         }
         let trace = node.log.with_extension(format!("strace-{pid}"));
         // Removes the trace of an earlier failpoint in this process, which has already been evaluated.
         let _ = fs::remove_file(&trace);
         let mut command = Command::new("strace");
-        command.args(["-f", "-o"]).arg(&trace);
+        command.args(["-f", "-y", "-o"]).arg(&trace);
         for pid in &pids {
             command.args(["-p", &pid.to_string()]);
         }
@@ -134,6 +163,31 @@ impl Testbed {
         tokio::spawn(async move { while let Ok(Some(_)) = said.next_line().await {} });
         Ok(Armed { strace, trace, files, pid, pids })
     }
+
+    /// The names are those of /proc, with which strace compares them: without links and dots.
+    fn files_in(&self, scope: Scope, index: NodeIndex, pids: &[u32]) -> Vec<PathBuf> {
+        let open = pids.iter().flat_map(|pid| open_for_writing(*pid));
+        let data = &self.node(index).data;
+        let data = &data.canonicalize().unwrap_or_else(|_| data.clone());
+        match scope {
+            Scope::Any => Vec::new(),
+            Scope::Logs => {
+                let is_log =
+                    |file: &PathBuf| file.strip_prefix(data).is_ok_and(|file| self.database().is_log(file));
+                let logs: Vec<PathBuf> = open.filter(is_log).collect();
+                if logs.is_empty() { self.files_in(Scope::Data, index, pids) } else { logs }
+            }
+            Scope::Data => {
+                let latest =
+                    files::list(data).into_iter().take(CLOSED_FILES_MAX).map(|(file, _)| data.join(file));
+                open.filter(|file| file.starts_with(data)).chain(latest).collect()
+            }
+            Scope::Connections if self.hosts().traffic().is_some() => {
+                pids.iter().flat_map(|pid| fs::read_link(format!("/proc/{pid}/fd/1"))).collect()
+            }
+            Scope::Connections => open.filter(|file| file.to_string_lossy().starts_with("socket:")).collect(),
+        }
+    }
 }
 
 impl Armed {
@@ -146,11 +200,24 @@ impl Armed {
         text.lines().filter(told).map(str::to_owned).collect()
     }
 
+    /// The last call in the trace, with its arguments.
+    pub(crate) fn last_call(&self) -> Option<String> {
+        let text = fs::read_to_string(&self.trace).ok()?;
+        let mut lines = text.lines().filter_map(|line| Some(line.split_once(' ')?.1.trim()));
+        let call = lines.rfind(|line| line.starts_with(char::is_alphabetic))?;
+        Some(call.trim_end_matches([' ', '=', '?']).to_owned())
+    }
+
     /// Detaches from the process.
     ///
     /// # Errors
     /// If strace does not end.
     pub async fn disarm(mut self) -> Result<(), ClusterError> {
+        self.detach().await
+    }
+
+    /// The same, for a caller that then reads the complete trace.
+    pub(crate) async fn detach(&mut self) -> Result<(), ClusterError> {
         let doing = || ClusterError::io("ending strace");
         if let Some(pid) = self.strace.id() {
             let pid = nix::unistd::Pid::from_raw(i32::try_from(pid).expect("the kernel's process ids fit"));

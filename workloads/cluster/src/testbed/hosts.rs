@@ -1,6 +1,6 @@
 //! Where the nodes run: their processes, disks and links.
 
-use super::{Launch, Script};
+use super::{Launch, Script, Traffic};
 use crate::{
     ClusterError, Crash, Disturbed, Ended, Hindrance, Link, MemoryLimit, Node, NodeIndex, Probe,
     ProcessState,
@@ -68,6 +68,12 @@ pub trait Hosts: Send + Sync + Debug {
     /// Counters of the packets on disturbed links since the start.
     fn disturbed(&self) -> BTreeMap<Link, Disturbed> {
         BTreeMap::new()
+    }
+
+    /// `None` unless these hosts carry each message between the nodes.
+    #[doc(hidden)]
+    fn traffic(&self) -> Option<&Traffic> {
+        None
     }
 
     /// Connects to the node's client port, as a client does.

@@ -13,6 +13,7 @@ mod launch;
 mod need;
 mod resources;
 mod script;
+mod traffic;
 
 pub use crate::{
     disk::Disk,
@@ -21,8 +22,12 @@ pub use crate::{
 pub use child::Process;
 pub use database::{Admin, Custom, Database, Limits, Members, SnapshotParts, View};
 pub use failpoint::{Armed, Failpoint, Tampering};
+pub(crate) use failpoint::{RENAMES, SENDS, SYNCS, Scope, WRITES};
 pub use handle::{Layout, Testbed};
 pub use hosts::{Hosts, Launcher, Port, Server};
 pub use launch::{Launch, Talk};
 pub use need::Need;
 pub use script::{RunAs, Script};
+pub(crate) use traffic::{Action, Rule, Types};
+#[doc(hidden)]
+pub use traffic::{Traffic, Treatment};

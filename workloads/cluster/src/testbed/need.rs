@@ -26,4 +26,6 @@ pub enum Need {
     Custom(&'static str),
     /// The nodes are the pods of a StatefulSet.
     Pods,
+    /// The hosts carry each message between the nodes.
+    Messages,
 }

@@ -168,6 +168,9 @@ pub(in crate::cli) struct RunArgs {
     pub(super) of_program: ProgramArgs,
     #[command(flatten)]
     pub(super) maelstrom: MaelstromArgs,
+    /// Write no report unless the run fails.
+    #[arg(long = "round", hide = true)]
+    pub(super) is_of_search: bool,
     /// Whether this is one run of a soak.
     #[arg(skip)]
     pub(super) is_round: bool,
@@ -479,6 +482,9 @@ impl RunArgs {
             .contains(&Duration::ZERO)
         {
             return refuse("--time-limit, --deadline and --impatient must be longer than 0".into());
+        }
+        if self.rough.is_some_and(|gap| gap < Duration::from_millis(10)) {
+            return refuse("--rough: choose 10ms or more".into());
         }
         if !(1..=8).contains(&self.overlap) {
             return refuse(format!("--overlap {}: choose 1 to 8 faults at a time", self.overlap));

@@ -5,7 +5,7 @@ use crate::{
     cli::{ClusterArg, Failure},
     cluster::{
         Lack,
-        faults::{Fault, FaultSet},
+        faults::{Fault, FaultSet, Trigger},
         testbed::Need,
     },
     runner::Target,
@@ -17,6 +17,20 @@ impl RunArgs {
     /// The names that the user gave.
     fn fault_names(&self) -> Option<&str> {
         self.scenario.map(|scenario| scenario.faults).or(self.faults.as_deref())
+    }
+
+    /// The event of `--fault-at`.
+    pub(super) fn trigger(&self, tested: &Tested) -> Result<Option<Trigger>, Failure> {
+        let Some(text) = &self.fault_at else { return Ok(None) };
+        let refuse = |why| Err(Failure::Usage(format!("--fault-at {text}: {why}")));
+        let has_messages = matches!(tested, Tested::Protocol(subject) if subject.is_program());
+        match Trigger::parse(text) {
+            None => refuse("write message:TYPE or log:TEXT"),
+            Some(Trigger::Message(_)) if !has_messages => {
+                refuse("only a --program has single messages; use log:TEXT")
+            }
+            trigger => Ok(trigger),
+        }
     }
 
     fn asks_for_all(&self) -> bool {

@@ -3,12 +3,17 @@
 use crate::{
     cli::{
         Failure, Format, colour, interrupt, log, out, print, print_json,
-        run::{self, Profile, RunArgs, Setting, repeat, tested::fresh_number},
+        run::{
+            self, Profile, RunArgs, Setting, repeat,
+            tested::fresh_number,
+            typed::{self, OF_COORDINATOR, without},
+        },
     },
     report::Conclusion,
     runner::Stop,
     scenario::Scenario,
     series::Series,
+    trial::{Order, Pool},
     workers::{self, Crew, Site},
 };
 use std::{
@@ -20,8 +25,7 @@ use std::{
 const ROUND: Duration = Duration::from_secs(120);
 /// A soak ends after this many consecutive runs without a verdict.
 const UNKNOWN_MAX: usize = 3;
-/// Flags that workers do not get.
-const OF_COORDINATOR: [&str; 6] = ["--on", "--ssh-config", "--context", "--image", "--seed", "--out"];
+
 /// Planted bugs that the profile `regression` must find, each with the scenario that must find it.
 #[cfg(feature = "plant")]
 const MUST_FIND: [(&str, &str); 5] = [
@@ -39,18 +43,17 @@ pub(super) fn regression(args: &RunArgs, setting: &Setting) -> Result<u8, Failur
     let seed = args.seed_or(1);
     let mut series = begin("regression", args, setting, seed)?;
     log();
-    run::with_runtime(async |stop| {
-        for (n, scenario) in (0..).zip(Scenario::ALL) {
-            let one = args.of_scenario(scenario, None);
-            run_next(&mut series, setting, &one, scenario.name, seed + n, None, &stop).await?;
-        }
-        for (n, (bug, scenario)) in (0..).zip(MUST_FIND) {
-            let one = args.of_scenario(scenario.parse().map_err(Failure::Usage)?, Some(bug));
-            let name = format!("planted-{bug}");
-            run_next(&mut series, setting, &one, &name, seed + n, Some(Conclusion::Anomaly), &stop).await?;
-        }
-        Ok(())
-    })?;
+    let stop = interrupt::catch(|_| {})?;
+    for (n, scenario) in (0..).zip(Scenario::ALL) {
+        let one = args.of_scenario(scenario, None);
+        run_next(&mut series, setting, &one, scenario.name, seed + n, None, &stop)?;
+    }
+    for (n, (bug, scenario)) in (0..).zip(MUST_FIND) {
+        let one = args.of_scenario(scenario.parse().map_err(Failure::Usage)?, Some(bug));
+        let name = format!("planted-{bug}");
+        run_next(&mut series, setting, &one, &name, seed + n, Some(Conclusion::Anomaly), &stop)?;
+    }
+
     end(series, args)
 }
 
@@ -64,28 +67,26 @@ pub(super) fn soak(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, F
     }
     let mut series = begin("soak", args, setting, seed)?;
     log();
-    run::with_runtime(async |stop| {
-        let (began, limit) = (Instant::now(), args.soak_time());
-        let mut unknown_in_a_row = 0;
-        for (round, args) in (0u64..).zip(each.iter().cycle()) {
-            let left = limit.saturating_sub(began.elapsed());
-            // A run that is too short for a fault would prove nothing.
-            let one = args.of_soak(length.min(left));
-            let is_short = || left < length / 4 || setting.run(&one, seed, PathBuf::new()).is_err();
-            if stop.is_stopped() || (round > 0 && is_short()) {
-                break;
-            }
-            let name = format!("round-{:04}", round + 1);
-            let verdict =
-                run_next(&mut series, setting, &one, &name, seed.wrapping_add(round), None, &stop).await?;
-            unknown_in_a_row = if verdict == Conclusion::Unknown { unknown_in_a_row + 1 } else { 0 };
-            if verdict == Conclusion::Anomaly || unknown_in_a_row == UNKNOWN_MAX {
-                break;
-            }
-            series.thin_out();
+    let stop = interrupt::catch(|_| {})?;
+    let (began, limit) = (Instant::now(), args.soak_time());
+    let mut unknown_in_a_row = 0;
+    for (round, args) in (0u64..).zip(each.iter().cycle()) {
+        let left = limit.saturating_sub(began.elapsed());
+        // A run that is too short for a fault would prove nothing.
+        let one = args.of_soak(length.min(left));
+        let is_short = || left < length / 4 || setting.run(&one, seed, PathBuf::new()).is_err();
+        if stop.is_stopped() || (round > 0 && is_short()) {
+            break;
         }
-        Ok(())
-    })?;
+        let name = format!("round-{:04}", round + 1);
+        let verdict = run_next(&mut series, setting, &one, &name, seed.wrapping_add(round), None, &stop)?;
+        unknown_in_a_row = if verdict == Conclusion::Unknown { unknown_in_a_row + 1 } else { 0 };
+        if verdict == Conclusion::Anomaly || unknown_in_a_row == UNKNOWN_MAX {
+            break;
+        }
+        series.thin_out();
+    }
+
     end(series, args)
 }
 
@@ -96,17 +97,10 @@ pub(super) fn soak_on_workers(args: &RunArgs, site: &Site, program: &str) -> Res
             "--on divides the seeds of --profile soak; add that, and leave out --replay".into(),
         ));
     }
-    if args.remote.is_named(args.cluster) || args.pods.statefulset.is_some() {
-        let text = "--on: each worker starts the nodes on its own machine; leave out --cluster, --hosts and --statefulset";
-        return Err(Failure::Usage(text.into()));
-    }
-    let typed = std::env::args_os().skip(1).map(|word| word.into_string());
-    let typed: Result<Vec<String>, _> = typed.collect();
-    let typed = typed.map_err(|word| Failure::Usage(format!("--on: {} is not UTF-8", word.display())))?;
-    let flags = typed.strip_prefix(&["run".to_owned()]).unwrap_or(&typed);
+    args.refuse_other_hosts()?;
+    let flags = &typed::flags("run")?;
     let seed = args.seed.unwrap_or_else(|| fresh_number() % 1_000_000_000);
-    let again = [vec!["run".into(), "--seed".into(), seed.to_string()], without(flags, &["--seed", "--out"])]
-        .concat();
+    let again = typed::with_seed("run", flags, seed);
     log();
     let stop = interrupt::flag()?;
     let mut crew = Crew::start(site, &stop)?;
@@ -118,25 +112,21 @@ pub(super) fn soak_on_workers(args: &RunArgs, site: &Site, program: &str) -> Res
     end(series, args)
 }
 
-/// The words without these flags and their values.
-fn without(words: &[String], flags: &[&str]) -> Vec<String> {
-    let (mut words, mut kept) = (words.iter(), Vec::new());
-    while let Some(word) = words.next() {
-        match word.split_once('=') {
-            _ if word == "--" => kept.extend(std::iter::once(word).chain(&mut words).cloned()),
-            Some((flag, _)) if flags.contains(&flag) => {}
-            None if flags.contains(&word.as_str()) => drop(words.next()),
-            Some(_) | None => kept.push(word.clone()),
+impl RunArgs {
+    pub(super) fn refuse_other_hosts(&self) -> Result<(), Failure> {
+        if self.remote.is_named(self.cluster) || self.pods.statefulset.is_some() {
+            let text = "--on: each worker starts the nodes on its own machine; leave out --cluster, --hosts and --statefulset";
+            return Err(Failure::Usage(text.into()));
         }
+        Ok(())
     }
-    kept
 }
 
 fn begin(profile: &'static str, args: &RunArgs, setting: &Setting, seed: u64) -> Result<Series, Failure> {
     Ok(Series::new(profile, setting.command(args, seed), out::make(args.out_folder(), profile)?))
 }
 
-async fn run_next(
+fn run_next(
     series: &mut Series,
     setting: &Setting,
     args: &RunArgs,
@@ -148,7 +138,18 @@ async fn run_next(
     if stop.is_stopped() {
         return Ok(Conclusion::Unknown);
     }
-    let results = run::carry_out(setting.run(args, seed, series.begin_run(name)?)?, stop.clone()).await?;
+    let spec = setting.run(args, seed, series.begin_run(name)?)?.spec;
+    // The command that repeats a run has no password.
+    let login = args.access.user.iter().map(|user| format!("--user={user}"));
+    let words = spec.args.into_iter().skip(1).chain(login).collect();
+    let mut order = Some(Order { words, out: spec.out, limit: Duration::MAX, tag: () });
+    let Some((_, trial)) = Pool::in_foreground(stop).next(|| order.take()) else {
+        return Ok(Conclusion::Unknown);
+    };
+    let results = match trial {
+        Err(_) if stop.is_stopped() => return Ok(Conclusion::Unknown),
+        trial => trial?.results,
+    };
     series.end_run(name, &results, expected)?;
     Ok(results.verdict)
 }

@@ -86,7 +86,7 @@ impl Setting {
     /// is too short, see [`RunArgs::with_faults_that_fit`].
     fn lengthen_faults(&self, args: &mut RunArgs, subject: &Subject) -> Result<(), Failure> {
         let of_file = subject.default_fault_time();
-        if of_file.is_none() || args.fault_time.is_some() || args.replay.is_some() {
+        if of_file.is_none() || args.fault_time.is_some() || args.replay.is_some() || args.rough.is_some() {
             return Ok(());
         }
         let mut turns = subject.turns();
@@ -144,6 +144,11 @@ impl Setting {
             }
         };
         let (faults, required) = args.faults(&tested, &mut notes)?;
+        if faults.is_empty() && args.fault_at.is_some() {
+            return Err(Failure::Usage(
+                "--fault-at: the run has no faults; name some with --faults".to_owned(),
+            ));
+        }
         let in_full = words(&args.in_full(), &tested, seed);
         let spec = RunSpec {
             faults,
@@ -152,7 +157,8 @@ impl Setting {
             overlap: args.overlap,
             fault_time: args.fault_time,
             rough: args.rough,
-            fault_at: args.fault_at.clone(),
+            fault_at: args.trigger(&tested)?,
+            is_round: args.is_of_search,
             delays: tested.delays(args)?,
             must_recover: args.must_recover,
             replay: replay(args, &tested, &in_full)?,

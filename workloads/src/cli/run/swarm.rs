@@ -41,7 +41,8 @@ impl RunArgs {
             }
             Tested::Etcd(..) => false,
         };
-        let fault_time = (fault_ms > 0 && !has_own_pace).then(|| Duration::from_millis(fault_ms));
+        let fault_time =
+            (fault_ms > 0 && self.rough.is_none() && !has_own_pace).then(|| Duration::from_millis(fault_ms));
         RunArgs {
             rate: self.rate.or(Rate::new(rate)),
             concurrency: self.concurrency.or(Some(Concurrency::PerNode(processes as usize))),

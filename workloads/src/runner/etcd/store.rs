@@ -61,6 +61,15 @@ impl Store for EtcdStore {
         phases(&self.workloads).into_iter().map(of_phase).collect()
     }
 
+    fn faults_of(&self, spec: &RunSpec, phase: usize) -> faults::FaultSet {
+        let workloads = &phases(&self.workloads)[phase - 1].workloads;
+        // Random compactions would confuse a workload that runs alone, as it accounts for every revision, and `watch`
+        // and `api`, which must know the compacted revisions.
+        let counts = workloads.len() == 1
+            || workloads.iter().any(|workload| matches!(workload, WorkloadName::Watch | WorkloadName::Api));
+        if counts { spec.faults.without_compaction() } else { spec.faults.clone() }
+    }
+
     fn plan(
         &self,
         spec: &RunSpec,
@@ -68,12 +77,7 @@ impl Store for EtcdStore {
         duration: Duration,
         earlier: &[Planned],
     ) -> Result<Plan, Duration> {
-        let workloads = &phases(&self.workloads)[phase - 1].workloads;
-        // Random compactions would confuse a workload that runs alone, as it accounts for every revision, and `watch`
-        // and `api`, which must know the compacted revisions.
-        let counts = workloads.len() == 1
-            || workloads.iter().any(|workload| matches!(workload, WorkloadName::Watch | WorkloadName::Api));
-        let faults = if counts { spec.faults.without_compaction() } else { spec.faults.clone() };
+        let faults = self.faults_of(spec, phase);
         // Each phase has a plan of its own, derived from the same seed.
         let mut options = faults::Options::new(spec.seed.wrapping_add(phase as u64), duration, faults);
         options.overlap = spec.overlap;

@@ -36,6 +36,7 @@ pub(super) fn lack(need: Need) -> Option<Lack> {
         Need::Hosts(Ability::TimeOfDay | Ability::Uptime) => never(
             "containers share the clocks of this machine; use a system file with --cluster netns or local",
         ),
+        Need::Messages => never("only a --program has single messages"),
         Need::Pods => never("only the pods of a --statefulset can be deleted"),
         // These are up to the store.
         Need::Leader | Need::LogFiles | Need::Members | Need::Admin | Need::Upgrade | Need::Custom(_) => None,

@@ -127,6 +127,7 @@ impl StatefulSet {
     /// Why the pods cannot meet a need.
     pub fn lack(&self, need: Need) -> Option<Lack> {
         match need {
+            Need::Messages => Lack::always("only a --program has single messages"),
             Need::Pods => None,
             Need::Links => Lack::always(self.no_links?),
             Need::Leader => Lack::always("a StatefulSet does not tell which pod leads"),

@@ -1,0 +1,155 @@
+//! A server is killed, or loses power, instead of making its n-th write, sync, rename or send from now on.
+//!
+//! Proof: strace's report of the call, and that of a kill or a power loss. If the server does not get so far, the fault is
+//! skipped. Undone when the node answers itself.
+
+use super::{
+    Family,
+    injection::{Active, Definition, FaultError, Injection, Scene, merged},
+    kill::{Killed, prove_end},
+    kinds::words,
+    power::Off,
+    recovery::note_crash,
+};
+use crate::{
+    Ability, Armed, Failpoint, NodeIndex, Tampering,
+    testbed::{Need, RENAMES, SENDS, SYNCS, Scope, WRITES, last_lines},
+};
+use rand::RngExt;
+use serde_json::json;
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+use tokio::time::sleep;
+
+words! {
+    /// The system call at which a server ends.
+    #[non_exhaustive]
+    CrashPoint {
+        /// A write to a file.
+        Write = "power-loss-at-write",
+        /// The sync of a file or a folder.
+        Sync = "power-loss-at-sync",
+        /// The renaming of a file.
+        Rename = "power-loss-at-rename",
+        /// A message to a node or a client.
+        Send = "power-loss-at-send",
+    }
+}
+
+words! {
+    /// The effect on system calls for the network.
+    #[non_exhaustive]
+    NetworkCall {
+        /// The process is killed instead of sending a message.
+        KillAtSend = "kill-at-send",
+    }
+}
+
+pub(super) struct PowerLossAt;
+
+impl Definition for PowerLossAt {
+    type Detail = CrashPoint;
+    const DETAILS: &[CrashPoint] = CrashPoint::ALL;
+    const FAMILY: Family = Family::Disk;
+
+    fn nodes_min(_: CrashPoint) -> usize {
+        1
+    }
+
+    fn needs(_: CrashPoint) -> Vec<Need> {
+        vec![Need::Hosts(Ability::Disks), Need::Hosts(Ability::Syscalls)]
+    }
+
+    async fn inject(scene: &mut Scene, point: CrashPoint) -> Result<Option<Injection>, FaultError> {
+        inject(scene, point).await
+    }
+}
+
+pub(super) struct KillAtSend;
+
+impl Definition for KillAtSend {
+    type Detail = NetworkCall;
+    const DETAILS: &[NetworkCall] = NetworkCall::ALL;
+    const FAMILY: Family = Family::Syscall;
+
+    fn nodes_min(_: NetworkCall) -> usize {
+        1
+    }
+
+    fn needs(_: NetworkCall) -> Vec<Need> {
+        vec![Need::Hosts(Ability::Syscalls)]
+    }
+
+    async fn inject(scene: &mut Scene, _: NetworkCall) -> Result<Option<Injection>, FaultError> {
+        inject(scene, CrashPoint::Send).await
+    }
+}
+
+/// Kills one server at a point: the leader in half of the cases. A fault of the family `disk` also cuts the power.
+pub(super) async fn inject(scene: &mut Scene, point: CrashPoint) -> Result<Option<Injection>, FaultError> {
+    let Some(node) = scene.take_leader_or_one() else { return Ok(None) };
+    let testbed = Arc::clone(&scene.testbed);
+    let (failpoint, scope) = draw(scene, point);
+    testbed.expect_end(node).await;
+    let mut armed = testbed.arm_on(node, &failpoint, scope).await?;
+    if point == CrashPoint::Rename {
+        scene.provoke_rename(node);
+    }
+    let act_at = wait_for_end(scene, node, &armed).await;
+    armed.detach().await?;
+    let is_hit = !armed.effects().is_empty();
+    let mut end = testbed.expected_end(node).await;
+    if is_hit && end.is_none() {
+        // strace has killed one of several processes.
+        end = testbed.kill(node).await?.or(testbed.expected_end(node).await);
+    }
+    let Some(end) = end else {
+        testbed.start_node(node).await?;
+        return Ok(None);
+    };
+    let mut seen = json!({"instead_of": armed.last_call()});
+    if !is_hit && !end.status.contains("SIGKILL") {
+        note_crash(&mut seen, &end.status, &last_lines(&testbed.log_tail(node)));
+    }
+    let (active, proof): (Box<dyn Active>, _) = if scene.family == Family::Disk {
+        let mut off = Off::new(vec![node]);
+        let proof = off.cut(&testbed).await.map(|mut all| all.remove(&node.to_string()).unwrap_or_default());
+        (Box::new(off), proof)
+    } else {
+        (Box::new(Killed(vec![node])), prove_end(&testbed, node, &end).await)
+    };
+    let detail = json!({"nodes": [node.to_string()], "calls": failpoint.calls, "when": failpoint.when});
+    let proof = proof.map(|proof| json!({node.to_string(): merged(proof, seen)}));
+    Ok(Some(Injection { active, detail, act_at, proof }))
+}
+
+fn draw(scene: &mut Scene, point: CrashPoint) -> (Failpoint, Scope) {
+    let (calls, most, scope) = match point {
+        // strace selects files by name, so only `Any` reaches one that does not exist yet.
+        CrashPoint::Write if scene.is_rough && scene.rng.random_ratio(1, 4) => (WRITES, 32, Scope::Any),
+        CrashPoint::Write => (WRITES, 8, Scope::Data),
+        CrashPoint::Sync => (SYNCS, 4, Scope::Any),
+        // A defragmentation renames one file.
+        CrashPoint::Rename if scene.admin().is_ok() => (RENAMES, 1, Scope::Any),
+        CrashPoint::Rename => (RENAMES, [2, 4][scene.rng.random_range(0..2)], Scope::Any),
+        CrashPoint::Send => (SENDS, 16, Scope::Connections),
+    };
+    let when = Some(scene.rng.random_range(1..=most));
+    (Failpoint { calls, tampering: Tampering::Kill, when, on_log: false }, scope)
+}
+
+/// Returns when the server was last seen running.
+async fn wait_for_end(scene: &Scene, node: NodeIndex, armed: &Armed) -> Instant {
+    let start = Instant::now();
+    let mut seen = start;
+    while start.elapsed() < scene.patience()
+        && armed.effects().is_empty()
+        && scene.testbed.expected_end(node).await.is_none()
+    {
+        seen = Instant::now();
+        sleep(Duration::from_millis(20)).await;
+    }
+    seen
+}

@@ -1,0 +1,66 @@
+//! Why a round has no verdict, and whether another run may give it one.
+
+use crate::report::{Conclusion, DoubtKind, Results};
+
+pub(super) struct NoVerdict {
+    pub(super) kind: &'static str,
+    pub(super) sentence: String,
+    /// False if the reason may be a mistake of the store, which a gentler run would hide.
+    pub(super) may_repeat: bool,
+}
+
+impl NoVerdict {
+    pub(super) fn of(results: &Results, is_overloaded: bool) -> Option<NoVerdict> {
+        let find = |kind| results.doubts.iter().find(|doubt| doubt.kind == kind);
+        let only_timed_out = results.anomalies().all(|(.., anomaly)| anomaly.kind == "no-recovery");
+        let malformed = find(DoubtKind::MalformedAnswers);
+        let kind = match results.verdict {
+            Conclusion::Valid => return None,
+            _ if is_overloaded && only_timed_out && malformed.is_none() => "overloaded-machine",
+            Conclusion::Anomaly => return None,
+            Conclusion::Unknown => {
+                let unread = find(DoubtKind::NotSettled).filter(|_| find(DoubtKind::NotHealed).is_none());
+                if let Some(doubt) = malformed.or(unread) {
+                    return Some(NoVerdict {
+                        kind: doubt.kind.name(),
+                        sentence: doubt.sentence.clone(),
+                        may_repeat: false,
+                    });
+                }
+                results.doubts.first().map_or("undecided-check", |doubt| doubt.kind.name())
+            }
+        };
+        Some(NoVerdict { kind, sentence: results.sentence(), may_repeat: true })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::{Anomaly, Check, Doubt};
+
+    #[test]
+    fn overload_excuses_only_a_missed_deadline() {
+        for (kind, is_overloaded, is_finding) in
+            [("no-recovery", true, false), ("no-recovery", false, true), ("crash", true, true)]
+        {
+            let mut results = Results::default();
+            let anomalies = vec![Anomaly { kind: kind.into(), ..Anomaly::default() }];
+            results.add_check(Check { verdict: Conclusion::Anomaly, anomalies, ..Check::default() });
+            assert_eq!(NoVerdict::of(&results, is_overloaded).is_none(), is_finding, "{kind}");
+        }
+    }
+
+    #[test]
+    fn unreadable_keys_and_malformed_answers_are_not_repeated_away() {
+        for (kind, may_repeat) in [
+            (DoubtKind::NotSettled, false),
+            (DoubtKind::MalformedAnswers, false),
+            (DoubtKind::HardlyServed, true),
+        ] {
+            let mut results = Results::default();
+            results.doubt(Doubt::new(kind, ""));
+            assert_eq!(NoVerdict::of(&results, false).unwrap().may_repeat, may_repeat, "{kind}");
+        }
+    }
+}

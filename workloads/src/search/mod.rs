@@ -1,0 +1,216 @@
+//! A search for bugs: many short and rough runs, each drawn from its seed.
+//!
+//! ```text
+//! calm runs -> rounds side by side, until a finding or the time limit -> replay and shrink each finding
+//! ```
+
+mod doubt;
+mod outcome;
+pub(crate) mod promise;
+mod render;
+mod space;
+mod survey;
+
+use crate::{
+    cluster::faults::PlanFile,
+    failure::Failure,
+    report::{self, DoubtKind},
+    runner::Stop,
+    shrink::run::{Effort, Shrinker},
+    trial::{self, Order, Pool, Width},
+};
+use doubt::NoVerdict;
+use outcome::Finding;
+pub(crate) use outcome::Outcome;
+pub(crate) use space::{Space, Workload};
+use std::{
+    io::{self, IsTerminal, Write},
+    path::PathBuf,
+    time::{Duration, Instant},
+};
+use survey::Survey;
+
+/// A round without a verdict is run again so often, each time more gently.
+const EASE_MAX: u32 = 3;
+/// The search gives up after so many rounds in a row without a verdict.
+const UNKNOWN_MAX: u32 = 5;
+/// The last rounds are shortened to fit the time limit, down to this.
+const LENGTH_MIN: Duration = Duration::from_secs(4);
+const REPLAYS: u32 = 8;
+/// Time between lines of progress, if they are not on a terminal.
+const PROGRESS_EVERY: Duration = Duration::from_secs(15);
+
+pub(crate) struct Search {
+    pub(crate) space: Space,
+    pub(crate) time_limit: Duration,
+    /// For all findings together.
+    pub(crate) shrink_time: Duration,
+    pub(crate) keeps_going: bool,
+    pub(crate) width: Width,
+    pub(crate) out: PathBuf,
+    pub(crate) stop: Stop,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Round {
+    /// Counted from 1.
+    number: u64,
+    ease: u32,
+    longest: Duration,
+}
+
+impl Search {
+    /// # Errors
+    /// If the flags or the store's files need a change. Other failures are in the outcome.
+    pub(crate) fn run(mut self, outcome: &mut Outcome) -> Result<(), Failure> {
+        let start = Instant::now();
+        say("trying the store without faults");
+        let surveyed =
+            Survey { space: &mut self.space, outcome, out: &self.out, width: self.width, stop: &self.stop }
+                .run();
+        match surveyed {
+            Ok(()) if outcome.findings.is_empty() || self.keeps_going => self.rounds(outcome, start),
+            Ok(()) => {}
+            Err(Failure::Unknown(why)) => outcome.doubt(why),
+            Err(usage @ Failure::Usage(_)) => return Err(usage),
+        }
+        let budget = self.shrink_time / outcome.findings.len().max(1) as u32;
+        for finding in outcome.findings.iter_mut().filter(|_| !budget.is_zero()) {
+            if let Err(failure) = self.shrink(finding, budget) {
+                say(&format!("{} is not shrunk: {failure}", finding.kind));
+            }
+        }
+        self.note_gaps(outcome);
+        outcome.left_out = self.space.left_out;
+        Ok(())
+    }
+
+    fn rounds(&self, outcome: &mut Outcome, start: Instant) {
+        let mut pool = Pool::new(self.width, &self.stop);
+        let mut new = (1..).map_while(|number| {
+            let left = Duration::from_secs(self.time_limit.saturating_sub(start.elapsed()).as_secs());
+            (left >= LENGTH_MIN || number == 1).then_some(Round {
+                number,
+                ease: 0,
+                longest: left.max(LENGTH_MIN),
+            })
+        });
+        let mut again = Vec::new();
+        let mut unknown_in_a_row = 0;
+        let mut shown = Instant::now();
+        while let Some((Order { out, tag: round, .. }, trial)) =
+            pool.next(|| Some(self.order(again.pop().or_else(|| new.next())?, outcome.seed)))
+        {
+            let judged = match trial {
+                Ok(trial) => {
+                    NoVerdict::of(&trial.results, pool.is_overloaded()).map_or(Ok(trial.results), Err)
+                }
+                Err(failure) => Err(NoVerdict {
+                    kind: DoubtKind::NoStore.name(),
+                    sentence: failure.to_string(),
+                    may_repeat: true,
+                }),
+            };
+            let is_kept = match judged {
+                Ok(results) => {
+                    unknown_in_a_row = 0;
+                    outcome.coverage.add_round(&results);
+                    outcome.add_finding(&results, &out)
+                }
+                Err(_) if self.stop.is_stopped() => false,
+                Err(NoVerdict { kind, sentence, may_repeat }) => {
+                    let is_last = !may_repeat || round.ease == EASE_MAX;
+                    again.extend((!is_last).then_some(Round {
+                        ease: round.ease + 1,
+                        longest: Duration::MAX,
+                        ..round
+                    }));
+                    unknown_in_a_row += u32::from(is_last);
+                    outcome.add_unknown(kind, sentence, &out, is_last)
+                }
+            };
+            if !is_kept {
+                trial::remove(&out);
+            }
+            outcome.duration_s = start.elapsed().as_secs_f64();
+            show_progress(outcome, &mut shown);
+            if unknown_in_a_row == UNKNOWN_MAX || !self.keeps_going && !outcome.findings.is_empty() {
+                break;
+            }
+        }
+        say(&outcome.headline());
+    }
+
+    fn order(&self, round: Round, first_seed: u64) -> Order<Round> {
+        let (words, length) =
+            self.space.draw(first_seed.wrapping_add(round.number), round.ease, round.longest);
+        let attempt = if round.ease > 0 { format!("-{}", round.ease + 1) } else { String::new() };
+        let out = self.out.join(format!("round-{:04}{attempt}", round.number));
+        Order { words, out, limit: length + trial::OVERHEAD, tag: round }
+    }
+
+    fn shrink(&self, finding: &mut Finding, budget: Duration) -> Result<(), Failure> {
+        let first = self.out.join(&finding.first);
+        say(&format!(
+            "found {} in {}; replaying and shrinking it, which Ctrl-C cuts short",
+            finding.kind,
+            first.display()
+        ));
+        let results = report::read(&first)?;
+        let file = PlanFile::read(&first).map_err(Failure::Unknown)?;
+        let effort = Effort { tries: 2, budget, width: self.width };
+        let mut shrinker = Shrinker::new(&results, &file, first.join("shrink"), effort, &self.stop);
+        (finding.came_again, finding.replays) = shrinker.count_failures(REPLAYS)?;
+        if finding.came_again > 0 {
+            shrinker.shrink()?;
+        }
+        if let Some((run, results)) = shrinker.smallest()
+            && let Some(small) = Finding::of(results, run.strip_prefix(&self.out).unwrap_or(run).to_owned())
+        {
+            let Finding { kind, sentence, witness, smallest, faults, operations, .. } = small;
+            *finding = Finding {
+                kind,
+                sentence,
+                witness,
+                smallest,
+                faults,
+                operations,
+                first: finding.first.clone(),
+                ..*finding
+            };
+        }
+        Ok(())
+    }
+
+    /// Names the faults and workloads that the store could have got, and did not.
+    fn note_gaps(&mut self, outcome: &mut Outcome) {
+        let covered = &outcome.coverage;
+        let workloads =
+            self.space.workloads.iter().flat_map(|workload| workload.name.split(',')).map(str::to_owned);
+        let mut missed: Vec<String> = workloads.chain(self.space.faults.names()).collect();
+        missed.retain(|name| !covered.faults.contains_key(name) && !covered.workloads.contains_key(name));
+
+        for name in missed {
+            self.space.leave_out(name, "not drawn in this time, or without a moment to take effect");
+        }
+        if self.stop.is_stopped() {
+            outcome.doubt("the search was interrupted");
+        }
+    }
+}
+
+/// Prints a line in place of the progress line. There is no way to report a failure to print.
+fn say(line: &str) {
+    let clear = if io::stderr().is_terminal() { "\r\x1b[K" } else { "" };
+    let _ = writeln!(io::stderr(), "{clear}{}", checker::render::visible(line));
+}
+
+fn show_progress(outcome: &Outcome, shown: &mut Instant) {
+    let line = format!("{}; {} findings", outcome.headline(), outcome.findings.len());
+    if io::stderr().is_terminal() {
+        let _ = write!(io::stderr(), "\r\x1b[K{line}");
+    } else if shown.elapsed() >= PROGRESS_EVERY {
+        *shown = Instant::now();
+        say(&line);
+    }
+}

@@ -1,0 +1,270 @@
+//! The results of a search, as stored in its `results.json`. Their size does not grow with the number of rounds.
+
+use crate::report::{self, Conclusion, Results, figures};
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    fs, io,
+    path::{Path, PathBuf},
+};
+
+const VERSION: u32 = 1;
+/// Maximum number of names in each table of the coverage.
+const NAMES_MAX: usize = 10_000;
+
+pub(super) type Counts = BTreeMap<String, u64>;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Outcome {
+    v: u32,
+    pub(crate) verdict: Conclusion,
+    /// Why the verdict is not `valid`, one sentence each.
+    pub(super) reasons: Vec<String>,
+    /// Repeats the search.
+    pub(super) command: String,
+    pub(super) seed: u64,
+    pub(crate) duration_s: f64,
+    pub(super) findings: Vec<Finding>,
+    pub(super) coverage: Coverage,
+    /// The runs without a verdict, by the kind of their reason.
+    pub(super) unknown: BTreeMap<String, Unknown>,
+    /// The parts of a search that the store did not get, by the reason.
+    pub(super) left_out: BTreeMap<String, Vec<String>>,
+}
+
+/// The anomalies of one kind.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Finding {
+    pub(super) kind: String,
+    pub(super) sentence: String,
+    pub(super) witness: String,
+    pub(super) rounds: u64,
+    /// Folders of the first run that showed it, and of the smallest one, relative to that of the search.
+    pub(super) first: PathBuf,
+    pub(super) smallest: PathBuf,
+    /// Replays of the first run, and those among them that showed it again.
+    pub(super) replays: u32,
+    pub(super) came_again: u32,
+    /// The faults of the smallest run, and their number in the first.
+    pub(super) faults: Vec<String>,
+    pub(super) faults_at_first: usize,
+    pub(super) operations: u64,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Unknown {
+    pub(super) runs: u64,
+    /// Those of them that were the last run of their round.
+    pub(super) rounds: u64,
+    /// Of an example.
+    pub(super) sentence: String,
+    pub(super) folder: PathBuf,
+}
+
+/// Sums over the rounds that had a verdict.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Coverage {
+    pub(super) rounds: u64,
+    pub(super) operations: u64,
+    /// Only those that show from the start of one fault to the next.
+    pub(super) leader_changes: u64,
+    /// Rounds.
+    pub(super) workloads: Counts,
+    /// Proved faults.
+    pub(super) faults: Counts,
+    pub(super) message_types: Counts,
+    /// How often each held.
+    pub(super) assertions: Counts,
+}
+
+impl Outcome {
+    pub(crate) fn new(command: String, seed: u64) -> Outcome {
+        Outcome { v: VERSION, command, seed, ..Outcome::default() }
+    }
+
+    pub(crate) fn read(folder: &Path) -> io::Result<Outcome> {
+        let outcome: Outcome = serde_json::from_slice(&fs::read(folder.join(report::RESULTS))?)?;
+        match outcome.v {
+            VERSION => Ok(outcome),
+            other => {
+                Err(io::Error::other(format!("version {other} of the format, this program knows {VERSION}")))
+            }
+        }
+    }
+
+    /// Records that the search proves less than it should.
+    pub(crate) fn doubt(&mut self, reason: impl Into<String>) {
+        self.reasons.push(reason.into());
+    }
+
+    /// Adds the anomaly of a run, if it has one. Returns whether it is the first of its kind.
+    pub(super) fn add_finding(&mut self, results: &Results, run: &Path) -> bool {
+        Finding::of(results, name(run)).is_some_and(|finding| self.group(finding))
+    }
+
+    fn group(&mut self, finding: Finding) -> bool {
+        if let Some(known) = self.findings.iter_mut().find(|known| known.kind == finding.kind) {
+            known.rounds += finding.rounds;
+            return false;
+        }
+        self.findings.push(finding);
+        true
+    }
+
+    /// Counts a run without a verdict. Returns whether it is the example of its reason.
+    pub(super) fn add_unknown(&mut self, kind: &str, sentence: String, run: &Path, is_last: bool) -> bool {
+        self.count(kind.to_owned(), Unknown { runs: 1, rounds: is_last.into(), sentence, folder: name(run) })
+    }
+
+    fn count(&mut self, kind: String, new: Unknown) -> bool {
+        let known = match self.unknown.entry(kind) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(place) => {
+                place.insert(new);
+                return true;
+            }
+        };
+        let is_example = known.rounds == 0 && new.rounds > 0;
+        known.runs += new.runs;
+        known.rounds += new.rounds;
+        if is_example {
+            known.sentence = new.sentence;
+            known.folder = new.folder;
+        }
+        is_example
+    }
+
+    /// Adds the search of a worker, whose folder is `below` this one's.
+    pub(crate) fn adopt(&mut self, other: Outcome, below: &Path) {
+        for finding in other.findings {
+            self.group(Finding {
+                first: below.join(&finding.first),
+                smallest: below.join(&finding.smallest),
+                ..finding
+            });
+        }
+        for (kind, unknown) in other.unknown {
+            self.count(kind, Unknown { folder: below.join(&unknown.folder), ..unknown });
+        }
+        if other.verdict == Conclusion::Unknown {
+            self.doubt(format!("{}: {}", below.display(), other.reasons.join("; ")));
+        }
+        self.coverage.add(other.coverage);
+        self.left_out.extend(other.left_out);
+    }
+
+    /// Decides the verdict: `valid` needs a round, and that every round was.
+    pub(crate) fn conclude(&mut self) {
+        for (kind, Unknown { rounds, sentence, .. }) in
+            self.unknown.iter().filter(|(_, unknown)| unknown.rounds > 0)
+        {
+            self.reasons.push(format!("{rounds} of the rounds got no verdict ({kind}): {sentence}"));
+        }
+        if self.coverage.rounds == 0 && self.reasons.is_empty() {
+            self.doubt("no round came to its end; raise --time-limit");
+        }
+        self.verdict = if self.reasons.is_empty() { Conclusion::Valid } else { Conclusion::Unknown };
+        if !self.findings.is_empty() {
+            self.verdict = Conclusion::Anomaly;
+            self.reasons = self
+                .findings
+                .iter()
+                .map(|finding| format!("{}: {}", finding.kind, finding.sentence))
+                .collect();
+        }
+    }
+}
+
+fn name(run: &Path) -> PathBuf {
+    run.file_name().unwrap_or_default().into()
+}
+
+impl Finding {
+    pub(super) fn of(results: &Results, folder: PathBuf) -> Option<Finding> {
+        let (.., anomaly) = results.clearest_anomaly()?;
+        let faults: Vec<String> = proved_faults(results).collect();
+        Some(Finding {
+            kind: anomaly.kind.clone(),
+            sentence: anomaly.sentence.clone(),
+            witness: anomaly.text.clone(),
+            rounds: 1,
+            first: folder.clone(),
+            smallest: folder,
+            replays: 0,
+            came_again: 0,
+            faults_at_first: faults.len(),
+            faults,
+            operations: results.total().total(),
+        })
+    }
+}
+
+fn proved_faults(results: &Results) -> impl Iterator<Item = String> {
+    let proved = results.faults.iter().filter(|fault| fault.is_proved());
+    proved.map(|fault| fault.value["fault"].as_str().unwrap_or(&fault.f).to_owned())
+}
+
+impl Coverage {
+    pub(super) fn add_round(&mut self, results: &Results) {
+        self.rounds += 1;
+        self.operations += results.total().total();
+        let leaders: Vec<&str> =
+            results.faults.iter().filter_map(|fault| fault.value["leader"].as_str()).collect();
+        self.leader_changes += leaders.windows(2).filter(|pair| pair[0] != pair[1]).count() as u64;
+        add(&mut self.workloads, results.workloads.iter().map(|workload| (workload.name.clone(), 1)));
+        add(&mut self.faults, proved_faults(results).map(|name| (name, 1)));
+        add(&mut self.message_types, figures::message_types(results));
+        let assertions = results.checks.iter().filter(|check| check.name == "assertions");
+        add(&mut self.assertions, assertions.flat_map(|check| check.counts.clone()));
+    }
+
+    fn add(&mut self, other: Coverage) {
+        self.rounds += other.rounds;
+        self.operations += other.operations;
+        self.leader_changes += other.leader_changes;
+        add(&mut self.workloads, other.workloads);
+        add(&mut self.faults, other.faults);
+        add(&mut self.message_types, other.message_types);
+        add(&mut self.assertions, other.assertions);
+    }
+}
+
+pub(super) fn add(sum: &mut Counts, more: impl IntoIterator<Item = (String, u64)>) {
+    for (name, count) in more {
+        if sum.len() < NAMES_MAX || sum.contains_key(&name) {
+            *sum.entry(name).or_default() += count;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::{Anomaly, Check};
+
+    #[test]
+    fn valid_needs_rounds_and_a_verdict_for_each() {
+        for (rounds, is_last, verdict) in
+            [(0, false, Conclusion::Unknown), (9, false, Conclusion::Valid), (9, true, Conclusion::Unknown)]
+        {
+            let mut outcome = Outcome::default();
+            outcome.coverage.rounds = rounds;
+            outcome.add_unknown("hardly-served", String::new(), Path::new("round-1"), is_last);
+            outcome.conclude();
+            assert_eq!(outcome.verdict, verdict, "{outcome:?}");
+        }
+    }
+
+    #[test]
+    fn findings_of_one_kind_are_grouped() {
+        let mut outcome = Outcome::default();
+        let are_new = ["crash", "stale-read", "crash"].map(|kind| {
+            let anomalies = vec![Anomaly { kind: kind.into(), ..Anomaly::default() }];
+            let results =
+                Results { checks: vec![Check { anomalies, ..Check::default() }], ..Results::default() };
+            outcome.add_finding(&results, Path::new("round"))
+        });
+        assert_eq!(are_new, [true, true, false]);
+        assert_eq!(outcome.findings[0].rounds, 2);
+    }
+}

@@ -1,0 +1,50 @@
+//! The faults that a store is expected to survive.
+
+use crate::cluster::faults::{Fault, FaultSet};
+
+/// For a store that names none: crashes and an asynchronous network. Damaged files, failing disks and wrong clocks go beyond
+/// what most stores promise.
+pub(crate) const USUAL: &str = "kill-*,pause-leader,pause-one,pause-minority,partition-*,packet-*,message-*,stop-one,\
+    member-shrink,member-replace,custom-*,delete-one,disk-power-loss,disk-power-loss-all,disk-torn-write";
+
+/// Faults with their special cases, each before the row of its own.
+const SPECIAL_CASES: [(&str, &str); 7] = [
+    ("kill-minority", "kill-one"),
+    (
+        "kill-one",
+        "kill-leader,kill-loop,syscall-kill-at-write,syscall-kill-at-sync,syscall-kill-at-rename,syscall-kill-at-send",
+    ),
+    ("pause-minority", "pause-one"),
+    ("pause-one", "pause-leader"),
+    ("partition-minority", "partition-one"),
+    ("partition-one", "partition-leader"),
+    (
+        "disk-power-loss",
+        "disk-power-loss-at-write,disk-power-loss-at-sync,disk-power-loss-at-rename,disk-power-loss-at-send",
+    ),
+];
+
+/// A store that survives the kill of any node at any time also survives that of its leader, or one before a sync.
+pub(crate) fn with_special_cases(faults: &FaultSet) -> FaultSet {
+    let parse = |name: &str| name.parse::<Fault>().expect("a test reads the table");
+    let mut all: Vec<Fault> = faults.iter().collect();
+    for (general, special) in SPECIAL_CASES {
+        if all.contains(&parse(general)) {
+            all.extend(special.split(',').map(parse));
+        }
+    }
+    all.into_iter().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn special_cases_stay_within_the_promise() {
+        let names = |text| with_special_cases(&FaultSet::parse(text, &[], |_| None).unwrap()).names();
+        assert_eq!(names("pause-minority"), ["pause-leader", "pause-one", "pause-minority"]);
+        assert_eq!(names("kill-follower,kill-all"), ["kill-follower", "kill-all"]);
+        assert_eq!(names("*").len(), Fault::all().count());
+    }
+}

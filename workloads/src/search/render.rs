@@ -1,0 +1,185 @@
+//! The results of a search for a terminal and for CI.
+
+use super::outcome::{Counts, Finding, Outcome, add};
+use crate::{
+    report::{self, Anomaly, Check, Conclusion, Results, cut},
+    words::quote,
+};
+use checker::render::visible;
+use harness::duration;
+use std::{fs, io, path::Path, time::Duration};
+
+/// `results.json` has the rest.
+const LINE_CHARS_MAX: usize = 600;
+const WITNESS_LINES_MAX: usize = 20;
+
+type Row = (&'static str, String);
+
+impl Outcome {
+    pub(crate) fn write(&self, out: &Path, program: &str) -> io::Result<()> {
+        let junit = report::junit(&self.as_checks()).map_err(io::Error::other)?;
+        let json = serde_json::to_string_pretty(self)? + "\n";
+        for (name, text) in
+            [(report::RESULTS, json), (report::JUNIT, junit), (report::SUMMARY, self.summary(out, program))]
+        {
+            let path = out.join(name);
+            fs::write(&path, text)
+                .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn text(&self, out: &Path, program: &str, colour: bool) -> String {
+        let table = |rows: Vec<Row>| -> String {
+            rows.iter().map(|(label, text)| format!("{label:<12}{}\n", visible(text))).collect()
+        };
+        let indented = |line: &str| format!("  {}\n", visible(&cut(line, LINE_CHARS_MAX)));
+        let mut text = format!("\n{}  {}\n", report::paint(self.verdict, colour), self.headline());
+        for finding in &self.findings {
+            text += &format!("\n{}: {}\n", finding.kind, visible(&finding.sentence));
+            text.extend(finding.witness.lines().take(WITNESS_LINES_MAX).map(indented));
+            text += &format!("\n{}", table(finding.rows(out, program)));
+        }
+        if self.findings.is_empty() {
+            text.extend(self.reasons.iter().flat_map(|reason| reason.lines()).map(indented));
+            text += &format!("\n{}", table(self.rows(out)));
+        }
+        text
+    }
+
+    pub(crate) fn summary(&self, out: &Path, program: &str) -> String {
+        let escape = |text: &str| report::escape_markdown(&visible(text));
+        let mut page = format!("## Assay, search: {}\n\n{}\n\n", self.verdict, self.headline());
+        page.extend(self.reasons.iter().map(|reason| format!("- {}\n", escape(reason))));
+        page += "\n| | |\n|---|---|\n";
+        let of_findings = self.findings.iter().flat_map(|finding| finding.rows(out, program));
+        page.extend(
+            of_findings
+                .chain(self.rows(out))
+                .map(|(label, text)| format!("| {label} | {} |\n", escape(&text))),
+        );
+        page
+    }
+
+    pub(super) fn headline(&self) -> String {
+        let covered = &self.coverage;
+        let faults: u64 = covered.faults.values().sum();
+        let took = duration::format(Duration::from_secs(self.duration_s as u64));
+        format!(
+            "{} rounds, {} operations, {faults} proved faults, {took}",
+            covered.rounds, covered.operations
+        )
+    }
+
+    fn rows(&self, out: &Path) -> Vec<Row> {
+        let covered = &self.coverage;
+        let mut families = Counts::new();
+        add(
+            &mut families,
+            covered
+                .faults
+                .iter()
+                .map(|(name, count)| (name.split('-').next().unwrap_or(name).to_owned(), *count)),
+        );
+        let mut rows = vec![
+            ("workloads", list(&covered.workloads)),
+            ("faults", list(&families)),
+            ("messages", list(&covered.message_types)),
+        ];
+        if covered.leader_changes > 0 {
+            rows.push(("leaders", format!("{} changes seen", covered.leader_changes)));
+        }
+        let gaps: Vec<&str> =
+            covered.assertions.iter().filter(|(_, held)| **held == 0).map(|(name, _)| &**name).collect();
+        rows.push(match covered.assertions.len() {
+            0 => ("assertions", "none; with them a search finds more, see docs/assertions.md".to_owned()),
+            all => ("assertions", format!("{} of {all} held at least once", all - gaps.len())),
+        });
+        rows.push(("never held", cut(&gaps.join("; "), LINE_CHARS_MAX)));
+        for (kind, unknown) in &self.unknown {
+            let repeated = unknown.runs.saturating_sub(unknown.rounds);
+            rows.push((
+                "unknown",
+                format!(
+                    "{kind}: {} runs, {repeated} of them repeated; see {}",
+                    unknown.runs,
+                    out.join(&unknown.folder).display()
+                ),
+            ));
+        }
+        rows.extend(
+            self.left_out.iter().map(|(why, parts)| ("not tested", format!("{}: {why}", parts.join(", ")))),
+        );
+        rows.retain(|(label, text)| !text.is_empty() && (covered.rounds > 0 || *label == "unknown"));
+        rows.extend([
+            ("results", out.join(report::RESULTS).display().to_string()),
+            ("repeat", self.command.clone()),
+        ]);
+        rows
+    }
+
+    /// A check for each finding, or else one for the search.
+    fn as_checks(&self) -> Results {
+        let check = |Finding { kind, sentence, witness, .. }: &Finding| Check {
+            name: kind.clone(),
+            verdict: Conclusion::Anomaly,
+            anomalies: vec![Anomaly {
+                kind: kind.clone(),
+                sentence: sentence.clone(),
+                text: witness.clone(),
+                ..Anomaly::default()
+            }],
+            ..Check::default()
+        };
+        let mut results = Results { checks: self.findings.iter().map(check).collect(), ..Results::default() };
+        if results.checks.is_empty() {
+            results.checks.push(Check {
+                name: "search".into(),
+                verdict: self.verdict,
+                reasons: self.reasons.clone(),
+                ..Check::default()
+            });
+        }
+        results.run.duration_s = self.duration_s;
+        results
+    }
+}
+
+impl Finding {
+    fn rows(&self, out: &Path, program: &str) -> Vec<Row> {
+        let run = out.join(&self.smallest);
+        let mut faults = Counts::new();
+        add(&mut faults, self.faults.iter().map(|name| (name.clone(), 1)));
+        let faults = if faults.is_empty() { "none".to_owned() } else { list(&faults) };
+        let later =
+            if self.rounds > 1 { format!(" and {} later rounds", self.rounds - 1) } else { String::new() };
+        let mut rows = vec![("found in", format!("{}{later}", out.join(&self.first).display()))];
+        if self.replays > 0 {
+            rows.push(("came again", format!("in {} of {} replays", self.came_again, self.replays)));
+        }
+        if self.smallest != self.first {
+            rows.push((
+                "shrunk to",
+                format!(
+                    "{} of {} faults, {} operations",
+                    self.faults.len(),
+                    self.faults_at_first,
+                    self.operations
+                ),
+            ));
+        }
+        rows.extend([
+            ("faults", faults),
+            ("report", run.join(report::PAGE).display().to_string()),
+            ("repeat", format!("{} run --replay {}", quote(program), quote(&run.to_string_lossy()))),
+        ]);
+        rows
+    }
+}
+
+fn list(counts: &Counts) -> String {
+    cut(
+        &counts.iter().map(|(name, count)| format!("{count} {name}")).collect::<Vec<_>>().join(", "),
+        LINE_CHARS_MAX,
+    )
+}

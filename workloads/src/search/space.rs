@@ -1,0 +1,219 @@
+//! The rounds that a store can get, and the draw of one from its seed.
+//!
+//! Each round has only some of the faults, since one kind of fault often keeps another from reaching a bug (Groce et al.,
+//! "Swarm testing", 2012).
+
+use crate::cluster::faults::{Family, Fault, FaultSet};
+use harness::duration;
+use rand::{RngExt, SeedableRng, seq::IndexedRandom};
+use rand_chacha::ChaCha8Rng;
+use std::{collections::BTreeMap, time::Duration};
+
+const STREAM: u64 = 0x7365_6172_6368;
+/// The load of a round lasts so many gaps between faults, within these limits; but at least `GAPS_MIN`.
+const GAPS: u32 = 16;
+const GAPS_MIN: u32 = 4;
+const LENGTH: [Duration; 2] = [Duration::from_secs(8), Duration::from_secs(20)];
+/// Mean number of families in a round, if the store can get many.
+const FAMILIES: f64 = 3.5;
+/// Values of `--load`. 0 keeps the default.
+const LOAD: [(&str, &[u32]); 4] = [
+    ("keys", &[0, 3, 15, 50]),
+    ("uses-per-key", &[0, 10, 30]),
+    ("steps", &[0, 2, 8]),
+    (VALUE_BYTES, &[0, 0, 0, 0, 0, 0, 600, 5000]),
+];
+pub(super) const VALUE_BYTES: &str = "value-bytes";
+const RATES: [u32; 4] = [100, 200, 200, 400];
+
+/// The choices of a search. A value that a list has twice is twice as likely.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Space {
+    /// The user's flags for `assay run`.
+    pub(crate) flags: Vec<String>,
+    /// Flags with their values. The user's flags take precedence.
+    pub(crate) choices: Vec<(&'static str, Vec<String>)>,
+    /// Further flags of runs with faults.
+    pub(crate) of_faults: Vec<String>,
+    pub(crate) workloads: Vec<Workload>,
+    /// Whether nothing tells which of the workloads the store serves.
+    pub(crate) guesses_workloads: bool,
+    /// The user's value of `--load`.
+    pub(crate) load: Option<String>,
+    pub(crate) faults: FaultSet,
+    /// Whether faults end processes only if these have stored something.
+    pub(crate) guesses_durability: bool,
+    /// Numbers of nodes, the store's own first; empty if it has no other.
+    pub(crate) sizes: Vec<usize>,
+    pub(crate) overlap_max: usize,
+    /// Mean times between faults.
+    pub(crate) gaps: Vec<Duration>,
+    /// The parts of a search that the store does not get, by the reason.
+    pub(crate) left_out: BTreeMap<String, Vec<String>>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Workload {
+    /// A value of `--workload`.
+    pub(crate) name: String,
+    /// `rate` and the settings of `--load`, as far as the workload has them and the user has left them open.
+    pub(crate) open: Vec<&'static str>,
+    /// Whether it accounts for every revision, so that no fault may compact the store.
+    pub(crate) forbids_compaction: bool,
+}
+
+pub(super) fn flag(name: &str, value: impl ToString) -> [String; 2] {
+    [format!("--{name}"), value.to_string()]
+}
+
+impl Space {
+    pub(crate) fn leave_out(&mut self, part: impl ToString, reason: impl Into<String>) {
+        let parts = self.left_out.entry(reason.into()).or_default();
+        if !parts.contains(&part.to_string()) {
+            parts.push(part.to_string());
+        }
+    }
+
+    /// The arguments of a round, and the time of its load. With each step of `ease`, faults are rarer and the load is longer.
+    pub(super) fn draw(&self, seed: u64, ease: u32, longest: Duration) -> (Vec<String>, Duration) {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        rng.set_stream(STREAM);
+        // In turn, so that a short search has each.
+        let workload = &self.workloads[(seed % self.workloads.len() as u64) as usize];
+        let size = self.sizes.choose(rng).copied();
+        let faults = self.draw_faults(workload, size, ease, rng);
+        let gap = *self.gaps.choose(rng).expect("a space has gaps");
+        let overlap = [1, 2, 2, 3, self.overlap_max]
+            .choose(rng)
+            .filter(|_| ease == 0)
+            .map_or(1, |drawn| self.overlap_max.min(*drawn));
+        let length =
+            (gap * GAPS).clamp(LENGTH[0], LENGTH[1]).max(gap * GAPS_MIN).min(longest) * (2 + ease) / 2;
+
+        let mut words: Vec<String> = self
+            .choices
+            .iter()
+            .filter_map(|(name, values)| Some(flag(name, values.choose(rng)?)))
+            .flatten()
+            .collect();
+        if ease > 0 {
+            words.extend(flag("deadline", "5s"));
+        }
+        words.extend_from_slice(&self.flags);
+        words.extend(self.draw_load(workload, ease, rng));
+        words.extend(size.into_iter().flat_map(|size| flag("nodes", size)));
+        if faults.is_empty() {
+            words.extend(flag("faults", "none"));
+        } else {
+            words.extend(
+                [
+                    flag("faults", faults.names().join(",")),
+                    flag("overlap", overlap),
+                    flag("rough", duration::format(gap * (1 + ease))),
+                ]
+                .concat(),
+            );
+            if ease > 0 {
+                words.extend(flag("fault-time", duration::format(gap)));
+            }
+            words.extend_from_slice(&self.of_faults);
+        }
+        words.extend([flag("time-limit", duration::format(length)), flag("seed", seed)].concat());
+        words.push("--must-recover".to_owned());
+        (words, length)
+    }
+
+    fn draw_faults(
+        &self,
+        workload: &Workload,
+        size: Option<usize>,
+        ease: u32,
+        rng: &mut ChaCha8Rng,
+    ) -> FaultSet {
+        let fits = |fault: &Fault| {
+            size.is_none_or(|size| fault.nodes_min() <= size)
+                && !(workload.forbids_compaction && fault.compacts())
+        };
+        let all: FaultSet = self.faults.iter().filter(fits).collect();
+        let share = (FAMILIES / all.families().len() as f64).min(0.5);
+        let mut chosen = Vec::new();
+        // Faults on messages alone hardly change the leader.
+        let is_enough = |chosen: &[Fault]| {
+            chosen.iter().any(|fault| fault.family() != Family::Message || all.families().len() == 1)
+        };
+        while !all.is_empty() && !is_enough(&chosen) {
+            chosen.clear();
+            for family in all.families() {
+                if rng.random_bool(share * weight(family)) {
+                    let members: Vec<Fault> = all.iter().filter(|fault| fault.family() == family).collect();
+                    let count = rng.random_range(1..=3);
+                    chosen.extend(members.sample(rng, count));
+                }
+            }
+        }
+        // The drawn faults may never find their moment in this store. Kills and pauses come first, and always do.
+        let sure = all.iter().find(|fault| fault.needs().is_empty()).or(all.iter().next());
+        chosen.into_iter().chain(sure.filter(|_| ease > 0)).collect()
+    }
+
+    fn draw_load(&self, workload: &Workload, ease: u32, rng: &mut ChaCha8Rng) -> Vec<String> {
+        let mut words = flag("workload", &workload.name).to_vec();
+        if workload.open.contains(&"rate") {
+            words.extend(flag(
+                "rate",
+                if ease > 0 { RATES[0] } else { RATES[rng.random_range(0..RATES.len())] },
+            ));
+        }
+        let mut load = Vec::from_iter(self.load.clone());
+        for (name, values) in LOAD.iter().filter(|(name, _)| ease == 0 && workload.open.contains(name)) {
+            load.extend(
+                values.choose(rng).filter(|value| **value > 0).map(|value| format!("{name}={value}")),
+            );
+        }
+        if !load.is_empty() {
+            words.extend(flag("load", load.join(",")));
+        }
+        words
+    }
+}
+
+/// Cut links and disturbed messages cost almost nothing. A restart takes CPU time, and a disk must be made first.
+fn weight(family: Family) -> f64 {
+    match family {
+        Family::Partition | Family::Message => 1.6,
+        Family::Disk | Family::Stop => 0.3,
+        Family::Kill | Family::Syscall => 0.7,
+        _ => 1.0,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn rounds_stay_within_the_space_and_cover_it() {
+        let space = Space {
+            flags: flag("deadline", "7s").to_vec(),
+            choices: vec![("deadline", vec!["1s".into()])],
+            workloads: vec![Workload { name: "lin-kv".into(), ..Workload::default() }],
+            faults: FaultSet::parse("kill-one,partition-ring,message", &[], |_| None).unwrap(),
+            sizes: vec![3, 5],
+            overlap_max: 1,
+            gaps: vec![Duration::from_secs(1)],
+            ..Space::default()
+        };
+        let mut seen = BTreeSet::new();
+        for seed in 0..200 {
+            let draw = || space.draw(seed, seed as u32 % 3, Duration::MAX).0;
+            let words = draw();
+            let value = |flag: &str| &words.windows(2).rfind(|pair| pair[0] == flag).unwrap()[1];
+            assert_eq!(words, draw(), "seed {seed}");
+            assert_eq!([value("--overlap"), value("--deadline")], ["1", "7s"], "seed {seed}");
+            assert!(value("--nodes") == "5" || !value("--faults").contains("ring"), "seed {seed}");
+            seen.extend(value("--faults").split(',').map(str::to_owned));
+        }
+        assert_eq!(seen, space.faults.names().into_iter().collect());
+    }
+}

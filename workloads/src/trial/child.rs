@@ -1,0 +1,117 @@
+//! `assay run` as a child process.
+
+use crate::{
+    cluster::netns,
+    failure::{Failure, USAGE},
+    report::{self, Results},
+};
+use nix::{
+    sys::{
+        prctl::set_pdeathsig,
+        signal::{Signal, kill},
+    },
+    unistd::Pid,
+};
+use std::{
+    fs::{self, File},
+    io,
+    os::unix::process::CommandExt,
+    path::{Path, PathBuf},
+    process::{self, Command, Stdio},
+    time::{Duration, Instant},
+};
+
+/// Time in which an interrupted command must heal its faults and end its nodes. Then it is killed.
+pub(crate) const GRACE: Duration = Duration::from_secs(60);
+
+pub(super) struct Child {
+    process: process::Child,
+    out: PathBuf,
+    started: Instant,
+    interrupted: Option<Instant>,
+}
+
+impl Child {
+    pub(super) fn start(words: &[String], out: &Path, shows_progress: bool) -> io::Result<Child> {
+        fs::create_dir_all(out.parent().unwrap_or(Path::new(".")))?;
+        let mut command = Command::new("/proc/self/exe");
+        command.arg0(std::env::args_os().next().unwrap_or_else(|| "assay".into()));
+        command.args(["run", "--out"]).arg(out).args(words);
+        command.stdin(Stdio::null()).stdout(Stdio::null());
+        if !shows_progress {
+            command.stderr(File::create(log_path(out))?);
+        }
+        // The parent writes the one summary.
+        command.env_remove("GITHUB_STEP_SUMMARY");
+        netns::set_apart(&mut command);
+        end_with_this_thread(&mut command);
+        Ok(Child {
+            process: command.spawn()?,
+            out: out.to_owned(),
+            started: Instant::now(),
+            interrupted: None,
+        })
+    }
+
+    pub(super) fn age(&self) -> Duration {
+        self.started.elapsed()
+    }
+
+    /// Asks the run to end. A call after [`GRACE`] kills it, and its cluster ends with it.
+    pub(super) fn interrupt(&mut self) {
+        let signal = match self.interrupted {
+            None => Signal::SIGTERM,
+            Some(since) if since.elapsed() > GRACE => Signal::SIGKILL,
+            Some(_) => return,
+        };
+        self.interrupted = Some(Instant::now());
+        // It fails only if the process has ended.
+        let _ = kill(Pid::from_raw(self.process.id().cast_signed()), signal);
+    }
+
+    pub(super) fn has_ended(&mut self) -> bool {
+        !matches!(self.process.try_wait(), Ok(None))
+    }
+
+    /// The error is the run's own message, if it has one.
+    pub(super) fn results(&mut self) -> Result<Results, Failure> {
+        let status = self.process.wait()?;
+        report::read(&self.out).map_err(|error| {
+            let log = format!("\n{}", fs::read_to_string(log_path(&self.out)).unwrap_or_default());
+            let text = match log.rsplit_once("\nassay: ").or_else(|| log.split_once("\nerror: ")) {
+                Some((_, message)) => message.trim().to_owned(),
+                None => {
+                    format!("the run into {} ended ({status}) without results: {error}", self.out.display())
+                }
+            };
+            if status.code() == Some(USAGE.into()) { Failure::Usage(text) } else { Failure::Unknown(text) }
+        })
+    }
+
+    pub(super) fn remove_files(&self) {
+        remove(&self.out);
+    }
+}
+
+/// `with_extension` would cut names with dots, such as versions.
+fn log_path(out: &Path) -> PathBuf {
+    let mut name = out.as_os_str().to_owned();
+    name.push(".log");
+    name.into()
+}
+
+/// Removes the folder and the messages of a run that has ended.
+pub(crate) fn remove(out: &Path) {
+    let errors =
+        [fs::remove_dir_all(out), fs::remove_file(log_path(out))].into_iter().filter_map(Result::err);
+    for error in errors.filter(|error| error.kind() != io::ErrorKind::NotFound) {
+        tracing::warn!(run = %out.display(), %error, "the files of a run stay");
+    }
+}
+
+/// Has the kernel interrupt the command if this process is killed.
+#[expect(unsafe_code, reason = "only the child itself can ask for it, between fork and exec")]
+pub(crate) fn end_with_this_thread(command: &mut Command) {
+    // SAFETY: it makes one system call.
+    unsafe { command.pre_exec(|| Ok(set_pdeathsig(Signal::SIGTERM)?)) };
+}

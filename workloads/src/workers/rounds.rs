@@ -1,0 +1,37 @@
+//! The rounds of `assay search` on several workers.
+
+use super::{
+    crew::Crew,
+    search::{Ending, search_until, seeded},
+};
+use crate::{failure::Failure, search::Outcome};
+use std::{path::Path, sync::atomic::AtomicBool};
+
+/// A worker's output folder.
+const OUT: &str = "search";
+
+/// Runs `assay search WORDS` on every worker. Their folders come back into `out`, and their results into `outcome`.
+pub(crate) fn rounds(
+    crew: &mut Crew,
+    words: &[String],
+    (seed, out): (u64, &Path),
+    outcome: &mut Outcome,
+    stop: &AtomicBool,
+) -> Result<(), Failure> {
+    let ends_at_anomaly = !words.iter().any(|word| word == "--keep-going");
+    let endings = search_until(crew, ("search", OUT), seeded(words, seed), stop, ends_at_anomaly)?;
+    for failure in crew.fetch(out, |_| vec![OUT.into()]).into_values() {
+        outcome.doubt(failure.to_string());
+    }
+    for (worker, ending) in endings.into_iter().enumerate() {
+        let folder = Path::new(&Crew::folder(worker)).join(OUT);
+        match (Outcome::read(&out.join(&folder)), ending) {
+            (Ok(theirs), _) => outcome.adopt(theirs, &folder),
+            (Err(_), Ending::Lost(why)) => outcome.doubt(why),
+            (Err(error), Ending::Finished(..) | Ending::Stopped) => {
+                outcome.doubt(format!("{}: no results: {error}", crew.name(worker)))
+            }
+        }
+    }
+    Ok(())
+}
