@@ -13,6 +13,7 @@ mod load;
 mod program;
 mod ready_stores;
 mod run;
+mod search;
 mod statefulset;
 mod store;
 mod system_file;

@@ -1,0 +1,96 @@
+//! `assay search`, and the faults that its rounds add.
+
+use crate::program::{example, without_python};
+use serde_json::Value;
+use std::{fs, path::Path, process::Command};
+
+/// Registers on one node. With `SAVE=unsafe` there is no state between two renames.
+const NODE: &str = r#"
+import json, os, sys
+path = os.environ["ASSAY_DATA_DIR"] + "/state"
+values = dict(json.load(open(path))) if os.path.exists(path) else {}
+for line in sys.stdin:
+    message = json.loads(line)
+    body = message["body"]
+    kind, key = body["type"], body.get("key")
+    answer = {"type": kind + "_ok", "in_reply_to": body["msg_id"]}
+    if kind in ("read", "cas") and key not in values:
+        answer.update(type="error", code=20)
+    elif kind == "cas" and values[key] != body["from"]:
+        answer.update(type="error", code=22)
+    elif kind == "read":
+        answer["value"] = values[key]
+    elif kind != "init":
+        values[key] = body["to" if kind == "cas" else "value"]
+        with open(path + ".new", "w") as file:
+            json.dump(list(values.items()), file)
+        if os.environ.get("SAVE") == "unsafe" and os.path.exists(path):
+            os.rename(path, path + ".old")
+        os.rename(path + ".new", path)
+    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": answer}), flush=True)
+"#;
+
+/// Returns the exit status and the results.
+fn assay(folder: &Path, words: &str, program: &[&str]) -> (Option<i32>, Value) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
+    command.current_dir(folder).args(words.split(' ')).args(["--seed", "1", "--out", "out", "--program"]);
+    let output = command.args(program).output().unwrap();
+    let results = fs::read(folder.join("out/results.json")).unwrap_or_else(|_| panic!("{output:?}"));
+    (output.status.code(), serde_json::from_slice(&results).unwrap())
+}
+
+#[test]
+fn search_finds_a_crash_point_behind_a_drawn_setting() {
+    if without_python() {
+        return;
+    }
+    if let Some(lack) = workloads::cluster::Ability::Syscalls.lack_of_hosts(workloads::cluster::Kind::Local) {
+        return eprintln!("SKIPPED: {}", lack.text);
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let words = "search -w lin-kv --nodes 1 --faults syscall-kill-at-rename --vary SAVE=unsafe --rate 50 --jobs 1 --shrink-time 0s";
+    let (status, results) = assay(folder.path(), words, &["/usr/bin/env", "--", "python3", "-c", NODE]);
+    assert_eq!(status, Some(1), "{results}");
+    let (finding, out) = (&results["findings"][0], folder.path().join("out"));
+    assert_eq!(finding["faults"][0], "syscall-kill-at-rename", "{results}");
+    assert!(out.join(finding["smallest"].as_str().unwrap()).join("report.html").is_file());
+    assert!(fs::read_to_string(out.join("junit.xml")).unwrap().contains("<failure"));
+}
+
+#[test]
+fn program_without_files_is_not_killed_and_its_rounds_are_deleted() {
+    if without_python() {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let (status, results) =
+        assay(folder.path(), "search -w echo --nodes 2 --time-limit 1s --on local:1", &[&example("echo.py")]);
+    assert_eq!((status, &results["coverage"]["rounds"]), (Some(0), &1.into()), "{results}");
+    assert!(results["left_out"].to_string().contains("stores nothing"), "{results}");
+    let is_kept = folder.path().join("out/worker-1/search/round-0001").exists();
+    assert_eq!(is_kept, results["unknown"] != serde_json::json!({}), "{results}");
+}
+
+#[test]
+fn store_that_never_starts_ends_the_search_with_its_output() {
+    let folder = tempfile::tempdir().unwrap();
+    let (status, results) = assay(
+        folder.path(),
+        "search -w echo --time-limit 24h",
+        &["/bin/sh", "--", "-c", "echo no $((6 * 7)) >&2; exit 1"],
+    );
+    assert_eq!(status, Some(3), "{results}");
+    assert!(results["reasons"][0].as_str().unwrap().contains("no 42"), "{results}");
+}
+
+#[test]
+fn dropped_messages_show_a_missing_retry() {
+    if without_python() {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let words = "run -w broadcast --nodes 2 --faults message-drop --time-limit 3s --rate 100";
+    let (status, results) = assay(folder.path(), words, &[&example("broadcast_forgetful.py")]);
+    assert_eq!(status, Some(1), "{}", results["reasons"]);
+    assert!(results["faults"][0]["proof"]["messages"].is_object(), "{}", results["faults"]);
+}
