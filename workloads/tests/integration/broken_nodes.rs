@@ -84,7 +84,7 @@ fn run(command: &mut Command, lane: &Mutex<()>) -> Value {
 
 /// Repeats the run for longer until it has the expected finding. A false alarm is not repeated.
 fn judge(case: &Case, python: &str, seed: &str, lane: &Mutex<()>) -> Result<(), String> {
-    let mut failure = String::new();
+    let (mut failure, mut has_other_anomaly) = (String::new(), false);
     for (millis, rate) in ATTEMPTS {
         let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
         command.args([
@@ -100,12 +100,15 @@ fn judge(case: &Case, python: &str, seed: &str, lane: &Mutex<()>) -> Result<(), 
         command.args(["--rate", &rate.to_string(), "--deadline", "20s", "--format", "json"]);
         command.args(["--nodes", &case.nodes.to_string(), "--concurrency", &case.nodes.to_string()]);
         command.args(case.model.map(|model| format!("--model={model}")));
+        // The check during the load ends it at the first anomaly, and a change may cause several kinds.
+        command.args(has_other_anomaly.then_some("--no-online"));
         let results = run(&mut command, lane);
         let found = findings(&results);
         let is_long = results["availability"]["served"].as_u64() >= Some(REQUESTS_MIN);
         if found.contains(case.finding.as_str()) && (is_long || found.contains("anomaly")) {
             return Ok(());
         }
+        has_other_anomaly |= found.contains("anomaly") && !["valid", "unknown"].contains(&&*case.finding);
         failure = format!(
             "{found:?} instead of {}: {}\n{}",
             case.finding, results["run"]["command"], results["reasons"]
