@@ -82,7 +82,7 @@ impl Shaper {
             waiting: BTreeMap::new(),
             arrivals: 0,
         };
-        let thread = thread::Builder::new().name("shaper".into()).spawn(move || worker.run());
+        let thread = thread::Builder::new().name("shaper".into()).spawn(move || worker.run(number));
         Ok(Shaper { shared, thread: Some(thread.map_err(taking())?) })
     }
 
@@ -118,7 +118,7 @@ struct Worker {
 }
 
 impl Worker {
-    fn run(mut self) {
+    fn run(mut self, number: u16) {
         // A fixed seed suffices: the selection of packets cannot be repeated anyway, because it depends on the kernel's
         // timing.
         let mut rng = ChaCha8Rng::seed_from_u64(0);
@@ -132,6 +132,10 @@ impl Worker {
             thread::sleep(if idle { IDLE } else { TICK });
         }
         self.release(Instant::now() + Duration::from_secs(3600));
+        // Servers that were started meanwhile have inherited the socket, so closing it would not free the queue.
+        if let Err(error) = self.queue.unbind(number) {
+            tracing::debug!(%error, "the kernel did not confirm the end of a packet queue");
+        }
     }
 
     fn take_in(&mut self, message: Message, rng: &mut ChaCha8Rng) {
