@@ -10,6 +10,7 @@ import (
 	"io"
 	"log"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"sync"
 )
@@ -107,4 +108,38 @@ func call(handlers map[string]Handler, kind string, request Body) (fields Body, 
 		return nil, nil
 	}
 	return nil, Error{NotSupported, "there is no handler for " + kind}
+}
+
+// Always makes a false condition an anomaly. Keep the message constant, and put values into the details, which may be nil.
+func Always(condition bool, message string, details Body) {
+	reportOnce("always", condition, message, details)
+}
+
+// Sometimes expects the condition to be true at least once in a run. The results tell if it never was.
+func Sometimes(condition bool, message string) {
+	reportOnce("sometimes", condition, message, nil)
+}
+
+// Agree makes two values for one name and key an anomaly, from any nodes and at any time.
+func Agree(name string, key, value any) {
+	report(Body{"assay_agree": Body{"name": name, "key": key, "value": value}})
+}
+
+var reported sync.Map
+
+func reportOnce(kind string, condition bool, message string, details Body) {
+	if _, known := reported.LoadOrStore([3]any{kind, message, condition}, nil); known {
+		return
+	}
+	_, file, line, _ := runtime.Caller(2)
+	report(Body{"antithesis_assert": Body{
+		"assert_type": kind, "message": message, "condition": condition, "details": details,
+		"location": Body{"file": file, "begin_line": line},
+	}})
+}
+
+func report(line Body) {
+	if err := json.NewEncoder(os.Stderr).Encode(line); err != nil {
+		log.Fatalf("cannot report an assertion: %v", err)
+	}
 }

@@ -3,9 +3,12 @@
 
 use serde_json::{Value, json};
 use std::{
+    collections::BTreeSet,
     io::{self, Write},
     panic::{self, AssertUnwindSafe},
-    process, thread,
+    process,
+    sync::Mutex,
+    thread,
 };
 
 /// Takes the body of a request, and returns the fields of the answer as an object. [`serve`] adds `type` and
@@ -75,4 +78,42 @@ fn call(handlers: &[(&str, Handler)], request: &Value) -> Result<Value, Error> {
     };
     body["type"] = format!("{kind}_ok").into();
     Ok(body)
+}
+
+/// A false condition is an anomaly.
+#[allow(dead_code, reason = "assertions are optional")]
+#[track_caller]
+pub fn always(condition: bool, message: &'static str, details: Value) {
+    report_once("always", condition, message, details);
+}
+
+/// The condition should be true at least once in a run. The results tell if it never was.
+#[allow(dead_code, reason = "assertions are optional")]
+#[track_caller]
+pub fn sometimes(condition: bool, message: &'static str) {
+    report_once("sometimes", condition, message, Value::Null);
+}
+
+/// Two values for one name and key are an anomaly, from any nodes and at any time.
+#[allow(dead_code, reason = "assertions are optional")]
+pub fn agree(name: &str, key: impl Into<Value>, value: impl Into<Value>) {
+    report(json!({"assay_agree": {"name": name, "key": key.into(), "value": value.into()}}));
+}
+
+#[track_caller]
+fn report_once(kind: &'static str, condition: bool, message: &'static str, details: Value) {
+    static REPORTED: Mutex<BTreeSet<(&str, &str, bool)>> = Mutex::new(BTreeSet::new());
+    if REPORTED.lock().unwrap().insert((kind, message, condition)) {
+        let caller = panic::Location::caller();
+        report(json!({"antithesis_assert": {
+            "assert_type": kind, "message": message, "condition": condition, "details": details,
+            "location": {"file": caller.file(), "begin_line": caller.line()},
+        }}));
+    }
+}
+
+fn report(fields: Value) {
+    // Standard error has no buffer, so the line is put together first.
+    let line = format!("{fields}\n");
+    eprint!("{line}");
 }

@@ -41,6 +41,7 @@ mod router;
 mod schema;
 mod scripted;
 mod scripts;
+mod sdk_files;
 mod services;
 mod speakers;
 mod start;
@@ -62,6 +63,8 @@ pub use generator::Generator;
 pub use journal::{Fate, Journaled, read_journal};
 pub use loan::Loan;
 pub use program::Program;
+#[doc(hidden)]
+pub use sdk_files::AssertionFile;
 pub use store::{Remarks, Store};
 pub use subject::Subject;
 pub use system_file::SystemFile;

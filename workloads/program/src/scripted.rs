@@ -1,6 +1,6 @@
 //! The servers of a system file as a store. Each call of the nemesis runs one of the file's scripts.
 
-use crate::{SystemFile, scripts::Scripts, system_file::OwnScripts};
+use crate::{SystemFile, scripts::Scripts, sdk_files::SdkFiles, system_file::OwnScripts};
 use async_trait::async_trait;
 use cluster::{
     ClusterError, Node, NodeIndex,
@@ -18,16 +18,27 @@ pub(crate) struct Scripted {
     /// Set if the nodes are containers. These run `prepare` and `start` themselves.
     containers: Option<Arc<Containers>>,
     own_faults: Vec<Own>,
+    /// Set if the servers are processes of this machine.
+    sdk_files: Option<Arc<SdkFiles>>,
 }
 
 impl Scripted {
-    pub(crate) fn new(scripts: Arc<Scripts>, containers: Option<Arc<Containers>>) -> Scripted {
+    pub(crate) fn new(
+        scripts: Arc<Scripts>,
+        containers: Option<Arc<Containers>>,
+        sdk_files: Option<Arc<SdkFiles>>,
+    ) -> Scripted {
         let own = |(name, texts): (&crate::system_keys::OwnFault, &OwnScripts)| Own {
             name: name.0,
             texts: texts.clone(),
             scripts: Arc::clone(&scripts),
         };
-        Scripted { own_faults: scripts.file.custom_faults.iter().map(own).collect(), scripts, containers }
+        Scripted {
+            own_faults: scripts.file.custom_faults.iter().map(own).collect(),
+            scripts,
+            containers,
+            sdk_files,
+        }
     }
 
     fn file(&self) -> &SystemFile {
@@ -51,7 +62,12 @@ impl Scripted {
 #[async_trait]
 impl Database for Scripted {
     fn launch(&self, node: &Node) -> Result<Launch, ClusterError> {
-        Ok(self.scripts.script(node.index, self.file().role(node.index, self.scripts.members).start).into())
+        let text = self.file().role(node.index, self.scripts.members).start;
+        let mut launch = Launch::from(self.scripts.script(node.index, text));
+        if let Some(files) = &self.sdk_files {
+            files.assign(node.index, self.scripts.owner(node.index), &mut launch.command);
+        }
+        Ok(launch)
     }
 
     async fn answers(&self, node: &Node) -> Result<(), String> {

@@ -161,8 +161,15 @@ impl Scripts {
         self.run(node, key, &script).await
     }
 
+    /// The user that must own the folders of a server on this machine, unless it is the user of the harness.
+    pub(crate) fn owner(&self, node: NodeIndex) -> Option<&User> {
+        match &self.users[node.0] {
+            Some(RunAs::User(user)) => Some(user),
+            _ => None,
+        }
+    }
+
     pub(crate) async fn make_data_folder(&self, node: &Node) -> Result<(), String> {
-        let user = &self.users[node.index.0];
         if self.is_remote {
             let mut script = self.of_fault(node.index, MAKE_DATA_FOLDER);
             let owner = self.file.role(node.index, self.members).user.unwrap_or_default();
@@ -170,7 +177,7 @@ impl Scripts {
             return self.hosts.run(node.index, &script).await.map(drop);
         }
         fs::create_dir_all(&node.data).map_err(|error| error.to_string())?;
-        let Some(RunAs::User(user)) = user else { return Ok(()) };
+        let Some(user) = self.owner(node.index) else { return Ok(()) };
         chown(&node.data, Some(user.uid), Some(user.gid)).map_err(|error| error.to_string())
     }
 

@@ -7,8 +7,9 @@ use crate::{
     message::{Body, body},
     network::Network,
     output::Output,
+    sdk_files::SdkFiles,
 };
-use cluster::testbed::Launch;
+use cluster::{NodeIndex, testbed::Launch};
 use serde_json::{Value, json};
 use std::{
     fs::File,
@@ -39,6 +40,8 @@ pub(crate) struct Speakers {
     greetings: Mutex<Vec<Option<Result<(), String>>>>,
     /// The pipes of each node's latest process.
     pipes: Mutex<Vec<Weak<Pipes>>>,
+    /// Set if the processes are the nodes themselves.
+    sdk_files: Option<Arc<SdkFiles>>,
 }
 
 /// The network refuses requests for a process as soon as this is dropped.
@@ -64,7 +67,11 @@ impl Speakers {
         let (lines, greetings) =
             (ids.iter().map(|_| Arc::default()).collect(), Mutex::new(vec![None; ids.len()]));
         let pipes = Mutex::new(ids.iter().map(|_| Weak::new()).collect());
-        Speakers { network, ids, setup, limit, lines, greetings, pipes }
+        Speakers { network, ids, setup, limit, lines, greetings, pipes, sdk_files: None }
+    }
+
+    pub(crate) fn with_sdk_files(self, sdk_files: Option<Arc<SdkFiles>>) -> Speakers {
+        Speakers { sdk_files, ..self }
     }
 
     fn greetings(&self) -> MutexGuard<'_, Vec<Option<Result<(), String>>>> {
@@ -80,6 +87,9 @@ impl Speakers {
     pub(crate) fn launch(self: &Arc<Self>, at: usize, mut command: Command, data: &Path) -> Launch {
         self.greetings()[at] = None;
         command.env(DATA_VARIABLE, data);
+        if let Some(files) = &self.sdk_files {
+            files.assign(NodeIndex(at), None, &mut command);
+        }
         let (mut launch, all) = (Launch::from(command), Arc::clone(self));
         launch.talk = Some(Box::new(move |input, output| {
             let pipes = all.connect(at, input, output);

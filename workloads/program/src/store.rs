@@ -11,6 +11,7 @@ use crate::{
     requests::Requests,
     scripted::Scripted,
     scripts::Scripts,
+    sdk_files::{AssertionFile, SdkFiles},
     speakers::Speakers,
     subject::Form,
     system_file,
@@ -57,7 +58,8 @@ pub struct Store {
     seed: u64,
     /// Holds the logs and the journal.
     folder: PathBuf,
-    /// Delivers delayed messages, and follows logs and the addresses of containers.
+    sdk_files: Arc<SdkFiles>,
+    /// Delivers delayed messages, bounds the files of SDKs, and follows logs and the addresses of containers.
     _carrier: JoinSet<()>,
 }
 
@@ -90,6 +92,8 @@ pub struct Remarks {
     /// Number of requests of clients, and of those that were answered after their deadline.
     pub requests: u64,
     pub late_answers: u64,
+    #[doc(hidden)]
+    pub assertion_files: Vec<AssertionFile>,
 }
 
 impl Store {
@@ -130,7 +134,10 @@ impl Store {
         let ids = subject.ids[..members].to_vec();
         let (network, setup) =
             (Arc::new(Network::new(&ids, &program, seed)), workload.create(mix).setup(&ids));
-        let speakers = Arc::new(Speakers::new(Arc::clone(&network), ids, setup, limit));
+        let sdk_files = Arc::new(SdkFiles::new(folder, &subject.ids));
+        let speakers = Speakers::new(Arc::clone(&network), ids, setup, limit);
+        let speakers =
+            Arc::new(speakers.with_sdk_files(subject.is_program().then(|| Arc::clone(&sdk_files))));
         let needs = |need| faults.iter().any(|fault| fault.needs().contains(&need));
         let disks = faults.iter().any(|fault| fault.needs_disks());
         // The files of a container are in reach only on a disk of ours.
@@ -196,7 +203,8 @@ impl Store {
                     let (all, index) = (Arc::clone(&all), node.index);
                     adapters.push(adapter(node, Arc::new(move || all.adapter(index).command())));
                 }
-                Arc::new(Scripted::new(Arc::clone(scripts.insert(all)), containers))
+                let files = (containers.is_none() && subject.site.is_none()).then(|| Arc::clone(&sdk_files));
+                Arc::new(Scripted::new(Arc::clone(scripts.insert(all)), containers, files))
             }
             (Form::Compose(compose), Some(containers)) => {
                 let services = Arc::new(Services { containers, members: served.clone() });
@@ -226,6 +234,7 @@ impl Store {
             }
             (Form::Compose(_), None) => unreachable!("compose files have containers"),
         };
+        carrier.spawn(Arc::clone(&sdk_files).keep_bounded());
         if !adapters.is_empty() {
             network.calls.refuse_repeats();
         }
@@ -243,6 +252,7 @@ impl Store {
             mix: if has_data { mix.with_fresh_keys() } else { mix.clone() },
             seed,
             folder: folder.clone(),
+            sdk_files,
             _carrier: carrier,
         })
     }
@@ -302,6 +312,7 @@ impl Store {
             remarks.crashes.extend(logged);
         }
         remarks.troubles = self.testbed.stop().await;
+        remarks.assertion_files = self.assertion_files();
         if let Some(Err(error)) = network.replace_journal(None).map(|journal| journal.write(&self.folder)) {
             remarks.troubles.push(format!("the journal of messages is incomplete: {error}"));
         }
@@ -326,6 +337,14 @@ impl Store {
             |complaint: &&mut Complaint| self.adapters.iter().any(|one| one.node.name == complaint.node);
         remarks.complaints.iter_mut().filter(of_adapter).for_each(|complaint| complaint.node += "'s adapter");
         remarks
+    }
+
+    fn assertion_files(&self) -> Vec<AssertionFile> {
+        let of_node = |node: &Node| AssertionFile::log(node, node.name.clone());
+        let of_adapter =
+            |Adapter { node, .. }: &Adapter| AssertionFile::log(node, format!("{}'s adapter", node.name));
+        let logs = self.testbed.nodes().iter().map(of_node).chain(self.adapters.iter().map(of_adapter));
+        logs.chain(self.sdk_files.finish()).collect()
     }
 
     /// Crashes as violations of the protocol, for stores whose crashes are no anomalies.

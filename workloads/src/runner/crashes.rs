@@ -3,13 +3,14 @@
 use super::{known::Known, spec::RunSpec};
 use crate::{
     cluster::{
-        Crash,
+        Crash, NodeIndex,
         faults::{self, Family, FaultRecord, FaultSet},
         is_panic,
     },
     report::{Anomaly, Check, Conclusion, Doubt, DoubtKind, cut},
 };
 use harness::{Gap, GapKind};
+use std::time::Duration;
 
 const CHECK: &str = "members";
 /// Maximum length of the quoted reason of a crash. etcd writes its whole stack trace into the same line.
@@ -88,6 +89,13 @@ fn records(known: &Known) -> impl Iterator<Item = &FaultRecord> {
 fn damages_files(record: &FaultRecord) -> bool {
     let has_begun = !matches!(record.result, faults::Result::Skipped | faults::Result::NotReached);
     has_begun && record.planned.fault.family() == Family::File
+}
+
+/// The planned start of the first fault that may have damaged a node's files, from the start of the plan.
+pub(super) fn first_damage(node: NodeIndex, known: &Known) -> Option<Duration> {
+    let damages = records(known).filter(|record| damages_files(record)).map(|record| &record.planned);
+    let hits = damages.filter(|planned| planned.nodes.is_empty() || planned.nodes.contains(&node));
+    hits.map(|planned| Duration::from_millis(planned.start_ms)).min()
 }
 
 /// Whether the end may be the refusal of files that a fault has damaged, also at a later start.

@@ -9,6 +9,7 @@
 //! Every failure on the way, including a panic, becomes a doubt in the results. The verdict is then at best `unknown`,
 //! and everything recorded so far is kept and reported.
 
+mod assertions;
 mod compat;
 mod crashes;
 mod etcd;

@@ -1,7 +1,8 @@
 //! Programs that speak Maelstrom's protocol, and stores behind adapters that do, as the [`Store`] of a run.
 
 use super::{
-    crashes::{may_be_refusal, members_stay_up},
+    assertions,
+    crashes::{first_damage, may_be_refusal, members_stay_up},
     known::{SharedKnown, lock},
     spec::RunSpec,
     store::{Running, Store, Workload},
@@ -17,9 +18,12 @@ use crate::{
 use async_trait::async_trait;
 use checker::{History, Options, history::Outcome as OpOutcome, online::Check};
 use harness::{Driver, Flag, Job, Settings, duration};
-use program::{ComplaintKind, Mix, Remarks, Subject, WorkloadName};
+use program::{AssertionFile, ComplaintKind, Mix, Remarks, Subject, WorkloadName};
 use serde_json::{Value, json};
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, OnceLock},
+    time::{Duration, SystemTime},
+};
 
 /// Maximum length of a quoted error, in characters.
 const CRASH_CHARS_MAX: usize = 240;
@@ -114,6 +118,7 @@ impl Store for ProtocolStore {
             names,
             spec,
             stop,
+            begun: OnceLock::new(),
         });
         if is_up {
             return Some(running);
@@ -156,9 +161,23 @@ struct RunningProtocol {
     names: Vec<String>,
     spec: Arc<RunSpec>,
     stop: Flag,
+    /// When the phase began. Its plan starts a little later.
+    begun: OnceLock<SystemTime>,
 }
 
 impl RunningProtocol {
+    async fn judge_assertions(&self, files: &[AssertionFile], known: &SharedKnown) {
+        let damaged = |node| self.begun.get()?.checked_add(first_damage(node, &lock(known))?);
+        let files: Vec<_> = files.iter().map(|file| (file.clone(), damaged(file.node))).collect();
+        let out = self.spec.out.clone();
+        let judged = tokio::task::spawn_blocking(move || assertions::judge(&files, &out)).await;
+        if let Some((check, notes)) = judged.expect("the check of assertions does not panic") {
+            let mut known = lock(known);
+            known.checks.push(check);
+            known.notes.extend(notes);
+        }
+    }
+
     fn is_rough(&self) -> bool {
         self.spec.rough.is_some()
     }
@@ -206,6 +225,7 @@ impl Running for RunningProtocol {
     }
 
     async fn begin(&self, _phase: usize, _workloads: usize) -> Result<Value, String> {
+        self.begun.get_or_init(SystemTime::now);
         Ok(json!({ "alone": true }))
     }
 
@@ -227,6 +247,7 @@ impl Running for RunningProtocol {
 
     async fn end(self: Box<Self>, known: &SharedKnown, _: &Progress) {
         let remarks = self.store.end(!self.stop.is_cancelled()).await;
+        self.judge_assertions(&remarks.assertion_files, known).await;
         let (mut known, mut complaints) = (lock(known), remarks.complaints.clone());
         // A store that has not come up was given nothing to recover from.
         let has_run = !known.phases.is_empty();

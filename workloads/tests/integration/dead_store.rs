@@ -12,6 +12,9 @@ is_restart = os.path.exists(mark)
 open(mark, "w").close()
 if trouble == "never-starts" or trouble == "locked" and is_restart:
     sys.exit("the folder is locked")
+if trouble == "disagrees":
+    with open(os.environ["ANTITHESIS_SDK_LOCAL_OUTPUT"], "w") as file:
+        print(json.dumps({"assay_agree": {"name": "vote", "key": 1, "value": is_restart}}), file=file)
 for count, line in enumerate(sys.stdin):
     message = json.loads(line)
     body = message["body"]
@@ -74,5 +77,16 @@ fn kill_is_proved_even_if_the_restart_fails() {
     assert!(
         reasons.contains("the folder is locked") && !reasons.contains("no fault of the kind"),
         "{reasons}"
+    );
+}
+
+#[test]
+fn reports_of_all_starts_are_compared() {
+    if without_python() {
+        return;
+    }
+    assert_eq!(
+        run("disagrees", "--faults kill --time-limit 4s")["reasons"][0],
+        "assertions (disagreement): `vote` has two values for key 1: n1 reported false, and n1 reported true"
     );
 }

@@ -1,14 +1,12 @@
 //! The results of a plan.
 
-use super::{Family, Planned};
+use super::{
+    Family, Planned,
+    kill::{ENDED_AT_START, SILENT_AT_START},
+};
 use crate::Crash;
 use serde::Serialize;
 use std::collections::BTreeMap;
-
-/// Follows the name of a node in the error of a fault, if the node's process ended when it was started again...
-pub(super) const ENDED_AT_START: &str = "ended after its start";
-/// ...and if it ran without answering.
-pub(super) const SILENT_AT_START: &str = "does not answer after its start";
 
 /// The result of one fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
