@@ -16,6 +16,8 @@ use tokio::{net::unix::pipe::Receiver, sync::Notify, task::coop::consume_budget}
 const LINE_BYTES_MAX: usize = 16 << 20;
 /// Read buffer size in bytes.
 const BUFFER_BYTES: usize = 1 << 16;
+/// Antithesis's SDK for Python prints this when it opens its file.
+const SDK_BANNER: &[u8] = b"Assertion output will be sent to: ";
 
 /// Gets each line first, and returns whether it has taken it.
 pub(crate) type Take<'a> = &'a mut dyn FnMut(&[u8]) -> bool;
@@ -121,7 +123,8 @@ impl Output {
             }
             if let Some(text) = line.strip_suffix(b"\n") {
                 let number = self.lines.fetch_add(1, Relaxed) + 1;
-                if !std::mem::take(is_too_long) && !text.iter().all(u8::is_ascii_whitespace) && !take(text) {
+                let is_ignored = text.iter().all(u8::is_ascii_whitespace) || text.starts_with(SDK_BANNER);
+                if !std::mem::take(is_too_long) && !is_ignored && !take(text) {
                     self.network.on_line(&self.node, number, text);
                 }
                 line.clear();

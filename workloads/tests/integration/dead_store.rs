@@ -14,6 +14,7 @@ if trouble == "never-starts" or trouble == "locked" and is_restart:
     sys.exit("the folder is locked")
 if trouble == "disagrees":
     with open(os.environ["ANTITHESIS_SDK_LOCAL_OUTPUT"], "w") as file:
+        print("Assertion output will be sent to:", file.name)
         print(json.dumps({"assay_agree": {"name": "vote", "key": 1, "value": is_restart}}), file=file)
 for count, line in enumerate(sys.stdin):
     message = json.loads(line)
@@ -85,8 +86,10 @@ fn reports_of_all_starts_are_compared() {
     if without_python() {
         return;
     }
+    let results = run("disagrees", "--faults kill --time-limit 4s");
+    assert!(!results["reasons"].to_string().contains("no message"), "{}", results["reasons"]);
     assert_eq!(
-        run("disagrees", "--faults kill --time-limit 4s")["reasons"][0],
+        results["reasons"][0],
         "assertions (disagreement): `vote` has two values for key 1: n1 reported false, and n1 reported true"
     );
 }

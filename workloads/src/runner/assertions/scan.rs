@@ -11,7 +11,7 @@ use std::{
     fs::File,
     io::{self, BufRead, BufReader, Read},
     path::Path,
-    time::{SystemTime, UNIX_EPOCH},
+    time::{Instant, SystemTime, UNIX_EPOCH},
 };
 
 pub(super) const LINE_BYTES_MAX: usize = 1 << 20;
@@ -26,6 +26,7 @@ pub(in crate::runner) fn judge(
     files: &[(AssertionFile, Option<SystemTime>)],
     out: &Path,
 ) -> Option<(Check, Vec<String>)> {
+    let begun = Instant::now();
     let (mut ledger, out) = (Ledger::default(), std::path::absolute(out).unwrap_or_default());
     for (file, damaged) in files {
         let path = file.path.strip_prefix(&out).unwrap_or(&file.path);
@@ -38,7 +39,8 @@ pub(in crate::runner) fn judge(
             _ => {}
         }
     }
-    ledger.conclude()
+    let (check, notes) = ledger.conclude()?;
+    Some((Check { elapsed_ms: begun.elapsed().as_millis() as u64, ..check }, notes))
 }
 
 /// Data is damaged while no process runs, so the file of an SDK lies wholly before or after that time.
