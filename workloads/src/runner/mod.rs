@@ -27,6 +27,7 @@ mod verdict;
 mod writes;
 mod yardstick;
 
+pub(crate) use assertions::CHECK as ASSERTIONS;
 #[expect(deprecated, reason = "released names")]
 pub use compat::{Config, ProgramRun, run, run_program};
 pub(crate) use etcd::EtcdStore;

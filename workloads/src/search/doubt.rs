@@ -1,6 +1,9 @@
 //! Why a round has no verdict, and whether another run may give it one.
 
-use crate::report::{Conclusion, DoubtKind, Results};
+use crate::{
+    report::{Conclusion, DoubtKind, Results},
+    runner::ASSERTIONS,
+};
 
 pub(super) struct NoVerdict {
     pub(super) kind: &'static str,
@@ -13,25 +16,32 @@ impl NoVerdict {
     pub(super) fn of(results: &Results, is_overloaded: bool) -> Option<NoVerdict> {
         let find = |kind| results.doubts.iter().find(|doubt| doubt.kind == kind);
         let only_timed_out = results.anomalies().all(|(.., anomaly)| anomaly.kind == "no-recovery");
-        let malformed = find(DoubtKind::MalformedAnswers);
+        let malformed = malformed(results);
         let kind = match results.verdict {
             Conclusion::Valid => return None,
             _ if is_overloaded && only_timed_out && malformed.is_none() => "overloaded-machine",
             Conclusion::Anomaly => return None,
             Conclusion::Unknown => {
                 let unread = find(DoubtKind::NotSettled).filter(|_| find(DoubtKind::NotHealed).is_none());
-                if let Some(doubt) = malformed.or(unread) {
-                    return Some(NoVerdict {
-                        kind: doubt.kind.name(),
-                        sentence: doubt.sentence.clone(),
-                        may_repeat: false,
-                    });
+                if let Some((kind, sentence)) =
+                    malformed.or(unread.map(|doubt| (doubt.kind.name(), &*doubt.sentence)))
+                {
+                    return Some(NoVerdict { kind, sentence: sentence.to_owned(), may_repeat: false });
                 }
                 results.doubts.first().map_or("undecided-check", |doubt| doubt.kind.name())
             }
         };
         Some(NoVerdict { kind, sentence: results.sentence(), may_repeat: true })
     }
+}
+
+/// The kind and the description of answers or assertions that cannot be judged.
+pub(super) fn malformed(results: &Results) -> Option<(&'static str, &str)> {
+    let answers = results.doubts.iter().find(|doubt| doubt.kind == DoubtKind::MalformedAnswers);
+    answers.map(|doubt| (doubt.kind.name(), &*doubt.sentence)).or_else(|| {
+        let check = results.checks.iter().find(|check| check.name == ASSERTIONS)?;
+        Some(("malformed-assertions", &**check.reasons.first()?))
+    })
 }
 
 #[cfg(test)]

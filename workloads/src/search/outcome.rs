@@ -1,6 +1,9 @@
 //! The results of a search, as stored in its `results.json`. Their size does not grow with the number of rounds.
 
-use crate::report::{self, Conclusion, Results, figures};
+use crate::{
+    report::{self, Conclusion, Results, figures},
+    runner::ASSERTIONS,
+};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, btree_map::Entry},
@@ -214,7 +217,7 @@ impl Coverage {
         add(&mut self.workloads, results.workloads.iter().map(|workload| (workload.name.clone(), 1)));
         add(&mut self.faults, proved_faults(results).map(|name| (name, 1)));
         add(&mut self.message_types, figures::message_types(results));
-        let assertions = results.checks.iter().filter(|check| check.name == "assertions");
+        let assertions = results.checks.iter().filter(|check| check.name == ASSERTIONS);
         add(&mut self.assertions, assertions.flat_map(|check| check.counts.clone()));
     }
 

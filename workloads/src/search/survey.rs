@@ -2,6 +2,7 @@
 //! failure there would be a false alarm.
 
 use super::{
+    doubt::malformed,
     outcome::Outcome,
     space::{Space, VALUE_BYTES, flag},
 };
@@ -62,7 +63,13 @@ impl Survey<'_> {
             flag("time-limit", duration::format(length)),
             flag("seed", self.outcome.seed),
         ];
-        let words = [self.space.flags.clone(), own.concat()].concat();
+        let variables = self.space.choices.iter().filter(|(name, _)| *name == "env");
+        let words = [
+            variables.flat_map(|(name, values)| flag(name, &values[0])).collect(),
+            self.space.flags.clone(),
+            own.concat(),
+        ]
+        .concat();
         Order { words, out: self.out.join(format!("calm-{name}")), limit: length + trial::OVERHEAD, tag }
     }
 
@@ -90,14 +97,14 @@ impl Survey<'_> {
                     continue;
                 }
                 let text = format!(
-                    "the store does not serve without faults: {}\nSee {}",
+                    "a run without faults got no verdict: {}\nSee {}",
                     results.sentence(),
                     order.out.display()
                 );
                 // A program may end at the first request of another workload, but `echo` has none before its load.
                 let has_not_started = results.workloads.is_empty()
                     && (!guesses || self.space.workloads[order.tag].name == "echo");
-                let is_malformed = !guesses && has_doubt(&results, DoubtKind::MalformedAnswers);
+                let is_malformed = !guesses && malformed(&results).is_some();
                 if (has_not_started || is_malformed) && !self.stop.is_stopped() {
                     return Err(Failure::Unknown(text));
                 }
@@ -178,6 +185,13 @@ impl Survey<'_> {
             let why = match trial {
                 Ok(trial) if trial.results.verdict == Conclusion::Valid => {
                     trial::remove(&order.out);
+                    continue;
+                }
+                Ok(trial)
+                    if matches!(order.tag, Variant::Size(2..))
+                        && trial.results.doubts.is_empty()
+                        && self.outcome.add_finding(&trial.results, &order.out) =>
+                {
                     continue;
                 }
                 Ok(trial) => {

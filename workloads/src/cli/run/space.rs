@@ -36,7 +36,11 @@ pub(super) fn space(
     tested: &Tested,
     varied: &[(String, Vec<String>)],
 ) -> Result<Space, Failure> {
-    let mut space = Space { gaps: GAPS_OF_SERVERS.map(Duration::from_millis).to_vec(), ..Space::default() };
+    let mut space = Space {
+        gaps: GAPS_OF_SERVERS.map(Duration::from_millis).to_vec(),
+        overlap_max: OVERLAP_MAX,
+        ..Space::default()
+    };
     space.choices.push(choice("deadline", "500ms 1s 3s"));
     let usual = match tested {
         Tested::Etcd(..) if !varied.is_empty() => return Err(no_variables()),
@@ -50,7 +54,7 @@ pub(super) fn space(
         space.sizes.clear();
     }
     add_faults(args, tested, usual, &mut space)?;
-    if space.faults.contains(Fault::Packet(Effect::Delay)) && !space.sizes.contains(&1) {
+    if space.faults.contains(Fault::Packet(Effect::Delay)) {
         space.choices.push(choice("latency", "0ms 0ms 2ms uniform:15ms"));
     }
     if let Some(gap) = args.rough.or(args.fault_time) {
@@ -118,6 +122,11 @@ fn of_protocol(args: &RunArgs, subject: &Subject, space: &mut Space) -> Result<&
     {
         space.sizes = vec![3, 3, 5];
     }
+    if subject.stateful_set().is_some() {
+        // The pods outlive the search, so a majority stays.
+        space.overlap_max = 1;
+        return Ok("kill,pause,partition");
+    }
     Ok(promise::USUAL)
 }
 
@@ -168,7 +177,9 @@ fn add_faults(args: &RunArgs, tested: &Tested, usual: &str, space: &mut Space) -
     } else {
         parse(usual)
     });
-    space.overlap_max = if is_named || args.overlap > 1 { args.overlap } else { OVERLAP_MAX };
+    if is_named || args.overlap > 1 {
+        space.overlap_max = args.overlap;
+    }
     if is_named {
         space.sizes.retain(|size| *size > 1);
     }

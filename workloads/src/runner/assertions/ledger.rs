@@ -11,6 +11,7 @@ use std::{
     path::Path,
 };
 
+pub(crate) const CHECK: &str = "assertions";
 pub(super) const ASSERTIONS_MAX: usize = 10_000;
 /// Maximum number of keys of all agreements together.
 const KEYS_MAX: usize = 400_000;
@@ -164,7 +165,7 @@ impl<'a> Ledger<'a> {
         let more = self.skipped - self.reasons.len();
         self.reasons.extend((more > 0).then(|| format!("cannot judge {more} more lines")));
         let check = Check {
-            name: "assertions".into(),
+            name: CHECK.into(),
             verdict,
             reasons: self.reasons,
             anomalies: self.anomalies.into_iter().map(|(_, anomaly)| anomaly).collect(),

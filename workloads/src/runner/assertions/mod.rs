@@ -6,4 +6,5 @@ mod scan;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use ledger::CHECK;
 pub(super) use scan::judge;
