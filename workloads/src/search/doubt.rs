@@ -1,5 +1,6 @@
 //! Why a round has no verdict, and whether another run may give it one.
 
+use super::space::VALUE_BYTES;
 use crate::{
     report::{Conclusion, DoubtKind, Results},
     runner::ASSERTIONS,
@@ -26,7 +27,10 @@ impl NoVerdict {
                 if let Some((kind, sentence)) =
                     malformed.or(unread.map(|doubt| (doubt.kind.name(), &*doubt.sentence)))
                 {
-                    return Some(NoVerdict { kind, sentence: sentence.to_owned(), may_repeat: false });
+                    // A pause cuts short a write that waits for a full pipe, and unbuffered Python then drops the rest of the line.
+                    let may_be_cut = find(DoubtKind::MalformedAnswers).is_some()
+                        && results.run.command.contains(VALUE_BYTES);
+                    return Some(NoVerdict { kind, sentence: sentence.to_owned(), may_repeat: may_be_cut });
                 }
                 results.doubts.first().map_or("undecided-check", |doubt| doubt.kind.name())
             }

@@ -206,7 +206,7 @@ fn say(line: &str) {
 }
 
 fn show_progress(outcome: &Outcome, shown: &mut Instant) {
-    let line = format!("{}; {} findings", outcome.headline(), outcome.findings.len());
+    let line = format!("{}; findings: {}", outcome.headline(), outcome.findings.len());
     if io::stderr().is_terminal() {
         let _ = write!(io::stderr(), "\r\x1b[K{line}");
     } else if shown.elapsed() >= PROGRESS_EVERY {

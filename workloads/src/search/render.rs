@@ -11,6 +11,7 @@ use std::{fs, io, path::Path, time::Duration};
 
 /// `results.json` has the rest.
 const LINE_CHARS_MAX: usize = 600;
+const NAMES_MAX: usize = 8;
 const WITNESS_LINES_MAX: usize = 20;
 
 type Row = (&'static str, String);
@@ -66,8 +67,10 @@ impl Outcome {
         let faults: u64 = covered.faults.values().sum();
         let took = duration::format(Duration::from_secs(self.duration_s as u64));
         format!(
-            "{} rounds, {} operations, {faults} proved faults, {took}",
-            covered.rounds, covered.operations
+            "{} {}, {} operations, {faults} proved faults, {took}",
+            covered.rounds,
+            if covered.rounds == 1 { "round" } else { "rounds" },
+            covered.operations
         )
     }
 
@@ -108,7 +111,7 @@ impl Outcome {
             ));
         }
         rows.extend(
-            self.left_out.iter().map(|(why, parts)| ("not tested", format!("{}: {why}", parts.join(", ")))),
+            self.left_out.iter().map(|(why, parts)| ("not tested", format!("{}: {why}", first_of(parts)))),
         );
         rows.retain(|(label, text)| !text.is_empty() && (covered.rounds > 0 || *label == "unknown"));
         rows.extend([
@@ -174,6 +177,17 @@ impl Finding {
             ("repeat", format!("{} run --replay {}", quote(program), quote(&run.to_string_lossy()))),
         ]);
         rows
+    }
+}
+
+/// Whole families come first.
+fn first_of(names: &[String]) -> String {
+    let mut shown = names.to_vec();
+    shown.sort_by_key(|name| name.contains('-'));
+    shown.truncate(NAMES_MAX);
+    match names.len() - shown.len() {
+        0 => shown.join(", "),
+        more => format!("{} and {more} more", shown.join(", ")),
     }
 }
 

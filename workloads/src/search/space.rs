@@ -3,7 +3,10 @@
 //! Each round has only some of the faults, since one kind of fault often keeps another from reaching a bug (Groce et al.,
 //! "Swarm testing", 2012).
 
-use crate::cluster::faults::{Family, Fault, FaultSet};
+use crate::cluster::{
+    faults::{Family, Fault, FaultSet},
+    testbed::Need,
+};
 use harness::duration;
 use rand::{RngExt, SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
@@ -13,7 +16,7 @@ const STREAM: u64 = 0x7365_6172_6368;
 /// The load of a round lasts so many gaps between faults, within these limits; but at least `GAPS_MIN`.
 const GAPS: u32 = 16;
 const GAPS_MIN: u32 = 4;
-const LENGTH: [Duration; 2] = [Duration::from_secs(8), Duration::from_secs(20)];
+const LENGTH: [Duration; 2] = [Duration::from_secs(10), Duration::from_secs(20)];
 /// Mean number of families in a round, if the store can get many.
 const FAMILIES: f64 = 3.5;
 /// Values of `--load`. 0 keeps the default.
@@ -21,10 +24,11 @@ const LOAD: [(&str, &[u32]); 4] = [
     ("keys", &[0, 3, 15, 50]),
     ("uses-per-key", &[0, 10, 30]),
     ("steps", &[0, 2, 8]),
-    (VALUE_BYTES, &[0, 0, 0, 0, 0, 0, 600, 5000]),
+    (VALUE_BYTES, &[0, 0, 0, 0, 0, 0, 0, 0, 0, 300, 600, 5000]),
 ];
 pub(super) const VALUE_BYTES: &str = "value-bytes";
-const RATES: [u32; 4] = [100, 200, 200, 400];
+/// Mostly low, since the CPU time of the load limits the number of faults in a search.
+const RATES: [u32; 8] = [50, 50, 50, 80, 80, 80, 150, 400];
 
 /// The choices of a search. A value that a list has twice is twice as likely.
 #[derive(Clone, Debug, Default)]
@@ -81,7 +85,7 @@ impl Space {
         // In turn, so that a short search has each.
         let workload = &self.workloads[(seed % self.workloads.len() as u64) as usize];
         let size = self.sizes.choose(rng).copied();
-        let faults = self.draw_faults(workload, size, ease, rng);
+        let faults = self.draw_faults(workload, size, seed, ease, rng);
         let gap = *self.gaps.choose(rng).expect("a space has gaps");
         let overlap = [1, 2, 2, 3, self.overlap_max]
             .choose(rng)
@@ -127,6 +131,7 @@ impl Space {
         &self,
         workload: &Workload,
         size: Option<usize>,
+        seed: u64,
         ease: u32,
         rng: &mut ChaCha8Rng,
     ) -> FaultSet {
@@ -148,9 +153,19 @@ impl Space {
                     let members: Vec<Fault> = all.iter().filter(|fault| fault.family() == family).collect();
                     let count = rng.random_range(1..=3);
                     chosen.extend(members.sample(rng, count));
+                    // Wrong state on a follower shows only when that node leads.
+                    chosen.extend(
+                        members
+                            .iter()
+                            .find(|fault| fault.needs().contains(&Need::Leader))
+                            .filter(|_| rng.random()),
+                    );
                 }
             }
         }
+        // Every second round takes the next fault in turn, so that no search misses one by chance.
+        let turn = (seed / 2).checked_rem(self.faults.iter().count() as u64).filter(|_| seed % 2 == 1);
+        chosen.extend(turn.and_then(|turn| self.faults.iter().nth(turn as usize)).filter(fits));
         // The drawn faults may never find their moment in this store. Kills and pauses come first, and always do.
         let sure = all.iter().find(|fault| fault.needs().is_empty()).or(all.iter().next());
         chosen.into_iter().chain(sure.filter(|_| ease > 0)).collect()
@@ -181,8 +196,9 @@ impl Space {
 fn weight(family: Family) -> f64 {
     match family {
         Family::Partition | Family::Message => 1.6,
-        Family::Disk | Family::Stop => 0.3,
-        Family::Kill | Family::Syscall => 0.7,
+        Family::Stop => 0.1,
+        Family::Disk => 0.25,
+        Family::Kill | Family::Syscall => 0.6,
         _ => 1.0,
     }
 }

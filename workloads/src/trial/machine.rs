@@ -9,7 +9,7 @@ use std::{
 /// Upper limit of runs for each core that this process may use.
 const RUNS_PER_CORE: usize = 10;
 /// Runnable threads for each core of the machine: up to which a run starts, and from which deadlines mean nothing.
-const RUNNABLE_MAX: f64 = 3.0;
+const RUNNABLE_MAX: f64 = 4.0;
 const RUNNABLE_OVERLOAD: f64 = 10.0;
 /// Time constants of the averages that are compared with these two.
 const AVERAGED_OVER: [Duration; 2] = [Duration::from_millis(700), Duration::from_secs(10)];

@@ -68,7 +68,9 @@ fn aim(scene: &Scene, planned: &Planned, at_event: Option<NodeIndex>) -> Option<
     } else {
         fault.hits_any_node().then_some(1)?
     };
-    match at_event.filter(|node| node.0 < nodes) {
+    // A node that was just cut off or restarted holds unusual state, so some kills and pauses follow it.
+    let follows = scene.is_rough && fault.family() != Family::Partition && (planned.choice >> 32) % 3 == 1;
+    match at_event.or(scene.held.latest().filter(|_| follows)).filter(|node| node.0 < nodes) {
         Some(node) => Some(vec![node]),
         None => {
             scene.is_rough.then(|| target::around_leader(nodes, size, scene.view, &mut scene.rng.clone()))
@@ -115,6 +117,10 @@ pub(super) async fn begin(
     let aimed = aim(&scene, planned, event.as_ref().map(|event| event.node));
     let is_aimed = aimed.is_some();
     scene.named = aimed.unwrap_or(scene.named);
+    let leader = scene.view.leader.filter(|_| scene.fault.ends_with("-leader"));
+    if let Some(node) = scene.named.first().copied().or(leader) {
+        held.set_latest(node);
+    }
     let injection = match planned.fault.inject(&mut scene).await {
         Ok(Some(injection)) => injection,
         Ok(None) => {

@@ -54,6 +54,8 @@ pub(super) struct Held(Mutex<Reservations>);
 #[derive(Debug, Default)]
 struct Reservations {
     nodes: BTreeSet<NodeIndex>,
+    /// The node that the latest fault aimed at.
+    latest: Option<NodeIndex>,
     /// How often each fault has hit each node in turn.
     hits: BTreeMap<(String, NodeIndex), u64>,
     /// The same for all file faults together: a short run has too few to give each node each kind.
@@ -61,6 +63,16 @@ struct Reservations {
 }
 
 impl Held {
+    /// The node that the latest fault aimed at, unless its process is reserved.
+    pub(super) fn latest(&self) -> Option<NodeIndex> {
+        let held = self.lock();
+        held.latest.filter(|node| !held.nodes.contains(node))
+    }
+
+    pub(super) fn set_latest(&self, node: NodeIndex) {
+        self.lock().latest = Some(node);
+    }
+
     fn lock(&self) -> MutexGuard<'_, Reservations> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

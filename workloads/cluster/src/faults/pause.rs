@@ -13,15 +13,26 @@ use super::{
     Family, Target,
     injection::{Active, FaultError, NodeFault, Scene, Started, Undoing},
 };
-use crate::{NodeIndex, ProcessState, testbed::Testbed};
+use crate::{
+    NodeIndex, ProcessState,
+    testbed::{Action, Rule, Testbed, Types},
+};
 use futures_util::future::join_all;
+use rand::RngExt;
 use serde_json::{Map, Value};
+use std::time::Duration;
+
+/// Time after a pause in which a node may get only the requests of clients.
+const HEAD_START: Duration = Duration::from_millis(50);
 
 #[derive(Debug)]
 struct Paused(Vec<NodeIndex>);
 
 impl Active for Paused {
     fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
+        if let Some(traffic) = scene.testbed.hosts().traffic() {
+            traffic.remove_rule(scene.number);
+        }
         Box::pin(undo(&scene.testbed, &self.0))
     }
 }
@@ -36,7 +47,31 @@ impl NodeFault for Pause {
 
     async fn start(scene: &Scene, nodes: Vec<NodeIndex>) -> Result<Started, FaultError> {
         let proof = start(&scene.testbed, &nodes).await;
+        put_clients_first(scene, nodes[0]);
         Ok((Box::new(Paused(nodes)), proof))
+    }
+}
+
+/// A server that resumes reads its connections in any order, but a program has one pipe, and would always hear of a new leader
+/// before later requests. So in a rough plan, the messages of its peers mostly wait until after the pause.
+fn put_clients_first(scene: &Scene, node: NodeIndex) {
+    let mut rng = scene.rng.clone();
+    if let Some(traffic) =
+        scene.testbed.hosts().traffic().filter(|_| scene.is_rough && rng.random_ratio(2, 3))
+    {
+        let lasts = scene.lasts + HEAD_START;
+        traffic.set_rule(
+            scene.number,
+            Rule {
+                types: Types::All,
+                from: None,
+                to: Some(node),
+                percent: 100,
+                action: Action::Withhold,
+                lasts,
+                rng,
+            },
+        );
     }
 }
 

@@ -12,7 +12,7 @@ const DURATION_MIN_MS: u64 = 10;
 /// Probability that a fault begins together with the one before, and on the same nodes.
 const TOGETHER: f64 = 0.25;
 /// Probabilities that a fault waits for a rare event. Each plan has one of them.
-const TRIGGERED: [f64; 3] = [0.0, 0.2, 0.5];
+const TRIGGERED: [f64; 3] = [0.0, 0.15, 0.4];
 /// Maximum number of simultaneous faults on messages.
 const ON_MESSAGES_MAX: usize = 3;
 

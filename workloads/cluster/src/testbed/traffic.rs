@@ -53,6 +53,8 @@ pub(crate) enum Action {
     Drop,
     Delay(Duration),
     Repeat(Duration),
+    /// Delays it until the end of the rule.
+    Withhold,
 }
 
 #[derive(Clone, Debug)]
@@ -134,6 +136,7 @@ impl Traffic {
             let left = end.get_or_insert(now + rule.lasts).saturating_duration_since(now);
             let share: f64 = rule.rng.random();
             match rule.action {
+                Action::Withhold => treatment.delay = treatment.delay.max(left),
                 Action::Drop => treatment.is_dropped = true,
                 Action::Delay(most) => treatment.delay = treatment.delay.max(most.min(left).mul_f64(share)),
                 Action::Repeat(most) => treatment.repeat = Some(most.min(left).mul_f64(share)),

@@ -18,7 +18,7 @@ use program::{Mix, Subject, WorkloadName};
 use std::time::Duration;
 
 /// Mean times between faults, in ms. They lie around the usual timeouts of programs, and of servers.
-const GAPS_OF_PROGRAMS: [u64; 6] = [300, 300, 500, 500, 800, 1500];
+const GAPS_OF_PROGRAMS: [u64; 8] = [300, 400, 400, 500, 500, 600, 800, 1500];
 const GAPS_OF_SERVERS: [u64; 3] = [600, 1200, 2500];
 /// A single node has no replica that hides a mistake in its storage.
 const SIZES: [usize; 10] = [3, 3, 3, 3, 3, 3, 5, 5, 5, 1];
