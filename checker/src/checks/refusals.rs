@@ -63,7 +63,11 @@ pub(super) fn check(context: Context<'_>, failed: &[(OpId, Request)]) -> Option<
             // A range at the compacted revision is valid; another compaction at it is not.
             let limit = compacted.before(at.i);
             let oldest = limit + i64::from(matches!(request, Request::Compact { .. }));
-            (!names(request, &|revision| revision < oldest))
+            // The driver gives this kind to a stream that failed after its first chunk. All chunks have the revision of the first.
+            let is_overtaken = error.kind == "unavailable"
+                && matches!(request, Request::Range(_))
+                && (is_serializable(request) || acknowledged.before(operation.invoked.i) < limit);
+            (!is_overtaken && !names(request, &|revision| revision < oldest))
                 .then(|| format!("no compaction beyond revision {limit} had been requested"))
         } else if error.text.ends_with(FUTURE) && !is_serializable(request) {
             let newest = acknowledged.before(operation.invoked.i);

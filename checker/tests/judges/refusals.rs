@@ -8,8 +8,8 @@ use crate::script::Script;
 const COMPACTED: &str = "etcdserver: mvcc: required revision has been compacted";
 const FUTURE: &str = "etcdserver: mvcc: required revision is a future revision";
 
-/// Returns the verdict on a refusal by a store at revision 5, in which a compaction at 3 has an unknown outcome.
-fn verdict(request: &Value, text: &str) -> &'static str {
+/// Returns the verdict on a refusal by a store at revision 5, in which a compaction has an unknown outcome.
+fn verdict(request: &Value, kind: &str, text: &str, compacted: i64) -> &'static str {
     let mut script = Script::new("kv");
     script.observe("n1", "base", json!({"revision": 1, "alone": true}));
     for rev in 2..=5 {
@@ -31,11 +31,9 @@ fn verdict(request: &Value, text: &str) -> &'static str {
         json!({"range": {"kvs": [pair], "count": 1}}),
         5,
     );
-    script.invoke(1, "compact", "", json!({"compact": {"revision": 3}})).info(1);
+    script.invoke(1, "compact", "", json!({"compact": {"revision": compacted}})).info(1);
     let f = request.as_object().and_then(|request| request.keys().next()).expect("a request");
-    script
-        .invoke(0, f, "", request.clone())
-        .fail_with(0, OpError { kind: "revision".into(), text: text.into() });
+    script.invoke(0, f, "", request.clone()).fail_with(0, OpError { kind: kind.into(), text: text.into() });
     let report = script.report();
     let result = report.results.iter().find(|result| result.check == "refusals");
     result.unwrap_or_else(|| panic!("{report:?}")).verdict.name()
@@ -58,6 +56,14 @@ fn a_refusal_needs_a_reason() {
         (json!({"txn": {"success": [range(9)]}}), COMPACTED, "anomaly"),
         (range(0), "etcdserver: invalid sort option", "anomaly"),
     ] {
-        assert_eq!(verdict(&request, text), want, "{request}: {text}");
+        assert_eq!(verdict(&request, "revision", text, 3), want, "{request}: {text}");
     }
+}
+
+#[test]
+fn only_a_later_compaction_ends_a_stream() {
+    let range = json!({"range": {"key": "a"}});
+    assert_eq!(verdict(&range, "unavailable", COMPACTED, 6), "valid");
+    assert_eq!(verdict(&range, "unavailable", COMPACTED, 5), "anomaly");
+    assert_eq!(verdict(&range, "revision", COMPACTED, 6), "anomaly");
 }
