@@ -87,8 +87,10 @@ impl Search {
 
     fn rounds(&self, outcome: &mut Outcome, start: Instant) {
         let mut pool = Pool::new(self.width, &self.stop);
+        // A slow start must leave most of the time to the rounds.
+        let time_limit = self.time_limit.max(start.elapsed() + self.time_limit * 3 / 4);
         let mut new = (1..).map_while(|number| {
-            let left = Duration::from_secs(self.time_limit.saturating_sub(start.elapsed()).as_secs());
+            let left = Duration::from_secs(time_limit.saturating_sub(start.elapsed()).as_secs());
             (left >= LENGTH_MIN || number == 1).then_some(Round {
                 number,
                 ease: 0,

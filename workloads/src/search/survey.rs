@@ -23,6 +23,8 @@ use std::{
 
 /// Times of the load. A store that served too little gets the next one, since its first election may take long.
 const LENGTHS: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(6), Duration::from_secs(25)];
+/// A run of a guessed workload may take so many times its load.
+const GUESS_TIMES: u32 = 3;
 /// A variant gets twice the time of the plain runs, and this.
 const VARIANT_EXTRA: Duration = Duration::from_secs(10);
 
@@ -57,6 +59,9 @@ impl Survey<'_> {
     }
 
     fn order<T>(&self, name: &str, workload: usize, length: Duration, tag: T) -> Order<T> {
+        // A run would wait long for the final answers to a workload that the program lacks.
+        let limit =
+            if self.space.guesses_workloads { length * GUESS_TIMES } else { length + trial::OVERHEAD };
         let own = [
             flag("workload", &self.space.workloads[workload].name),
             flag("faults", "none"),
@@ -70,7 +75,7 @@ impl Survey<'_> {
             own.concat(),
         ]
         .concat();
-        Order { words, out: self.out.join(format!("calm-{name}")), limit: length + trial::OVERHEAD, tag }
+        Order { words, out: self.out.join(format!("calm-{name}")), limit, tag }
     }
 
     /// Runs the first workload, or each if they are guessed. Returns the time of load that the store needed.
@@ -103,6 +108,7 @@ impl Survey<'_> {
                 );
                 // A program may end at the first request of another workload, but `echo` has none before its load.
                 let has_not_started = results.workloads.is_empty()
+                    && !has_doubt(&results, DoubtKind::Interrupted)
                     && (!guesses || self.space.workloads[order.tag].name == "echo");
                 let is_malformed = !guesses && malformed(&results).is_some();
                 if (has_not_started || is_malformed) && !self.stop.is_stopped() {
@@ -130,7 +136,8 @@ impl Survey<'_> {
         served.sort_by_key(|(order, _)| order.tag);
         if space.guesses_workloads && !served.is_empty() {
             space.workloads = served.iter().map(|(order, _)| space.workloads[order.tag].clone()).collect();
-            if served.len() > 1 {
+            // Some workloads share their requests, and differ in their guarantees.
+            if served.len() > 1 && served.iter().any(|(_, results)| results.verdict != Conclusion::Valid) {
                 let names: Vec<&str> = space.workloads.iter().map(|workload| &*workload.name).collect();
                 let text = format!(
                     "the program answers the requests of {}; name those that it is meant for with --workload",

@@ -176,7 +176,7 @@ impl Shrinker {
     /// rare failure gives each candidate more tries.
     pub(crate) fn count_failures(&mut self, most: u32) -> Result<(u32, u32), Failure> {
         let until = Instant::now() + self.end.saturating_duration_since(Instant::now()) / 3;
-        let mut orders = self.orders(&[self.whole.clone()], most, until)?;
+        let mut orders = self.orders(std::slice::from_ref(&self.whole), most, until)?;
         let (mut failures, mut replays) = (0, 0);
         while let Some((order, trial)) = self.pool.next(|| orders.next()) {
             if let Ok(trial) = trial

@@ -98,13 +98,15 @@ pub(super) async fn inject(scene: &mut Scene, point: CrashPoint) -> Result<Optio
         scene.provoke_rename(node);
     }
     let act_at = wait_for_end(scene, node, &armed).await;
-    armed.detach().await?;
-    let is_hit = !armed.effects().is_empty();
-    let mut end = testbed.expected_end(node).await;
-    if is_hit && end.is_none() {
-        // strace has killed one of several processes.
-        end = testbed.kill(node).await?.or(testbed.expected_end(node).await);
+    if armed.effects().is_empty() {
+        // The call may come until strace has gone.
+        armed.detach().await?;
     }
+    let is_hit = !armed.effects().is_empty();
+    // strace may have killed only one of several processes.
+    let killed = if is_hit { testbed.kill(node).await? } else { None };
+    armed.detach().await?;
+    let end = killed.or(testbed.expected_end(node).await);
     let Some(end) = end else {
         testbed.start_node(node).await?;
         return Ok(None);

@@ -147,7 +147,16 @@ mod tests {
     fn planned(number: u64, start_ms: u64) -> Planned {
         let view = Some(View { leader: Some(NodeIndex(2)), lagging: None });
         let fault = Fault::Kill(Target::Leader);
-        Planned { number, fault, start_ms, duration_ms: 900, choice: u64::MAX, view, nodes: Vec::new() }
+        Planned {
+            trigger: None,
+            number,
+            fault,
+            start_ms,
+            duration_ms: 900,
+            choice: u64::MAX,
+            view,
+            nodes: Vec::new(),
+        }
     }
 
     #[test]

@@ -54,8 +54,8 @@ impl Trigger {
             match self {
                 Trigger::Message(name) => message(testbed, Types::Named(name.clone()), true).await,
                 Trigger::Log(part) => log_line(testbed, |line, _| line.contains(part)).await,
-                Trigger::Rare if testbed.hosts().traffic().is_some() && high % 5 > 0 => {
-                    message(testbed, Types::Some { seed, only_rare: true }, high % 2 > 0).await
+                Trigger::Rare if testbed.hosts().traffic().is_some() && !high.is_multiple_of(5) => {
+                    message(testbed, Types::Some { seed, only_rare: true }, !high.is_multiple_of(2)).await
                 }
                 Trigger::Rare => log_line(testbed, is_rare).await,
             }

@@ -226,7 +226,8 @@ impl Armed {
         }
         match timeout(STRACE_TIMEOUT, self.strace.wait()).await {
             Ok(ended) => ended.map(drop).map_err(doing()),
-            Err(_) => Err(doing()(std::io::ErrorKind::TimedOut.into())),
+            // strace can hang if it is interrupted while the threads of a process end.
+            Err(_) => self.strace.kill().await.map_err(doing()),
         }
     }
 }
