@@ -88,7 +88,7 @@ fn flags_that_do_not_apply_to_programs_are_refused() {
         (&["--program", "/missing", "--workload", "echo"], "name an existing program"),
         (&["--program", "/bin/cat", "--workload", "echo", "--cluster", "local"], "--cluster does not apply"),
         (
-            &["--program", "/bin/cat", "--workload", "echo", "--faults", "kill-leader"],
+            &["--program", "/bin/cat", "--workload", "echo", "--faults", "member-shrink"],
             "describe the store in a system file",
         ),
         (
