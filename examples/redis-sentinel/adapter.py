@@ -4,10 +4,12 @@ import os
 from typing import Any
 
 from maelstrom import Node
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 from redis.sentinel import MasterNotFoundError, Sentinel
 
 node = Node()
-sentinel = Sentinel([(os.environ["IP"], 26379)], socket_timeout=1)
+sentinel = Sentinel([(os.environ["IP"], 26379)], socket_timeout=1, retry=Retry(NoBackoff(), 0))
 primary = sentinel.master_for("store")
 
 
