@@ -1,7 +1,14 @@
 //! The text that iptables reads and writes: rules that drop packets, in a chain of their own, and their counters.
 
-use crate::Block;
-use std::{collections::BTreeMap, net::IpAddr};
+use crate::{Block, ClusterError};
+use std::{collections::BTreeMap, io, net::IpAddr, ops::RangeInclusive};
+
+/// The TCP ports of probes: those of echo, discard and other services that no store uses.
+pub(crate) const PROBE_PORTS: RangeInclusive<u16> = 1..=19;
+
+/// Neighbour discovery passes, as ARP does. Otherwise a link that is cut one way would fail in both.
+pub(crate) const DISCOVERY: [&str; 2] =
+    ["-p ipv6-icmp --icmpv6-type 135 -j RETURN", "-p ipv6-icmp --icmpv6-type 136 -j RETURN"];
 
 /// Matches TCP segments with payload: the total length minus the lengths of both headers is not zero. The classic BPF
 /// program is the output of `tcpdump -y RAW -ddd 'tcp and ip[2:2]-((ip[0]&0xf)<<2)-((tcp[12]&0xf0)>>2)!=0'`.
@@ -20,22 +27,53 @@ pub(crate) fn chain(rules: impl IntoIterator<Item = String>) -> String {
 }
 
 /// The rules that drop what `block` names on the way from one address to another, or to any.
-pub(crate) fn drops(from: IpAddr, to: Option<IpAddr>, block: Block, client_port: u16) -> Vec<String> {
+///
+/// The store's packets have rules of their own, so that no counter mixes them with those of `probes` or of the kernel.
+pub(crate) fn drops(
+    from: IpAddr,
+    to: Option<IpAddr>,
+    block: Block,
+    client_port: u16,
+    probes: RangeInclusive<u16>,
+) -> Vec<String> {
+    let probes = format!("{}:{}", probes.start(), probes.end());
+    let store_tcp = format!(" -p tcp ! --sport {probes} ! --dport {probes}");
     let matches = match block {
         Block::ClientPort => vec![format!(" -p tcp --dport {client_port}")],
         Block::Payload => {
             let program = if from.is_ipv4() { PAYLOAD } else { PAYLOAD_V6 };
+            let payload = format!("-m bpf --bytecode \"{program}\"");
             // Every datagram is payload.
-            vec![format!(" -p tcp -m bpf --bytecode \"{program}\""), " -p udp".to_owned()]
+            vec![format!("{store_tcp} {payload}"), " -p udp".to_owned(), format!(" -p tcp {payload}")]
         }
-        Block::Packets => vec![String::new()],
+        Block::Packets => vec![store_tcp, " -p udp".to_owned(), String::new()],
     };
     let to = to.map(|to| format!(" -d {to}")).unwrap_or_default();
     matches.iter().map(|what| format!("-s {from}{to}{what} -j DROP")).collect()
 }
 
-/// Sums the packets that the chain has dropped, by the `key` of each rule's sender and receiver. `saved` is the output
-/// of `iptables-save -c`: `[41:2460] -A ASSAY -s 10.99.0.11/32 -d 10.99.0.12/32 -j DROP`.
+/// Whether a rule of [`drops`] matches only packets of the store.
+pub(crate) fn is_of_store(rule: &str) -> bool {
+    rule.contains(" ! --dport ") || rule.contains(" -p udp ")
+}
+
+/// Checks that a chain still drops incoming packets. `listed` has the rules of `INPUT` and of the chain.
+pub(crate) fn check_in_force(listed: &str, chain: &str) -> Result<(), ClusterError> {
+    let jump = format!(" -j {chain}");
+    let mut input = listed.lines().filter(|line| line.contains("-A INPUT ") && !line.contains(" -i lo "));
+    let drops =
+        listed.lines().any(|line| line.contains(&format!("-A {chain} ")) && line.ends_with(" -j DROP"));
+    let change = match input.find(|line| line.ends_with(&jump) || line.ends_with(" -j ACCEPT")) {
+        Some(line) if drops && line.ends_with(&jump) => return Ok(()),
+        Some(line) if drops => format!("lets packets pass with `{line}`"),
+        Some(_) | None => "has removed Assay's rules".to_owned(),
+    };
+    let text = format!("another program {change}; stop the firewall's manager during the run");
+    Err(ClusterError::io("checking that the links are still cut")(io::Error::other(text)))
+}
+
+/// Sums the store's packets that the chain has dropped, by the `key` of each rule's sender and receiver. `saved` is the output
+/// of `iptables-save -c`: `[41:2460] -A ASSAY -s 10.99.0.11/32 -d 10.99.0.12/32 -p udp -j DROP`.
 pub(crate) fn counters<K: Ord>(
     saved: &str,
     key: impl Fn(IpAddr, Option<IpAddr>) -> Option<K>,
@@ -48,7 +86,7 @@ pub(crate) fn counters<K: Ord>(
         Some((key(address("-s")?, address("-d"))?, count.split(':').next()?.parse().ok()?))
     };
     let mut all = BTreeMap::new();
-    add(&mut all, saved.lines().filter_map(counter));
+    add(&mut all, saved.lines().filter(|line| is_of_store(line)).filter_map(counter));
     all
 }
 
@@ -70,24 +108,35 @@ mod tests {
     #[test]
     fn rules_match_what_the_block_names() {
         let (one, other) = (address("10.0.0.1"), address("fd00::2"));
-        let text = chain(drops(one, Some(address("10.0.0.2")), Block::ClientPort, 5));
+        let text = chain(drops(one, Some(address("10.0.0.2")), Block::ClientPort, 5, PROBE_PORTS));
         let rule = "-A ASSAY -s 10.0.0.1 -d 10.0.0.2 -p tcp --dport 5 -j DROP";
         assert_eq!(text, format!("*filter\n:ASSAY - [0:0]\n{rule}\nCOMMIT\n"));
-        assert_eq!(drops(other, None, Block::Packets, 5), ["-s fd00::2 -j DROP"]);
-        let payload = drops(other, None, Block::Payload, 5);
+        let all = drops(other, None, Block::Packets, 5, PROBE_PORTS);
+        assert_eq!(Vec::from_iter(all.iter().filter(|rule| !is_of_store(rule))), ["-s fd00::2 -j DROP"]);
+        let payload = drops(other, None, Block::Payload, 5, PROBE_PORTS);
         assert!(payload[0].contains(PAYLOAD_V6) && payload[1] == "-s fd00::2 -p udp -j DROP", "{payload:?}");
     }
 
     #[test]
-    fn counters_of_dropping_rules_are_summed() {
+    fn changes_by_other_programs_are_noticed() {
+        let [jump, accept, drop] =
+            ["-A INPUT -j C", "-A INPUT -p tcp -j ACCEPT", "-A C -s 10.0.0.1/32 -j DROP"];
+        let holds = |lines: &[&str]| check_in_force(&lines.join("\n"), "C").is_ok();
+        assert!(holds(&["-A INPUT -j OTHER", jump, accept, drop]));
+        assert!(!holds(&[accept, jump, drop]) && !holds(&[jump]) && !holds(&[drop]));
+    }
+
+    #[test]
+    fn counters_leave_out_probes() {
         let saved = "# Generated by iptables-save\n*filter\n:ASSAY - [0:0]\n[7:70] -A INPUT -j ASSAY\n\
-            [41:2460] -A ASSAY -s 10.0.0.1/32 -d 10.0.0.2/32 -j DROP\n\
+            [41:2460] -A ASSAY -s 10.0.0.1/32 -d 10.0.0.2/32 -p tcp -m tcp ! --sport 1:19 ! --dport 1:19 -j DROP\n\
+            [6:360] -A ASSAY -s 10.0.0.1/32 -d 10.0.0.2/32 -j DROP\n\
             [3:9] -A ASSAY -s fd00::2/128 -p tcp -m bpf --bytecode \"1,6 0 0 0\" -j DROP\n\
             [2:9] -A ASSAY -s fd00::2/128 -p udp -j DROP\n\
             [8:8] -A ASSAY -s 10.0.0.3/32 -j NFQUEUE --queue-num 7\n\
             [9:9] -A OTHER -s 10.0.0.4/32 -j DROP\nCOMMIT\n";
         let wanted =
-            [((address("10.0.0.1"), Some(address("10.0.0.2"))), 41), ((address("fd00::2"), None), 5)];
+            [((address("10.0.0.1"), Some(address("10.0.0.2"))), 41), ((address("fd00::2"), None), 2)];
         assert_eq!(counters(saved, |from, to| Some((from, to))), BTreeMap::from(wanted));
     }
 }

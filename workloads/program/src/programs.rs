@@ -98,9 +98,9 @@ impl Hosts for Routed {
     }
 
     async fn probe(&self, link: Link) -> Result<Probe, ClusterError> {
-        let passes =
-            self.network.with_links(|links| links.passes(&self.ids[link.from.0], &self.ids[link.to.0]));
-        Ok(if passes { Probe::Arrived } else { Probe::Lost })
+        let is_blocked =
+            self.network.with_links(|links| links.is_blocked(&self.ids[link.from.0], &self.ids[link.to.0]));
+        Ok(if is_blocked { Probe::Lost } else { Probe::Arrived })
     }
 
     async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {

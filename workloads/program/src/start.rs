@@ -46,6 +46,9 @@ impl Store {
                 self.wait_for_servers(nodes).await.map_err(failed)?;
             }
         }
+        if !self.servers_own_their_ports().await {
+            return Ok(false);
+        }
         self.set_up().await.map_err(failed)?;
         self.start_adapters().await?;
         let is_ready = self.wait_for_speakers().await;
@@ -117,6 +120,26 @@ impl Store {
             }
         }
         Ok(())
+    }
+
+    /// Complains about a listener that this run has not started, or that has left its server's processes. No fault would reach it.
+    async fn servers_own_their_ports(&self) -> bool {
+        for node in self.testbed.nodes() {
+            if let Some(address) = self.testbed.foreign_listener(node.index).await {
+                let why = format!(
+                    "the process that listens on {address} is none of its own; make `start` run the server itself, in the \
+                     foreground, or choose a `port` that no other program uses"
+                );
+                self.speakers.network.complaints.add(
+                    &format!("{}'s server", node.name),
+                    ComplaintKind::Silent,
+                    None,
+                    &why,
+                );
+                return false;
+            }
+        }
+        true
     }
 
     async fn wait_for_servers(&self, nodes: &[NodeIndex]) -> Result<(), String> {

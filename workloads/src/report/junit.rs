@@ -73,6 +73,11 @@ fn failure(anomalies: &[Anomaly]) -> TestCaseStatus {
 fn of_fault(fault: &FaultResult) -> TestCase {
     let status = if fault.is_proved() && fault.end_s.is_some() {
         TestCaseStatus::success()
+    } else if let Some(seen) = fault.miss() {
+        // If the miss matters, the run has a doubt.
+        let mut status = TestCaseStatus::skipped();
+        status.set_message(seen);
+        status
     } else {
         let kind = if fault.proof.is_null() { DoubtKind::FaultWithoutEffect } else { DoubtKind::NotHealed };
         let message = if fault.errors.is_empty() {

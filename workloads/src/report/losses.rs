@@ -2,11 +2,15 @@
 
 use super::{
     progress,
-    results::{Check, Results},
+    results::{Check, FaultResult, Results},
 };
 
-/// A fault that begins up to this long after the last lost write is named as its likely cause, in s.
-const SOON_S: f64 = 5.0;
+/// A write that was acknowledged up to this long before a fault or after it, in s, may have been lost by that fault.
+const NEAR_S: f64 = 1.0;
+/// The families whose faults can also take older writes.
+const ERASING: [&str; 11] = [
+    "kill", "kill-all", "stop", "vanish", "disk", "file", "memory", "syscall", "member", "upgrade", "delete",
+];
 
 /// Describes the counts `lost` and `excused` of a check; `None` if it has none, or they tell nothing.
 pub(super) fn describe(check: &Check) -> Option<String> {
@@ -38,19 +42,25 @@ pub(super) fn describe(check: &Check) -> Option<String> {
 pub(super) fn all(results: &Results) -> impl Iterator<Item = String> {
     results.workloads.iter().flat_map(move |workload| {
         workload.checks.iter().filter_map(move |check| {
-            let fault = first_fault(check, results).unwrap_or_default();
+            let fault = suspect(check, &results.faults).unwrap_or_default();
             Some(format!("{}: {}{fault}", workload.name, describe(check)?))
         })
     })
 }
 
-/// The fault during which the first lost write was acknowledged, or else the next one.
-fn first_fault(check: &Check, results: &Results) -> Option<String> {
+/// Names a fault if it is the only one that fits the times of all lost writes.
+fn suspect(check: &Check, faults: &[FaultResult]) -> Option<String> {
     let seconds = |name: &str| check.counts.get(name).map(|ms| *ms as f64 / 1e3);
-    let (first, last) = (seconds("lost from ms")?, seconds("lost until ms")?);
-    let fault = results.faults.iter().find(|fault| fault.end_s.is_none_or(|end| end >= first))?;
-    let name = progress::describe(&fault.f, &fault.value);
-    (fault.start_s <= last + SOON_S).then(|| format!("; {name} began at {:.2} s", fault.start_s))
+    let first = seconds("lost from ms")?;
+    let last = seconds("lost until ms")?;
+    let mut suspects = faults.iter().filter(|fault| {
+        let from = fault.act_s() - NEAR_S;
+        let are_during = first >= from && fault.end_s.is_none_or(|end| last <= end + NEAR_S);
+        let end_at_it = ERASING.contains(&&*fault.f) && (from..=fault.start_s + NEAR_S).contains(&last);
+        fault.is_proved() && (are_during || end_at_it)
+    });
+    let fault = suspects.next().filter(|_| suspects.next().is_none())?;
+    Some(format!("; {} began at {:.2} s", progress::describe(&fault.f, &fault.value), fault.start_s))
 }
 
 #[cfg(test)]
@@ -72,6 +82,25 @@ mod tests {
             let counts = [("acknowledged", 50), ("lost", lost), ("excused", excused)];
             let counts = counts.map(|(name, count)| (name.to_owned(), count)).into();
             assert_eq!(describe(&Check { name: name.into(), counts, ..Check::default() }).as_deref(), want);
+        }
+    }
+
+    #[test]
+    fn loss_names_only_a_fault_that_fits_all_lost_writes() {
+        let fault = |f: &str, start_s: f64| FaultResult {
+            f: f.into(),
+            start_s,
+            end_s: Some(start_s + 2.0),
+            proof: true.into(),
+            ..FaultResult::default()
+        };
+        let faults = [fault("pause", 3.0), fault("kill", 8.0)];
+        for (first, last, wanted) in
+            [(100, 7990, Some("kill")), (3100, 4900, Some("pause")), (100, 3500, None), (100, 15_000, None)]
+        {
+            let counts = [("lost from ms".to_owned(), first), ("lost until ms".to_owned(), last)].into();
+            let named = suspect(&Check { counts, ..Check::default() }, &faults);
+            assert_eq!(named.as_deref().and_then(|text| text.split(' ').nth(1)), wanted, "{first} to {last}");
         }
     }
 

@@ -250,7 +250,7 @@ pub struct FaultResult {
 impl FaultResult {
     /// Whether there is evidence that the fault took effect. Its undoing may have failed.
     pub fn is_proved(&self) -> bool {
-        !self.proof.is_null()
+        !self.proof.is_null() && self.miss().is_none()
     }
 }
 

@@ -81,7 +81,7 @@ pub(crate) fn too_little(results: &Results, possible: u64, is_rough: bool) -> Ve
             if results.faults.is_empty() {
                 "the errors of the workloads tell why"
             } else {
-                "give faults less of the time, with --fault-time"
+                "leave the store more time between faults: name fewer --faults, or use --fault-time 1s"
             },
         ));
     }
@@ -90,12 +90,17 @@ pub(crate) fn too_little(results: &Results, possible: u64, is_rough: bool) -> Ve
     let survivable = results.faults.iter().filter(|fault| leaves_majority(fault, members)).filter(is_long);
     if let Some(share) = share(sum(survivable)).filter(|share| *share < FAULTS_MIN) {
         let what = "during faults that left a majority";
-        doubts.push(doubt(
-            what,
-            share,
-            FAULTS_MIN,
-            "let faults last longer than an election, with --fault-time",
-        ));
+        let longest_s = results
+            .faults
+            .iter()
+            .filter_map(|fault| Some(fault.end_s? - fault.start_s))
+            .fold(ELECTION_MAX_S, f64::max);
+        let remedy = format!(
+            "if a failover takes more than {longest_s:.0} s, use --fault-time {:.0}s; if the store has none, use --fault-time 1s",
+            longest_s * 4.0
+        );
+        // A store that stands still during faults also serves little in all.
+        doubts.insert(0, doubt(what, share, FAULTS_MIN, &remedy));
     }
     doubts
 }
@@ -132,7 +137,7 @@ mod tests {
             (run(900, vec![FaultResult { end_s: Some(2.5), ..fault(&["n1"], 0) }]), vec![]),
             (
                 run(0, vec![fault(&["n1"], 0), fault(&["n1"], 0)]),
-                vec!["0 % of the load in the whole run", "0 % of the load during"],
+                vec!["0 % of the load during", "0 % of the load in the whole run"],
             ),
         ] {
             let found = too_little(&results, 1000, false);

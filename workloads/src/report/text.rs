@@ -107,14 +107,16 @@ pub(super) fn verdict_line(results: &Results, colour: bool) -> String {
 
 /// The reasons for the verdict, the decisive one first.
 pub(super) fn reasons(results: &Results) -> Vec<String> {
-    let doubts = results.doubts.iter().map(|doubt| format!("{}: {}", doubt.kind, doubt.sentence));
-    let doubtful = |reason: &String| results.doubts.iter().any(|doubt| doubt.sentence == *reason);
-    let others = results.reasons.iter().filter(|reason| !doubtful(reason)).cloned();
-    // Problems of the run explain why the checks could not decide.
-    match results.verdict {
-        Conclusion::Unknown => doubts.chain(others).collect(),
-        Conclusion::Valid | Conclusion::Anomaly => others.chain(doubts).collect(),
-    }
+    let doubt_of = |reason: &String| results.doubts.iter().find(|doubt| doubt.sentence == *reason);
+    let mut all: Vec<&String> = results.reasons.iter().collect();
+    let is_unknown = results.verdict == Conclusion::Unknown;
+    all.sort_by_key(|reason| !is_unknown && doubt_of(reason).is_some());
+    let line = |(at, reason): (usize, &String)| {
+        let also = if is_unknown && at > 0 { "also " } else { "" };
+        let kind = doubt_of(reason).map(|doubt| format!("{}: ", doubt.kind)).unwrap_or_default();
+        format!("{also}{kind}{reason}")
+    };
+    all.into_iter().enumerate().map(line).collect()
 }
 
 fn write_workload(out: &mut String, workload: &WorkloadResult, colour: bool) -> fmt::Result {

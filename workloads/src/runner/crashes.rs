@@ -12,7 +12,7 @@ use crate::{
 use harness::{Gap, GapKind};
 use std::time::Duration;
 
-const CHECK: &str = "members";
+pub(super) const CHECK: &str = "members";
 /// Maximum length of the quoted reason of a crash. etcd writes its whole stack trace into the same line.
 const REASON_CHARS: usize = 300;
 
@@ -71,6 +71,7 @@ pub(super) fn review(spec: &RunSpec, known: &mut Known, is_stopped: bool) {
         // A member that is gone, a broken adapter or damaged files explain an outage.
         let is_explained = check.verdict != Conclusion::Valid
             || !known.doubts.is_empty()
+            || !known.symptoms.is_empty()
             || records(known).any(damages_files);
         if !is_stopped && !is_explained {
             check.anomalies.extend(known.phases.iter().find_map(|(_, phase)| no_recovery(&phase.gaps)));

@@ -19,6 +19,8 @@ pub(crate) struct Known {
     /// Checks of the run as a whole.
     pub(super) checks: Vec<Check>,
     pub(super) doubts: Vec<Doubt>,
+    /// Doubts that may only follow from other ones.
+    pub(super) symptoms: Vec<Doubt>,
     pub(super) usage: Option<String>,
     pub(super) yardstick_ms: Option<f64>,
     pub(super) notes: Vec<String>,

@@ -10,8 +10,10 @@
 //! and everything recorded so far is kept and reported.
 
 mod assertions;
+mod cause;
 mod compat;
 mod crashes;
+mod effect;
 mod etcd;
 mod judge;
 mod known;

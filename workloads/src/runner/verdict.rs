@@ -1,6 +1,6 @@
 //! The verdict on a whole run. It is `valid` only if all of these hold, whatever the store:
 //!
-//! 1. Every planned fault was observed to take effect under load, and so was its end.
+//! 1. Every planned fault was observed to take effect under load, and so was its end. Each family touched the store.
 //! 2. Every node served requests before and after the faults, and the store served enough of the load.
 //! 3. After healing a write succeeded, and every node read back everything that was written.
 //! 4. Every answer followed the protocol, and every check of every history passed.
@@ -9,7 +9,8 @@
 //! In a rough run, one fault with effect is enough for the first, and a small share of the load for the second.
 
 use super::{
-    crashes,
+    cause::{Causes, Rank},
+    crashes, effect,
     judge::{CHECK_LIMIT, judge_guarded},
     known::{Known, Part},
     online::OnlineOutcome,
@@ -17,10 +18,7 @@ use super::{
     store::Store,
     successes, writes,
 };
-use crate::{
-    cluster::faults::{self, Family, Fault, FaultSet},
-    report::{self, Conclusion, Doubt, DoubtKind, FaultResult, Results, Service, WorkloadResult},
-};
+use crate::report::{self, Conclusion, Doubt, DoubtKind, FaultResult, Results, Service, WorkloadResult};
 use checker::History;
 use harness::{Gap, GapKind, Sent};
 use std::path::Path;
@@ -35,8 +33,9 @@ pub(super) fn judge_all(
     results: &mut Results,
 ) {
     crashes::review(spec, &mut known, stopped);
-    // These explain a history with few answers, so they come first.
-    known.doubts.iter().for_each(|doubt| results.doubt(doubt.clone()));
+    let mut causes = Causes::default();
+    known.symptoms.iter().for_each(|doubt| causes.rank(&doubt.sentence, Rank::TooLittle));
+    known.doubts.iter().chain(&known.symptoms).for_each(|doubt| results.doubt(doubt.clone()));
     let mut possible = 0;
     for (number, (parts, outcome)) in (1..).zip(&known.phases) {
         let (mut service, mut faults, mut not_begun) = (Service::default(), Vec::new(), 0);
@@ -61,6 +60,11 @@ pub(super) fn judge_all(
                     not_begun += if part.lasts { 0 } else { workload.not_begun };
                     if at == 0 {
                         faults = report::faults(&history, number);
+                        let members = Vec::from_iter(known.nodes.iter().map(|node| &*node.name));
+                        effect::add_reach(&mut faults, &outcome.faults, &history, &members);
+                    }
+                    if !stopped {
+                        causes.examine(history.operations(), &faults, spec.deadline);
                     }
                     if !stopped
                         && judge_history(&history, store, spec, &known, cancel, &mut workload, results)
@@ -91,7 +95,13 @@ pub(super) fn judge_all(
                 GapKind::FaultFailed if spec.rough.is_some() && !is_left_active(gap, &faults) => {
                     results.notes.push(gap.sentence.clone());
                 }
-                _ => results.doubt(doubt_of(number, gap)),
+                _ => {
+                    let doubt = doubt_of(number, gap);
+                    if is_left_active(gap, &faults) {
+                        causes.rank(&doubt.sentence, Rank::NotUndone);
+                    }
+                    results.doubt(doubt);
+                }
             }
         }
         results.faults.extend(faults);
@@ -100,11 +110,14 @@ pub(super) fn judge_all(
         results.notes.extend_from_slice(&outcome.slow_recoveries);
     }
     if !stopped && !known.phases.is_empty() {
-        report_faults_without_effect(spec, &known, results);
+        effect::report(spec, &known, results);
         let doubts = report::too_little(results, possible, spec.rough.is_some());
         doubts.into_iter().for_each(|doubt| results.doubt(doubt));
     }
     for check in known.checks {
+        for reason in check.reasons.iter().filter(|_| check.name == crashes::CHECK) {
+            causes.rank(&format!("{}: {reason}", check.name), Rank::Process);
+        }
         results.verdict = results.verdict.max(check.verdict);
         results.checks.push(check);
     }
@@ -115,6 +128,7 @@ pub(super) fn judge_all(
     let (of_checks, at) = (verdict_reasons(results), results.reasons.len());
     let at = if results.verdict == Conclusion::Anomaly { 0 } else { at };
     results.reasons.splice(at..at, of_checks);
+    causes.lead(results);
 }
 
 /// Checks a history. Returns false if it is not worth it.
@@ -144,7 +158,7 @@ fn judge_history(
 
 /// Whether the gap is about a fault that took effect, and then could not be undone.
 fn is_left_active(gap: &Gap, faults: &[FaultResult]) -> bool {
-    let mut errors = faults.iter().filter(|fault| fault.is_proved()).flat_map(|fault| &fault.errors);
+    let mut errors = faults.iter().filter(|fault| !fault.proof.is_null()).flat_map(|fault| &fault.errors);
     errors.any(|error| gap.sentence.ends_with(error))
 }
 
@@ -162,51 +176,6 @@ fn doubt_of(phase: usize, gap: &Gap) -> Doubt {
 /// Operations per second that were really sent.
 fn per_s(sent: Sent) -> u64 {
     (sent.invoked as f64 / sent.took.as_secs_f64().max(1.0)) as u64
-}
-
-/// Tells which faults never took effect. That is a doubt if no fault did, or if the user named them for a run that is not
-/// rough.
-fn report_faults_without_effect(spec: &RunSpec, known: &Known, results: &mut Results) {
-    let (mut proved, mut skipped) = (Vec::new(), Vec::new());
-    for (phase, (_, outcome)) in (1..).zip(&known.phases) {
-        for faults::FaultRecord { planned, result, .. } in &outcome.faults.outcomes {
-            // A fault has taken effect even if it could not be undone.
-            let has_proof = |fault: &FaultResult| {
-                (fault.phase, fault.number) == (phase, planned.number) && fault.is_proved()
-            };
-            proved.extend(results.faults.iter().any(has_proof).then_some(planned.fault));
-            skipped.extend((*result == faults::Result::Skipped).then_some(planned.fault));
-        }
-    }
-    let (proved, skipped) = (FaultSet::from_iter(proved), FaultSet::from_iter(skipped));
-    let is_strict = spec.rough.is_none();
-    let mut report = |is_doubt: bool, text: String| match is_doubt {
-        true => results.doubt(Doubt::new(DoubtKind::FaultWithoutEffect, text)),
-        false => results.notes.push(text),
-    };
-    let planned = spec.faults_to_inject().into_iter().collect::<FaultSet>().families();
-    let missing: Vec<Family> = planned.difference(&proved.families()).copied().collect();
-    if !missing.is_empty() {
-        let names: Vec<&str> = missing.iter().map(|family| family.name()).collect();
-        let compacts = spec.faults.iter().any(|fault| fault.compacts() && missing.contains(&fault.family()));
-        let more =
-            if compacts { ", and faults that compact the store need at least two workloads" } else { "" };
-        let text = format!(
-            "no fault of the kind {} took effect; a longer --time-limit gives it more chances{more}",
-            names.join(", ")
-        );
-        let is_required = spec.required.families().iter().any(|family| missing.contains(family));
-        report(is_strict && (spec.faults_named || is_required) || missing.len() == planned.len(), text);
-    } else if !is_strict && proved.is_empty() {
-        report(true, "a rough run needs a fault; name some with --faults".to_owned());
-    }
-    let is_missed = |fault: &Fault| !proved.contains(*fault) && !missing.contains(&fault.family());
-    for fault in skipped.iter().filter(is_missed) {
-        report(
-            is_strict && spec.required.contains(fault),
-            format!("{fault} was planned, but found no free node or no suitable moment"),
-        );
-    }
 }
 
 /// Writes preliminary results, so that the evidence survives a check that crashes this process.

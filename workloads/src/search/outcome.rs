@@ -75,6 +75,9 @@ pub(super) struct Coverage {
     pub(super) workloads: Counts,
     /// Proved faults.
     pub(super) faults: Counts,
+    /// For each family with a fault that missed the store, the first such observation.
+    #[serde(default)]
+    misses: BTreeMap<String, String>,
     pub(super) message_types: Counts,
     /// How often each held.
     pub(super) assertions: Counts,
@@ -156,8 +159,13 @@ impl Outcome {
         self.left_out.extend(other.left_out);
     }
 
-    /// Decides the verdict: `valid` needs a round, and that every round was.
+    /// Decides the verdict: `valid` needs a round, that every round was, and no family of faults that always missed.
     pub(crate) fn conclude(&mut self) {
+        for (family, seen) in &self.coverage.misses {
+            if !self.coverage.faults.keys().any(|fault| fault.starts_with(family)) {
+                self.reasons.push(format!("every fault of the kind {family} missed the store: {seen}"));
+            }
+        }
         for (kind, Unknown { rounds, sentence, .. }) in
             self.unknown.iter().filter(|(_, unknown)| unknown.rounds > 0)
         {
@@ -216,6 +224,12 @@ impl Coverage {
         self.leader_changes += leaders.windows(2).filter(|pair| pair[0] != pair[1]).count() as u64;
         add(&mut self.workloads, results.workloads.iter().map(|workload| (workload.name.clone(), 1)));
         add(&mut self.faults, proved_faults(results).map(|name| (name, 1)));
+        for fault in &results.faults {
+            let family = fault.value["fault"].as_str().and_then(|name| name.split('-').next());
+            if let Some((family, seen)) = family.zip(fault.miss()) {
+                self.misses.entry(family.to_owned()).or_insert_with(|| seen.to_owned());
+            }
+        }
         add(&mut self.message_types, figures::message_types(results));
         let assertions = results.checks.iter().filter(|check| check.name == ASSERTIONS);
         add(&mut self.assertions, assertions.flat_map(|check| check.counts.clone()));
@@ -223,6 +237,7 @@ impl Coverage {
 
     fn add(&mut self, other: Coverage) {
         self.rounds += other.rounds;
+        self.misses.extend(other.misses);
         self.operations += other.operations;
         self.leader_changes += other.leader_changes;
         add(&mut self.workloads, other.workloads);

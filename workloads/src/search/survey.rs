@@ -9,7 +9,7 @@ use super::{
 use crate::{
     cluster::faults::{Family, Fault, Target},
     failure::Failure,
-    report::{Conclusion, DoubtKind, Results},
+    report::{Conclusion, DoubtKind, Results, figures},
     runner::Stop,
     trial::{self, Order, Pool, Width},
 };
@@ -156,6 +156,14 @@ impl Survey<'_> {
             }
             space.faults = space.faults.iter().filter(|fault| keeps_memory(fault.family())).collect();
             space.sizes.retain(|size| *size > 1);
+        }
+        let is_silent = |(_, results): &(_, Results)| figures::message_types(results).next().is_none();
+        if space.guesses_durability && !served.is_empty() && served.iter().all(is_silent) {
+            let on_links = BTreeSet::from([Family::Partition, Family::Message]);
+            for family in &space.faults.families() & &on_links {
+                space.leave_out(family, "the nodes send each other no messages");
+            }
+            space.faults = space.faults.iter().filter(|fault| !on_links.contains(&fault.family())).collect();
         }
         for (order, results) in served {
             if !self.outcome.add_finding(&results, &order.out) {

@@ -71,8 +71,17 @@ async fn cuts(cluster: &Cluster) {
     cluster.cut(1, BTreeMap::from([(there, Block::Payload)])).await.expect("cut");
     assert_eq!(probe(there).await, Probe::Lost, "the handshake passes, the payload does not");
     assert_eq!(probe(back).await, Probe::Arrived, "the other way is open");
-    let before = cluster.dropped().await.expect("counters").get(&there).copied();
-    assert!(before.is_some_and(|count| count > 0), "{before:?}");
+    // Only the members' own traffic counts.
+    let counted = async {
+        loop {
+            match cluster.dropped().await.expect("counters").get(&there).copied() {
+                count @ Some(1..) => break count,
+                Some(0) | None => tokio::time::sleep(Duration::from_millis(20)).await,
+            }
+        }
+    };
+    let before =
+        tokio::time::timeout(Duration::from_secs(60), counted).await.expect("dropped heartbeats or votes");
 
     let both = BTreeMap::from([(there, Block::Packets), (back, Block::Packets)]);
     cluster.cut(2, both.clone()).await.expect("cut");

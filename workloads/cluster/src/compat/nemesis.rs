@@ -353,12 +353,13 @@ impl Summary {
             stopped,
             heal_errors,
             crashes,
+            reaches: BTreeMap::new(),
         }
     }
 }
 
 pub async fn run(plan: &Plan, cluster: Arc<Cluster>, sink: Sink, stop: impl Future<Output = ()>) -> Summary {
-    let faults::Summary { outcomes, stopped, heal_errors, crashes } =
+    let faults::Summary { outcomes, stopped, heal_errors, crashes, .. } =
         faults::run(&plan.successor(), Arc::clone(cluster.testbed()), sink, async {}, stop).await;
     let outcome = |new: faults::FaultRecord| Outcome { planned: convert(&new.planned), result: new.result };
     Summary { outcomes: outcomes.into_iter().map(outcome).collect(), stopped, heal_errors, crashes }

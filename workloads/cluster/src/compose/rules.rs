@@ -5,6 +5,7 @@
 //! would depend on whether the host's iptables see bridged packets at all, and would have to be found and removed after
 //! a crash. The rules here disappear with the machine.
 
+use super::protocol::{CONTROL_PORT, PROBE_PORT};
 use crate::{Block, ClusterError, iptables, tool::run};
 use std::{
     collections::BTreeMap,
@@ -108,7 +109,7 @@ impl Firewall for Iptables {
 fn render(blocked: &BTreeMap<Ipv4Addr, Block>, matches_payload: bool) -> String {
     iptables::chain(blocked.iter().flat_map(|(&from, &block)| {
         let block = if block == Block::Payload && !matches_payload { Block::Packets } else { block };
-        iptables::drops(from.into(), None, block, CLIENT_PORT)
+        iptables::drops(from.into(), None, block, CLIENT_PORT, PROBE_PORT..=CONTROL_PORT)
     }))
 }
 

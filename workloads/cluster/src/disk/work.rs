@@ -6,13 +6,14 @@ use super::{
     damage::{self, Flips},
     files,
 };
-use crate::{ClusterError, Node, NodeIndex};
+use crate::{ClusterError, Node, NodeIndex, process::written_files};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::{
     fs, io,
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::{Duration, SystemTime, UNIX_EPOCH},
@@ -53,6 +54,8 @@ pub enum OnDisk {
 pub enum OnFiles {
     /// A [`Stamp`] for each file that the server has written, the latest one first; in the older copy, if asked.
     List { is_older: bool },
+    /// The name of the latest file outside the folder that the server has open for writing, if there is one.
+    FindOutside,
     /// Makes the older copy.
     Copy,
     /// Harms the first of these files that it changes, or all. A sentence for each change.
@@ -125,7 +128,9 @@ impl Storage {
         let (work, disk) = match (work, disk) {
             (Work::Files(work), _) => {
                 let storage = Arc::clone(self);
-                return blocking("working on the files of", self.node, move || storage.on_files(work)).await;
+                let pids = if matches!(work, OnFiles::FindOutside) { pids.await } else { Vec::new() };
+                return blocking("working on the files of", self.node, move || storage.on_files(work, &pids))
+                    .await;
             }
             // A host without a disk has nothing that a power loss could take.
             (Work::Disk(OnDisk::Sync), None) => return Ok(Value::Null),
@@ -146,11 +151,12 @@ impl Storage {
         }
     }
 
-    fn on_files(&self, work: OnFiles) -> io::Result<Value> {
+    fn on_files(&self, work: OnFiles, pids: &[u32]) -> io::Result<Value> {
         match work {
             OnFiles::List { is_older } => {
                 return Ok(json!(self.list(if is_older { &self.older } else { &self.data })));
             }
+            OnFiles::FindOutside => return Ok(json!(self.find_outside(pids))),
             OnFiles::Copy => {
                 self.drop_older();
                 damage::copy(&self.data, &self.older)?;
@@ -171,6 +177,15 @@ impl Storage {
             }
         }
         Ok(Value::Null)
+    }
+
+    /// Compares inodes, since a container has other paths.
+    fn find_outside(&self, pids: &[u32]) -> Option<String> {
+        let inode = |file: &fs::Metadata| (file.dev(), file.ino());
+        let open = written_files(pids);
+        let inside: Vec<_> = files::list(&self.data).iter().map(|(_, file)| inode(file)).collect();
+        let outside = open.iter().filter(|(_, file)| !inside.contains(&inode(file)));
+        Some(outside.max_by_key(|(_, file)| file.modified().ok())?.0.display().to_string())
     }
 
     /// Files whose names are not UTF-8 are left out, since JSON cannot hold them.

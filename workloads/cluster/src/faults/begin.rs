@@ -2,6 +2,7 @@
 
 use super::{
     Family, Planned, Trigger, View,
+    data::DataFolders,
     injection::{Active, FaultError, Held, Injection, Scene, merged},
     shape::minority,
     target,
@@ -35,6 +36,14 @@ pub(super) struct InjectedFault {
 }
 
 impl InjectedFault {
+    /// The nodes whose processes the fault has hit.
+    pub(super) fn nodes(&self) -> Vec<NodeIndex> {
+        let is_named = |node: &NodeIndex| {
+            self.value["nodes"].as_array().is_some_and(|all| all.contains(&node.to_string().into()))
+        };
+        self.scene.taken.iter().copied().filter(is_named).collect()
+    }
+
     /// Notes the selection of nodes in the plan, so that a repetition hits the same ones.
     pub(super) fn note(&self, planned: &mut Planned) {
         planned.view = self.scene.has_roles.then_some(self.scene.view);
@@ -81,7 +90,7 @@ fn aim(scene: &Scene, planned: &Planned, at_event: Option<NodeIndex>) -> Option<
 /// Starts a fault. Returns `None` if no node is available, or if there was no suitable moment.
 pub(super) async fn begin(
     testbed: &Arc<Testbed>,
-    held: &Arc<Held>,
+    (held, data): (&Arc<Held>, &DataFolders),
     planned: &Planned,
     is_last: bool,
     is_rough: bool,
@@ -98,6 +107,7 @@ pub(super) async fn begin(
             view = self::view(testbed, planned, is_rough).await;
         }
     }
+    data.observe(testbed, &held.reserved()).await;
     let mut scene = Scene {
         testbed: Arc::clone(testbed),
         number: planned.number,

@@ -69,6 +69,10 @@ impl Held {
         held.latest.filter(|node| !held.nodes.contains(node))
     }
 
+    pub(super) fn reserved(&self) -> Vec<NodeIndex> {
+        self.lock().nodes.iter().copied().collect()
+    }
+
     pub(super) fn set_latest(&self, node: NodeIndex) {
         self.lock().latest = Some(node);
     }

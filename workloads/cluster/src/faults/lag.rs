@@ -69,11 +69,11 @@ impl Definition for Lag {
             lasts: scene.lasts,
         };
         let detail = json!({"nodes": names(&[node]), "delay_ms": course.delay.as_millis() as u64});
-        let shaken = Shaken::new(&scene.testbed, course.incoming.clone());
+        let shaken = Shaken::new(&scene.testbed, course.incoming.clone(), Effect::Delay);
         let act_at = Instant::now();
         scene.testbed.hinder(scene.number, course.delayed(1)).await?;
         let course = Repeating::start(|until| course.follow(until));
-        let proof = shaken.prove(&scene.testbed, Effect::Delay).await;
+        let proof = Ok(shaken.await_hit(&scene.testbed).await);
         Ok(Some(Injection { active: Box::new(Lagging { shaken, course }), detail, act_at, proof }))
     }
 }

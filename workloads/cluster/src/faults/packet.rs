@@ -5,12 +5,12 @@
 //! after their timeout. The strength is drawn from the seed: delays of 50-250 ms, varying by half; 5-30 % loss; every
 //! second to fourth packet overtaking others by 20-60 ms; 10-50 % duplicates; 128-1024 kbit/s.
 //!
-//! Proof: of the packets sent since the start, some were delayed, lost, reordered or duplicated, according to the
+//! Proof: some of the store's own packets were delayed, lost, reordered or duplicated, according to the
 //! fault. Undone when the counters stop, and probes arrive. `netns` supports it if the kernel provides packet queues
 //! (NFQUEUE). It does not need netem.
 
 use super::{
-    Family,
+    Family, Reach,
     injection::{Active, Definition, FaultError, Injection, Scene, Undoing, names},
     kinds::words,
     partition,
@@ -24,46 +24,57 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::{
     collections::BTreeSet,
-    sync::Arc,
     time::{Duration, Instant},
 };
 use tokio::time::sleep;
 
-/// Time limit until a packet is affected.
-const EFFECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time for which the start of the fault waits for an affected packet.
+const EFFECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Disturbed links, with their counters before the fault.
 #[derive(Debug)]
 pub(super) struct Shaken {
     links: BTreeSet<Link>,
     before: Disturbed,
+    effect: Effect,
 }
 
 impl Shaken {
-    pub(super) fn new(testbed: &Testbed, links: BTreeSet<Link>) -> Shaken {
-        Shaken { before: count(testbed, &links), links }
+    pub(super) fn new(testbed: &Testbed, links: BTreeSet<Link>, effect: Effect) -> Shaken {
+        Shaken { before: count(testbed, &links), links, effect }
     }
 
-    /// Waits until a packet has had this effect.
-    pub(super) async fn prove(&self, testbed: &Arc<Testbed>, effect: Effect) -> Result<Value, FaultError> {
+    /// Waits a while until a packet is affected, and returns the counters.
+    pub(super) async fn await_hit(&self, testbed: &Testbed) -> Value {
         let start = Instant::now();
         loop {
-            // Probes provide some traffic that can be affected.
-            partition::probe_all(testbed, self.links.iter().copied()).await?;
             let seen = difference(count(testbed, &self.links), self.before);
-            let hit = match effect {
-                Effect::Delay | Effect::Slow => seen.delayed,
-                Effect::Loss => seen.lost,
-                Effect::Reorder => seen.reordered,
-                Effect::Duplicate => seen.duplicated,
-            };
-            if hit > 0 {
-                return Ok(json!({"packets": seen}));
+            if self.hits(seen) > 0 || start.elapsed() > EFFECT_TIMEOUT {
+                return json!({"packets": seen});
             }
-            if start.elapsed() > EFFECT_TIMEOUT {
-                return Err(FaultError::NotProved(format!("of {} packets none was hit", seen.packets)));
-            }
-            sleep(Duration::from_millis(50)).await;
+            sleep(Duration::from_millis(20)).await;
+        }
+    }
+
+    fn hits(&self, seen: Disturbed) -> u64 {
+        match self.effect {
+            Effect::Delay | Effect::Slow => seen.delayed,
+            Effect::Loss => seen.lost,
+            Effect::Reorder => seen.reordered,
+            Effect::Duplicate => seen.duplicated,
+        }
+    }
+
+    fn reach(&self, seen: Disturbed) -> Reach {
+        match (self.hits(seen), seen.packets) {
+            (0, 0) => Reach::Missed(
+                "the store sent nothing over the disturbed links; check that the nodes form one cluster"
+                    .to_owned(),
+            ),
+            (0, all) => Reach::Missed(format!(
+                "none of the store's {all} packets was hit; raise --fault-time or --rate"
+            )),
+            (hits, all) => Reach::Touched(format!("{hits} of the store's {all} packets were hit")),
         }
     }
 }
@@ -80,7 +91,10 @@ impl Active for Shaken {
                 return Err(FaultError::NotUndone("packets are still disturbed".to_owned()));
             }
             let probes = probes.map_err(FaultError::NotUndone)?;
-            Ok(json!({"packets": difference(after, self.before), "probes": probes.len()}))
+            let seen = difference(after, self.before);
+            let mut proof = json!({"packets": seen, "probes": probes.len()});
+            self.reach(seen).add_to(&mut proof);
+            Ok(proof)
         })
     }
 }
@@ -133,11 +147,11 @@ impl Definition for Packet {
             .filter(|link| link.from != link.to && (nodes.contains(&link.from) || nodes.contains(&link.to)))
             .collect();
         let disturbance = draw(effect, &mut scene.rng);
-        let shaken = Shaken::new(&scene.testbed, links);
+        let shaken = Shaken::new(&scene.testbed, links, effect);
         let act_at = Instant::now();
         let disturbed = shaken.links.iter().map(|&link| (link, disturbance)).collect();
         scene.testbed.hinder(scene.number, Hindrance { disturbed, ..Hindrance::default() }).await?;
-        let proof = shaken.prove(&scene.testbed, effect).await;
+        let proof = Ok(shaken.await_hit(&scene.testbed).await);
         let detail = json!({"nodes": names(&nodes), "disturbance": disturbance});
         Ok(Some(Injection { active: Box::new(shaken), detail, act_at, proof }))
     }

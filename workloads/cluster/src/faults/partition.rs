@@ -5,18 +5,19 @@
 //! back in its proxies. In all cases, connections stay open. A one-way partition drops only segments with payload. If
 //! it also dropped acknowledgements, the other direction would stall after ten segments.
 //!
-//! Proof: on every blocked link, a probe between the two nodes' namespaces is lost, and the link's drop counter has
-//! increased. For a one-way partition, a probe in the other direction arrives. Undone when probes arrive again. The
-//! total number of dropped packets is then recorded in the history.
+//! Proof: on every blocked link, a probe between the two nodes is lost. For a one-way partition, a probe in the other direction
+//! arrives. The rules stay in force until the end, and have then dropped traffic of the store itself. Undone when probes arrive
+//! again.
 
 use super::{
-    Family,
+    Family, Reach,
     injection::{Active as Undo, Definition, FaultError, Injection, Scene, Undoing, names},
+    rename,
     repeat::Repeating,
     shape::{self, Cut, Shape},
 };
 use crate::{
-    Ability, Block, Link, Probe,
+    Ability, Block, ClusterError, Link, Probe,
     testbed::{Need, Testbed},
 };
 use rand::RngExt;
@@ -38,6 +39,11 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
 /// election.
 const FLAP_MS: std::ops::RangeInclusive<u64> = 150..=1500;
 
+/// Minimum time between two checks that the rules are still in force...
+const GUARD_INTERVAL: Duration = Duration::from_secs(1);
+/// ...and the same as a multiple of the time that a check takes.
+const GUARD_TIMES: u32 = 100;
+
 /// An active partition.
 #[derive(Debug)]
 struct Partitioned {
@@ -45,6 +51,7 @@ struct Partitioned {
     active: Active,
     /// Task that opens and blocks the links repeatedly, and returns the number of changes.
     flapping: Option<Repeating<u64>>,
+    guard: Repeating<Result<(), ClusterError>>,
 }
 
 impl Undo for Partitioned {
@@ -54,7 +61,10 @@ impl Undo for Partitioned {
                 Some(flapping) => Some(flapping.end().await?),
                 None => None,
             };
-            let mut proof = undo(&scene.testbed, self.number, &self.active).await?;
+            let guarded = self.guard.end().await;
+            let undone = undo(&scene.testbed, self.number, &self.active).await;
+            guarded?.map_err(|error| FaultError::NotProved(error.to_string()))?;
+            let mut proof = undone?;
             if let (Some(flaps), Value::Object(proof)) = (flaps, &mut proof) {
                 proof.insert("turns".to_owned(), json!(flaps));
             }
@@ -108,12 +118,26 @@ impl Definition for Partition {
             detail["nodes"] = json!(names(&scene.named));
         }
         Ok(Some(Injection {
-            active: Box::new(Partitioned { number, active, flapping }),
+            active: Box::new(Partitioned { number, active, flapping, guard: guard(scene) }),
             detail,
             act_at,
             proof,
         }))
     }
+}
+
+/// Checks the rules from time to time. A firewall's manager may replace them at any moment.
+fn guard(scene: &Scene) -> Repeating<Result<(), ClusterError>> {
+    let testbed = Arc::clone(&scene.testbed);
+    Repeating::start(|mut until| async move {
+        let mut interval = GUARD_INTERVAL;
+        while until.wait(interval).await {
+            let begun = Instant::now();
+            testbed.dropped().await?;
+            interval = GUARD_INTERVAL.max(begun.elapsed() * GUARD_TIMES);
+        }
+        Ok(())
+    })
 }
 
 /// Opens and blocks the links repeatedly. Returns the number of changes.
@@ -149,15 +173,11 @@ pub(super) async fn start(
     number: u64,
     links: BTreeMap<Link, Block>,
 ) -> Result<(Active, Result<Value, FaultError>), FaultError> {
-    // Together, so that the cut does not wait for a round trip to the hosts. The probes raise the counters later.
-    let (cut, dropped) = tokio::join!(testbed.cut(number, links.clone()), testbed.dropped());
-    cut?;
-    let mut active = Active { links, dropped_before: BTreeMap::new() };
-    let proof = async {
-        active.dropped_before = dropped?;
-        prove(testbed, &active).await
-    };
-    let proof = proof.await;
+    // Before the cut, since a store may send only once and then wait.
+    let dropped_before = testbed.dropped().await?;
+    testbed.cut(number, links.clone()).await?;
+    let active = Active { links, dropped_before };
+    let proof = prove(testbed, &active).await;
     Ok((active, proof))
 }
 
@@ -173,20 +193,54 @@ async fn prove(testbed: &Arc<Testbed>, active: &Active) -> Result<Value, FaultEr
     let backwards = one_way.map(|(link, _)| Link::new(link.to, link.from)).collect();
     let open = await_open(testbed, backwards).await?.map_err(FaultError::NotProved)?;
     probes.extend(open);
-    let dropped = since(&testbed.dropped().await?, active);
-    if dropped.values().all(|&count| count == 0) {
-        return Err(FaultError::NotProved("the counters of the blocked links do not move".to_owned()));
-    }
-    Ok(json!({"probes": probes, "dropped": named(&dropped)}))
+    Ok(json!({"probes": probes}))
 }
 
 /// Reopens the links, except those that another fault also blocks, and proves it.
 pub(super) async fn undo(testbed: &Arc<Testbed>, number: u64, active: &Active) -> Result<Value, FaultError> {
+    let dropped = testbed.dropped().await;
     testbed.mend(number).await?;
-    let dropped = since(&testbed.dropped().await?, active);
+    let dropped = since(&dropped.map_err(|error| FaultError::NotProved(error.to_string()))?, active);
     let links = active.links.keys().copied().collect();
     let probes = await_open(testbed, links).await?.map_err(FaultError::NotUndone)?;
-    Ok(json!({"probes": probes, "dropped": named(&dropped)}))
+    let mut proof = json!({"probes": probes, "dropped": named(&dropped)});
+    reach(testbed, &dropped).add_to(&mut proof);
+    Ok(proof)
+}
+
+fn reach(testbed: &Testbed, dropped: &BTreeMap<Link, u64>) -> Reach {
+    let used = dropped.values().filter(|count| **count > 0).count();
+    if used > 0 {
+        return Reach::Touched(format!(
+            "the store's own traffic was stopped on {used} of {} cut links",
+            dropped.len()
+        ));
+    }
+    let remedy = match testbed.hosts().traffic() {
+        Some(traffic) if traffic.types().is_empty() => {
+            "the nodes send each other no messages at all, so leave this fault out"
+        }
+        Some(_) => "if these nodes talk rarely, raise --fault-time",
+        None => {
+            "check that the nodes form one cluster and reach each other directly; if they talk rarely, raise --fault-time"
+        }
+    };
+    let example = dropped.keys().next().map(Link::to_string).unwrap_or_default();
+    Reach::Missed(format!("the store sent nothing over the cut links, such as {example}; {remedy}"))
+}
+
+impl Testbed {
+    /// Checks that probes arrive on all links. Otherwise no fault on links can be proved.
+    #[doc(hidden)]
+    pub async fn check_links(self: &Arc<Self>) -> Result<(), ClusterError> {
+        let all = self.indexes().flat_map(|from| self.indexes().map(move |to| Link::new(from, to)));
+        let opened = await_open(self, all.filter(|link| link.from != link.to).collect()).await;
+        opened.unwrap_or_else(|error| Err(error.to_string())).map(drop).map_err(|why| {
+ClusterError::Spec(format!(
+            "faults on links cannot be proved on these hosts: {}; let their firewalls pass TCP port 9 between the nodes, \
+             or choose other --faults", rename::text(self.nodes(), &why)))
+})
+    }
 }
 
 /// Waits until a probe has arrived on each of `links` that no fault blocks. Returns the links with arrived probes, or

@@ -1,18 +1,20 @@
 //! Executes a plan.
 
 use super::{
-    Family, Fault, FaultRecord, Plan, Planned, Result as FaultResult, Summary, begin,
+    Family, Fault, FaultRecord, Plan, Planned, Reach, Result as FaultResult, Summary, begin,
+    data::DataFolders,
     injection::{FaultError, Held},
     rename,
 };
 use crate::{
     Link, Probe, ProcessState,
-    testbed::{Need, Testbed},
+    testbed::{Need, Testbed, lock},
 };
 use checker::history::event::What;
 use std::{
+    collections::BTreeMap,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc, Mutex,
         atomic::{AtomicUsize, Ordering},
     },
     time::Duration,
@@ -32,6 +34,8 @@ struct Shared {
     sink: Sink,
     start: Instant,
     held: Arc<Held>,
+    data: DataFolders,
+    reaches: Mutex<BTreeMap<u64, Reach>>,
     is_rough: bool,
     /// In a rough plan, faults that began late end at this time.
     end_ms: u64,
@@ -72,6 +76,7 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
     let mut summary = Summary::default();
     let mut stop = std::pin::pin!(stop);
     let mut ready = Some(ready);
+    let data = DataFolders::watch(&testbed, plan).await;
     if let Some(ready) = ready.take_if(|_| plan.is_rough) {
         tokio::select! {
             () = ready => {}
@@ -89,6 +94,8 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
         sink,
         start: Instant::now(),
         held: Arc::default(),
+        data,
+        reaches: Mutex::default(),
         last: plan.faults.last().map(|planned| planned.number),
         active: Arc::default(),
         last_end: Mutex::default(),
@@ -140,6 +147,7 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
         }
     }
     summary.outcomes.sort_by_key(|outcome| outcome.planned.number);
+    summary.reaches.append(&mut lock(&shared.reaches));
     let cuts = plan.faults.iter().any(|planned| planned.fault.needs().contains(&Need::Links));
     let errors = heal(&shared.testbed, cuts).await;
     summary.heal_errors.extend(errors.iter().map(|error| rename::text(shared.testbed.nodes(), error)));
@@ -207,7 +215,7 @@ impl Shared {
         let waited = lanes.available_permits() < wanted;
         let lane =
             Arc::clone(lanes).acquire_many_owned(wanted as u32).await.expect("nobody closes the lanes");
-        let last_end = *self.last_end.lock().unwrap_or_else(PoisonError::into_inner);
+        let last_end = *lock(&self.last_end);
         if let Some(last_end) = last_end.filter(|_| waited || self.active.load(Ordering::SeqCst) == 0) {
             sleep_until(last_end + Duration::from_millis(plan.gap_min_ms)).await;
         }
@@ -230,40 +238,54 @@ impl Shared {
         let active = Arc::clone(&self.active);
         let others_active = Arc::new(move || active.load(Ordering::SeqCst) > 1);
         let (began_ms, is_last) = (self.now_ms(), self.last == Some(planned.number));
-        let result =
-            match begin::begin(&self.testbed, &self.held, &planned, is_last, self.is_rough, others_active)
-                .await
-            {
-                Err(error) => failed(error),
-                Ok(None) => FaultResult::Skipped,
-                Ok(Some(mut injected)) => {
-                    injected.note(&mut planned);
-                    planned.start_ms = began_ms;
-                    let start_ms = self.now_ms();
-                    let [value, proof] =
-                        [&injected.value, &injected.proof].map(|found| rename::value(nodes, found.clone()));
-                    (self.sink)(What::NemesisStart { f: f.clone(), fault, value, proof });
-                    let duration_ms = planned.duration_ms.min(self.end_ms.saturating_sub(start_ms));
-                    tokio::select! {
-                        () = sleep(Duration::from_millis(duration_ms)) => {}
-                        _ = stopped.wait_for(|&stopped| stopped) => {}
-                    }
-                    match begin::undo(&mut injected).await {
-                        Ok(proof) => {
-                            (self.sink)(What::NemesisEnd { f, fault, proof: rename::value(nodes, proof) });
-                            FaultResult::Proved { start_ms, end_ms: self.now_ms() }
-                        }
-                        Err(error) => failed(error),
-                    }
+        let result = match begin::begin(
+            &self.testbed,
+            (&self.held, &self.data),
+            &planned,
+            is_last,
+            self.is_rough,
+            others_active,
+        )
+        .await
+        {
+            Err(error) => failed(error),
+            Ok(None) => FaultResult::Skipped,
+            Ok(Some(mut injected)) => {
+                injected.note(&mut planned);
+                let hit = injected.nodes();
+                planned.start_ms = began_ms;
+                let start_ms = self.now_ms();
+                let [value, proof] =
+                    [&injected.value, &injected.proof].map(|found| rename::value(nodes, found.clone()));
+                (self.sink)(What::NemesisStart { f: f.clone(), fault, value, proof });
+                let duration_ms = planned.duration_ms.min(self.end_ms.saturating_sub(start_ms));
+                tokio::select! {
+                    () = sleep(Duration::from_millis(duration_ms)) => {}
+                    _ = stopped.wait_for(|&stopped| stopped) => {}
                 }
-            };
+                let undone = begin::undo(&mut injected).await;
+                self.data.skip_changes(&self.testbed, &hit).await;
+                match undone {
+                    Ok(mut proof) => {
+                        if let Some(reach) = self.data.reach(name, &hit).await {
+                            reach.add_to(&mut proof);
+                        }
+                        let proof = rename::value(nodes, proof);
+                        lock(&self.reaches).extend(Reach::in_proof(&proof).map(|reach| (fault, reach)));
+                        (self.sink)(What::NemesisEnd { f, fault, proof });
+                        FaultResult::Proved { start_ms, end_ms: self.now_ms() }
+                    }
+                    Err(error) => failed(error),
+                }
+            }
+        };
         self.begin_pause();
         self.active.fetch_sub(1, Ordering::SeqCst);
         FaultRecord { planned, result }
     }
 
     fn begin_pause(&self) {
-        *self.last_end.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        *lock(&self.last_end) = Some(Instant::now());
     }
 
     fn now_ms(&self) -> u64 {

@@ -1,7 +1,7 @@
 //! The results of a plan.
 
 use super::{
-    Family, Planned,
+    Family, Planned, Reach,
     kill::{ENDED_AT_START, SILENT_AT_START},
 };
 use crate::Crash;
@@ -73,6 +73,10 @@ pub struct Summary {
     pub heal_errors: Vec<String>,
     /// Processes that ended by themselves during the plan.
     pub crashes: Vec<Crash>,
+    /// By the number of the fault, for those that can take effect without touching the store.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub reaches: BTreeMap<u64, Reach>,
 }
 
 impl Summary {

@@ -191,13 +191,17 @@ async fn carry(shared: &Shared, link: Link, stream: TcpStream, target: SocketAdd
     let shakes = |blocked: &BTreeMap<Link, Block>| {
         [link, back].iter().all(|way| blocked.get(way) != Some(&Block::Packets))
     };
-    shared.pass(link, 1, shakes).await?;
+    let is_counted = target != shared.responder;
+    shared.pass(link, usize::from(is_counted), shakes).await?;
     let onward = TcpStream::connect(target).await?;
     stream.set_nodelay(true)?;
     onward.set_nodelay(true)?;
     let (from_source, to_source) = stream.into_split();
     let (from_target, to_target) = onward.into_split();
-    tokio::try_join!(pump(shared, link, from_source, to_target), pump(shared, back, from_target, to_source))?;
+    tokio::try_join!(
+        pump(shared, link, is_counted, from_source, to_target),
+        pump(shared, back, is_counted, from_target, to_source)
+    )?;
     Ok(())
 }
 
@@ -205,13 +209,16 @@ async fn carry(shared: &Shared, link: Link, stream: TcpStream, target: SocketAdd
 async fn pump(
     shared: &Shared,
     link: Link,
+    is_counted: bool,
     mut from: OwnedReadHalf,
     mut to: OwnedWriteHalf,
 ) -> io::Result<()> {
     let mut chunk = vec![0; CHUNK_BYTES];
     loop {
         let length = from.read(&mut chunk).await?;
-        shared.pass(link, length, |blocked| !blocked.contains_key(&link)).await?;
+        shared
+            .pass(link, if is_counted { length } else { 0 }, |blocked| !blocked.contains_key(&link))
+            .await?;
         if length == 0 {
             return to.shutdown().await;
         }

@@ -4,7 +4,7 @@ use super::{
     Why,
     addresses::{HUB, address},
     enter::entered,
-    rules,
+    rules::{self, PROBE_PORT},
     shaper::Shaper,
 };
 use crate::{
@@ -29,9 +29,6 @@ use tokio::{
     process::Child,
     sync::{Mutex, OnceCell},
 };
-
-/// Port of the responder in every namespace: that of the echo service.
-const PROBE_PORT: u16 = 7;
 
 /// Where the clients of the nodes run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

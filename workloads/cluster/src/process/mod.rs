@@ -2,6 +2,7 @@
 
 mod arrivals;
 mod cleanup;
+mod descriptors;
 mod log;
 mod state;
 mod tree;
@@ -10,6 +11,7 @@ mod watchdog;
 pub(crate) use arrivals::TimedLog;
 pub use arrivals::log_arrivals;
 pub(crate) use cleanup::Cleanup;
+pub(crate) use descriptors::{owns_listener, written_files};
 pub(crate) use log::{Output, log_tail};
 pub use log::{is_panic, last_lines};
 pub use state::{Crash, Ended, ProcessState};

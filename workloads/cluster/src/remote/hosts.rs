@@ -100,8 +100,9 @@ async fn equip(
             return Err(RemoteError::new(agent.host(), format!("port {port} is in use"), remedy).into());
         }
     }
+    let reserved = ports.iter().map(|port| SocketAddr::new(seat.address, *port)).collect();
     let Paths { data, server } =
-        agent.call(&Request::Prepare { name: name.clone(), disk: order.disks }).await?;
+        agent.call(&Request::Prepare { name: name.clone(), disk: order.disks, reserved }).await?;
     programs.extend(std::env::current_exe().map(|own| (own, server.display().to_string())));
     for (from, path) in &order.files {
         let read = fs::read(from).and_then(|bytes| Ok((bytes, fs::metadata(from)?.permissions().mode())));

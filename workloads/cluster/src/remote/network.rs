@@ -6,14 +6,17 @@ use super::{
     tunnel,
 };
 use crate::{
-    Block, ClusterError, Hindrance, Link, NodeIndex, Probe, address::own_address, local::loopback_address,
-    testbed::Port,
+    Block, ClusterError, Hindrance, Link, NodeIndex, Probe,
+    address::own_address,
+    iptables,
+    local::loopback_address,
+    testbed::{Port, lock},
 };
 use futures_util::future::{join_all, select_all, try_join_all};
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::{IpAddr, SocketAddr},
-    sync::Arc,
+    sync::{Arc, Mutex},
     time::Instant,
 };
 use tokio::task::JoinSet;
@@ -26,6 +29,10 @@ pub struct Network {
     ends: Vec<End>,
     /// The ports of the SSH servers. One host may be the way to another.
     spared: BTreeSet<u16>,
+    /// The node that last had each address.
+    owners: Mutex<BTreeMap<IpAddr, NodeIndex>>,
+    /// Lost probes to a port of the store. The rules count their one packet as the store's.
+    lost_probes: Mutex<BTreeMap<Link, u64>>,
     _tunnels: JoinSet<()>,
 }
 
@@ -69,7 +76,13 @@ impl Network {
             }
         }
         let spared = hosts.iter().filter_map(|host| Some(host.agent().connection?.1.port())).collect();
-        Ok(Network { ends, spared, _tunnels: tunnels })
+        Ok(Network {
+            ends,
+            spared,
+            owners: Mutex::default(),
+            lost_probes: Mutex::default(),
+            _tunnels: tunnels,
+        })
     }
 
     pub fn host(&self, node: NodeIndex) -> &Arc<Host> {
@@ -91,6 +104,28 @@ impl Network {
         }
     }
 
+    /// The addresses from which only this node sends, for each node. Its store may use any of them.
+    async fn senders(&self) -> Vec<BTreeSet<IpAddr>> {
+        let asked = self.agents().into_iter().map(|agent| async move {
+            // The agent in the image of an earlier version does not know the request.
+            agent.call(&Request::Addresses).await.unwrap_or_else(|_| agent.facts.addresses.clone())
+        });
+        let all: Vec<Vec<IpAddr>> = join_all(asked).await;
+        // Hosts have equal addresses on their inner networks, such as docker's.
+        let is_own = |address: &IpAddr| {
+            all.iter().filter(|of_host| of_host.contains(address)).count() == 1
+                && self.ends.iter().all(|end| end.direct_from != Some(*address))
+        };
+        let of_node = |(end, all): (&End, &Vec<IpAddr>)| {
+            all.iter().copied().filter(is_own).chain([end.host.address()]).collect()
+        };
+        let senders: Vec<BTreeSet<IpAddr>> = self.ends.iter().zip(&all).map(of_node).collect();
+        for (node, addresses) in senders.iter().enumerate() {
+            lock(&self.owners).extend(addresses.iter().map(|address| (*address, NodeIndex(node))));
+        }
+        senders
+    }
+
     /// Changes the rules of all hosts in parallel, even if one fails. Each host drops what arrives on a blocked link.
     ///
     /// # Errors
@@ -99,13 +134,15 @@ impl Network {
         if !all.disturbed.is_empty() || all.links.values().any(|block| *block == Block::Payload) {
             return Err(ClusterError::Spec("agents drop whole links only".to_owned()));
         }
+        let senders = if all.links.is_empty() { Vec::new() } else { self.senders().await };
         let change = async |(to, end): (usize, &End)| {
-            let arriving = all.links.iter().filter(|(link, _)| link.to.0 == to);
-            let rule = |(link, block): (&Link, &Block)| Rule {
-                from: self.host(link.from).address(),
-                port: end.ports.first().copied().filter(|_| *block == Block::ClientPort),
-            };
-            let mut rules: BTreeSet<Rule> = arriving.map(rule).collect();
+            let cuts_ipv6 = end.host.agent().facts.cuts_ipv6 || end.host.address().is_ipv6();
+            let mut rules = BTreeSet::new();
+            for (link, block) in all.links.iter().filter(|(link, _)| link.to.0 == to) {
+                let port = end.ports.first().copied().filter(|_| *block == Block::ClientPort);
+                let addresses = senders[link.from.0].iter().filter(|from| cuts_ipv6 || from.is_ipv4());
+                rules.extend(addresses.map(|&from| Rule { from, port }));
+            }
             if all.unreachable.contains(&NodeIndex(to)) {
                 let from = end.direct_from.unwrap_or(end.host.address());
                 rules.extend(end.ports.iter().map(|&port| Rule { from, port: Some(port) }));
@@ -123,6 +160,9 @@ impl Network {
     pub async fn probe(&self, link: Link) -> Result<Probe, ClusterError> {
         let to = &self.ends[link.to.0];
         let port = self.host(link.from).knock(&to.host, to.probe_port).await?;
+        if to.probe_port != DISCARD_PORT && !answers(port) {
+            *lock(&self.lost_probes).entry(link).or_default() += 1;
+        }
         Ok(if answers(port) { Probe::Arrived } else { Probe::NotConnected })
     }
 
@@ -132,11 +172,15 @@ impl Network {
         let agents = self.agents();
         let readings = agents.iter().map(|agent| agent.call::<BTreeMap<IpAddr, u64>>(&Request::Dropped));
         let (readings, mut all) = (try_join_all(readings.collect::<Vec<_>>()).await?, BTreeMap::new());
+        let owners = lock(&self.owners);
         for (to, counters) in readings.iter().enumerate() {
-            for (from, end) in self.ends.iter().enumerate().filter(|(from, _)| *from != to) {
-                let link = Link::new(NodeIndex(from), NodeIndex(to));
-                all.extend(counters.get(&end.host.address()).map(|packets| (link, *packets)));
-            }
+            let of_link = |(from, packets): (&IpAddr, &u64)| {
+                Some((Link::new(*owners.get(from)?, NodeIndex(to)), *packets))
+            };
+            iptables::add(&mut all, counters.iter().filter_map(of_link));
+        }
+        for (link, probes) in lock(&self.lost_probes).iter() {
+            all.entry(*link).and_modify(|packets| *packets = packets.saturating_sub(*probes));
         }
         Ok(all)
     }

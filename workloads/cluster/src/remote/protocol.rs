@@ -27,6 +27,8 @@ pub(super) const SILENCE_LIMIT: Duration = Duration::from_secs(6);
 pub(crate) enum Request {
     /// [`Facts`].
     Hello,
+    /// The present addresses of the host, without those of the loopback.
+    Addresses,
     Ping,
     /// The agent heals and ends everything, replies, and exits.
     End,
@@ -34,6 +36,9 @@ pub(crate) enum Request {
     Prepare {
         name: String,
         disk: bool,
+        /// The addresses of its server. The agents of other runs cannot have them at the same time.
+        #[serde(default)]
+        reserved: Vec<SocketAddr>,
     },
     /// Writes the bytes after the request to a file below the working directory of scripts.
     File {
@@ -72,7 +77,7 @@ pub(crate) enum Request {
         rules: BTreeSet<Rule>,
         spared: BTreeSet<u16>,
     },
-    /// Dropped packets since the start, by their sender.
+    /// The store's dropped packets since the start, by their sender.
     Dropped,
     /// [`Port`](crate::testbed::Port).
     Knock(SocketAddr),
@@ -103,6 +108,10 @@ pub(crate) struct Threads {
 pub(crate) struct Facts {
     /// Those of the host's interfaces, without loopback and link-local ones.
     pub(crate) addresses: Vec<IpAddr>,
+
+    /// Whether `ip6tables` works.
+    #[serde(default)]
+    pub(crate) cuts_ipv6: bool,
     pub(crate) powers: Powers,
 }
 
@@ -149,6 +158,7 @@ pub(crate) enum Action {
     Resume,
     LimitMemory,
     UnlimitMemory,
+    OwnsListener(SocketAddr),
 }
 
 /// The result of an action, and the server after it.

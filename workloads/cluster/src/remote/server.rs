@@ -17,6 +17,7 @@ use std::{
     collections::BTreeMap,
     ffi::OsStr,
     io,
+    net::SocketAddr,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
@@ -152,6 +153,10 @@ impl Server for RemoteServer {
 
     fn program(&self) -> Option<PathBuf> {
         self.latest.as_ref()?.program.clone()
+    }
+
+    async fn owns_listener(&mut self, address: SocketAddr) -> Option<bool> {
+        self.act(Action::OwnsListener(address)).await.unwrap_or_default()
     }
 
     async fn kill(&mut self, _: &Node) -> Result<Option<Ended>, ClusterError> {

@@ -10,6 +10,7 @@ use nix::{sys::signal::Signal, unistd::Pid};
 use serde_json::{Value, json};
 use std::{
     io,
+    net::SocketAddr,
     process::{Command, Stdio},
     time::Duration,
 };
@@ -157,6 +158,10 @@ impl Server for Process {
 
     fn pids(&self) -> Vec<u32> {
         self.tree.as_ref().map(Tree::pids).unwrap_or_default()
+    }
+
+    async fn owns_listener(&mut self, address: SocketAddr) -> Option<bool> {
+        process::owns_listener(&self.pids(), address)
     }
 
     async fn kill(&mut self, node: &Node) -> Result<Option<Ended>, ClusterError> {

@@ -7,13 +7,14 @@ use crate::{
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
     ops::Range,
     sync::{Arc, Mutex as StdMutex, MutexGuard, PoisonError},
     time::Duration,
 };
 use tokio::sync::Mutex;
 
-pub(super) fn lock<T>(mutex: &StdMutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &StdMutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -150,6 +151,14 @@ impl Testbed {
 
     pub async fn pids(&self, index: NodeIndex) -> Vec<u32> {
         self.servers[index.0].lock().await.pids()
+    }
+
+    /// The node's client address, if a process listens there that is no part of its server.
+    #[doc(hidden)]
+    pub async fn foreign_listener(&self, index: NodeIndex) -> Option<SocketAddr> {
+        let port = self.node(index).client_url.rsplit(':').next()?.parse().ok()?;
+        let address = SocketAddr::new(self.hosts.address(index), port);
+        (!self.servers[index.0].lock().await.owns_listener(address).await?).then_some(address)
     }
 
     pub(crate) async fn program(&self, index: NodeIndex) -> Option<std::path::PathBuf> {

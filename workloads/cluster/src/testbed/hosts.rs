@@ -16,7 +16,7 @@ use std::{
     collections::BTreeMap,
     fmt::Debug,
     fs, io,
-    net::IpAddr,
+    net::{IpAddr, SocketAddr},
     path::{Path, PathBuf},
     process::Command,
     time::Duration,
@@ -62,7 +62,8 @@ pub trait Hosts: Send + Sync + Debug {
         Ok(true)
     }
 
-    /// Traffic that was dropped or held back on each link since the start.
+    /// The store's traffic that was dropped or held back on each link since the start, without probes. It is an error if
+    /// another program has opened a blocked link.
     async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError>;
 
     /// Counters of the packets on disturbed links since the start.
@@ -177,6 +178,12 @@ pub trait Server: Send + Debug {
     /// The ids of all its processes on this machine, the first one first; empty if they are out of reach.
     fn pids(&self) -> Vec<u32> {
         Vec::new()
+    }
+
+    /// Whether the process that listens on an address is one of its own; `None` if that is not known.
+    #[doc(hidden)]
+    async fn owns_listener(&mut self, _address: SocketAddr) -> Option<bool> {
+        None
     }
 
     /// The file that it runs, if its processes are out of reach but its host tells that.

@@ -50,6 +50,15 @@ fn columns(events: &[Event]) -> Vec<&str> {
 
 const CLIENTS: &str = "clients";
 
+/// The name of a sender or receiver in the history. Client 0 is the harness.
+fn party(name: &str) -> String {
+    match name.strip_prefix('c').and_then(|number| number.parse::<u64>().ok()) {
+        Some(0) => "Assay".to_owned(),
+        Some(client) => format!("process {}", client - 1),
+        None => name.to_owned(),
+    }
+}
+
 fn column(name: &str) -> &str {
     if name.strip_prefix('c').is_some_and(|number| number.parse::<u64>().is_ok()) { CLIENTS } else { name }
 }
@@ -81,8 +90,6 @@ fn step(Event { at, what, text }: &Event, columns: &[&str]) -> Markup {
             };
             let class =
                 if matches!(fate, Fate::Delivered | Fate::Held) { "message" } else { "message dropped" };
-            let party =
-                |name: &'_ str| if column(name) == CLIENTS { "client".to_owned() } else { name.to_owned() };
             (
                 class,
                 html! { i.arrow.back[end < start] style=(style) {} },

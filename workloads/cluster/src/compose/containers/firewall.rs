@@ -19,10 +19,6 @@ const PROGRAMS: [&str; 2] = ["iptables", "ip6tables"];
 /// Creates the chain, and sends all incoming packets through it, before any rule of the store.
 const INSTALL: &str = "*filter\n:ASSAY - [0:0]\n-I INPUT -j ASSAY\nCOMMIT\n";
 
-/// Neighbour discovery passes, as ARP does. Otherwise a link that is cut one way would fail in both.
-const DISCOVERY: [&str; 2] =
-    ["-p ipv6-icmp --icmpv6-type 135 -j RETURN", "-p ipv6-icmp --icmpv6-type 136 -j RETURN"];
-
 /// What is dropped from each address, and the node that has the address; `None` for clients.
 pub(super) type Blocked = BTreeMap<IpAddr, (Block, Option<NodeIndex>)>;
 
@@ -132,8 +128,9 @@ impl Firewall {
             let (is_ipv6, restore) = (family == 1, format!("{program}-restore"));
             let senders = blocked.iter().filter(|(from, _)| from.is_ipv6() == is_ipv6);
             // The port is not needed: clients are blocked by their address.
-            let rules: Vec<String> =
-                senders.flat_map(|(&from, &(block, _))| iptables::drops(from, None, block, 0)).collect();
+            let rules: Vec<String> = senders
+                .flat_map(|(&from, &(block, _))| iptables::drops(from, None, block, 0, iptables::PROBE_PORTS))
+                .collect();
             if !state.installed[family] {
                 if rules.is_empty() {
                     continue;
@@ -141,7 +138,7 @@ impl Firewall {
                 namespace.run(&restore, &["-w", "-n"], INSTALL).await?;
                 state.installed[family] = true;
             }
-            let first = DISCOVERY.into_iter().filter(|_| is_ipv6).map(str::to_owned);
+            let first = iptables::DISCOVERY.into_iter().filter(|_| is_ipv6).map(str::to_owned);
             namespace.run(&restore, &["-w", "-n"], &iptables::chain(first.chain(rules))).await?;
         }
         state.blocked = blocked;
@@ -151,7 +148,12 @@ impl Firewall {
     /// Number of dropped packets of each other node, over all starts of the container.
     pub(super) async fn dropped(&self) -> Result<BTreeMap<NodeIndex, u64>, ClusterError> {
         let state = &mut *self.state.lock().await;
-        read_counters(state).await?;
+        let saved = read_counters(state).await?;
+        for (saved, is_ipv6) in saved.iter().zip([false, true]) {
+            if !saved.is_empty() && state.blocked.keys().any(|from| from.is_ipv6() == is_ipv6) {
+                iptables::check_in_force(saved, "ASSAY")?;
+            }
+        }
         let mut all = state.retired.clone();
         iptables::add(&mut all, state.seen.clone());
         Ok(all)
@@ -163,16 +165,17 @@ fn has_ended(pid: u32) -> bool {
     matches!(process::state(Pid::from_raw(pid.cast_signed())), None | Some('Z' | 'X'))
 }
 
-async fn read_counters(state: &mut State) -> Result<(), ClusterError> {
+/// Returns the rules of each of [`PROGRAMS`].
+async fn read_counters(state: &mut State) -> Result<[String; 2], ClusterError> {
+    let mut saved = [String::new(), String::new()];
     let Some(namespace) = state.namespace.as_ref().filter(|_| !state.blocked.is_empty()) else {
-        return Ok(());
+        return Ok(saved);
     };
-    let mut saved = String::new();
-    for (program, _) in PROGRAMS.into_iter().zip(state.installed).filter(|&(_, installed)| installed) {
-        saved += &namespace.run(&format!("{program}-save"), &["-c", "-t", "filter"], "").await?;
+    for (family, program) in PROGRAMS.into_iter().enumerate().filter(|(family, _)| state.installed[*family]) {
+        saved[family] = namespace.run(&format!("{program}-save"), &["-c", "-t", "filter"], "").await?;
     }
-    state.seen = iptables::counters(&saved, |from, _| state.blocked.get(&from)?.1);
-    Ok(())
+    state.seen = iptables::counters(&saved.concat(), |from, _| state.blocked.get(&from)?.1);
+    Ok(saved)
 }
 
 /// The link-local addresses of a process, which docker does not report. A store may find its peers by multicast, and

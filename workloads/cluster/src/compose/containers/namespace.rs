@@ -3,8 +3,9 @@
 use super::super::{host::docker, images::Image, labels::PROJECT};
 use crate::{
     ClusterError, Probe,
+    iptables::PROBE_PORTS,
     place::Place,
-    probe::Responder,
+    probe::{ACCEPT_RETRY, Responder},
     tool::{run, run_in},
 };
 use nix::unistd::geteuid;
@@ -12,8 +13,15 @@ use std::{
     io,
     net::{IpAddr, SocketAddr},
     process::Command,
+    time::{Duration, Instant},
 };
-use tokio::net::TcpSocket;
+use tokio::{
+    net::{TcpListener, TcpSocket},
+    time::sleep,
+};
+
+/// Time limit for a port of probes to become free.
+const PORT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The port of the discard service. A host refuses or accepts a connection there; both show that packets pass.
 pub(super) const DISCARD_PORT: u16 = 9;
@@ -82,10 +90,24 @@ impl Namespace {
 
 async fn send(from: &Place, to: &Place, address: IpAddr) -> io::Result<Probe> {
     let new_socket = if address.is_ipv4() { TcpSocket::new_v4 } else { TcpSocket::new_v6 };
-    let socket = to.run(new_socket).await?;
-    // The kernel chooses a port that the store does not use.
-    socket.bind(SocketAddr::new(address, 0))?;
-    let (bound, mut responder) = (socket.local_addr()?, Responder::default());
-    responder.listen(socket.listen(1)?);
+    // Several nodes may probe the same address at a time, and each needs a port.
+    let begun = Instant::now();
+    let listener = loop {
+        match to.run(move || listen(address)).await {
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse && begun.elapsed() < PORT_TIMEOUT => {
+                sleep(ACCEPT_RETRY).await
+            }
+            listener => break TcpListener::from_std(listener?)?,
+        }
+    };
+    let bound = listener.local_addr()?;
+    let mut responder = Responder::default();
+    responder.listen(listener);
     responder.probe(from.run(new_socket).await?, bound).await
+}
+
+fn listen(address: IpAddr) -> io::Result<std::net::TcpListener> {
+    let free = PROBE_PORTS.filter(|port| *port != DISCARD_PORT).map(|port| SocketAddr::new(address, port));
+    let listener = std::net::TcpListener::bind(&Vec::from_iter(free)[..])?;
+    listener.set_nonblocking(true).map(|()| listener)
 }

@@ -2,7 +2,8 @@
 
 use super::super::protocol::Rule;
 use crate::{
-    Block, ClusterError, iptables,
+    Block, ClusterError,
+    iptables::{self, DISCOVERY, PROBE_PORTS},
     preflight::on_path,
     process::{Cleanup, mark_prefix},
     tool::run,
@@ -44,8 +45,12 @@ impl Firewall {
         if !on_path("iptables-restore") {
             return Some("there is no program `iptables`; install it".to_owned());
         }
-        let refusal = run(Command::new("iptables").args(["-w", "-S", "INPUT"]), "").await.err()?;
+        let refusal = list("iptables", "INPUT").await.err()?;
         Some(format!("cutting links needs the capability NET_ADMIN: {refusal}"))
+    }
+
+    pub(super) async fn cuts_ipv6() -> bool {
+        list("ip6tables", "INPUT").await.is_ok()
     }
 
     /// Replaces the rules, atomically for each address family.
@@ -60,20 +65,23 @@ impl Firewall {
             if present.map_or(rules.is_empty(), |present| *present == rules) {
                 continue;
             }
-            let (text, seen) =
-                (render(&self.chain, &rules, spared, present.is_none()), self.counters(tool).await?);
+            // Another program may have removed the chain, or the jump to it.
+            let listed = self.listed(tool).await?;
+            let text = render(&self.chain, &rules, spared, !listed.contains(&format!(" -j {}", self.chain)));
             self.cleanup.get_or_insert_with(|| Cleanup::new(REMOVE, &self.chain));
             run(Command::new(format!("{tool}-restore")).args(["-w", "-n"]), &text).await?;
             self.rules.insert(tool, rules);
-            iptables::add(&mut self.dropped, seen);
+            iptables::add(&mut self.dropped, listed.lines().filter_map(|line| counter(&self.chain, line)));
         }
         Ok(())
     }
 
     pub(super) async fn dropped(&self) -> Result<BTreeMap<IpAddr, u64>, ClusterError> {
         let mut all = self.dropped.clone();
-        for tool in self.rules.keys() {
-            iptables::add(&mut all, self.counters(tool).await?);
+        for (tool, _) in self.rules.iter().filter(|(_, rules)| !rules.is_empty()) {
+            let listed = self.listed(tool).await?;
+            iptables::check_in_force(&listed, &self.chain)?;
+            iptables::add(&mut all, listed.lines().filter_map(|line| counter(&self.chain, line)));
         }
         Ok(all)
     }
@@ -86,32 +94,47 @@ impl Firewall {
         Ok(())
     }
 
-    async fn counters(&self, tool: &str) -> Result<Vec<(IpAddr, u64)>, ClusterError> {
-        if self.rules.get(tool).is_none_or(Vec::is_empty) {
-            return Ok(Vec::new());
-        }
-        // Only this chain is listed, since a host may have very many others.
-        let listed = run(Command::new(tool).args(["-w", "-v", "-S", &self.chain]), "").await?;
-        Ok(listed.lines().filter_map(counter).collect())
+    /// The rules of `INPUT`, and of the chain if it exists. A host may have very many other chains.
+    async fn listed(&self, tool: &str) -> Result<String, ClusterError> {
+        let (input, own) = tokio::join!(list(tool, "INPUT"), list(tool, &self.chain));
+        Ok(input? + &own.unwrap_or_default())
     }
+}
+
+async fn list(tool: &str, chain: &str) -> Result<String, ClusterError> {
+    run(Command::new(tool).args(["-w", "-v", "-S", chain]), "").await
 }
 
 /// Input for `iptables-restore -n`. Naming the chain clears it.
 fn render(chain: &str, rules: &[Rule], spared: &BTreeSet<u16>, is_new: bool) -> String {
     let spare = |port| ["--dport", "--sport"].map(|side| format!("-p tcp {side} {port} -j RETURN"));
     let drop = |rule: &Rule| match rule.port {
-        Some(port) => iptables::drops(rule.from, None, Block::ClientPort, port),
-        None => iptables::drops(rule.from, None, Block::Packets, 0),
+        Some(port) => iptables::drops(rule.from, None, Block::ClientPort, port, PROBE_PORTS),
+        // A floating address may move to this host during the fault.
+        None => iptables::drops(rule.from, None, Block::Packets, 0, PROBE_PORTS)
+            .iter()
+            .map(|rule| format!("! -i lo {rule}"))
+            .collect(),
     };
-    let all = spared.iter().flat_map(spare).filter(|_| !rules.is_empty()).chain(rules.iter().flat_map(drop));
+    let discovery =
+        DISCOVERY.into_iter().filter(|_| rules.iter().any(|rule| rule.from.is_ipv6())).map(str::to_owned);
+    let all = spared
+        .iter()
+        .flat_map(spare)
+        .filter(|_| !rules.is_empty())
+        .chain(discovery)
+        .chain(rules.iter().flat_map(drop));
     let lines: String = all.map(|rule| format!("-A {chain} {rule}\n")).collect();
     let jump = if is_new { format!("-I INPUT 1 -j {chain}\n") } else { String::new() };
     format!("*filter\n:{chain} - [0:0]\n{lines}{jump}COMMIT\n")
 }
 
-/// Reads a line such as `-A ASSAY-1 -s 10.0.0.1/32 -c 41 2460 -j DROP`.
-fn counter(line: &str) -> Option<(IpAddr, u64)> {
+/// Reads a line such as `-A ASSAY-1 -s 10.0.0.1/32 -p udp -c 41 2460 -j DROP`.
+fn counter(chain: &str, line: &str) -> Option<(IpAddr, u64)> {
     let after = |flag| line.split(' ').skip_while(|word| *word != flag).nth(1);
+    if after("-A")? != chain || !iptables::is_of_store(line) {
+        return None;
+    }
     Some((after("-s")?.split('/').next()?.parse().ok()?, after("-c")?.parse().ok()?))
 }
 
@@ -123,11 +146,11 @@ mod tests {
     fn ssh_passes_before_any_rule_drops() {
         let from: IpAddr = "10.0.0.1".parse().unwrap();
         let text = render("C", &[Rule { from, port: None }], &[22].into(), true);
-        let rules =
-            "-A C -p tcp --dport 22 -j RETURN\n-A C -p tcp --sport 22 -j RETURN\n-A C -s 10.0.0.1 -j DROP\n";
-        assert_eq!(text, format!("*filter\n:C - [0:0]\n{rules}-I INPUT 1 -j C\nCOMMIT\n"));
+        let spared = "-A C -p tcp --dport 22 -j RETURN\n-A C -p tcp --sport 22 -j RETURN\n";
+        assert!(text.starts_with(&format!("*filter\n:C - [0:0]\n{spared}")), "{text}");
+        assert!(text.ends_with("-A C ! -i lo -s 10.0.0.1 -j DROP\n-I INPUT 1 -j C\nCOMMIT\n"), "{text}");
         assert_eq!(render("C", &[], &[22].into(), false), "*filter\n:C - [0:0]\nCOMMIT\n");
-        assert_eq!(counter("-A C -s 10.0.0.1/32 -c 41 2460 -j DROP"), Some((from, 41)));
-        assert_eq!(counter("-A C -p tcp -m tcp --dport 22 -c 5 9 -j RETURN"), None);
+        assert_eq!(counter("C", "-A C -s 10.0.0.1/32 -p udp -c 41 2460 -j DROP"), Some((from, 41)));
+        assert_eq!(counter("C", "-A C -p tcp -m tcp --dport 22 -c 5 9 -j RETURN"), None);
     }
 }

@@ -19,7 +19,9 @@ use std::{
     env,
     fs::{self, File, Permissions},
     io::{self, Read, Seek, SeekFrom},
-    os::unix::{fs::PermissionsExt, process::CommandExt},
+    net::SocketAddr,
+    os::linux::net::SocketAddrExt,
+    os::unix::{self, fs::PermissionsExt, net::UnixDatagram, process::CommandExt},
     path::{Component, Path, PathBuf},
     process::Command,
     sync::{Arc, Mutex as StdMutex, PoisonError},
@@ -49,6 +51,7 @@ pub(super) struct OwnNode {
     storage: Arc<Storage>,
     disk: Mutex<Option<Disk>>,
     folder: Folder,
+    reservations: Mutex<Vec<UnixDatagram>>,
 }
 
 /// The only folder in which the agent writes.
@@ -72,7 +75,7 @@ impl Folder {
                 .try_for_each(|path| fs::set_permissions(path, Permissions::from_mode(0o711)))?;
             let own = env::current_exe()?;
             for link in ["assay", SERVER_ARGV0].map(|name| folder.path.join(name)) {
-                fs::hard_link(&own, &link).or_else(|_| std::os::unix::fs::symlink(&own, &link))?;
+                fs::hard_link(&own, &link).or_else(|_| unix::fs::symlink(&own, &link))?;
             }
             Ok(folder)
         };
@@ -103,7 +106,12 @@ impl Drop for Folder {
 }
 
 impl OwnNode {
-    pub(super) async fn create(name: String, has_disk: bool) -> Result<OwnNode, ClusterError> {
+    pub(super) async fn create(
+        name: String,
+        has_disk: bool,
+        addresses: &[SocketAddr],
+    ) -> Result<OwnNode, ClusterError> {
+        let reservations = Mutex::new(addresses.iter().map(reserve).collect::<Result<_, _>>()?);
         let (folder, index) = (Folder::create()?, NodeIndex(0));
         let disk = if has_disk { Some(Disk::make(&folder.path, index).await?) } else { None };
         let (client_url, peer_url, peer_listen_url) = Default::default();
@@ -119,6 +127,7 @@ impl OwnNode {
             hosts: Plain::new(Vec::new())?,
             disk: Mutex::new(disk),
             folder,
+            reservations,
         })
     }
 
@@ -130,6 +139,7 @@ impl OwnNode {
         let killed = self.server.lock().await.kill(&self.node).await;
         let killed = killed.and(self.adapter.1.lock().await.kill(&self.adapter.0).await);
         self.disk.lock().await.take();
+        self.reservations.lock().await.clear();
         killed.and(self.folder.remove())
     }
 
@@ -220,6 +230,7 @@ impl OwnNode {
                 };
                 json!(server.start(node, &launch, &self.hosts).await?)
             }
+            Action::OwnsListener(address) => json!(server.owns_listener(address).await),
             Action::Kill => json!(server.kill(node).await?),
             Action::Terminate(limit) => json!(server.terminate(node, limit).await?),
             Action::Pause => json!(server.pause().await?),
@@ -251,6 +262,18 @@ impl OwnNode {
             sleep(LOG_POLL).await;
         }
     }
+}
+
+/// Keeps other runs from an address while its server starts or is down. An abstract socket belongs to the network namespace, like
+/// the port, and disappears with the agent. Source: unix(7).
+fn reserve(address: &SocketAddr) -> Result<UnixDatagram, ClusterError> {
+    let name = unix::net::SocketAddr::from_abstract_name(format!("assay-{address}"));
+    name.and_then(|name| UnixDatagram::bind_addr(&name)).map_err(|error| match error.kind() {
+        io::ErrorKind::AddrInUse => ClusterError::Spec(format!(
+            "another run of Assay uses {address}; wait for its end, or take another port or other hosts"
+        )),
+        _ => ClusterError::io(format!("reserving {address}"))(error),
+    })
 }
 
 /// The user for a server that must not run as root. An agent that is not root keeps its own.

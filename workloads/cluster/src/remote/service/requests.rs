@@ -72,6 +72,7 @@ impl Service {
         let node = || self.node.get().ok_or_else(|| ClusterError::Spec("the agent has no node".to_owned()));
         let value = match request {
             Request::Hello => json(facts().await),
+            Request::Addresses => json(addresses()),
             Request::Ping | Request::End | Request::Connect(_) | Request::Talk => Value::Null,
             Request::Block { rules, spared } => {
                 self.firewall.lock().await.block(rules, &spared).await.map(json)?
@@ -90,8 +91,8 @@ impl Service {
                 let threads = await_release(of_container(&container)).await;
                 json(threads.map_err(ClusterError::io("looking at the store's container"))?)
             }
-            Request::Prepare { name, disk } => {
-                json(self.node.get_or_try_init(|| OwnNode::create(name, disk)).await?.paths())
+            Request::Prepare { name, disk, reserved } => {
+                json(self.node.get_or_try_init(|| OwnNode::create(name, disk, &reserved)).await?.paths())
             }
             Request::File { path, mode, bytes } => {
                 let mut content = Vec::new();
@@ -125,17 +126,26 @@ fn json(value: impl Serialize) -> Value {
     serde_json::to_value(value).unwrap_or_default()
 }
 
-async fn facts() -> Facts {
+fn addresses() -> Vec<IpAddr> {
     let address = |interface: nix::ifaddrs::InterfaceAddress| {
         let address = interface.address?;
-        let v6 = address.as_sockaddr_in6().map(|v6| v6.ip()).filter(|ip| !ip.is_unicast_link_local());
+        let v6 = address.as_sockaddr_in6().map(|v6| v6.ip());
         address.as_sockaddr_in().map(|v4| IpAddr::from(v4.ip())).or(v6.map(IpAddr::from))
     };
     let all = nix::ifaddrs::getifaddrs().into_iter().flatten().filter_map(address);
-    let addresses = all.filter(|address| !address.is_loopback()).collect();
+    all.filter(|address| !address.is_loopback()).collect()
+}
+
+async fn facts() -> Facts {
+    let mut addresses = addresses();
+    addresses.retain(|address| !matches!(address, IpAddr::V6(v6) if v6.is_unicast_link_local()));
     let no_disks = no_loop_devices();
     let no_slow_disks = no_disks.clone().or_else(Throttle::lack);
-    Facts { addresses, powers: Powers { no_links: Firewall::lack().await, no_disks, no_slow_disks } }
+    Facts {
+        addresses,
+        cuts_ipv6: Firewall::cuts_ipv6().await,
+        powers: Powers { no_links: Firewall::lack().await, no_disks, no_slow_disks },
+    }
 }
 
 async fn connect(address: SocketAddr, stream: &mut Stream) -> io::Result<()> {

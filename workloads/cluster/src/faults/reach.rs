@@ -1,0 +1,27 @@
+//! Whether a fault touched the store. A cut link that the store does not use, or a disk without its data, tests nothing.
+
+use serde_json::Value;
+
+const TOUCHED: &str = "touched";
+const MISSED: &str = "missed";
+
+/// An observation on the store's side of a fault, as a sentence. That of a miss ends with the remedy.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Reach {
+    Touched(String),
+    Missed(String),
+}
+
+impl Reach {
+    pub fn add_to(self, proof: &mut Value) {
+        match self {
+            Reach::Touched(seen) => proof[TOUCHED] = seen.into(),
+            Reach::Missed(seen) => proof[MISSED] = seen.into(),
+        }
+    }
+
+    pub(super) fn in_proof(proof: &Value) -> Option<Reach> {
+        let sentence = |field: &str| proof[field].as_str().map(str::to_owned);
+        sentence(MISSED).map(Reach::Missed).or(sentence(TOUCHED).map(Reach::Touched))
+    }
+}
