@@ -28,17 +28,21 @@ pub fn moment(t_ns: u64) -> String {
     format!("{}.{:06} s", t_ns / 1_000_000_000, t_ns % 1_000_000_000 / 1_000)
 }
 
-/// Formats a call: `write k1 5`.
+/// Formats a call: `write x 5`, or `write k2=5` for a key that is a number.
 pub fn invocation(operation: &Operation) -> String {
     let mut text = match operation.value.parse() {
         Ok(asked) => request(&asked),
         Err(_) => {
             let asked = operation.value.read();
             let mut words = vec![operation.f.clone()];
-            words.extend(operation.key.clone());
+            let is_number = operation.key.as_ref().is_some_and(|key| key.parse::<u64>().is_ok());
+            words.extend(
+                operation.key.as_ref().map(|key| if is_number { format!("k{key}") } else { key.clone() }),
+            );
             match steps(&asked) {
                 Some(steps) => words.push(steps.iter().map(Step::asked).collect::<Vec<_>>().join(", ")),
                 None if asked.is_null() => {}
+                None if is_number && operation.f == "write" => words[1] += &format!("={}", plain(&asked)),
                 None => words.push(plain(&asked)),
             }
             words.join(" ")

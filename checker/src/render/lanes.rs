@@ -17,6 +17,8 @@ const BAR: f64 = 18.0;
 const LINE: f64 = 16.0;
 /// Minimum distance of two times on the axis.
 const TICKS_APART: f64 = 11.0 * CHAR;
+/// The axis has a break where a step stands for this many times the shortest one, or a millisecond.
+const BREAK_TIMES: u64 = 20;
 const TEXT_CHARS: usize = ((WIDTH - 20.0) / CHAR) as usize;
 
 pub(super) fn draw(witness: &Witness) -> Canvas {
@@ -56,15 +58,17 @@ pub(super) fn draw(witness: &Witness) -> Canvas {
 
 /// The lines below the axis, with their classes.
 fn legend(witness: &Witness) -> Vec<(&'static str, String)> {
-    let order = (!witness.legal_prefix.is_empty()).then(|| {
-        (
-            "soft",
-            "The numbers are a longest valid order. No order also explains the red operation.".to_owned(),
-        )
-    });
-    let states = (!witness.states.is_empty())
-        .then(|| ("bold", format!("Possible then: {}", witness.states.join("; "))));
-    order.into_iter().chain(states).collect()
+    let culprit = witness.operations.iter().find(|operation| witness.culprits.contains(&operation.id));
+    let states = witness.states.join(" or ");
+    let finding = match culprit.map_or("operation", |operation| &operation.f) {
+        f if states.is_empty() => format!("No order explains the red {f}."),
+        "read" => format!("No order explains the red read; it had to return {states}."),
+        f => format!("No order explains the red {f}; the state was {states}."),
+    };
+    let has_order = !witness.legal_prefix.is_empty();
+    let finding = (has_order || !states.is_empty()).then_some(("bold", finding));
+    let order = has_order.then(|| ("soft", "The numbers give a longest valid order.".to_owned()));
+    finding.into_iter().chain(order).collect()
 }
 
 /// Draws a text at a place, or as far to the left of it as it needs.
@@ -75,6 +79,19 @@ fn fitted(canvas: &mut Canvas, class: &str, [x, y]: [f64; 2], text: &str) {
 
 fn axis(canvas: &mut Canvas, scale: &Scale, y: f64) {
     canvas.path("soft line thin", &format!("M0 {y}H{WIDTH}"));
+    let gaps = scale
+        .moments
+        .windows(2)
+        .map(|pair| (pair[1].t.saturating_sub(pair[0].t), scale.x(pair[0].i), scale.x(pair[1].i)));
+    let shortest = gaps.clone().map(|(ns, ..)| ns).min().unwrap_or_default().max(1_000_000);
+    for (ns, from, to) in gaps.filter(|(ns, ..)| *ns / BREAK_TIMES >= shortest) {
+        let x = from.midpoint(to);
+        canvas.path("soft line thin", &format!("M{:.1} {}l4 -10m4 0l-4 10", x - 4.0, y + 5.0));
+        let text = format!("{} ms", ns / 1_000_000);
+        if to - from >= TICKS_APART + width(&text) {
+            canvas.text("soft middle", [x, y + 16.0], &text);
+        }
+    }
     let mut free = 0.0;
     // Some histories have no times.
     for at in scale.moments.iter().filter(|_| scale.moments.iter().any(|at| at.t > 0)) {

@@ -7,7 +7,7 @@ pub use shrink::{Shrunk, shrink};
 
 use crate::history::clients::client;
 use crate::history::event::{CLOCK_POSITION, CLOCK_SESSIONS};
-use crate::history::{History, OpId, Operation};
+use crate::history::{Fault, History, OpId, Operation};
 use crate::render::moment;
 use crate::verdict::Witness;
 
@@ -36,20 +36,37 @@ fn names(history: &History, operations: &[Operation]) -> Vec<String> {
     named.map(|(client, name)| format!("process {client} is `{name}` in the history")).collect()
 }
 
-/// Describes when an anomaly was observed and which faults were active: `at 1.500000 s, no fault active`. Empty if the
+/// Describes when an anomaly was observed and the faults around it: `at 1.500000 s, after the kill (fault 0)`. Empty if the
 /// history has neither times nor faults.
 pub fn circumstances(history: &History, operation: &Operation) -> String {
     let to = operation.ended().unwrap_or(operation.invoked).t;
-    let faults = history.faults_between(operation.invoked.t, to);
+    let faults = history.faults_between(operation.invoked.t, to).filter(|fault| took_effect(fault));
     let names: Vec<String> = faults.map(|fault| format!("{} (fault {})", fault.f, fault.number)).collect();
     let timed = !matches!(history.header().clock.as_str(), CLOCK_POSITION | CLOCK_SESSIONS);
     let at = timed.then(|| format!("at {}", moment(to)));
     let under = match names.as_slice() {
         [] if !history.conventions().records_faults && history.faults().is_empty() => None,
-        [] => Some("no fault active".to_owned()),
+        [] => Some(after(history.faults(), operation.invoked.t)),
         names => Some(format!("under {}", names.join(", "))),
     };
     at.into_iter().chain(under).collect::<Vec<_>>().join(", ")
+}
+
+fn took_effect(fault: &Fault) -> bool {
+    fault.errors.is_empty() || !fault.proof.is_null()
+}
+
+/// Describes the faults that had ended at a time. Any of them may be the cause, so none is singled out among different ones.
+fn after(faults: &[Fault], t: u64) -> String {
+    let earlier: Vec<&Fault> =
+        faults.iter().filter(|fault| fault.start.t < t && took_effect(fault)).collect();
+    match earlier.as_slice() {
+        [] => "no fault active".to_owned(),
+        [.., last] if earlier.iter().all(|fault| fault.f == last.f) => {
+            format!("after the {} (fault {})", last.f, last.number)
+        }
+        all => format!("after {} faults", all.len()),
+    }
 }
 
 /// Returns [`circumstances`] with a leading space, for use inside a sentence.
@@ -64,4 +81,36 @@ pub(crate) fn aside(history: &History, operation: &Operation) -> String {
 
 fn spaced(text: &str, before: &str, after: &str) -> String {
     if text.is_empty() { String::new() } else { format!(" {before}{text}{after}") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::history::Moment;
+    use serde_json::Value;
+
+    #[test]
+    fn earlier_fault_is_named_only_if_no_other_may_be_the_cause() {
+        let fault = |number: u64, f: &str, errors: Vec<String>| {
+            let [start, end] = [1, 2].map(|at| Moment { i: number * 10 + at, t: number * 10 + at });
+            Fault {
+                number,
+                f: f.into(),
+                value: Value::Null,
+                start,
+                end: Some(end),
+                proof: Value::Null,
+                errors,
+            }
+        };
+        let faults = [
+            fault(0, "clock", vec!["failed".into()]),
+            fault(1, "partition", vec![]),
+            fault(2, "pause", vec![]),
+        ];
+        assert_eq!(
+            [5, 15, 25].map(|t| after(&faults, t)),
+            ["no fault active", "after the partition (fault 1)", "after 2 faults"]
+        );
+    }
 }

@@ -84,6 +84,9 @@ fn write_faults(out: &mut String, results: &Results) -> fmt::Result {
     let counts: Vec<String> = families.iter().map(|(family, count)| format!("{count} {family}")).collect();
     let proof = match results.faults.iter().filter(|fault| !fault.is_proved()).count() {
         0 => "all with proof".to_owned(),
+        unproved if results.faults.iter().all(|fault| !fault.proof.is_null()) => {
+            format!("{unproved} missed the store")
+        }
         unproved => format!("{unproved} without proof"),
     };
     write!(out, "\nfaults: {}, {proof}", counts.join(", "))?;

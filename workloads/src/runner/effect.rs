@@ -41,6 +41,7 @@ fn missed_clients(fault: &FaultResult, operations: &[Operation], members: &[&str
         | Fault::Stop(_)
         | Fault::Pause(_)
         | Fault::Vanish(_)
+        | Fault::Delete(_)
         | Fault::Power(PowerLoss::All)
         | Fault::Disk(DiskTrouble::PowerLoss)
             if members.iter().all(|member| hit.contains(member)) =>
