@@ -126,12 +126,11 @@ impl Config {
         self.service(service)["profiles"].as_array().is_some_and(|profiles| !profiles.is_empty())
     }
 
-    /// The services that build an image with a name of the user's choice: service, image, and whether compose builds
-    /// it even if it exists.
-    pub(super) fn builds(&self) -> impl Iterator<Item = (&str, &str, bool)> {
-        self.services().filter(|(_, service)| !service["build"].is_null()).filter_map(|(name, service)| {
-            Some((name.as_str(), service["image"].as_str()?, service["pull_policy"] == "build"))
-        })
+    /// The services that build an image with a name of the user's choice, each with that name.
+    pub(super) fn builds(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.services()
+            .filter(|(_, service)| !service["build"].is_null())
+            .filter_map(|(name, service)| Some((name.as_str(), service["image"].as_str()?)))
     }
 
     /// The services that run an image.
@@ -255,7 +254,7 @@ mod tests {
     fn built_image_is_renamed_for_all_its_users() {
         let config =
             config("services: {a: {build: ., image: x}, b: {image: x}, c: {image: y}, d: {build: .}}");
-        assert_eq!(config.builds().collect::<Vec<_>>(), [("a", "x", false)]);
+        assert_eq!(config.builds().collect::<Vec<_>>(), [("a", "x")]);
         let wanted = json!({ "services": { "a": { "image": "p-0" }, "b": { "image": "p-0" } } });
         assert_eq!(config.renaming(&[("x", "p-0".to_owned())]), wanted);
     }

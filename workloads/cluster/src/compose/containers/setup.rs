@@ -1,10 +1,7 @@
 //! Creates the containers of a compose file, and prepares those of the nodes for faults.
 
 use super::{
-    super::{
-        engine::Engine,
-        host::{Project, docker},
-    },
+    super::{engine::Engine, host::Project},
     blueprint::Blueprint,
     config::{Config, Replica},
     others::describe_all,
@@ -48,13 +45,12 @@ pub(super) struct Builder<'a> {
 }
 
 impl Builder<'_> {
-    /// Builds the missing images that have a name of the user's choice, under names of the project. So they are removed
-    /// with it, and no image of the user is replaced.
+    /// Builds the images that have a name of the user's choice, under names of the project. So they hold the current
+    /// sources and are removed with it, and no image of the user is replaced.
     pub(super) async fn build_images(&mut self) -> Result<(), ClusterError> {
         let (mut names, mut arguments) = (Vec::new(), vec!["--profile", "*", "build", "--force-rm"]);
-        for (service, image, always) in self.config.builds() {
-            let is_new = names.iter().all(|(old, _)| *old != image);
-            if is_new && (always || docker(["image", "inspect", image]).await.is_err()) {
+        for (service, image) in self.config.builds() {
+            if names.iter().all(|(old, _)| *old != image) {
                 names.push((image, format!("{}-image-{}", self.project.name(), names.len() + 1)));
                 if self
                     .config

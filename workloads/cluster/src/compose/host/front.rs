@@ -7,6 +7,7 @@
 use super::{
     super::{images::Image, inside},
     docker::{Compose, docker, docker_beside},
+    fresh_image,
     owner::{self, Owner},
     project::Project,
     shared,
@@ -50,7 +51,7 @@ pub struct Front {
     pub nodes: usize,
     /// The output folder of the run, or its parent.
     pub store: PathBuf,
-    /// Build time of this program in UTC, RFC 3339, if known. The user is warned if an image is older.
+    /// Build time of this program in UTC, RFC 3339, if known. It replaces the program of an older image.
     pub built: Option<String>,
 }
 
@@ -66,8 +67,12 @@ impl Front {
             signal(SignalKind::terminate()).map_err(ClusterError::io("waiting for SIGTERM"))?;
         let compose = Compose::find().await?;
         let socket = socket().await?;
-        for image in [Image::harness(), Image::of(&self.system)] {
-            self.look_at(&image).await?;
+        let mut stale = Vec::new();
+        if self.is_older(&Image::harness()).await? {
+            stale.push("HARNESS_IMAGE");
+        }
+        if self.is_older(&Image::of(&self.system)).await? && matches!(self.system, System::Assay { .. }) {
+            stale.push("SERVER_IMAGE");
         }
         enough_disk().await?;
         let owner = Owner::own()?;
@@ -81,7 +86,7 @@ impl Front {
         let project = Project::new(compose);
         let watchdog = Watchdog::post(&project)?;
         // Signals are handled after the start. If compose were interrupted, it would leave unknown containers behind.
-        let outcome = match self.start(&project, &owner, &socket).await {
+        let outcome = match self.start(&project, &owner, &socket, &stale).await {
             Ok(()) => follow(&project, &mut interrupt, &mut terminate).await,
             Err(error) => Err(error),
         };
@@ -93,8 +98,15 @@ impl Front {
         outcome
     }
 
-    /// Creates the machines and the harness on a free subnet.
-    async fn start(&self, project: &Project, owner: &Owner, socket: &str) -> Result<(), ClusterError> {
+    /// Creates the machines and the harness on a free subnet. `stale` has the variables of the images to replace.
+    async fn start(
+        &self,
+        project: &Project,
+        owner: &Owner,
+        socket: &str,
+        stale: &[&'static str],
+    ) -> Result<(), ClusterError> {
+        let images = replace_images(project, stale).await;
         let used = subnet::used().await?;
         let nodes: Vec<String> = (1..=self.nodes).map(|number| format!("n{number}")).collect();
         let mut arguments = vec!["up", "--detach", "--no-deps"];
@@ -102,7 +114,8 @@ impl Front {
         arguments.push("harness");
         let mut outcome = Err(subnet::exhausted(&used));
         for subnet in subnet::free(&used, u64::from(std::process::id())).take(SUBNETS_TRIED) {
-            outcome = project.compose(&self.variables(owner, subnet, socket)?, &arguments).await.map(drop);
+            let variables = [self.variables(owner, subnet, socket)?, images.clone()].concat();
+            outcome = project.compose(&variables, &arguments).await.map(drop);
             match &outcome {
                 Err(ClusterError::Tool(tool)) if tool.message.to_lowercase().contains("overlap") => {}
                 Ok(()) | Err(_) => break,
@@ -148,21 +161,36 @@ impl Front {
         ])
     }
 
-    /// Checks that an image exists, if it is one that our script builds.
-    async fn look_at(&self, image: &Image) -> Result<(), ClusterError> {
-        let Some(build) = image.build else { return Ok(()) };
+    /// Whether an image that our script builds is older than this program. It must exist.
+    async fn is_older(&self, image: &Image) -> Result<bool, ClusterError> {
+        if image.build.is_none() {
+            return Ok(false);
+        }
         let created = docker(["image", "inspect", "--format", "{{.Created}}", &image.name]).await;
         let Ok(created) = created else { return Err(image.missing()) };
         // Both are in UTC and start with the largest unit, so they can be compared as text.
         let built = self.built.as_deref().and_then(|built| built.get(..19));
-        if created.get(..19).zip(built).is_some_and(|(created, built)| created < built) {
-            let name = &image.name;
+        Ok(created.get(..19).zip(built).is_some_and(|(created, built)| created < built))
+    }
+}
+
+/// Gives each of these variables an image with this program. If that fails, the old images stay: their static programs may
+/// be of the same sources, and are the only ones that run there.
+async fn replace_images(project: &Project, variables: &[&'static str]) -> Vec<(&'static str, String)> {
+    if variables.is_empty() {
+        return Vec::new();
+    }
+    let _ =
+        writeln!(io::stderr(), "the images are older than this program; building one with it for this run");
+    match fresh_image::build(project).await {
+        Ok(name) => variables.iter().map(|variable| (*variable, name.clone())).collect(),
+        Err(error) => {
             let _ = writeln!(
                 io::stderr(),
-                "assay: image {name} is older than this program; {build} makes it anew"
+                "assay: {error}; the older images are tested; .docker/build-images makes them anew"
             );
+            Vec::new()
         }
-        Ok(())
     }
 }
 

@@ -1,5 +1,6 @@
 //! The host's part of a run in containers: creates, monitors and removes them.
 mod docker;
+mod fresh_image;
 mod front;
 mod owner;
 mod project;
