@@ -41,6 +41,7 @@ pub use junit::{FILE as JUNIT, junit};
 pub use latency::Percentiles;
 pub(crate) use page::cut;
 pub use progress::{Progress, Tally, Watched};
+pub(crate) use results::TESTED;
 pub use results::{
     Anomaly, Check, Conclusion, Counts, FILE as RESULTS, FaultResult, NodeResult, Results, Run, VERSION,
     WorkloadResult, read, write,

@@ -20,6 +20,8 @@ use std::{
 pub const VERSION: u32 = 1;
 /// Name of the file in a run's folder.
 pub const FILE: &str = "results.json";
+/// The start of the notes that name the tested version, image, files and settings.
+pub(crate) const TESTED: &str = "tested ";
 
 /// The verdict of a run, a workload or a check. Several verdicts combine to the worst of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]

@@ -5,7 +5,7 @@ use super::{
     inert::inert,
     losses,
     page::cut,
-    results::{Conclusion, Counts, Results},
+    results::{Conclusion, Counts, Results, TESTED},
     served::during_faults,
     text::{paint, reasons, verdict_line},
 };
@@ -62,12 +62,15 @@ fn write(out: &mut String, results: &Results, dir: &Path, colour: bool) -> fmt::
         ),
         Conclusion::Valid | Conclusion::Unknown => reasons(results),
     };
-    let notes = results.notes.iter().map(|note| format!("note: {note}"));
+    let (tested, notes): (Vec<_>, Vec<_>) =
+        results.notes.iter().cloned().partition(|note| note.starts_with(TESTED));
+    let notes = notes.iter().map(|note| format!("note: {note}"));
     let untested = results.left_out.iter().map(|what| format!("not tested: {what}"));
     let lines = more.into_iter().take(REASONS_MAX).chain(losses::all(results)).chain(figures::all(results));
     let checks = results.workloads.iter().flat_map(|workload| &workload.checks);
     lines
         .chain(checks.flat_map(figures::uncompared))
+        .chain(tested)
         .chain(untested)
         .chain(notes.take(REASONS_MAX))
         .try_for_each(|line| writeln!(out, "  {}", cut(&line, LINE_CHARS)))?;

@@ -86,3 +86,11 @@ impl Image {
         }
     }
 }
+
+/// The name and the id of the image that the servers run, as the harness's container sees it.
+pub async fn server_image(system: &System) -> Result<String, ClusterError> {
+    let name = Image::of(system).name;
+    let image =
+        Engine::mounted().image(&name).await.map_err(|e| e.during(format!("looking at image {name}")))?;
+    Ok(format!("{name} ({})", image["Id"].as_str().unwrap_or_default()))
+}

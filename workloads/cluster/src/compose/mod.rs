@@ -34,5 +34,7 @@ pub use containers::{Containers, Replica, Setup};
 pub(super) use fleet::Fleet;
 pub use fleet::NODES_MAX;
 pub use host::{Front, WATCHDOG, free_subnet, watch};
+#[doc(hidden)]
+pub use images::server_image;
 pub use inside::{PROGRAM, inside, leave};
 pub use machine::machine;

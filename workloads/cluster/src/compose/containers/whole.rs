@@ -186,7 +186,9 @@ impl Containers {
         Ok(self.describe(node).await?["Image"].as_str().unwrap_or_default().to_owned())
     }
 
-    async fn describe(&self, node: NodeIndex) -> Result<serde_json::Value, ClusterError> {
+    /// Docker's description of a node's container.
+    #[doc(hidden)]
+    pub async fn describe(&self, node: NodeIndex) -> Result<serde_json::Value, ClusterError> {
         let name = self.container(node);
         self.engine.describe(&name).await.map_err(|error| error.during(format!("looking at {name}")))
     }

@@ -5,7 +5,7 @@ use super::{
         Kubectl,
         waiting::{items, text, why_waiting},
     },
-    status::running_container,
+    status::{container_status, running_container},
 };
 use crate::{
     ClusterError, Lack, Spec,
@@ -41,6 +41,7 @@ pub struct StatefulSet {
     pub(super) ports: Vec<u16>,
     /// In the order of their numbers.
     pub(super) pods: Vec<String>,
+    images: Vec<(String, String)>,
     /// Why links cannot be cut.
     no_links: Option<&'static str>,
 }
@@ -115,13 +116,23 @@ impl StatefulSet {
         } else {
             None
         };
+        let statuses = pods.iter().map(|pod| container_status(pod, container));
+        let images =
+            statuses.map(|status| format!("{} ({})", text(&status["image"]), text(&status["imageID"])));
+        let images = names.iter().cloned().zip(images).collect();
         let (image, container) = (choice.image.clone(), container.to_owned());
-        Ok(StatefulSet { kubectl, image, container, ports, pods: names, no_links })
+        Ok(StatefulSet { kubectl, image, container, ports, pods: names, images, no_links })
     }
 
     /// The names of the pods.
     pub fn pods(&self) -> &[String] {
         &self.pods
+    }
+
+    /// Each pod, with the name and the id of the store's image.
+    #[doc(hidden)]
+    pub fn images(&self) -> &[(String, String)] {
+        &self.images
     }
 
     /// Why the pods cannot meet a need.
