@@ -2,6 +2,7 @@
 
 mod guest;
 mod handover;
+mod identity;
 mod load;
 mod member;
 mod permissions;

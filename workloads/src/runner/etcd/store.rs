@@ -96,6 +96,8 @@ impl Store for EtcdStore {
         stop: &Flag,
     ) -> Option<Box<dyn Running>> {
         let (cluster, members) = stop.run_until_cancelled(self.reach(spec, known, progress)).await??;
+        let notes = super::identity::notes(cluster.as_deref(), &members).await;
+        lock(known).notes.extend(notes);
         let mut users = None;
         if let Some(started) = cluster.as_ref().filter(|_| self.auth) {
             match Users::create(started, &members, &self.workloads).await {
