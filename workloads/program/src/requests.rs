@@ -8,6 +8,7 @@ use crate::{
     error_code::{KEY_DOES_NOT_EXIST, NOT_SUPPORTED, is_definite, name},
     message::Body,
     speakers::Speakers,
+    support::Support,
     workload::{Request, Workload, abridge},
 };
 use checker::history::event::{OpError, ProcessId};
@@ -42,6 +43,7 @@ pub(crate) struct Requests {
 
 struct State {
     workload: Box<dyn Workload>,
+    support: Support,
     rng: ChaCha8Rng,
     /// Number of requests of the load.
     drawn: u64,
@@ -56,10 +58,15 @@ pub(crate) struct Client {
 }
 
 impl Requests {
-    pub(crate) fn new(speakers: Arc<Speakers>, workload: Box<dyn Workload>, seed: u64) -> Requests {
+    pub(crate) fn new(
+        speakers: Arc<Speakers>,
+        workload: Box<dyn Workload>,
+        support: Support,
+        seed: u64,
+    ) -> Requests {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(STREAM);
-        Requests { speakers, state: Mutex::new(State { workload, rng, drawn: 0, wary_until: 0 }) }
+        Requests { speakers, state: Mutex::new(State { workload, support, rng, drawn: 0, wary_until: 0 }) }
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -118,7 +125,7 @@ impl Load for Requests {
     }
 
     fn next(&self) -> Request {
-        let State { workload, rng, drawn, wary_until } = &mut *self.lock();
+        let State { workload, rng, drawn, wary_until, .. } = &mut *self.lock();
         *drawn += 1;
         let revisits = rng.random_ratio(1, REVISIT_EVERY[usize::from(drawn < wary_until)]);
         let revisit = if revisits { workload.revisit(rng) } else { None };
@@ -136,6 +143,7 @@ impl Load for Requests {
         let mut completion = self.ask(request, client).await;
         let state = &mut *self.lock();
         state.workload.learn(request, &completion);
+        state.support.observe(client.node, request, &completion);
         match &mut completion {
             Completion::Ok(result, _) => abridge(result),
             Completion::Fail(error) if is_answer(&error.kind) => {}

@@ -14,6 +14,7 @@ use crate::{
     sdk_files::{AssertionFile, SdkFiles},
     speakers::Speakers,
     subject::Form,
+    support::Support,
     system_file,
 };
 use async_trait::async_trait;
@@ -49,6 +50,7 @@ pub struct Store {
     pub(crate) speakers: Arc<Speakers>,
     /// The scripts of a system file.
     pub(crate) scripts: Option<Arc<Scripts>>,
+    pub(crate) containers: Option<Arc<cluster::compose::Containers>>,
     /// Empty for a program.
     pub(crate) adapters: Vec<Adapter>,
     /// Why they do not run beside their nodes.
@@ -97,15 +99,6 @@ pub struct Remarks {
 }
 
 impl Store {
-    /// The first line that the system file's `version` prints on the first node.
-    #[doc(hidden)]
-    pub async fn version(&self) -> Option<String> {
-        let scripts = self.scripts.as_ref()?;
-        let script = scripts.script(NodeIndex(0), scripts.file.version.as_deref()?);
-        let output = scripts.run(NodeIndex(0), "version", &script).await.ok()?;
-        output.lines().map(str::trim).find(|line| !line.is_empty()).map(str::to_owned)
-    }
-
     /// Creates the hosts, with what these faults need. Logs and data are in `folder`.
     ///
     /// # Errors
@@ -193,7 +186,7 @@ impl Store {
             Adapter { node, command, process: Arc::new(Mutex::new(Box::new(Process::default()))) }
         };
         let (mut scripts, mut adapters, mut carrier) = (None, Vec::new(), JoinSet::new());
-        let database: Arc<dyn Database> = match (&subject.form, containers) {
+        let database: Arc<dyn Database> = match (&subject.form, containers.clone()) {
             (Form::System(file, kind), containers) => {
                 let all = Arc::new(
                     Scripts::new(Arc::clone(file), *kind, subject.site.is_some(), &layout)
@@ -245,6 +238,7 @@ impl Store {
             testbed,
             speakers,
             scripts,
+            containers,
             adapters,
             adapters_note: OnceLock::new(),
             workload,
@@ -268,7 +262,10 @@ impl Store {
         // A program answers so quickly that evenly spaced requests would never overlap.
         settings.has_bursts = self.subject.is_program();
         self.speakers.network.replace_journal(self.subject.is_program().then(Journal::new));
-        let requests = Requests::new(Arc::clone(&self.speakers), self.workload.create(&self.mix), self.seed);
+        let write = self.workload.create(&self.mix).last_write();
+        let support = Support::new(write, self.speakers.ids.len(), settings.stop.clone());
+        let requests =
+            Requests::new(Arc::clone(&self.speakers), self.workload.create(&self.mix), support, self.seed);
         Arc::new(Clients::new(requests, settings))
     }
 

@@ -131,7 +131,7 @@ pub(crate) struct TimeLimits {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Group {
-    nodes: u8,
+    pub(crate) nodes: u8,
     port: Option<u16>,
     ready: Option<String>,
     user: Option<String>,
@@ -252,6 +252,13 @@ impl SystemFile {
         &self.vary
     }
 
+    /// Whether the file names a workload with the same requests, or lists none.
+    #[doc(hidden)]
+    pub fn serves(&self, workload: WorkloadName) -> bool {
+        let mut named = self.workloads.0.keys().chain(self.promises.keys());
+        self.workloads.0.is_empty() || named.any(|other| other.shares_requests(workload))
+    }
+
     /// The memory that one node needs, if the file says so.
     #[doc(hidden)]
     pub fn node_memory_bytes(&self) -> Option<u64> {
@@ -278,8 +285,16 @@ impl SystemFile {
     /// Everything that can name a file on the host of a server.
     pub(crate) fn texts_for_hosts(&self) -> Vec<&str> {
         let roles = self.roles(1).flat_map(|role| [Some(role.start), role.prepare, role.ready]);
-        let others =
-            [&self.setup, &self.leader, &self.join, &self.leave, &self.repair, &self.clock, &self.version];
+        let others = [
+            &self.setup,
+            &self.leader,
+            &self.recovered,
+            &self.join,
+            &self.leave,
+            &self.repair,
+            &self.clock,
+            &self.version,
+        ];
         let faults = self.custom_faults.values().flat_map(|own| [&own.start, &own.prove, &own.end]);
         let upgrade =
             self.upgrade.iter().flat_map(|upgrade| upgrade.environment.values().chain(&upgrade.version));

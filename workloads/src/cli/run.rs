@@ -3,7 +3,9 @@
 mod args;
 mod baseline;
 mod counts;
+mod effects;
 mod faults;
+mod given;
 mod maelstrom;
 mod program;
 mod program_args;
@@ -46,7 +48,9 @@ pub(super) fn network(notes: &mut Vec<String>) -> Result<Kind, Failure> {
 pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
     let mut args = args.clone().in_plain_flags()?;
     args.bounds()?;
+    let mut unused = effects::check_command(&args)?;
     if let Some(site) = args.of_workers.site(&args.remote)? {
+        effects::print_notes(&unused);
         return series::soak_on_workers(&args, &site, program);
     }
     // The link `latest` will point to the new run.
@@ -58,6 +62,7 @@ pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
     let (baseline, mut notes) = (args.baseline()?, Vec::new());
     let tested = Tested::of(args, &mut notes)?;
     let (faults, _) = args.faults(&tested, &mut Vec::new())?;
+    unused.extend(effects::Resolved::of_run(args, &tested, faults.clone())?.check()?);
     if let Tested::Protocol(subject) = &tested {
         if args.pods.dry_run {
             let workloads = args.protocol_workloads(subject)?.into_iter().map(|(name, _)| name);
@@ -71,6 +76,8 @@ pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
         let store = args.out.as_deref().unwrap_or(Path::new(out::STORE));
         return containers::front(system, *nodes, store, program);
     }
+    effects::print_notes(&unused);
+    notes.append(&mut unused);
     let setting = Setting { tested, notes, baseline, program: containers::program(program) };
     let seed = args.seed.unwrap_or_else(|| fresh_number() % 1_000_000_000);
     let outcome = match args.profile {

@@ -88,6 +88,15 @@ impl fmt::Display for Settings {
 }
 
 impl Settings {
+    /// Whether a setting is named that Assay's server lacks.
+    pub(super) fn needs_etcd(&self) -> bool {
+        let Settings::Named(_, tuning) = self else { return false };
+        tuning.batch_interval.is_some()
+            || tuning.batch_limit.is_some()
+            || tuning.compaction_batch.is_some()
+            || tuning.pre_vote == Some(false)
+    }
+
     /// The settings for every node of `system`, if the run starts one. Random ones are added to the notes.
     pub(super) fn tuning(&self, seed: u64, system: Option<&System>, notes: &mut Vec<String>) -> Tuning {
         match self {

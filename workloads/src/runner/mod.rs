@@ -13,6 +13,7 @@ mod assertions;
 mod compat;
 mod crashes;
 mod etcd;
+mod identity;
 mod judge;
 mod known;
 mod online;

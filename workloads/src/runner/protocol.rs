@@ -3,6 +3,7 @@
 use super::{
     assertions,
     crashes::{first_damage, may_be_refusal, members_stay_up},
+    identity,
     known::{SharedKnown, lock},
     spec::RunSpec,
     store::{Running, Store, Workload},
@@ -97,7 +98,6 @@ impl Store for ProtocolStore {
         lock(known).system = Some(subject.name().to_owned());
         lock(known).nodes = names.iter().map(node).collect();
         let refuse = |error: program::RunError| lock(known).usage = Some(error.to_string());
-        self.mix.check_load(self.workload).map_err(|why| refuse(program::RunError::Setting(why))).ok()?;
         let create = program::Store::create(subject, (self.workload, &self.mix), &faults, &folder, spec.seed);
         let store = stop.run_until_cancelled(create).await?.map_err(refuse).ok()?;
         let is_up = stop.run_until_cancelled(store.start()).await.transpose().map_err(refuse);
@@ -106,8 +106,12 @@ impl Store for ProtocolStore {
             let notes = store.notes().await;
             lock(known).notes.extend(notes);
         }
-        if is_up && let Some(version) = store.version().await {
-            lock(known).system = Some(format!("{} ({version})", subject.name()));
+        if is_up && let Some(found) = stop.run_until_cancelled(store.identity()).await {
+            if let Some((_, version)) = found.versions.first() {
+                lock(known).system = Some(format!("{} ({version})", subject.name()));
+            }
+            let notes = identity::notes(found, store.testbed().map(Arc::as_ref)).await;
+            lock(known).notes.extend(notes);
         }
         let (is_program, spec, stop) = (subject.is_program(), Arc::clone(spec), stop.clone());
         let running = Box::new(RunningProtocol {

@@ -418,3 +418,17 @@ fn killed_run_of_a_users_file_leaves_no_disk() {
     run.0.kill().unwrap();
     wait_for(Duration::from_secs(60), "everything's end", || parts_of(pid).is_empty());
 }
+
+#[test]
+fn image_that_exists_is_built_again_and_named() {
+    let Some(project) = UsersProject::new(3) else { return };
+    let write = |name: &str, text: &str| fs::write(project.folder.path().join(name), text).unwrap();
+    write("Dockerfile", &format!("FROM {}\nENV SOURCES=new DB_PASSWORD=sesame\n", project.image));
+    write("b.yml", "services: {db: {build: .}}");
+    let old = docker(&["images", "--quiet", &project.image]).stdout;
+    assert!(matches!(project.run("--time-limit 1s").0.wait().unwrap().code(), Some(0 | 3)));
+    let results = project.read("results.json");
+    assert!(results.contains("SOURCES=new") && results.contains("-image-1 (sha256:"), "{results}");
+    assert!(!results.contains("sesame"), "{results}");
+    assert_eq!(docker(&["images", "--quiet", &project.image]).stdout, old);
+}

@@ -109,3 +109,32 @@ fn flags_that_do_not_apply_to_programs_are_refused() {
     }
     assert!(fs::read_dir(dir.path()).unwrap().next().is_none(), "nothing is written");
 }
+
+#[test]
+fn unsupported_workload_ends_the_run_at_once() {
+    if without_python() {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let program = example("echo.py");
+    let run = assay(
+        dir.path(),
+        &[
+            "run",
+            "--program",
+            &program,
+            "-w",
+            "g-set",
+            "--faults",
+            "kill",
+            "--time-limit",
+            "100s",
+            "--out",
+            "out",
+        ],
+    );
+    assert_eq!(run.status.code(), Some(3), "{run:?}");
+    let results = workloads::report::read(&dir.path().join("out")).unwrap();
+    assert!(results.reasons[0].contains("does not support"), "{:?}", results.reasons);
+    assert!(results.run.duration_s < 100.0 && results.faults.is_empty(), "{results:?}");
+}

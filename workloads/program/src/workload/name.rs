@@ -95,6 +95,15 @@ impl WorkloadName {
         kinds.filter(|_| !self.has_levels()).collect()
     }
 
+    /// Whether an adapter for one workload also answers the other.
+    pub(crate) fn shares_requests(self, other: WorkloadName) -> bool {
+        use WorkloadName::{GCounter, PnCounter, Queue, TotalQueue};
+        self == other
+            || [[Queue, TotalQueue], [GCounter, PnCounter]]
+                .iter()
+                .any(|pair| pair.contains(&self) && pair.contains(&other))
+    }
+
     pub(crate) fn create(self, mix: &Mix) -> Box<dyn Workload> {
         (self.definition().create)(mix)
     }

@@ -3,6 +3,7 @@
 use super::{
     baseline,
     counts::{self, Concurrency, Nodes},
+    given::Given,
     maelstrom::MaelstromArgs,
     program_args::ProgramArgs,
     statefulset::StatefulSetArgs,
@@ -35,6 +36,8 @@ const PADDING_MAX: i64 = 10_000;
 #[derive(Clone, Debug, PartialEq, clap::Args)]
 #[command(args_override_self = true)]
 pub(in crate::cli) struct RunArgs {
+    #[command(flatten)]
+    pub(super) given: Given,
     /// Kind of cluster: where the nodes run; auto: netns if it works, otherwise local.
     #[arg(long, value_enum, value_name = "KIND", default_value = "auto")]
     pub(super) cluster: ClusterArg,
@@ -262,11 +265,6 @@ impl RunArgs {
     pub(super) fn upgrade_from(&self) -> Result<Option<System>, Failure> {
         let Some(path) = &self.upgrade_from else { return Ok(None) };
         let usage = |text: String| Failure::Usage(format!("--upgrade-from: {text}"));
-        if self.cluster == ClusterArg::Compose {
-            return Err(usage(
-                "containers of --cluster compose keep their image; use netns or local".to_owned(),
-            ));
-        }
         let path = std::path::absolute(path)?;
         let old = match self.system {
             SystemArg::Assay => System::Assay { program: path, plant: None },
@@ -344,32 +342,6 @@ impl RunArgs {
         Ok(workloads)
     }
 
-    /// Notes on flags that this target ignores. clap accepts them: `requires` is waived if the required flag conflicts
-    /// with another one that is present.
-    pub(super) fn without_effect(&self, target: &Target) -> Option<String> {
-        let access = &self.access;
-        let (flags, why): (Vec<(&str, bool)>, _) = match target {
-            Target::Running { .. } => (
-                vec![("--settings", self.settings != Settings::Default)],
-                "a running store keeps its settings",
-            ),
-            Target::Start { .. } => (
-                vec![
-                    ("--user", access.user.is_some()),
-                    ("--cacert", access.cacert.is_some()),
-                    ("--cert", access.cert.is_some()),
-                    ("--insecure-skip-tls-verify", access.insecure_skip_tls_verify),
-                    ("--keep-keys", self.keep_keys),
-                    ("--allow-compaction", self.allow_compaction),
-                ],
-                "it is only for --endpoints",
-            ),
-        };
-        let ignored: Vec<&str> =
-            flags.into_iter().filter(|(_, given)| *given).map(|(flag, _)| flag).collect();
-        (!ignored.is_empty()).then(|| format!("{} has no effect: {why}", ignored.join(", ")))
-    }
-
     /// The same arguments as a single run, with scenario and profile replaced by their meaning.
     pub(super) fn in_full(&self) -> RunArgs {
         let mut full = RunArgs { time_limit: Some(self.time_limit()), profile: None, ..self.clone() };
@@ -391,17 +363,10 @@ impl RunArgs {
         if let Some(plant) = &self.plant {
             known_plant(plant)?;
         }
-        if self.trace && (self.cluster == ClusterArg::Compose || self.system == SystemArg::Etcd) {
-            let text = "--trace: only our own server, outside of containers, writes traces";
-            return Err(Failure::Usage(text.into()));
-        }
         if self.cluster == ClusterArg::Compose {
             return self.system_in_image();
         }
         match (self.system, &self.etcd_bin) {
-            (SystemArg::Etcd, _) if self.plant.is_some() => {
-                Err(Failure::Usage("--plant: bugs can be planted in --system assay only".into()))
-            }
             (SystemArg::Etcd, Some(path)) => {
                 let system = System::Etcd { dir: etcd_dir(path) };
                 // Checks the program before any files are created.
@@ -428,10 +393,7 @@ impl RunArgs {
                  `.docker/build-images etcd DIR`"
                     .into(),
             )),
-            (SystemArg::Etcd, None, Some(_)) => {
-                Err(Failure::Usage("--plant: bugs can be planted in --system assay only".into()))
-            }
-            (SystemArg::Etcd, None, None) => Ok(System::Etcd { dir: PathBuf::new() }),
+            (SystemArg::Etcd, None, _) => Ok(System::Etcd { dir: PathBuf::new() }),
             (SystemArg::Assay, None, plant) => {
                 Ok(System::Assay { program: SERVER_ARGV0.into(), plant: plant.clone() })
             }
@@ -545,23 +507,5 @@ pub(super) mod tests {
             let text = usage(args);
             assert!(text.contains(say), "{text}");
         }
-    }
-
-    #[test]
-    fn flags_without_effect_are_noted() {
-        let system = System::Assay { program: "assay".into(), plant: None };
-        let started = Target::Start { kind: crate::cluster::Kind::Local, system, nodes: 3 };
-        assert_eq!(defaults().without_effect(&started), None);
-        let access = AccessArgs { user: Some("root:x".into()), ..AccessArgs::default() };
-        let note = RunArgs { access, ..defaults() }.without_effect(&started).expect("a note");
-        assert!(note.starts_with("--user has no effect"), "{note}");
-        let running = Target::Running {
-            members: Vec::new(),
-            prefix: String::new(),
-            keep_keys: false,
-            may_compact: false,
-        };
-        let note = RunArgs { settings: Settings::Swarm, ..defaults() }.without_effect(&running);
-        assert!(note.is_some_and(|note| note.starts_with("--settings has no effect")));
     }
 }

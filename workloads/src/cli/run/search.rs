@@ -1,7 +1,9 @@
 //! `assay search`: many short and rough runs of one store.
 
 use super::{
-    RunArgs, repeat,
+    RunArgs,
+    effects::{Resolved, check_search, print_notes},
+    repeat,
     space::{space, width},
     tested::{Tested, fresh_number},
     typed::{self, OF_COORDINATOR, without},
@@ -47,19 +49,19 @@ const SHOWN: [(&str, &str); 12] = [
 #[command(after_help = "The other flags of `assay run` work too, and hold for every round.")]
 pub(in crate::cli) struct SearchArgs {
     #[command(flatten)]
-    run: RunArgs,
+    pub(super) run: RunArgs,
     /// Let each round draw the value of a variable of the store; may be repeated.
     #[arg(long, value_name = "NAME=A,B", value_parser = values, help_heading = "Search")]
-    vary: Vec<(String, Vec<String>)>,
+    pub(super) vary: Vec<(String, Vec<String>)>,
     /// Go on after a finding, and group the findings by kind.
     #[arg(long, help_heading = "Search")]
-    keep_going: bool,
+    pub(super) keep_going: bool,
     /// Most rounds side by side [default: as cores and memory allow].
     #[arg(long, value_name = "N", help_heading = "Search")]
-    jobs: Option<NonZeroUsize>,
+    pub(super) jobs: Option<NonZeroUsize>,
     /// Further time to replay and shrink the findings.
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = duration::parse, help_heading = "Search")]
-    shrink_time: Duration,
+    pub(super) shrink_time: Duration,
     /// Arguments for a --program.
     #[arg(last = true, value_name = "ARGUMENT", requires = "program", help_heading = "Search")]
     words: Vec<String>,
@@ -84,7 +86,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
     let start = Instant::now();
     let run = &args.run.clone().in_plain_flags()?;
     run.bounds()?;
-    refuse_flags_of_one_run(run)?;
+    let unused = check_search(run)?;
     let typed = typed::flags("search")?;
     let seed = run.seed.unwrap_or_else(|| fresh_number() % 1_000_000_000);
     let mut outcome = Outcome::new(repeat::command(program, &typed::with_seed("search", &typed, seed)), seed);
@@ -92,6 +94,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
     let out;
     if let Some(site) = run.of_workers.site(&run.remote)? {
         run.refuse_other_hosts()?;
+        print_notes(&unused);
         let stop = interrupt::flag()?;
         let mut crew = Crew::start(&site, &stop)?;
         out = out::make(run.out_folder(), "search")?;
@@ -99,6 +102,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
     } else {
         let tested = Tested::of(run, &mut Vec::new())?;
         let mut space = space(run, &tested, &args.vary)?;
+        print_notes(&[unused, Resolved::of_search(run, &tested, &space)?.check()?].concat());
         let flags = without(&typed, &NOT_OF_RUNS).into_iter().take_while(|word| word != "--");
         space.flags = flags.filter(|word| word != "--keep-going").collect();
         space
@@ -132,24 +136,4 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
     }
     written?;
     Ok(outcome.verdict.exit_code())
-}
-
-fn refuse_flags_of_one_run(run: &RunArgs) -> Result<(), Failure> {
-    let flags = [
-        ("--profile", run.profile.is_some()),
-        ("--scenario", run.scenario.is_some()),
-        ("--replay", run.replay.is_some()),
-        ("--baseline", run.baseline.is_some()),
-        ("--verbose", run.verbose),
-        ("--dry-run", run.pods.dry_run),
-        ("--availability", run.maelstrom.availability.is_some()),
-        ("--nemesis-interval", run.maelstrom.nemesis_interval.is_some()),
-        ("--test-count", run.maelstrom.test_count > 1),
-    ];
-    match flags.into_iter().find(|(_, is_given)| *is_given) {
-        Some((flag, _)) => Err(Failure::Usage(format!(
-            "{flag} does not apply to a search; leave it out, or use `assay run`"
-        ))),
-        None => Ok(()),
-    }
 }

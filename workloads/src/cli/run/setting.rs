@@ -3,8 +3,10 @@
 use super::{
     Profile, RunArgs,
     args::TxnRewritesArg,
+    effects::Resolved,
     repeat::{command, words},
     tested::Tested,
+    typed::without,
 };
 use crate::{
     cli::{Failure, replay::plan_file},
@@ -26,18 +28,10 @@ use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 const BCRYPT_COST: u32 = 4;
 /// Minimum load of each workload of a smoke test.
 const SMOKE_MIN: Duration = Duration::from_secs(5);
-/// Flags that make a replayed run draw its faults anew, if they are changed. With etcd's API only the first one does.
-const OF_PLAN: [&str; 9] = [
-    "--faults",
-    "--seed",
-    "--fault-time",
-    "--nodes",
-    "--node-count",
-    "--nemesis-interval",
-    "--overlap",
-    "--rough",
-    "--fault-at",
-];
+/// Flags that make a replayed run draw its faults anew, if they are changed.
+const OF_PLAN: [&str; 4] = ["--faults", "--fault-time", "--overlap", "--rough"];
+/// Further ones for a store behind the protocol.
+const OF_TURNS: [&str; 5] = ["--seed", "--nodes", "--node-count", "--nemesis-interval", "--fault-at"];
 
 /// State shared by all runs of one command.
 pub(in crate::cli) struct Setting {
@@ -133,6 +127,7 @@ impl Setting {
             }),
             Tested::Protocol(subject) => {
                 let (workload, mix) = args.protocol_workloads(subject)?.swap_remove(0);
+                mix.check_load(workload).map_err(Failure::Usage)?;
                 // The folder of an earlier command holds a run for each workload.
                 let is_like = |run: &Results| run.workloads.iter().any(|other| other.name == workload.name());
                 if let Some((runs, _)) = baseline.as_mut().filter(|(runs, _)| runs.iter().any(is_like)) {
@@ -144,12 +139,10 @@ impl Setting {
             }
         };
         let (faults, required) = args.faults(&tested, &mut notes)?;
-        if faults.is_empty() && args.fault_at.is_some() {
-            return Err(Failure::Usage(
-                "--fault-at: the run has no faults; name some with --faults".to_owned(),
-            ));
-        }
-        let in_full = words(&args.in_full(), &tested, seed);
+        notes.extend(unused_fault_time(args, &tested).filter(|_| !faults.is_empty()));
+        let unrepeatable = Resolved::of_run(args, &tested, faults.clone())?.unrepeatable();
+        let repeat = |args: &RunArgs| without(&words(args, &tested, seed), &unrepeatable);
+        let in_full = repeat(&args.in_full());
         let spec = RunSpec {
             faults,
             required,
@@ -169,7 +162,7 @@ impl Setting {
             impatient: args.impatient,
             seed,
             out,
-            command: command(&self.program, &words(args, &tested, seed)),
+            command: command(&self.program, &repeat(args)),
             args: in_full,
             notes,
             left_out,
@@ -190,7 +183,19 @@ impl Setting {
     }
 }
 
-fn etcd(
+/// A note if the faults of a run are shorter than its system file asks for.
+fn unused_fault_time(args: &RunArgs, tested: &Tested) -> Option<String> {
+    let Tested::Protocol(subject) = tested else { return None };
+    subject.system_file()?.0.default_fault_time()?;
+    (args.fault_time.is_none() && args.rough.is_none() && args.replay.is_none()).then(|| {
+        format!(
+            "`fault-time` of {} has no effect: such faults do not fit; raise --time-limit",
+            subject.name()
+        )
+    })
+}
+
+pub(super) fn etcd(
     args: &RunArgs,
     target: &mut Target,
     seed: u64,
@@ -203,7 +208,6 @@ fn etcd(
         *plant = Some(bug.clone());
     }
     let (workloads, upgrade_from) = (args.workloads()?, args.upgrade_from()?);
-    notes.extend(args.without_effect(target));
     let txn_revisions = match workloads.contains(&WorkloadName::Kv) {
         true => args.txn_revisions(target, left_out),
         false => TxnRevisions::Any,
@@ -238,7 +242,8 @@ fn replay(args: &RunArgs, tested: &Tested, words: &[String]) -> Result<Option<Pl
     };
     let file = plan_file(folder).map_err(|error| Failure::Usage(format!("--replay: {error}")))?;
     let value = |words: &[String], flag: &str| words.iter().skip_while(|word| *word != flag).nth(1).cloned();
-    let flags = if matches!(tested, Tested::Etcd(..)) { &OF_PLAN[..1] } else { &OF_PLAN[..] };
-    let is_changed = flags.iter().any(|flag| value(words, flag) != value(&file.header.args, flag));
+    let further = OF_TURNS.iter().filter(|_| matches!(tested, Tested::Protocol(_)));
+    let is_changed =
+        OF_PLAN.iter().chain(further).any(|flag| value(words, flag) != value(&file.header.args, flag));
     Ok((!is_changed).then_some(file))
 }

@@ -36,6 +36,13 @@ pub(super) fn space(
     tested: &Tested,
     varied: &[(String, Vec<String>)],
 ) -> Result<Space, Failure> {
+    if let Some((name, _)) =
+        varied.iter().find(|(name, _)| args.of_program.env.iter().any(|(set, _)| set == name))
+    {
+        return Err(Failure::Usage(format!(
+            "--vary {name}: --env sets that variable in every round; leave out one of them"
+        )));
+    }
     let mut space = Space {
         gaps: GAPS_OF_SERVERS.map(Duration::from_millis).to_vec(),
         overlap_max: OVERLAP_MAX,
@@ -177,7 +184,7 @@ fn add_faults(args: &RunArgs, tested: &Tested, usual: &str, space: &mut Space) -
     } else {
         parse(usual)
     });
-    if is_named || args.overlap > 1 {
+    if is_named || args.given.has("--overlap") {
         space.overlap_max = args.overlap;
     }
     if is_named {

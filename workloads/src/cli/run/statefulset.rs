@@ -43,13 +43,7 @@ impl StatefulSetArgs {
         let (Some(name), Some(namespace), Some(context), Some(image), Some(adapter)) =
             (&self.statefulset, &self.namespace, context, image, adapter)
         else {
-            // clap does not insist on a required flag if another one conflicts with it.
-            let text = "--namespace, --container, --ports and --dry-run belong to --statefulset";
-            return if *self == StatefulSetArgs::default() {
-                Ok(None)
-            } else {
-                Err(Failure::Usage(text.to_owned()))
-            };
+            return Ok(None);
         };
         let set = ask(StatefulSet::survey(&Choice {
             context: context.to_owned(),

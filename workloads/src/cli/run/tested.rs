@@ -132,7 +132,6 @@ impl ProgramArgs {
 fn nodes_on(site: &dyn Site, args: &RunArgs) -> Result<usize, Failure> {
     let nodes = args.given_nodes().or(site.size()).unwrap_or(args.nodes());
     match site.size() {
-        _ if args.trace => Err(Failure::Usage("--trace: only nodes on this machine write traces".to_owned())),
         Some(hosts) if hosts < nodes => {
             Err(Failure::Usage(format!("--nodes {nodes}: each needs a host, but --hosts names {hosts}")))
         }
@@ -183,9 +182,6 @@ impl Tested {
     }
 
     fn open(args: &RunArgs, notes: &mut Vec<String>) -> Result<Tested, Failure> {
-        if args.of_program.subject().is_some() {
-            args.refuse_flags_of_etcd()?;
-        }
         let (context, image) = (args.remote.context.as_deref(), args.remote.image.as_deref());
         if let Some(subject) = args.pods.open(context, image, args.of_program.adapter.as_deref())? {
             return Ok(Tested::Protocol(subject));

@@ -81,6 +81,11 @@ impl fmt::Display for Latencies {
 }
 
 impl Latencies {
+    pub(in crate::cli) fn is_zero(&self) -> bool {
+        let (Latency::Constant(mean) | Latency::Uniform(mean) | Latency::Exponential(mean)) = self.base;
+        mean.is_zero() && self.rules.is_empty()
+    }
+
     /// The value in a repeat command; `None` for the default.
     pub(in crate::cli) fn word(&self) -> Option<String> {
         (*self != Conditions::default().latency.into()).then(|| self.to_string())

@@ -1,0 +1,51 @@
+//! The keys of a system file that have no effect on a run. One file serves many hosts and workloads, so they are no errors.
+
+use crate::{Subject, WorkloadName};
+use cluster::Kind;
+use nix::unistd::geteuid;
+
+/// The variables that Assay sets over those of `[environment]`.
+const OWN_VARIABLES: [&str; 7] = ["NODE", "NUMBER", "IP", "IPS", "PORT", "DATA", "ASSAY"];
+
+impl Subject {
+    /// A note for each key that these hosts or workloads do not use.
+    #[doc(hidden)]
+    pub fn unused_keys(&self, workloads: &[WorkloadName]) -> Vec<String> {
+        let Some((file, kind)) = self.system_file() else { return Vec::new() };
+        let in_containers = kind == Kind::Compose;
+        let is_remote = self.site.is_some();
+        let has_image = file.roles(1).any(|role| role.image.is_some())
+            || file.upgrade.as_ref().is_some_and(|upgrade| upgrade.image.is_some());
+        let changes_user = in_containers || is_remote || geteuid().is_root();
+        let of_hosts = [
+            ("image", has_image && !in_containers, "only --cluster compose starts the file's images"),
+            (
+                "path",
+                !file.search_path.is_empty() && in_containers,
+                "the servers have the PATH of their image; only adapters and checks get the folders",
+            ),
+            ("memory", file.memory.is_some() && is_remote, "only this machine's memory is checked"),
+            (
+                "user",
+                file.roles(1).any(|role| role.user.is_some()) && !changes_user,
+                "only root can start a server as another user",
+            ),
+        ];
+        let of_hosts = of_hosts.into_iter().filter(|(_, is_unused, _)| *is_unused);
+        let variables = OWN_VARIABLES.into_iter().filter(|name| file.environment.contains_key(*name));
+        let empty_groups = file.groups.iter().filter(|(_, group)| group.nodes == 0);
+        // The only level that `lin-kv` takes is the one that it is checked against.
+        let promises = workloads.iter().filter(|name| {
+            file.promises.contains_key(name) && !name.has_levels() && **name != WorkloadName::LinKv
+        });
+        of_hosts
+            .map(|(key, _, why)| (key.to_owned(), why))
+            .chain(
+                variables.map(|name| (format!("environment.{name}"), "Assay sets that variable; rename it")),
+            )
+            .chain(empty_groups.map(|(name, _)| (format!("groups.{}", name.0), "it has 0 nodes")))
+            .chain(promises.map(|name| (format!("promises.{name}"), "that workload has one guarantee only")))
+            .map(|(key, why)| format!("`{key}` of {} has no effect: {why}", self.name))
+            .collect()
+    }
+}

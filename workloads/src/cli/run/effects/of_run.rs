@@ -1,0 +1,214 @@
+//! The rules that depend on the nodes, the workloads and the faults of a run.
+
+use super::rule::{
+    Rule,
+    Severity::{Harmless, Misleading},
+    check,
+};
+use crate::{
+    cli::{
+        Failure,
+        run::{RunArgs, tested::Tested},
+    },
+    cluster::{faults::FaultSet, testbed::Need},
+    scenario::WorkloadName as EtcdWorkload,
+    search::Space,
+};
+use checker::Options;
+use program::{WorkloadName, Workloads};
+use std::collections::BTreeSet;
+
+/// The facts that flags, files and defaults give a command.
+pub(in crate::cli::run) struct Resolved {
+    args: RunArgs,
+    /// With those that serve no clients.
+    nodes: usize,
+    /// Client processes of the workload that has the most.
+    processes: usize,
+    faults: FaultSet,
+    is_rough: bool,
+    /// One of the two sets of workloads is empty.
+    of_etcd: BTreeSet<EtcdWorkload>,
+    of_protocol: Vec<WorkloadName>,
+    /// Those of `--workload-file`.
+    tables: Workloads,
+    /// Notes on the keys of a system file.
+    of_keys: Vec<String>,
+}
+
+impl Resolved {
+    pub(in crate::cli::run) fn of_run(
+        args: &RunArgs,
+        tested: &Tested,
+        faults: FaultSet,
+    ) -> Result<Resolved, Failure> {
+        let mut run = Resolved {
+            args: args.clone(),
+            nodes: tested.members(),
+            processes: args.concurrency(tested.members()),
+            faults,
+            is_rough: args.rough.is_some(),
+            of_etcd: BTreeSet::new(),
+            of_protocol: Vec::new(),
+            tables: args.of_program.tables(None)?,
+            of_keys: Vec::new(),
+        };
+        match tested {
+            Tested::Etcd(..) => {
+                run.of_etcd = args.workloads()?;
+                run.processes =
+                    run.of_etcd.iter().map(|name| name.processes_min()).fold(run.processes, usize::max);
+            }
+            Tested::Protocol(subject) => {
+                run.nodes = subject.nodes().len();
+                run.of_protocol =
+                    args.protocol_workloads(subject)?.into_iter().map(|(name, _)| name).collect();
+                run.of_keys = subject.unused_keys(&run.of_protocol);
+            }
+        }
+        Ok(run)
+    }
+
+    /// All rounds of a search together.
+    pub(in crate::cli::run) fn of_search(
+        args: &RunArgs,
+        tested: &Tested,
+        space: &Space,
+    ) -> Result<Resolved, Failure> {
+        let names: Vec<&str> = space.workloads.iter().map(|workload| &*workload.name).collect();
+        let args = RunArgs { workload: names.join(","), ..args.clone() };
+        Ok(Resolved { is_rough: true, ..Resolved::of_run(&args, tested, space.faults.clone())? })
+    }
+
+    /// Returns the notes on flags and keys.
+    pub(in crate::cli::run) fn check(self) -> Result<Vec<String>, Failure> {
+        let mut notes = check(RULES, &self.args, &self)?;
+        let spare = self.args.remote.hosts.iter().skip(self.nodes);
+        notes.extend(spare.map(|host| format!("--hosts: {host} gets no node; --nodes sets their number")));
+        notes.extend(self.of_keys);
+        Ok(notes)
+    }
+
+    /// Whether the store speaks the protocol, and gets no such workload.
+    fn lacks(&self, is_wanted: impl Fn(WorkloadName) -> bool) -> bool {
+        self.of_etcd.is_empty() && !self.of_protocol.iter().copied().any(is_wanted)
+    }
+
+    fn has_online_check(&self) -> bool {
+        let options = Options { model: self.args.of_program.model, ..Options::default() };
+        self.of_etcd.iter().any(|name| name.definition().online.is_some())
+            || self.args.rough.is_none()
+                && self.of_protocol.iter().any(|name| name.online(&options).is_some())
+    }
+
+    /// The inherited flags that would be refused if the user typed them. Each takes a value.
+    pub(in crate::cli::run) fn unrepeatable(&self) -> Vec<&'static str> {
+        let rules = RULES.iter().filter(|rule| rule.severity == Misleading && (rule.when)(self));
+        rules.flat_map(|rule| rule.given(&self.args)).collect()
+    }
+}
+
+const RULES: &[Rule<Resolved>] = &[
+    Rule {
+        flags: "--latency",
+        severity: Misleading,
+        // Maelstrom also delays the messages to its services.
+        when: |run| run.nodes == 1 && !run.args.of_program.latency.is_zero() && !run.args.maelstrom.is_strict,
+        text: "it delays messages between nodes, and there is one node; use more, or leave it out",
+    },
+    Rule {
+        flags: "--loss",
+        severity: Misleading,
+        when: |run| run.nodes == 1 && run.args.of_program.loss > 0,
+        text: "it drops messages between nodes, and there is one node; use more, or leave it out",
+    },
+    Rule {
+        flags: "--duplication",
+        severity: Misleading,
+        when: |run| run.nodes == 1 && run.args.of_program.duplication > 0,
+        text: "it repeats messages between nodes, and there is one node; use more, or leave it out",
+    },
+    Rule {
+        flags: "--rough --fault-at",
+        severity: Misleading,
+        when: |run| run.faults.is_empty(),
+        text: "the run has no faults; name some with --faults",
+    },
+    Rule {
+        flags: "--fault-time --nemesis-interval",
+        severity: Harmless,
+        when: |run| run.faults.is_empty(),
+        text: "the run has no faults; name some with --faults",
+    },
+    Rule {
+        flags: "--overlap",
+        severity: Harmless,
+        when: |run| run.args.overlap > 1 && run.faults.families().len() < if run.is_rough { 1 } else { 2 },
+        text: "only faults of different families overlap; name more with --faults",
+    },
+    Rule {
+        flags: "--data-folder",
+        severity: Harmless,
+        when: |run| {
+            !run.faults.iter().any(|fault| fault.needs_disks() || fault.needs().contains(&Need::DataFiles))
+        },
+        text: "the run has no faults of disks or files; name some with --faults",
+    },
+    Rule {
+        flags: "--impatient",
+        severity: Harmless,
+        when: |run| run.processes < 3,
+        text: "it is for every third client process; use --concurrency 3 or more",
+    },
+    Rule {
+        flags: "--txn-revisions --txn-rewrites",
+        severity: Harmless,
+        when: |run| !run.of_etcd.contains(&EtcdWorkload::Kv),
+        text: "it is for the workload `kv`",
+    },
+    Rule {
+        flags: "--value-padding",
+        severity: Harmless,
+        when: |run| run.of_etcd == [EtcdWorkload::Api].into(),
+        text: "the workload `api` chooses its own sizes",
+    },
+    Rule {
+        flags: "--allow-compaction",
+        severity: Harmless,
+        when: |run| {
+            !run.args.endpoints.is_empty()
+                && run.of_etcd.is_disjoint(&[EtcdWorkload::Watch, EtcdWorkload::Api].into())
+        },
+        text: "only the workloads `watch` and `api` compact",
+    },
+    Rule {
+        flags: "--no-online",
+        severity: Harmless,
+        when: |run| !run.has_online_check(),
+        text: "these workloads are checked only after the load",
+    },
+    Rule {
+        flags: "--model --consistency-models --max-txn-length",
+        severity: Harmless,
+        when: |run| run.lacks(WorkloadName::has_levels),
+        text: "it is for the workloads `txn-list-append` and `txn-rw-register`",
+    },
+    Rule {
+        flags: "--key-count --max-writes-per-key",
+        severity: Harmless,
+        when: |run| run.lacks(|name| name.has_levels() || name == WorkloadName::Kafka),
+        text: "it is for transactions and `kafka`; other workloads take --load",
+    },
+    Rule {
+        flags: "--topology",
+        severity: Harmless,
+        when: |run| run.lacks(|name| name == WorkloadName::Broadcast),
+        text: "it is for the workload `broadcast`",
+    },
+    Rule {
+        flags: "--workload-file",
+        severity: Harmless,
+        when: |run| run.lacks(|name| run.tables.0.contains_key(&name)),
+        text: "the file has no table for the chosen workloads, so they have their defaults",
+    },
+];

@@ -1,0 +1,62 @@
+//! A case in which flags have no effect, and the response to it.
+
+use crate::cli::{Failure, run::RunArgs};
+use checker::render::visible;
+use std::io::{self, Write};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Severity {
+    /// The flag asks for something that the store cannot do: a usage error.
+    Impossible,
+    /// The verdict would seem to cover something untested: a usage error. A replay and a round of a search inherit their
+    /// flags, so they get a note.
+    Misleading,
+    /// A note. Scripts share such flags among runs, and released versions print them in repeat commands.
+    Harmless,
+}
+
+pub(super) struct Rule<Facts> {
+    /// Separated by spaces.
+    pub(super) flags: &'static str,
+    pub(super) severity: Severity,
+    pub(super) when: fn(&Facts) -> bool,
+    /// The reason and the remedy.
+    pub(super) text: &'static str,
+}
+
+impl<Facts> Rule<Facts> {
+    pub(super) fn given(&self, args: &RunArgs) -> impl Iterator<Item = &'static str> {
+        self.flags.split(' ').filter(|flag| args.given.has(flag))
+    }
+}
+
+/// Returns the notes, or the first refusal.
+pub(super) fn check<Facts>(
+    rules: &[Rule<Facts>],
+    args: &RunArgs,
+    facts: &Facts,
+) -> Result<Vec<String>, Failure> {
+    let is_inherited = args.replay.is_some() || args.is_of_search;
+    let mut notes = Vec::new();
+    for rule in rules.iter().filter(|rule| (rule.when)(facts)) {
+        let is_refused = match rule.severity {
+            Severity::Impossible => true,
+            Severity::Misleading => !is_inherited,
+            Severity::Harmless => false,
+        };
+        for flag in rule.given(args) {
+            if is_refused {
+                return Err(Failure::Usage(format!("{flag} does not apply: {}", rule.text)));
+            }
+            notes.push(format!("{flag} has no effect: {}", rule.text));
+        }
+    }
+    Ok(notes)
+}
+
+/// Shows notes before the start, when the user can still correct the command.
+pub(in crate::cli::run) fn print_notes(notes: &[String]) {
+    for note in notes {
+        let _ = writeln!(io::stderr(), "note: {}", visible(note));
+    }
+}

@@ -1,0 +1,127 @@
+use super::bed::Bed;
+use crate::cli::Failure;
+
+/// A `netns` cluster resolves like a `local` one, and the threads of tests cannot enter its namespaces.
+const SCENES: [&str; 20] = [
+    "run --cluster local",
+    "run --cluster local --profile regression",
+    "run --cluster local --system etcd --etcd-bin @ --nodes 1 --faults none -w api",
+    "run --cluster compose -w bank --faults kill",
+    "run --cluster ssh --hosts a,b,c",
+    "run --cluster kubernetes --image i",
+    "run --endpoints http://a -w register",
+    "run --endpoints https://a",
+    "run --program /bin/sh -w echo --nodes 1 --concurrency 1",
+    "run --program /bin/sh -w txn-list-append --faults kill,pause",
+    "run --system-file @/store.toml --cluster local -w lin-kv --faults kill,pause",
+    "run --system-file @/image.toml --cluster compose -w kafka",
+    "run --store redis --cluster ssh --hosts a -w g-set",
+    "run --system-file @/store.toml --cluster kubernetes --image i -w broadcast",
+    "run --compose-file c --nodes-from a --adapter /bin/sh -w bank --faults kill",
+    "run --statefulset s --context c --namespace n --image i --adapter /bin/sh -w lock",
+    "test --bin /bin/sh -w echo --node-count 1",
+    "test --bin /bin/sh -w txn-rw-register --nemesis partition",
+    "search --cluster ssh --hosts a,b,c",
+    "search --program /bin/sh -w lin-kv",
+];
+
+/// Values for each flag that takes one. `|` separates those of which one must count, since the other may be the default.
+/// After a space come the flags that it needs.
+const VALUES: &str = "
+    cluster local|compose; system etcd|assay; etcd-bin @/old; upgrade-from @/old/etcd; nodes 4; workload queue|set;
+    txn-revisions any|read-only; txn-rewrites any; faults pause-one; nemesis pause-one; overlap 2; fault-time 700ms;
+    rough 900ms; fault-at log:x; settings heartbeat=50ms; settings batch-limit=7; settings swarm; value-padding 9; replay @;
+    scenario calm; profile soak; on local:2; time-limit 77s; rate 7; concurrency 17; deadline 7s; impatient 7ms; seed 7;
+    out o; baseline @; baseline-tolerance 7; format json; plant local-read; endpoints http://b; cacert f; cert f --key f;
+    key f --cert f; user u:p; hosts d; ssh-config f; context x; image x; storage-class x; statefulset x; namespace x;
+    container x; ports 7; program /bin/cat; bin /bin/cat; store mongodb --cluster ssh --hosts d; system-file @/image.toml|@/store.toml;
+    compose-file x; nodes-from x; targets x; data-folder /x; workload-file @/load.toml; adapter /bin/cat; env A=2;
+    model read-committed; model strict-serializable; latency 7ms; loss 7; duplication 7; arg x; node-count 4; node x;
+    nodes-file @/names; availability 0.7; consistency-models read-committed; latency-dist uniform; nemesis-interval 1;
+    topology line; load keys=2; key-count 2; max-txn-length 9; max-writes-per-key 1; test-count 2; username u; vary A=3,4;
+    jobs 7; shrink-time 7s";
+
+/// Flags that choose another store or other hosts. Their refusal may name a flag of the scene instead.
+const OF_SCENE: [&str; 9] = [
+    "cluster",
+    "system",
+    "program",
+    "store",
+    "system-file",
+    "compose-file",
+    "statefulset",
+    "endpoints",
+    "scenario",
+];
+
+/// The long flags of a subcommand, each with its values.
+fn samples(bed: &Bed, subcommand: &str) -> Vec<(String, &'static str)> {
+    let mut all = Vec::new();
+    for arg in bed.command.find_subcommand(subcommand).unwrap().get_arguments() {
+        let Some(flag) = arg.get_long().filter(|flag| *flag != "help") else { continue };
+        let listed = VALUES.split(';').filter_map(|entry| entry.trim().strip_prefix(flag)?.strip_prefix(' '));
+        let values = if arg.get_action().takes_values() { listed.collect() } else { vec![""] };
+        assert!(!values.is_empty(), "add a value of --{flag} to VALUES");
+        all.extend(values.into_iter().map(|value| (flag.to_owned(), value)));
+    }
+    // `test` stands for this flag.
+    all.retain(|(flag, _)| subcommand != "test" || flag != "maelstrom");
+    all
+}
+
+#[test]
+fn every_flag_changes_the_run_or_is_named() {
+    let mut bed = Bed::new();
+    let mut ignored = Vec::new();
+    for scene in SCENES {
+        let plain = bed.resolve(scene).unwrap_or_else(|error| panic!("{scene}: {error}"));
+        assert_eq!(plain.behaviour, bed.resolve(scene).unwrap().behaviour, "{scene}");
+        for (flag, values) in samples(&bed, scene.split(' ').next().unwrap()) {
+            let names_it = |text: &String| text.contains(&format!("--{flag}"));
+            let mut refusal = String::new();
+            let counts =
+                values.split('|').any(|value| match bed.resolve(&format!("{scene} --{flag} {value}")) {
+                    Ok(outcome) => {
+                        outcome.behaviour != plain.behaviour
+                            || outcome.notes.iter().any(|note| names_it(note) && !plain.notes.contains(note))
+                    }
+                    Err(Failure::Usage(text)) => {
+                        refusal = text;
+                        !refusal.contains("invalid value")
+                            && (names_it(&refusal) || OF_SCENE.contains(&&*flag))
+                    }
+                    Err(Failure::Unknown(text)) => panic!("{scene} --{flag} {value}: {text}"),
+                });
+            ignored.extend((!counts).then(|| format!("{scene} --{flag} {values}: {refusal}")));
+        }
+    }
+    assert!(ignored.is_empty(), "give these an effect, or a rule:\n{}", ignored.join("\n"));
+}
+
+#[test]
+fn inherited_flag_gets_a_note_and_is_not_repeated() {
+    let mut bed = Bed::new();
+    let line = "run --program /bin/sh -w echo --nodes 1 --latency 5ms";
+    assert!(bed.resolve(line).unwrap_err().to_string().starts_with("--latency does not apply"));
+    for heir in ["--round", "--replay @"] {
+        let outcome = bed.resolve(&format!("{line} {heir}")).unwrap();
+        assert!(outcome.notes[0].starts_with("--latency has no effect"), "{:?}", outcome.notes);
+        assert_eq!(bed.resolve(&outcome.repeat).unwrap().notes, [""; 0]);
+    }
+}
+
+#[test]
+fn spelled_out_defaults_are_accepted() {
+    let line = "run --program /bin/sh -w echo --nodes 1 --cluster auto --system assay --settings default --latency 0 --loss 0 --overlap 1";
+    assert_eq!(Bed::new().resolve(line).unwrap().notes, [""; 0]);
+}
+
+#[test]
+fn store_gets_only_the_workloads_that_its_adapter_answers() {
+    let mut bed = Bed::new();
+    let mut resolve = |flags: &str| bed.resolve(&format!("run --cluster ssh --hosts a,b,c {flags}"));
+    let refusal = resolve("--store redis -w bank").unwrap_err().to_string();
+    assert_eq!(refusal, "--workload: redis has no workload `bank`; choose from g-set, lin-kv");
+    assert!(resolve("--store rabbitmq --workload-file @/load.toml").is_err());
+    assert!(resolve("--store rabbitmq -w queue").is_ok());
+}

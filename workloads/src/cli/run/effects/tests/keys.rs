@@ -1,0 +1,110 @@
+use super::bed::{Bed, LEAST};
+use crate::catalogue::STORES;
+use program::WorkloadName;
+
+/// The flags of each kind of hosts, and the keys that these do not use.
+const HOSTS: [(&str, &[&str]); 4] = [
+    ("--cluster local", &["image"]),
+    ("--cluster compose", &["path"]),
+    ("--cluster ssh --hosts a,b,c", &["image", "memory"]),
+    ("--cluster kubernetes --image i", &["image", "memory"]),
+];
+
+const SYSTEM_KEYS: &str = "
+    nodes = 2; port = 6; ready = 'z'; user = 'z'; image = 'z'; prepare = 'z'; start = 'z'; adapter = 'z';
+    start-in-turn = true; setup = 'z'; leader = 'z'; recovered = 'z'; join = 'z'\nleave = 'z'; leave = 'z'\njoin = 'z';
+    repair = 'z'; clock = 'z'; log-files = 'z'; data-files = 'z'; crash-patterns = 'z'; crash = 'anomaly';
+    time-limits = { stop = 1 }; environment = { A = 1 }; vary = { A = [2] }\nenvironment = { A = 1 };
+    promises = { txn-list-append = 'serializable' }; faults = 'kill'; fault-time = 1; workloads = { txn-list-append = {} };
+    groups = { gate = { nodes = 1, start = 'z' } }; custom-faults = { z = { start = 'z', prove = 'z', end = 'z' } };
+    upgrade = { image = 'z' }; about = 'z'; path = 'z'; version = 'z'; memory = '1KiB';
+    requires = [{ name = 'z', check = 'true', install = 'z' }]";
+
+const WORKLOAD_KEYS: &str =
+    "rate = 7; mix = { write = 1 }; keys = 2; uses-per-key = 1; steps = 9; value-bytes = 9; amount = 99";
+
+/// Each key that the parser lists after the unknown one of `line`, with its sample.
+fn keys(bed: &mut Bed, line: &str, samples: &'static str) -> Vec<(String, &'static str)> {
+    let error = bed.resolve(line).unwrap_err().to_string();
+    let (_, known) = error.split_once("expected one of").expect(&error);
+    let with_sample = |key: &str| {
+        let sample = samples.split(';').map(str::trim).find(|sample| sample.starts_with(&format!("{key} =")));
+        (key.to_owned(), sample.unwrap_or_else(|| panic!("add a sample of `{key}`")))
+    };
+    known.split('`').skip(1).step_by(2).map(with_sample).collect()
+}
+
+#[test]
+fn every_key_of_a_system_file_reaches_the_run_or_gets_a_note() {
+    let mut bed = Bed::new();
+    let least = format!("{LEAST}image = 'i'\n");
+    for (hosts, unused) in HOSTS {
+        let line = format!("run --system-file @/s.toml -w txn-list-append {hosts}");
+        bed.write("s.toml", &least);
+        let plain = bed.resolve(&line).unwrap();
+        bed.write("s.toml", "xyz = 1");
+        for (key, sample) in keys(&mut bed, &line, SYSTEM_KEYS) {
+            let others: Vec<&str> =
+                least.lines().filter(|line| !line.starts_with(&format!("{key} ="))).collect();
+            bed.write("s.toml", &format!("{}\n{sample}", others.join("\n")));
+            let outcome = bed.resolve(&line).unwrap_or_else(|error| panic!("{hosts}, {key}: {error}"));
+            let is_unused = unused.contains(&&*key)
+                || key == "user" && hosts.ends_with("local") && !nix::unistd::geteuid().is_root();
+            assert_eq!(
+                outcome.notes.iter().any(|note| note.starts_with(&format!("`{key}`"))),
+                is_unused,
+                "{hosts}, {key}"
+            );
+            assert!(is_unused || outcome.behaviour != plain.behaviour, "{hosts}, {key}");
+        }
+    }
+}
+
+#[test]
+fn values_without_effect_get_a_note() {
+    let mut bed = Bed::new();
+    for entry in [
+        "environment.PORT = 6",
+        "groups.gate = { nodes = 0, start = 'z' }",
+        "promises.g-set = 'linearizable'",
+        "fault-time = 60",
+    ] {
+        bed.write("s.toml", &format!("{LEAST}{entry}"));
+        let line = "run --system-file @/s.toml --cluster local -w g-set --faults kill --time-limit 9s";
+        let notes = bed.resolve(line).unwrap().notes.concat();
+        assert!(notes.starts_with(&format!("`{}` of", entry.split(' ').next().unwrap())), "{entry}: {notes}");
+    }
+}
+
+#[test]
+fn every_key_of_a_workload_changes_its_requests_or_is_refused() {
+    let mut bed = Bed::new();
+    let line = "run --program /bin/sh --workload-file @/w.toml";
+    for workload in WorkloadName::ALL {
+        bed.write("w.toml", &format!("[{workload}]"));
+        let plain = bed.resolve(line).unwrap();
+        bed.write("w.toml", &format!("[{workload}]\nxyz = 1"));
+        for (key, sample) in keys(&mut bed, line, WORKLOAD_KEYS) {
+            bed.write("w.toml", &format!("[{workload}]\n{sample}"));
+            match bed.resolve(line) {
+                Ok(outcome) => assert!(outcome.behaviour != plain.behaviour, "{workload}, {key}"),
+                Err(error) => assert!(
+                    error.to_string().contains(if key == "mix" { "line 1" } else { "does not apply" }),
+                    "{error}"
+                ),
+            }
+        }
+    }
+}
+
+#[test]
+fn ready_stores_read_all_their_variables() {
+    for store in STORES {
+        let file: toml::Table = toml::from_str(store.files[0].1).unwrap();
+        for name in file["environment"].as_table().unwrap().keys() {
+            let uses = [format!("${name}"), format!("${{{name}"), format!("\"{name}\""), format!("'{name}'")];
+            let is_read = store.files.iter().any(|(_, text)| uses.iter().any(|one| text.contains(one)));
+            assert!(is_read, "{} never reads {name}", store.name);
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! The flags that a command line has, as opposed to their defaults.
+
+use clap::{ArgMatches, Args, Command, Error, FromArgMatches, parser::ValueSource};
+use std::collections::BTreeSet;
+
+/// Must be the first field of its arguments, since clap removes each value that it has read.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Given(BTreeSet<String>);
+
+impl Given {
+    /// `flag` is the name in `assay run`, with its dashes.
+    pub(super) fn has(&self, flag: &str) -> bool {
+        self.0.contains(flag)
+    }
+}
+
+fn flag_of(id: &str) -> String {
+    match id {
+        "arguments" | "words" => "--arg".to_owned(),
+        _ => format!("--{}", id.replace('_', "-")),
+    }
+}
+
+impl FromArgMatches for Given {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Given, Error> {
+        let ids = matches.ids().map(|id| id.as_str());
+        let typed = ids.filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine));
+        Ok(Given(typed.map(flag_of).collect()))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
+        self.0.extend(Given::from_arg_matches(matches)?.0);
+        Ok(())
+    }
+}
+
+impl Args for Given {
+    fn augment_args(command: Command) -> Command {
+        command
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        command
+    }
+}
