@@ -46,9 +46,9 @@ pub(super) fn network(notes: &mut Vec<String>) -> Result<Kind, Failure> {
 }
 
 pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
+    let mut unused = effects::check_command(args)?;
     let mut args = args.clone().in_plain_flags()?;
     args.bounds()?;
-    let mut unused = effects::check_command(&args)?;
     if let Some(site) = args.of_workers.site(&args.remote)? {
         effects::print_notes(&unused);
         return series::soak_on_workers(&args, &site, program);

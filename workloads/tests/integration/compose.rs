@@ -424,7 +424,7 @@ fn image_that_exists_is_built_again_and_named() {
     let Some(project) = UsersProject::new(3) else { return };
     let write = |name: &str, text: &str| fs::write(project.folder.path().join(name), text).unwrap();
     write("Dockerfile", &format!("FROM {}\nENV SOURCES=new DB_PASSWORD=sesame\n", project.image));
-    write("b.yml", "services: {db: {build: .}}");
+    write("b.yml", "services: {db: {build: ., volumes: [/data]}}");
     let old = docker(&["images", "--quiet", &project.image]).stdout;
     assert!(matches!(project.run("--time-limit 1s").0.wait().unwrap().code(), Some(0 | 3)));
     let results = project.read("results.json");

@@ -95,6 +95,13 @@ impl WorkloadName {
         kinds.filter(|_| !self.has_levels()).collect()
     }
 
+    /// Whether its check allows stale reads.
+    #[doc(hidden)]
+    pub fn is_eventual(self) -> bool {
+        use WorkloadName::{Broadcast, GCounter, GSet, PnCounter, TotalQueue};
+        [Broadcast, GSet, GCounter, PnCounter, TotalQueue].contains(&self)
+    }
+
     /// Whether an adapter for one workload also answers the other.
     pub(crate) fn shares_requests(self, other: WorkloadName) -> bool {
         use WorkloadName::{GCounter, PnCounter, Queue, TotalQueue};

@@ -47,10 +47,16 @@ impl RunArgs {
             return Ok(levels);
         }
         let promised = subject.system_file().and_then(|(file, _)| file.promises.get(&workload));
+        if promised.is_some() && workload.is_eventual() && self.replay.is_none() {
+            let text =
+                format!("[promises]: {workload} is checked only for its eventual state; remove its line");
+            return Err(Failure::Usage(text));
+        }
         let level = self.of_program.model.or(promised.map(|level| level.0));
         if let Some(level) = level.filter(|level| *level != STRONGEST && !workload.has_levels()) {
             let text = format!(
-                "--model or [promises]: the level {level} is for transactions; {workload} has one guarantee only, so leave out one of them"
+                "--model or [promises]: the level {level} is for transactions; {workload} has one guarantee only, \
+                 so leave out one of them"
             );
             return Err(Failure::Usage(text));
         }

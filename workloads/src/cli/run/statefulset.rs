@@ -19,16 +19,16 @@ pub(super) struct StatefulSetArgs {
     #[arg(conflicts_with_all = ["on", "nodes", "nodes_from", "targets", "data_folder", "env", "latency", "loss", "duplication"])]
     pub(super) statefulset: Option<String>,
     /// Namespace of the --statefulset.
-    #[arg(long, value_name = "NAME", requires = "statefulset")]
+    #[arg(long, value_name = "NAME")]
     namespace: Option<String>,
     /// Container of the store in the pods of the --statefulset [default: that of `kubectl logs`].
-    #[arg(long, value_name = "NAME", requires = "statefulset")]
+    #[arg(long, value_name = "NAME")]
     container: Option<String>,
     /// TCP ports at which the --adapter reaches each pod, separated by commas [default: those that the pods declare].
-    #[arg(long, value_name = "PORTS", value_delimiter = ',', requires = "statefulset", value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(long, value_name = "PORTS", value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..))]
     ports: Vec<u16>,
     /// Show what the run would do to the --statefulset, check the rights for it, and change nothing.
-    #[arg(long, requires = "statefulset", conflicts_with = "on")]
+    #[arg(long, conflicts_with = "on")]
     pub(super) dry_run: bool,
 }
 

@@ -189,6 +189,12 @@ const HOSTS: &[Rule<RunArgs>] = &[
     },
     Rule {
         flags: "--node --nodes-file",
+        severity: Impossible,
+        when: |args| args.of_program.program.is_none(),
+        text: "only the nodes of a --program take names; give --nodes a number",
+    },
+    Rule {
+        flags: "--node --nodes-file",
         severity: Harmless,
         when: |args| args.maelstrom.node_count.is_some(),
         text: "--node-count names the nodes",

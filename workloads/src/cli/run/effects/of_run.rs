@@ -188,6 +188,12 @@ const RULES: &[Rule<Resolved>] = &[
         text: "these workloads are checked only after the load",
     },
     Rule {
+        flags: "--model",
+        severity: Misleading,
+        when: |run| run.lacks(|name| !name.is_eventual()),
+        text: "these workloads are checked only for their eventual state; leave it out, or use `lin-kv`",
+    },
+    Rule {
         flags: "--model --consistency-models --max-txn-length",
         severity: Harmless,
         when: |run| run.lacks(WorkloadName::has_levels),

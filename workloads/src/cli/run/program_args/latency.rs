@@ -110,7 +110,7 @@ impl Latencies {
     }
 
     fn delays(&self, nodes: &[String], lack: impl FnOnce() -> Option<Lack>) -> Result<Delays, Failure> {
-        if let Some(lack) = self.word().and_then(|_| lack()) {
+        if let Some(lack) = (!self.is_zero()).then(lack).flatten() {
             return Err(refusal(&format!(
                 "the packets between these nodes cannot be delayed: {}",
                 lack.text

@@ -90,7 +90,7 @@ impl Bed {
         let parsed =
             self.command.try_get_matches_from_mut(words).and_then(|matches| Cli::from_arg_matches(&matches));
         match parsed.map_err(|error| Failure::Usage(error.to_string()))?.command {
-            Some(Command::Run { args, words }) => self.run(&args.with_arguments(words).in_plain_flags()?),
+            Some(Command::Run { args, words }) => self.run(&args.with_arguments(words)),
             Some(Command::Test(args)) => self.run(&args.into_run()?),
             Some(Command::Search(args)) => self.search(&args),
             other => panic!("{other:?} is no run"),
@@ -121,12 +121,15 @@ impl Bed {
 
     fn run(&self, args: &RunArgs) -> Result<Outcome, Failure> {
         let mut outcome = Outcome { notes: check_command(args)?, ..Outcome::default() };
+        let args = &args.clone().in_plain_flags()?;
         let tested = self.open(args, &mut outcome)?;
         let (faults, _) = args.faults(&tested, &mut Vec::new())?;
         outcome.notes.extend(Resolved::of_run(args, &tested, faults)?.check()?);
         outcome.add((args.profile, args.maelstrom.test_count, args.verbose, &args.replay));
         if args.profile == Some(Profile::Regression) {
-            outcome.add_runs(&args.of_scenario("lost-leader".parse().unwrap(), None), tested)?;
+            for name in ["calm", "lost-leader"] {
+                outcome.add_runs(&args.of_scenario(name.parse().unwrap(), None), tested.clone())?;
+            }
         } else {
             outcome.add_runs(args, tested)?;
         }

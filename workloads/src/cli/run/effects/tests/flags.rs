@@ -31,10 +31,11 @@ const VALUES: &str = "
     cluster local|compose; system etcd|assay; etcd-bin @/old; upgrade-from @/old/etcd; nodes 4; workload queue|set;
     txn-revisions any|read-only; txn-rewrites any; faults pause-one; nemesis pause-one; overlap 2; fault-time 700ms;
     rough 900ms; fault-at log:x; settings heartbeat=50ms; settings batch-limit=7; settings swarm; value-padding 9; replay @;
-    scenario calm; profile soak; on local:2; time-limit 77s; rate 7; concurrency 17; deadline 7s; impatient 7ms; seed 7;
+    scenario power; profile soak; on local:2; time-limit 77s; rate 7; concurrency 17; deadline 7s; impatient 7ms; seed 7;
     out o; baseline @; baseline-tolerance 7; format json; plant local-read; endpoints http://b; cacert f; cert f --key f;
     key f --cert f; user u:p; hosts d; ssh-config f; context x; image x; storage-class x; statefulset x; namespace x;
-    container x; ports 7; program /bin/cat; bin /bin/cat; store mongodb --cluster ssh --hosts d; system-file @/image.toml|@/store.toml;
+    container x; ports 7; program /bin/cat; bin /bin/cat; store mongodb --cluster ssh --hosts d;
+    system-file @/image.toml|@/store.toml;
     compose-file x; nodes-from x; targets x; data-folder /x; workload-file @/load.toml; adapter /bin/cat; env A=2;
     model read-committed; model strict-serializable; latency 7ms; loss 7; duplication 7; arg x; node-count 4; node x;
     nodes-file @/names; availability 0.7; consistency-models read-committed; latency-dist uniform; nemesis-interval 1;
@@ -87,8 +88,10 @@ fn every_flag_changes_the_run_or_is_named() {
                     }
                     Err(Failure::Usage(text)) => {
                         refusal = text;
-                        !refusal.contains("invalid value")
-                            && (names_it(&refusal) || OF_SCENE.contains(&&*flag))
+                        // For a hidden flag, clap names only the flag that it requires.
+                        refusal.contains("required arguments")
+                            || !refusal.contains("invalid value")
+                                && (names_it(&refusal) || OF_SCENE.contains(&&*flag))
                     }
                     Err(Failure::Unknown(text)) => panic!("{scene} --{flag} {value}: {text}"),
                 });
@@ -112,7 +115,8 @@ fn inherited_flag_gets_a_note_and_is_not_repeated() {
 
 #[test]
 fn spelled_out_defaults_are_accepted() {
-    let line = "run --program /bin/sh -w echo --nodes 1 --cluster auto --system assay --settings default --latency 0 --loss 0 --overlap 1";
+    let line = "run --program /bin/sh -w echo --nodes 1 --cluster auto --system assay --settings default \
+                --latency 0 --loss 0 --overlap 1";
     assert_eq!(Bed::new().resolve(line).unwrap().notes, [""; 0]);
 }
 

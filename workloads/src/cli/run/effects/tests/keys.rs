@@ -66,11 +66,11 @@ fn values_without_effect_get_a_note() {
     for entry in [
         "environment.PORT = 6",
         "groups.gate = { nodes = 0, start = 'z' }",
-        "promises.g-set = 'linearizable'",
+        "promises.echo = 'linearizable'",
         "fault-time = 60",
     ] {
         bed.write("s.toml", &format!("{LEAST}{entry}"));
-        let line = "run --system-file @/s.toml --cluster local -w g-set --faults kill --time-limit 9s";
+        let line = "run --system-file @/s.toml --cluster local -w echo --faults kill --time-limit 9s";
         let notes = bed.resolve(line).unwrap().notes.concat();
         assert!(notes.starts_with(&format!("`{}` of", entry.split(' ').next().unwrap())), "{entry}: {notes}");
     }
@@ -106,5 +106,16 @@ fn ready_stores_read_all_their_variables() {
             let is_read = store.files.iter().any(|(_, text)| uses.iter().any(|one| text.contains(one)));
             assert!(is_read, "{} never reads {name}", store.name);
         }
+    }
+}
+
+#[test]
+fn level_that_would_not_be_checked_is_refused() {
+    let mut bed = Bed::new();
+    bed.write("s.toml", &format!("{LEAST}promises.g-set = 'linearizable'"));
+    for flags in ["s.toml", "store.toml --model linearizable"] {
+        let error =
+            bed.resolve(&format!("run --cluster local -w g-set --system-file @/{flags}")).unwrap_err();
+        assert!(error.to_string().contains("eventual state"), "{error}");
     }
 }
