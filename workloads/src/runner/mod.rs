@@ -15,6 +15,7 @@ mod compat;
 mod crashes;
 mod effect;
 mod etcd;
+mod identity;
 mod judge;
 mod known;
 mod online;
