@@ -2,7 +2,7 @@
 
 use super::{
     availability::{Availability, Impact},
-    doubt::Doubt,
+    doubt::{Doubt, DoubtKind},
     latency::Percentiles,
     served::during_faults,
 };
@@ -287,8 +287,10 @@ impl Results {
     /// Records that the run proves less than it should. The verdict is no longer `valid` then.
     pub fn doubt(&mut self, doubt: Doubt) {
         self.verdict = self.verdict.max(Conclusion::Unknown);
-        self.reasons.push(doubt.sentence.clone());
-        self.doubts.push(doubt);
+        // An interruption explains all other doubts.
+        let is_first = doubt.kind == DoubtKind::Interrupted && self.verdict == Conclusion::Unknown;
+        self.reasons.insert(if is_first { 0 } else { self.reasons.len() }, doubt.sentence.clone());
+        self.doubts.insert(if is_first { 0 } else { self.doubts.len() }, doubt);
     }
 
     /// Adds a check of the run as a whole, and merges its verdict and reasons into those of the run.

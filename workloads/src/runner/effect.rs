@@ -3,7 +3,7 @@
 use super::{cause::lack_of_service, known::Known, spec::RunSpec};
 use crate::{
     cluster::faults::{self, DiskTrouble, Family, Fault, FaultSet, PowerLoss, Reach},
-    report::{Doubt, DoubtKind, FaultResult, Results},
+    report::{Conclusion, Doubt, DoubtKind, FaultResult, Results},
 };
 use checker::{History, history::Operation};
 
@@ -117,6 +117,9 @@ pub(super) fn report(spec: &RunSpec, known: &Known, results: &mut Results) {
     // Maelstrom's challenges ask for availability in partitions, also of nodes that only use its services.
     let may_be_silent =
         spec.may_be_brief || results.workloads.iter().all(|one| UNCOORDINATED.contains(&&*one.name));
+    let has_ended_early = known.lacks_answers
+        || results.verdict == Conclusion::Anomaly
+        || known.checks.iter().any(|check| check.verdict != Conclusion::Valid);
     let mut report = |is_doubt: bool, text: String| {
         if is_doubt {
             results.doubt(Doubt::new(DoubtKind::FaultWithoutEffect, text))
@@ -142,6 +145,7 @@ pub(super) fn report(spec: &RunSpec, known: &Known, results: &mut Results) {
     for &family in &missing {
         let why = match skipped.iter().find(|fault| fault.family() == family) {
             Some(fault) => format!("{fault} {}", why_skipped(*fault, spec)),
+            None if has_ended_early => "the run ended before its turn".to_owned(),
             None if spec.faults.iter().any(|fault| fault.compacts() && fault.family() == family) => {
                 "raise --time-limit; faults that compact the store also need at least two workloads"
                     .to_owned()

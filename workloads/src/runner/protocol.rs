@@ -270,7 +270,13 @@ impl Running for RunningProtocol {
         complaints.extend(self.store.complaints_of(&others));
         known.lacks_answers = !complaints.is_empty();
         known.is_foreign = complaints.iter().any(|complaint| complaint.kind == ComplaintKind::NotSupported);
-        known.doubts.extend(complaints.iter().map(|one| Doubt::new(doubt_kind(one.kind), one.to_string())));
+        // The end of a process explains its silence, and the half of a line that it left.
+        complaints.sort_by_key(|complaint| complaint.kind != ComplaintKind::Ended);
+        for complaint in &complaints {
+            let is_symptom = has_run && complaint.kind == ComplaintKind::Silent;
+            let list = if is_symptom { &mut known.symptoms } else { &mut known.doubts };
+            list.push(Doubt::new(doubt_kind(complaint.kind), complaint.to_string()));
+        }
         if self.is_program && complaints.is_empty() && remarks.operations > 0 {
             let types = self.testbed().and_then(|testbed| Some(testbed.hosts().traffic()?.types()));
             known.checks.push(figures::of_messages(

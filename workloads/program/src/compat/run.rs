@@ -240,3 +240,11 @@ async fn phase(
     }
     Ok(Some(outcome))
 }
+
+impl Store {
+    #[doc(hidden)]
+    #[deprecated = "use `identity`"]
+    pub async fn version(&self) -> Option<String> {
+        self.identity().await.versions.into_iter().next().map(|(_, version)| version)
+    }
+}

@@ -23,7 +23,7 @@ impl RunArgs {
         };
         let names = names.map_err(Failure::Usage)?;
         for name in &names {
-            self.check_served(subject, *name, tables.contains_key(name))?;
+            self.check_served(subject, *name)?;
         }
         let mix =
             |name| tables.get(&name).cloned().unwrap_or_default().with(name, &self.maelstrom.overrides());
@@ -63,27 +63,17 @@ impl RunArgs {
         Ok(level.filter(|_| workload.has_levels()).into_iter().collect())
     }
 
-    /// Refuses a workload that a system file does not list. For the user's own store, a workload file may list it instead.
-    fn check_served(
-        &self,
-        subject: &Subject,
-        workload: WorkloadName,
-        has_table: bool,
-    ) -> Result<(), Failure> {
+    /// Refuses a workload that a ready store does not list. The user's own adapter may answer more than its file lists.
+    fn check_served(&self, subject: &Subject, workload: WorkloadName) -> Result<(), Failure> {
         let Some((file, _)) = subject.system_file() else { return Ok(()) };
-        let is_own = self.of_program.store.is_none();
-        if file.serves(workload) || is_own && has_table || self.replay.is_some() {
+        if self.of_program.store.is_none() || file.serves(workload) || self.replay.is_some() {
             return Ok(());
         }
         let names: Vec<&str> = file.workloads.0.keys().map(|name| name.name()).collect();
-        let mut text = format!(
+        Err(Failure::Usage(format!(
             "--workload: {} has no workload `{workload}`; choose from {}",
             subject.name(),
             names.join(", ")
-        );
-        if is_own {
-            text += &format!(", or add [workloads.{workload}] to the file if its adapter answers that");
-        }
-        Err(Failure::Usage(text))
+        )))
     }
 }

@@ -52,10 +52,20 @@ pub async fn free_subnet() -> Result<String, ClusterError> {
 
 /// Subnets in use by docker's networks and by this machine's routes.
 pub(super) async fn used() -> Result<Vec<Subnet>, ClusterError> {
-    let networks = docker(["network", "ls", "--quiet"]).await?;
+    let list = || docker(["network", "ls", "--quiet"]);
     let format = "{{range .IPAM.Config}}{{.Subnet}} {{end}}";
-    let inspect = ["network", "inspect", "--format", format].into_iter().chain(networks.split_whitespace());
-    let subnets = docker(inspect).await?;
+    let subnets = loop {
+        let networks = list().await?;
+        match docker(
+            ["network", "inspect", "--format", format].into_iter().chain(networks.split_whitespace()),
+        )
+        .await
+        {
+            // Another run has removed its network meanwhile.
+            Err(_) if list().await? != networks => {}
+            subnets => break subnets?,
+        }
+    };
     let mut used: Vec<Subnet> = subnets.split_whitespace().filter_map(Subnet::parse).collect();
     used.extend(routed(&fs::read_to_string("/proc/net/route").unwrap_or_default()));
     Ok(used)
