@@ -26,7 +26,7 @@ const IMPATIENT_ONE_IN: usize = 3;
 const BURSTS: [u64; 7] = [0, 0, 1, 0, 1, 2, 3];
 
 /// Counters of the load.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Sent {
     pub due: u64,

@@ -2,6 +2,7 @@
 
 mod args;
 mod baseline;
+mod bench;
 mod counts;
 mod faults;
 mod maelstrom;
@@ -26,6 +27,7 @@ use crate::{
     scenario::WorkloadName,
 };
 pub(super) use args::{Profile, RunArgs};
+pub(super) use bench::SharedFlags;
 pub(super) use program_args::ProgramArgs;
 pub(super) use search::{SearchArgs, as_in_search, search};
 use setting::Run;
@@ -38,9 +40,9 @@ pub(super) use test::{TestArgs, as_in_maelstrom};
 use tested::fresh_number;
 pub(super) use tested::{Tested, isolate, own_prefix, system};
 
-/// The kind of cluster for `auto`: netns if it works, and otherwise local. Must be called before any thread starts.
-pub(super) fn network(notes: &mut Vec<String>) -> Result<Kind, Failure> {
-    tested::kind(ClusterArg::Auto, notes)
+/// The kind of cluster on this machine. Must be called before any thread starts.
+pub(super) fn network(cluster: ClusterArg, notes: &mut Vec<String>) -> Result<Kind, Failure> {
+    tested::kind(cluster, notes)
 }
 
 pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {

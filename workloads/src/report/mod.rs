@@ -7,6 +7,7 @@
 mod availability;
 mod baseline;
 mod bench;
+mod chart;
 mod doubt;
 pub(crate) mod figures;
 mod folder;
@@ -28,12 +29,13 @@ mod summary;
 mod text;
 mod time;
 
-pub(crate) use availability::Service;
 pub use availability::{Availability, Impact};
+pub(crate) use availability::{Service, set_impacts};
 pub use baseline::{
     CHECK as BASELINE, FaultService, Tolerance, compare, compare_all, differs, service_by_fault,
 };
 pub use bench::{BenchMetrics, Dashboard, Search, bench_html, bench_text, curve_html};
+pub(crate) use bench::{JudgedBench, OBJECTIVE, judged_html, judged_text};
 pub use doubt::{Doubt, DoubtKind};
 pub use folder::{PAGE, tell_ci, write_all};
 pub use html::html;

@@ -114,10 +114,22 @@ pub(super) struct Series {
     pub buckets: Vec<Bucket>,
 }
 
+impl Series {
+    /// A value of each bucket, at the time of its middle.
+    pub(super) fn points(&self, value: impl Fn(&Bucket) -> Option<f64>) -> Vec<(f64, Option<f64>)> {
+        (0..)
+            .map(|index| (f64::from(index) + 0.5) * self.bucket_s)
+            .zip(self.buckets.iter().map(value))
+            .collect()
+    }
+}
+
 /// Operations that ended within one bucket.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Bucket {
     pub counts: Counts,
+    /// Whether a load lasted through the whole bucket. The rate of any other bucket would look like a fall.
+    pub is_under_load: bool,
     /// Median, 99th percentile and maximum service time of operations that ended in `ok`, in ms; `None` if there were
     /// none.
     pub latency_ms: Option<[f64; 3]>,
@@ -151,11 +163,19 @@ pub(super) fn series(histories: &[&History]) -> Series {
             Outcome::Info { .. } => counts[bucket].info += 1,
         }
     }
-    let buckets = counts
+    let mut buckets: Vec<Bucket> = counts
         .into_iter()
         .zip(latencies)
-        .map(|(counts, mut of)| Bucket { counts, latency_ms: quantiles(&mut of) })
+        .map(|(counts, mut of)| Bucket { counts, is_under_load: false, latency_ms: quantiles(&mut of) })
         .collect();
+    for history in histories {
+        let (from, to) = load_span(history);
+        let invoked = history.operations().iter().map(|op| op.invoked.t).filter(|t| (from..to).contains(t));
+        if let Some((first, last)) = invoked.clone().min().zip(invoked.max()) {
+            let whole = buckets.iter_mut().take(bucket_of(last)).skip(bucket_of(first) + 1);
+            whole.for_each(|bucket| bucket.is_under_load = true);
+        }
+    }
     #[expect(clippy::cast_precision_loss, reason = "one of a few small constants")]
     let bucket_s = width_ms as f64 / 1000.0;
     Series { bucket_s, buckets }
@@ -240,7 +260,8 @@ mod tests {
         assert_eq!((series.bucket_s, series.buckets.len()), (0.25, 4));
         assert_eq!(series.buckets[0].counts, Counts { ok: 2, fail: 0, info: 0 });
         assert_eq!(series.buckets[0].latency_ms, Some([10.0, 10.0, 10.0]));
-        assert_eq!(series.buckets[1], Bucket::default());
+        assert_eq!(series.buckets[1], Bucket { is_under_load: true, ..Bucket::default() });
+        assert_eq!(series.buckets.iter().filter(|bucket| bucket.is_under_load).count(), 1);
         assert_eq!(series.buckets[2].counts, Counts { ok: 2, fail: 2, info: 0 });
     }
 

@@ -4,7 +4,7 @@ use super::{
     assertions,
     crashes::{first_damage, may_be_refusal, members_stay_up},
     known::{SharedKnown, lock},
-    spec::RunSpec,
+    spec::{Recorded, RunSpec},
     store::{Running, Store, Workload},
 };
 use crate::{
@@ -101,7 +101,8 @@ impl Store for ProtocolStore {
         let create = program::Store::create(subject, (self.workload, &self.mix), &faults, &folder, spec.seed);
         let store = stop.run_until_cancelled(create).await?.map_err(refuse).ok()?;
         let is_up = stop.run_until_cancelled(store.start()).await.transpose().map_err(refuse);
-        let is_up = is_up == Ok(Some(true)) && store.is_empty(spec.deadline).await;
+        let is_up = is_up == Ok(Some(true))
+            && (spec.recorded == Recorded::Nothing || store.is_empty(spec.deadline).await);
         if !stop.is_cancelled() {
             let notes = store.notes().await;
             lock(known).notes.extend(notes);
@@ -111,7 +112,7 @@ impl Store for ProtocolStore {
         }
         let (is_program, spec, stop) = (subject.is_program(), Arc::clone(spec), stop.clone());
         let running = Box::new(RunningProtocol {
-            store,
+            store: Arc::new(store),
             is_program,
             names_faults: subject.system_file().is_some_and(|(file, _)| file.default_faults().is_some()),
             workload: self.workload,
@@ -153,7 +154,7 @@ impl Store for ProtocolStore {
 }
 
 struct RunningProtocol {
-    store: program::Store,
+    store: Arc<program::Store>,
     is_program: bool,
     /// Whether the system file lists its faults. It promises to survive them only one at a time.
     names_faults: bool,
@@ -218,6 +219,10 @@ impl Driver for RunningProtocol {
 impl Running for RunningProtocol {
     fn nodes(&self) -> Vec<String> {
         self.names.clone()
+    }
+
+    fn behind_protocol(&self) -> Option<&Arc<program::Store>> {
+        Some(&self.store)
     }
 
     fn observed_nodes(&self) -> usize {

@@ -10,6 +10,16 @@ use crate::{
 };
 use std::{path::PathBuf, time::Duration};
 
+/// The operations that the histories of a run hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Recorded {
+    All,
+    /// Those on some keys of a benchmark.
+    Sample,
+    /// A benchmark that only measures.
+    Nothing,
+}
+
 /// The settings of a run. All values are validated before it is created.
 #[derive(Clone, Debug)]
 pub(crate) struct RunSpec {
@@ -29,6 +39,7 @@ pub(crate) struct RunSpec {
     pub fault_at: Option<Trigger>,
     /// Whether a search deletes the folder unless there is something to see. A valid run then writes only its results.
     pub is_round: bool,
+    pub recorded: Recorded,
     /// Steady delays between servers during each phase.
     pub delays: Delays,
     /// Whether a crash, a failed restart and a store that does not serve after healing are anomalies.

@@ -159,6 +159,7 @@ impl Setting {
             rough: args.rough,
             fault_at: args.trigger(&tested)?,
             is_round: args.is_of_search,
+            recorded: runner::Recorded::All,
             delays: tested.delays(args)?,
             must_recover: args.must_recover,
             replay: replay(args, &tested, &in_full)?,

@@ -7,7 +7,6 @@
 
 mod budget;
 mod cause;
-mod chart;
 mod data;
 mod evidence;
 mod layout;

@@ -2,12 +2,12 @@
 
 use super::{
     super::{
+        chart::{Axis, HEIGHT, Line, Scale, chart, label, ticks},
         progress::describe,
         results::{FaultResult, Results},
         series::Series,
     },
     budget::{FAULTS_MAX, ROLES_MAX},
-    chart::{HEIGHT, Line, Scale, chart, label, ticks},
     data::Data,
     roles::Roles,
 };
@@ -132,39 +132,28 @@ fn charts(results: &Results, series: &Series, end_s: f64) -> Markup {
     if series.buckets.is_empty() {
         return html! {};
     }
-    let per_s = |count: fn(&super::super::Counts) -> u64| -> Vec<Option<f64>> {
-        #[expect(clippy::cast_precision_loss, reason = "operations within a bucket")]
-        let rate = |n: u64| n as f64 / series.bucket_s;
-        series.buckets.iter().map(|bucket| Some(rate(count(&bucket.counts)))).collect()
+    let per_s = |count: fn(&super::super::Counts) -> u64| {
+        series.points(|bucket| bucket.is_under_load.then(|| count(&bucket.counts) as f64 / series.bucket_s))
     };
-    let latency = |which: usize| -> Vec<Option<f64>> {
-        series.buckets.iter().map(|bucket| bucket.latency_ms.map(|latency| latency[which])).collect()
-    };
+    let latency = |which: usize| series.points(|bucket| Some(bucket.latency_ms?[which]));
     let throughput = [
-        Line { name: "ok", class: "ok", values: per_s(|counts| counts.ok) },
-        Line { name: "fail", class: "fail", values: per_s(|counts| counts.fail) },
-        Line { name: "info", class: "info", values: per_s(|counts| counts.info) },
+        Line { name: "ok", class: "ok", points: per_s(|counts| counts.ok) },
+        Line { name: "fail", class: "fail", points: per_s(|counts| counts.fail) },
+        Line { name: "info", class: "info", points: per_s(|counts| counts.info) },
     ];
     let latencies = [
-        Line { name: "p50", class: "ok", values: latency(0) },
-        Line { name: "p99", class: "fail", values: latency(1) },
-        Line { name: "max", class: "info", values: latency(2) },
+        Line { name: "p50", class: "ok", points: latency(0) },
+        Line { name: "p99", class: "fail", points: latency(1) },
+        Line { name: "max", class: "info", points: latency(2) },
     ];
     html! {
-        (chart_row("op/s", &throughput, series, Scale::Linear, &results.faults, end_s))
-        (chart_row("ms", &latencies, series, Scale::Log, &results.faults, end_s))
+        (chart_row("op/s", &throughput, Scale::Linear, &results.faults, end_s))
+        (chart_row("ms", &latencies, Scale::Log, &results.faults, end_s))
     }
 }
 
-fn chart_row(
-    title: &str,
-    lines: &[Line],
-    series: &Series,
-    scale: Scale,
-    faults: &[FaultResult],
-    end_s: f64,
-) -> Markup {
-    let (plot, marks) = chart(lines, series.bucket_s, end_s, scale, &bands(faults, end_s));
+fn chart_row(title: &str, lines: &[Line<'_>], scale: Scale, faults: &[FaultResult], end_s: f64) -> Markup {
+    let (plot, marks) = chart(lines, end_s, &Axis::over(lines, scale), &bands(faults, end_s));
     html! {
         div.row.chart {
             div.label { (title) (marks) }
