@@ -44,7 +44,8 @@ pub struct Gap {
 }
 
 impl Gap {
-    pub(crate) fn new(kind: GapKind, sentence: impl Into<String>) -> Gap {
+    #[doc(hidden)]
+    pub fn new(kind: GapKind, sentence: impl Into<String>) -> Gap {
         Gap { kind, sentence: sentence.into(), is_outage: false, log_tail: String::new() }
     }
 

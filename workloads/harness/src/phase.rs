@@ -89,6 +89,16 @@ pub trait Job: Send + Sync {
         Vec::new()
     }
 
+    /// Whether the load goes on until the plan has ended. Otherwise faults that would outlast it are left out.
+    #[doc(hidden)]
+    fn waits_for_plan(&self) -> bool {
+        true
+    }
+
+    /// Returns when the time of the plan may begin.
+    #[doc(hidden)]
+    async fn warm_up(&self) {}
+
     async fn load(self: Arc<Self>, duration: Duration, may_end: Flag) -> io::Result<Sent>;
 
     async fn finish(self: Arc<Self>, limit: Duration) -> io::Result<Vec<Gap>>;
@@ -287,8 +297,9 @@ impl Phase<'_> {
         let Some(testbed) = self.driver.testbed().filter(|_| !self.plan.faults.is_empty()) else {
             return Summary::default();
         };
+        loaded.run_until_cancelled(join_all(self.jobs.iter().map(|job| job.warm_up()))).await;
         let mut plan = self.plan.clone();
-        if !plan.is_rough {
+        if !plan.is_rough && self.jobs.iter().all(|job| job.waits_for_plan()) {
             plan.time_limit_ms = u64::MAX;
         }
         let all_serve = async {

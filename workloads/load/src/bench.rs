@@ -7,6 +7,7 @@ use super::{
     files::{Journal, write_results},
     interval::{Interval, Tally},
     mix::{Action, Kind, Workload},
+    outage::Timeline,
     part::{Part, PartResults},
     resources::{MachineUse, MonitoredServer, Sampler, Usage},
     store_drive,
@@ -221,6 +222,18 @@ impl Bench {
         all.plan.workers *= parts;
         Arc::make_mut(&mut all.plan.workload).compact_every = None;
         Ok(all.measure(None, dir, results, stop, each, drive)?.0)
+    }
+
+    /// The service during the measured rows. A closed loop is expected to go on at its median rate.
+    #[doc(hidden)]
+    pub fn timeline(&self, rows: &[Row]) -> Timeline {
+        let measured = || rows.iter().filter(|row| !row.outside);
+        let mut counts: Vec<u64> = measured().map(|row| row.ok).filter(|ok| *ok > 0).collect();
+        counts.sort_unstable();
+        Timeline::of_rows(measured(), |row| match &self.plan.load {
+            Load::Open { shape, .. } => shape.count_at(row.t_s + row.length_s) - shape.count_at(row.t_s),
+            Load::Closed { .. } => counts.get(counts.len() / 2).map_or(0.0, |median| *median as f64),
+        })
     }
 
     fn collector(&self, names: Vec<&'static str>) -> Collected {

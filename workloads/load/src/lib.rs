@@ -13,6 +13,7 @@ mod bench;
 mod clock;
 mod coded;
 mod compactor;
+mod compat;
 mod drive;
 mod endpoint;
 mod files;
@@ -56,6 +57,8 @@ pub use keys::Distribution;
 pub use mix::{Action, Kind, Mix, Workload};
 pub use null_server::{Behaviour, NullServer};
 pub use outage::Outage;
+#[doc(hidden)]
+pub use outage::{Demand, Timeline};
 #[doc(hidden)]
 pub use part::{Part, PartResults};
 pub use resources::{MonitoredServer, Sampler, Usage, folder_bytes};

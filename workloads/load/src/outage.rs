@@ -3,10 +3,14 @@
 use super::summary::Row;
 use serde::{Deserialize, Serialize};
 
-/// The load has recovered when this share of the due operations succeeds...
-const WELL: f64 = 0.9;
-/// ...for this time, in s.
-const WELL_FOR_S: f64 = 0.5;
+/// Service has recovered when this share of the due operations is served...
+const NORMAL: f64 = 0.9;
+/// ...over a window of this length, in ns.
+const NORMAL_FOR_NS: u64 = 1_000_000_000;
+/// Resolution of the recovery time, in ns.
+const STEP_NS: u64 = 50_000_000;
+/// Maximum number of response times that stand for the responses of a row.
+const ANSWERS_PER_ROW: u64 = 100;
 
 /// A fault during a load, and its cost.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -25,45 +29,97 @@ pub struct Outage {
     pub lost: f64,
     /// Longest time without a successful operation, in s.
     pub silence_s: f64,
-    /// Time from the end of the fault until the load had recovered, in s; `None` if it did not recover during the load.
+    /// Time from the end of the fault until the load had recovered, in s; `None` if it did not recover before the next fault.
     pub recovery_s: Option<f64>,
 }
 
-impl Outage {
-    /// Computes the cost from the measurements. `due_per_s` is the expected number of successful operations per second.
-    pub fn measure(&mut self, rows: &[Row], due_per_s: f64) {
-        let end_s = self.end_s.unwrap_or(f64::INFINITY);
-        let after: Vec<&Row> = rows.iter().filter(|row| row.t_s + row.length_s > self.start_s).collect();
-        let well_from = recovered_from(&after, end_s, due_per_s);
-        self.recovery_s = well_from.map(|well_s| (well_s - end_s).max(0.0));
-        let until_s = well_from.unwrap_or(f64::INFINITY);
-        let during = after.iter().filter(|row| row.t_s < until_s.max(end_s));
-        (self.lost, self.silence_s) = (0.0, 0.0);
-        let mut silent_s = 0.0;
-        for row in during {
-            // Successes above the due number reduce the loss, because they come from the backlog.
-            self.lost += due_per_s * row.length_s - row.ok as f64;
-            silent_s = if row.ok == 0 { silent_s + row.length_s } else { 0.0 };
-            self.silence_s = self.silence_s.max(silent_s);
+/// The operations that became due at one time, and how many of them were served.
+#[derive(Clone, Copy, Debug)]
+pub struct Demand {
+    pub at_ns: u64,
+    pub due: f64,
+    pub served: f64,
+}
+
+/// The service that the clients of a run or a benchmark saw. Times are in ns.
+#[derive(Debug, Default)]
+pub struct Timeline {
+    /// Ordered by time.
+    pub demands: Vec<Demand>,
+    /// Times of the responses, ascending.
+    pub answers: Vec<u64>,
+    pub end_ns: u64,
+}
+
+impl Timeline {
+    /// Spreads the counts of each row evenly over its time. `due` gives the number of operations that were due in a row.
+    pub(super) fn of_rows<'a>(
+        rows: impl IntoIterator<Item = &'a Row>,
+        due: impl Fn(&Row) -> f64,
+    ) -> Timeline {
+        let mut timeline = Timeline::default();
+        for row in rows {
+            let spread = |count: u64| (0..count).map(move |n| ns(row.t_s) + ns(row.length_s) * n / count);
+            let due = due(row);
+            // An excess that chance does not explain comes from the backlog, and must not hide the outage before it.
+            let served = (row.ok as f64).min(due + 3.0 * due.sqrt());
+            let steps = (ns(row.length_s) / STEP_NS).max(1);
+            let demand = |at_ns| Demand { at_ns, due: due / steps as f64, served: served / steps as f64 };
+            timeline.demands.extend(spread(steps).map(demand));
+            timeline.answers.extend(spread(row.ok.min(ANSWERS_PER_ROW)));
+            timeline.end_ns = ns(row.t_s + row.length_s);
         }
-        self.lost = self.lost.max(0.0);
+        timeline
+    }
+
+    /// Measures the cost of a fault. `starts_s` are the starts of all faults: the next one ends the search for a recovery.
+    pub fn outage(&self, start_s: f64, end_s: Option<f64>, starts_s: &[f64]) -> Outage {
+        let start = ns(start_s);
+        let end = end_s.map(ns);
+        let later = starts_s.iter().copied().map(ns).filter(|other| *other > start);
+        let horizon = later.fold(self.end_ns, u64::min).max(start);
+        let until = horizon.max(end.unwrap_or(0)).min(self.end_ns);
+        let is_normal = |at: &u64| {
+            let Demand { due, served, .. } = self.between(*at, (at + NORMAL_FOR_NS).min(horizon));
+            due > 0.0 && served / due >= NORMAL
+        };
+        let recovered = end.and_then(|end| (end..horizon).step_by(STEP_NS as usize).find(is_normal));
+        let Demand { due, served, .. } = self.between(start, recovered.unwrap_or(until));
+        Outage {
+            start_s,
+            end_s,
+            lost: (due - served).max(0.0),
+            silence_s: self.longest_silence(start, until) as f64 / 1e9,
+            recovery_s: recovered.zip(end).map(|(recovered, end)| (recovered - end) as f64 / 1e9),
+            ..Outage::default()
+        }
+    }
+
+    /// The sum of the demands in this time span.
+    pub fn between(&self, from: u64, to: u64) -> Demand {
+        let first = self.demands.partition_point(|demand| demand.at_ns < from);
+        let mut sum = Demand { at_ns: from, due: 0.0, served: 0.0 };
+        for demand in self.demands[first..].iter().take_while(|demand| demand.at_ns < to) {
+            sum.due += demand.due;
+            sum.served += demand.served;
+        }
+        sum
+    }
+
+    fn longest_silence(&self, from: u64, to: u64) -> u64 {
+        let first = self.answers.partition_point(|&at| at < from);
+        let mut before = from;
+        let mut longest = 0;
+        for &at in self.answers[first..].iter().take_while(|&&at| at < to) {
+            longest = longest.max(at - before);
+            before = at;
+        }
+        longest.max(to.saturating_sub(before))
     }
 }
 
-/// Time after `end_s` from which all due operations succeed again.
-fn recovered_from(rows: &[&Row], end_s: f64, due_per_s: f64) -> Option<f64> {
-    let mut well: Option<f64> = None;
-    for row in rows.iter().filter(|row| row.t_s + row.length_s > end_s) {
-        if (row.ok as f64) < WELL * due_per_s * row.length_s {
-            well = None;
-            continue;
-        }
-        let from = *well.get_or_insert(row.t_s.max(end_s));
-        if row.t_s + row.length_s - from >= WELL_FOR_S {
-            return Some(from);
-        }
-    }
-    None
+fn ns(s: f64) -> u64 {
+    (s * 1e9).round() as u64
 }
 
 #[cfg(test)]
@@ -78,23 +134,19 @@ mod tests {
     }
 
     fn outage(start_s: f64, end_s: f64, ok: &[u64]) -> Outage {
-        let mut outage = Outage { start_s, end_s: Some(end_s), ..Outage::default() };
-        outage.measure(&rows(ok), 400.0);
-        outage
+        Timeline::of_rows(&rows(ok), |_| 100.0).outage(start_s, Some(end_s), &[])
     }
 
     #[test]
     fn outage_counts_operations_lost_until_recovery() {
         let outage = outage(1.0, 2.0, &[100, 100, 100, 100, 50, 0, 0, 0, 0, 80, 100, 100, 100, 100]);
-        assert_eq!((outage.silence_s, outage.recovery_s), (1.0, Some(0.5)));
-        assert_eq!(outage.lost, 50.0 + 4.0 * 100.0 + 20.0);
+        assert_eq!((outage.silence_s, outage.recovery_s, outage.lost), (1.005, Some(0.2), 430.0));
     }
 
     #[test]
-    fn operations_done_from_the_backlog_are_not_lost() {
-        let outage = outage(1.0, 1.5, &[100, 100, 100, 100, 0, 0, 80, 220, 100, 100, 100]);
-        assert_eq!(outage.recovery_s, Some(0.25));
-        assert!(outage.lost <= 220.0, "{outage:?}");
+    fn burst_from_the_backlog_does_not_hide_a_late_recovery() {
+        let outage = outage(0.5, 1.0, &[100, 100, 0, 0, 0, 0, 0, 600, 100, 100, 100, 100]);
+        assert_eq!(outage.recovery_s, Some(0.6));
     }
 
     #[test]
@@ -102,6 +154,6 @@ mod tests {
         let never = outage(0.5, 1.0, &[100, 100, 0, 0, 0, 0, 50, 50]);
         assert_eq!((never.recovery_s, never.silence_s), (None, 1.0));
         let untouched = outage(1.0, 1.5, &[100; 12]);
-        assert_eq!((untouched.recovery_s, untouched.lost, untouched.silence_s), (Some(0.0), 0.0, 0.0));
+        assert_eq!((untouched.recovery_s, untouched.lost, untouched.silence_s), (Some(0.0), 0.0, 0.0025));
     }
 }

@@ -29,6 +29,30 @@ enum Bound {
     Errors(f64),
 }
 
+impl Bound {
+    /// Describes the violation of this limit, if there is one. `lag` is not counted as response time.
+    fn violation(self, probe: &Probe, lag: &Quantiles) -> Option<String> {
+        let (name, limit_ms, time_ms): (_, _, fn(&Quantiles) -> f64) = match self {
+            Bound::Errors(most) => {
+                let [failed, allowed] = [probe.errors, most].map(|share| (share * 1e8).round() / 1e6);
+                return (probe.errors > most)
+                    .then(|| format!("{failed} % of the operations failed, and the limit is {allowed} %"));
+            }
+            Bound::Mean(ms) => ("mean", ms, |q| q.mean_ms),
+            Bound::Quantile(0.5, ms) => ("p50", ms, |q| q.p50_ms),
+            Bound::Quantile(0.9, ms) => ("p90", ms, |q| q.p90_ms),
+            Bound::Quantile(0.99, ms) => ("p99", ms, |q| q.p99_ms),
+            Bound::Quantile(0.999, ms) => ("p99.9", ms, |q| q.p999_ms),
+            Bound::Quantile(0.9999, ms) => ("p99.99", ms, |q| q.p9999_ms),
+            Bound::Quantile(_, ms) => ("maximum", ms, |q| q.max_ms),
+        };
+        let measured_ms = time_ms(&probe.response);
+        (measured_ms - time_ms(lag) >= limit_ms).then(|| {
+            format!("the {name} response time was {measured_ms:.3} ms, and the limit is {limit_ms} ms")
+        })
+    }
+}
+
 /// An objective. All its limits must hold.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Slo {
@@ -130,26 +154,64 @@ impl Probe {
 impl Slo {
     /// Whether the objective holds: all its limits hold, and the store keeps up with the rate.
     pub fn is_kept(&self, probe: &Probe) -> bool {
-        let q = &probe.response;
-        let holds = |bound: &Bound| match *bound {
-            Bound::Errors(most) => probe.errors <= most,
-            Bound::Mean(ms) => q.mean_ms < ms,
-            Bound::Quantile(at, ms) => {
-                let measured = match at {
-                    0.5 => q.p50_ms,
-                    0.9 => q.p90_ms,
-                    0.99 => q.p99_ms,
-                    0.999 => q.p999_ms,
-                    0.9999 => q.p9999_ms,
-                    _ => q.max_ms,
-                };
-                measured < ms
-            }
-        };
-        // Errors below the allowed limit are not counted as missing throughput.
-        let done = probe.per_s >= probe.rate * (1.0 - probe.errors) * DONE_MIN;
-        done && q.count > 0 && self.bounds.iter().all(holds)
+        let holds = |bound: &Bound| bound.violation(probe, &Quantiles::default()).is_none();
+        // Errors that the objective allows are not counted as missing throughput.
+        let allowed = if self.limits_errors() { probe.errors } else { 0.0 };
+        let done = probe.per_s >= probe.rate * (1.0 - allowed) * DONE_MIN;
+        done && probe.per_s > 0.0 && probe.response.count > 0 && self.bounds.iter().all(holds)
     }
+
+    fn limits_errors(&self) -> bool {
+        self.bounds.iter().any(|bound| matches!(bound, Bound::Errors(_)))
+    }
+
+    /// A sentence for each part of the objective that a benchmark has missed, its rate included. Without a limit for errors,
+    /// no operation may fail.
+    #[doc(hidden)]
+    pub fn misses(&self, results: &BenchResults) -> Vec<String> {
+        self.misses_beyond(results, &Quantiles::default())
+    }
+
+    /// Whether the objective is missed, and no flaw of the measurement can explain that.
+    #[doc(hidden)]
+    pub fn is_missed_by_store(&self, results: &BenchResults) -> bool {
+        let [late, ..] = results.generator.doubts(results.all.response.p99_ms);
+        match results.invalid.as_slice() {
+            _ if results.partial => false,
+            _ if results.all.ok == 0 => results.all.failed > 0,
+            [] => !self.misses(results).is_empty(),
+            [only] if Some(only) == late.as_ref() => {
+                !self.misses_beyond(results, &results.generator.lag).is_empty()
+            }
+            _ => false,
+        }
+    }
+
+    fn misses_beyond(&self, results: &BenchResults, lag: &Quantiles) -> Vec<String> {
+        if results.all.ok == 0 {
+            return vec![format!("none of {} operations succeeded", results.all.failed)];
+        }
+        let probe = Probe::of(results.target_per_s.unwrap_or_default(), results);
+        let bounds = self.bounds.iter().copied().chain((!self.limits_errors()).then_some(Bound::Errors(0.0)));
+        missed_rate(results, lag)
+            .into_iter()
+            .chain(bounds.filter_map(|bound| bound.violation(&probe, lag)))
+            .collect()
+    }
+}
+
+/// A sentence if an open loop has ended too few operations within its time.
+fn missed_rate(results: &BenchResults, lag: &Quantiles) -> Option<String> {
+    let rate = results.target_per_s?;
+    // Each due operation has a lag, so this count is exact for random arrivals too.
+    let due = results.generator.lag.count as f64;
+    let ended: u64 = results.rows.iter().filter(|row| !row.outside).map(|row| row.ok + row.failed).sum();
+    // Even a store without a queue has operations in flight at the end.
+    let medians_ms = results.rows.iter().filter(|row| row.ok > 0).map(|row| row.response.p50_ms);
+    let in_flight = rate * (medians_ms.reduce(f64::min)? + lag.max_ms) / 1000.0;
+    let allowance = in_flight + 3.0 * in_flight.sqrt() + 1.0;
+    (ended as f64 + allowance < due * DONE_MIN)
+        .then(|| format!("the store served {:.0}/s of the {rate:.0}/s that were due", results.per_s))
 }
 
 /// Result of a search.
@@ -274,7 +336,7 @@ fn holds_at(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::interval::histogram;
+    use crate::{interval::histogram, summary::Row};
 
     /// Simulates a server with one queue and a throughput of `knee` operations per second, with evenly spaced arrivals
     /// for `seconds`.
@@ -356,6 +418,53 @@ mod tests {
         assert_eq!(search(&slo, 100.0, 1000.0, |_, _| None).rate, None);
         let hopeless = search(&slo, 100.0, 1000.0, |rate, _| Some(queue(0.5, rate, 10.0)));
         assert_eq!(hopeless.rate, None);
+    }
+
+    /// Ten seconds at 100 operations a second, of which these numbers end in time, each after `ms`.
+    fn bench(ok: u64, failed: u64, ms: f64) -> BenchResults {
+        let response = Quantiles { count: ok + failed, p50_ms: ms, p99_ms: ms, ..Quantiles::default() };
+        let rows = vec![Row { ok, failed, response, ..Row::default() }];
+        let mut results = BenchResults {
+            rows,
+            per_s: ok as f64 / 10.0,
+            target_per_s: Some(100.0),
+            ..BenchResults::default()
+        };
+        results.all = crate::OpSummary { ok, failed, response, ..Default::default() };
+        results.generator.lag.count = 1000;
+        results
+    }
+
+    #[test]
+    fn objective_includes_the_rate_and_failed_operations() {
+        for (objective, results, miss) in [
+            ("p99<20ms", bench(1000, 0, 5.0), ""),
+            ("p99<1s", bench(950, 0, 500.0), ""),
+            ("p99<20ms,errors<10%", bench(950, 50, 5.0), ""),
+            ("p99<20ms", bench(1000, 0, 25.0), "the p99 response time was 25.000 ms, and the limit is 20 ms"),
+            ("p99<20ms", bench(950, 0, 5.0), "the store served 95/s of the 100/s that were due"),
+            ("p99<20ms", bench(999, 1, 5.0), "0.1 % of the operations failed, and the limit is 0 %"),
+            ("errors<100%", bench(0, 1000, 5.0), "none of 1000 operations succeeded"),
+        ] {
+            let slo: Slo = objective.parse().unwrap();
+            assert_eq!(slo.misses(&results).concat(), miss);
+            assert_eq!(slo.is_missed_by_store(&results), !miss.is_empty(), "{miss}");
+        }
+    }
+
+    #[test]
+    fn late_generator_excuses_only_its_own_lag() {
+        let mut results = bench(1000, 0, 25.0);
+        results.generator.lag.p99_ms = 10.0;
+        results.invalid.extend(results.generator.doubts(25.0).into_iter().flatten());
+        let is_missed = |objective: &str| objective.parse::<Slo>().unwrap().is_missed_by_store(&results);
+        assert_eq!(["p99<20ms", "p99<10ms"].map(is_missed), [false, true]);
+    }
+
+    #[test]
+    fn quick_errors_do_not_keep_a_rate() {
+        let slo: Slo = "p99<20ms".parse().unwrap();
+        assert!(!slo.is_kept(&Probe::of(100.0, &bench(500, 500, 5.0))));
     }
 
     #[test]

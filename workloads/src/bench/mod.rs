@@ -1,9 +1,9 @@
-//! Starts and stops the stores that benchmarks measure.
+//! Connects the load generator to the stores that benchmarks measure.
 
-mod place;
+mod adapters;
 mod running;
-mod started;
+mod servers;
 
-pub(crate) use place::{Place, Target};
+pub(crate) use adapters::adapters;
 pub(crate) use running::{access, leader, log_in, remove_keys};
-pub(crate) use started::Protocol;
+pub(crate) use servers::{behind_adapters, endpoints, members, of_endpoint};

@@ -107,7 +107,8 @@ pub(super) fn compare_dirs(args: &CompareArgs) -> Result<u8, Failure> {
 }
 
 /// Settings that may differ between compared benchmarks: the target, the connection to it, and the duration.
-const MAY_DIFFER: [&str; 24] = [
+const MAY_DIFFER: [&str; 25] = [
+    "require",
     "system",
     "store",
     "system-file",

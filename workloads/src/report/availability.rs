@@ -6,6 +6,7 @@
 //! costs its share of the service for the whole isolation.
 
 use super::results::FaultResult;
+use crate::load::{Demand, Outage, Timeline};
 use checker::{
     History,
     history::{Operation, Outcome},
@@ -14,12 +15,7 @@ use harness::is_answer;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Service has recovered when at least this share of operations is served...
-const NORMAL: f64 = 0.9;
-/// ...over a window of this length, in ns.
-const NORMAL_FOR_NS: u64 = 1_000_000_000;
-/// Resolution of the recovery time, in ns.
-const STEP_NS: u64 = 50_000_000;
+const SECOND_NS: u64 = 1_000_000_000;
 
 /// Number of due and of served operations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -57,21 +53,11 @@ pub struct Impact {
     pub recovery_s: Option<f64>,
 }
 
-/// Invocation and response time of one operation, in ns.
-#[derive(Clone, Copy, Debug)]
-struct Call {
-    invoked: u64,
-    /// Time of the response; `None` if the operation was not served.
-    served: Option<u64>,
-}
-
 /// The service that clients saw in one phase, all workloads together.
 #[derive(Debug, Default)]
 pub(crate) struct Service {
-    /// Ordered by invocation.
-    calls: Vec<Call>,
-    /// Times of all responses, ascending.
-    answers: Vec<u64>,
+    /// Has a demand for each invocation.
+    timeline: Timeline,
     /// Start and end of the phase's load, in ns.
     load: Option<(u64, u64)>,
     /// Operations per second that are due during the load.
@@ -84,16 +70,29 @@ impl Service {
         self.rate_per_s += rate_per_s;
         let (from, to) = load_span(history);
         let begun = history.operations().iter().filter(|op| (from..to).contains(&op.invoked.t));
-        self.calls.extend(begun.map(|op| Call { invoked: op.invoked.t, served: served_at(op) }));
         self.load = Some((from, to));
-        self.calls.sort_by_key(|call| call.invoked);
-        self.answers = self.calls.iter().filter_map(|call| call.served).collect();
-        self.answers.sort_unstable();
+        self.extend(begun.map(|op| (op.invoked.t, served_at(op))));
+    }
+
+    /// Adds operations, each with the time of its invocation, and that of its response if it was served.
+    fn extend(&mut self, calls: impl IntoIterator<Item = (u64, Option<u64>)>) {
+        let Timeline { demands, answers, end_ns } = &mut self.timeline;
+        for (at_ns, served) in calls {
+            demands.push(Demand { at_ns, due: 1.0, served: f64::from(served.is_some()) });
+            answers.extend(served);
+            *end_ns = served.unwrap_or(at_ns).max(*end_ns);
+        }
+        demands.sort_by_key(|demand| demand.at_ns);
+        answers.sort_unstable();
+        *end_ns = self.load.map_or(0, |(_, to)| to).min(*end_ns);
     }
 
     /// Availability over the whole load. `not_begun` operations were due but never got a free process.
     pub(crate) fn availability(&self, not_begun: u64) -> Availability {
-        Availability { due: self.calls.len() as u64 + not_begun, served: self.answers.len() as u64 }
+        Availability {
+            due: self.timeline.demands.len() as u64 + not_begun,
+            served: self.timeline.answers.len() as u64,
+        }
     }
 
     /// Number of operations that the store could have served if every second had been like its best one. This is less
@@ -101,34 +100,22 @@ impl Service {
     pub(crate) fn possible(&self, not_begun: u64) -> u64 {
         let due = self.availability(not_begun).due;
         let Some((from, to)) = self.load else { return due };
-        let to = to.min(self.calls.last().map_or(from, |call| call.invoked));
+        let to = to.min(self.timeline.demands.last().map_or(from, |call| call.at_ns));
         let (mut first, mut best) = (0, 0);
-        for (last, &at) in self.answers.iter().enumerate() {
-            while self.answers[first] + NORMAL_FOR_NS <= at {
+        for (last, &at) in self.timeline.answers.iter().enumerate() {
+            while self.timeline.answers[first] + SECOND_NS <= at {
                 first += 1;
             }
             best = best.max(last + 1 - first);
         }
-        let seconds = to.saturating_sub(from).div_ceil(NORMAL_FOR_NS);
+        let seconds = to.saturating_sub(from).div_ceil(SECOND_NS);
         due.min(best as u64 * seconds)
     }
 
     /// Sets the impact of each of the phase's `faults`.
     pub(crate) fn impacts(&self, faults: &mut [FaultResult]) {
-        let Some((_, load_end)) = self.load else { return };
-        let last = self.answers.last().copied().unwrap_or(0);
-        let load_end = load_end.min(last.max(self.calls.last().map_or(0, |call| call.invoked)));
-        let starts: Vec<u64> = faults.iter().map(|fault| ns(fault.start_s)).collect();
-        for fault in faults.iter_mut().filter(|fault| fault.is_proved()) {
-            let start = ns(fault.start_s);
-            let next = starts.iter().copied().filter(|&other| other > start).min();
-            let horizon = next.map_or(load_end, |next| next.min(load_end)).max(start);
-            let end = fault.end_s.map(ns);
-            fault.impact = Some(Impact {
-                during: self.during(start, end.unwrap_or(horizon).min(load_end)),
-                outage_s: seconds(self.longest_silence(start, horizon.max(end.unwrap_or(0)).min(load_end))),
-                recovery_s: end.and_then(|end| self.recovery(end, horizon)).map(seconds),
-            });
+        if self.load.is_some() {
+            set_impacts(&self.timeline, faults, |from, to| self.during(from, to));
         }
     }
 
@@ -137,47 +124,30 @@ impl Service {
     fn during(&self, from: u64, to: u64) -> Availability {
         let due = u128::from(self.rate_per_s) * u128::from(to.saturating_sub(from)) / 1_000_000_000;
         let due = u64::try_from(due).unwrap_or(u64::MAX);
-        let before = |at: u64| self.answers.partition_point(|&answer| answer < at);
+        let before = |at: u64| self.timeline.answers.partition_point(|&answer| answer < at);
         let answered = before(to).saturating_sub(before(from)) as u64;
         // A backlog from before the span is due in it too. So its responses hide no failure, and its failures no response.
-        let Availability { due: invoked, served } = self.between(from, to);
-        Availability { due: due.max(answered + invoked - served), served: answered }
+        let invoked = self.timeline.between(from, to);
+        Availability { due: due.max(answered + (invoked.due - invoked.served) as u64), served: answered }
     }
+}
 
-    /// Availability for the operations invoked in this time span.
-    fn between(&self, from: u64, to: u64) -> Availability {
-        let first = self.calls.partition_point(|call| call.invoked < from);
-        let mut sum = Availability::default();
-        for call in self.calls[first..].iter().take_while(|call| call.invoked < to) {
-            sum.due += 1;
-            sum.served += u64::from(call.served.is_some());
-        }
-        sum
-    }
-
-    /// Longest time without a response to any client, in ns.
-    fn longest_silence(&self, from: u64, to: u64) -> u64 {
-        let first = self.answers.partition_point(|&at| at < from);
-        let mut before = from;
-        let mut longest = 0;
-        for &at in self.answers[first..].iter().take_while(|&&at| at < to) {
-            longest = longest.max(at - before);
-            before = at;
-        }
-        longest.max(to.saturating_sub(before))
-    }
-
-    fn recovery(&self, end: u64, horizon: u64) -> Option<u64> {
-        let mut at = end;
-        while at < horizon {
-            let window = self.between(at, (at + NORMAL_FOR_NS).min(horizon));
-            if window.share().is_some_and(|share| share >= NORMAL) {
-                return Some(at - end);
-            }
-            at += STEP_NS;
-        }
-        None
-    }
+/// Sets the impact of each proved fault, and returns its outage. `during` counts the operations of a time span in ns.
+pub(crate) fn set_impacts(
+    timeline: &Timeline,
+    faults: &mut [FaultResult],
+    during: impl Fn(u64, u64) -> Availability,
+) -> Vec<Outage> {
+    let starts_s: Vec<f64> = faults.iter().map(|fault| fault.start_s).collect();
+    let measure = |fault: &mut FaultResult| {
+        let outage = timeline.outage(fault.start_s, fault.end_s, &starts_s);
+        let next_s = starts_s.iter().copied().filter(|other| *other > fault.start_s).reduce(f64::min);
+        let end = fault.end_s.or(next_s).map_or(u64::MAX, ns).min(timeline.end_ns);
+        let during = during(ns(fault.start_s), end);
+        fault.impact = Some(Impact { during, outage_s: outage.silence_s, recovery_s: outage.recovery_s });
+        Outage { fault: fault.f.clone(), number: fault.number, what: fault.value.to_string(), ..outage }
+    };
+    faults.iter_mut().filter(|fault| fault.is_proved()).map(measure).collect()
 }
 
 fn served_at(operation: &Operation) -> Option<u64> {
@@ -191,11 +161,6 @@ fn served_at(operation: &Operation) -> Option<u64> {
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "times of a run, not negative")]
 fn ns(s: f64) -> u64 {
     (s * 1e9).round() as u64
-}
-
-#[expect(clippy::cast_precision_loss, reason = "a run is far shorter than 2^52 ns")]
-fn seconds(ns: u64) -> f64 {
-    ns as f64 / 1e9
 }
 
 /// Start of the phase `load` and start of the next phase, in ns.
@@ -214,12 +179,9 @@ mod tests {
     /// A call every 10 ms for 10 s. Each is answered after 1 ms, except those for which `lost` (given the time in ms)
     /// is true.
     fn service(lost: impl Fn(u64) -> bool) -> Service {
-        let calls: Vec<Call> = (0..1000)
-            .map(|n| n * 10)
-            .map(|ms| Call { invoked: ms * MS, served: (!lost(ms)).then_some((ms + 1) * MS) })
-            .collect();
-        let answers = calls.iter().filter_map(|call| call.served).collect();
-        Service { calls, answers, load: Some((0, 10_000 * MS)), rate_per_s: 100 }
+        let mut service = Service { load: Some((0, 10_000 * MS)), rate_per_s: 100, ..Service::default() };
+        service.extend((0..10_000).step_by(10).map(|ms| (ms * MS, (!lost(ms)).then_some((ms + 1) * MS))));
+        service
     }
 
     fn fault(start_s: f64, end_s: f64) -> FaultResult {
@@ -258,16 +220,15 @@ mod tests {
     fn a_backlog_that_is_served_hides_no_failure() {
         let mut service = service(|ms| (2000..2300).contains(&ms));
         // Answers to calls from before the fault.
-        service.answers.extend((0..50).map(|n| (2900 + n) * MS));
-        service.answers.sort_unstable();
+        service.timeline.answers.extend((0..50).map(|n| (2900 + n) * MS));
+        service.timeline.answers.sort_unstable();
         assert_eq!(service.during(2000 * MS, 3000 * MS), Availability { due: 150, served: 120 });
     }
 
     #[test]
     fn a_backlog_that_is_refused_hides_no_response() {
         let mut service = service(|ms| ms % 20 == 0);
-        service.calls.extend([Call { invoked: 2000 * MS, served: None }; 300]);
-        service.calls.sort_by_key(|call| call.invoked);
+        service.extend([(2000 * MS, None); 300]);
         assert_eq!(service.during(2000 * MS, 3000 * MS), Availability { due: 400, served: 50 });
     }
 

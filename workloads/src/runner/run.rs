@@ -229,7 +229,7 @@ async fn body(
 }
 
 /// Does the work, and asks it to stop if a host is lost.
-async fn while_hosts_last(
+pub(super) async fn while_hosts_last(
     work: impl Future<Output = ()>,
     testbed: Option<&Arc<Testbed>>,
     known: &SharedKnown,
@@ -249,12 +249,12 @@ async fn while_hosts_last(
     work.await;
 }
 
-fn fault_names(store: &dyn Store, spec: &RunSpec) -> Vec<String> {
+pub(super) fn fault_names(store: &dyn Store, spec: &RunSpec) -> Vec<String> {
     spec.faults.iter().map(|fault| store.fault_name(fault)).collect()
 }
 
 /// The results without the checks of the histories.
-fn skeleton(store: &dyn Store, spec: &RunSpec, known: &Known, started: SystemTime) -> Results {
+pub(super) fn skeleton(store: &dyn Store, spec: &RunSpec, known: &Known, started: SystemTime) -> Results {
     Results {
         v: report::VERSION,
         verdict: Conclusion::Valid,

@@ -2,7 +2,10 @@
 
 use super::{known::SharedKnown, spec::RunSpec};
 use crate::{
-    cluster::faults::{Fault, FaultSet, Plan, Planned},
+    cluster::{
+        Cluster,
+        faults::{Fault, FaultSet, Plan, Planned},
+    },
     report::{FaultResult, Progress, Results, WorkloadResult},
 };
 use async_trait::async_trait;
@@ -82,6 +85,16 @@ pub(crate) trait Store: Send + Sync {
 pub(crate) trait Running: Driver {
     /// Names of the nodes that serve clients.
     fn nodes(&self) -> Vec<String>;
+
+    /// The cluster, if it has etcd's API and the run has started it.
+    fn cluster(&self) -> Option<&Cluster> {
+        None
+    }
+
+    /// The store, if it is behind the protocol.
+    fn behind_protocol(&self) -> Option<&Arc<program::Store>> {
+        None
+    }
 
     /// Number of nodes whose revisions and hashes the checker may expect.
     fn observed_nodes(&self) -> usize;

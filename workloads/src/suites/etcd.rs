@@ -2,11 +2,11 @@
 
 use super::{
     Measured,
-    measure::{Footprint, bare_flush_ms, closed, footprint, measure, stopped},
+    measure::{Footprint, Start, bare_flush_ms, closed, cluster_of, end, footprint, measure, stopped},
 };
 use crate::{
-    bench::{Place, Target},
-    cluster::System,
+    bench,
+    cluster::{Cluster, System},
     failure::Failure,
     load::{Bench, Client, Endpoint, Machine, Workload},
 };
@@ -55,34 +55,29 @@ fn spread(endpoints: Vec<Endpoint>, workload: &str, clients: usize) -> Result<Be
 pub(crate) fn run(
     runtime: &tokio::runtime::Runtime,
     systems: &[System; 2],
+    start: Start<'_>,
     dir: &Path,
     stop: &AtomicBool,
 ) -> Result<Measured, Failure> {
     let (mut cells, mut footprints, mut flushes_ms) = (Vec::new(), Vec::new(), Vec::new());
     for nodes in [1, 3] {
-        let mut places = Vec::new();
+        let mut started = Vec::new();
         let outcome: Result<(), Failure> = (|| {
             for system in systems {
-                let target = Target::Start { system: system.clone(), nodes, site: None };
-                let place_dir = dir.join(format!("{system}-{nodes}"));
-                places.push(runtime.block_on(Place::make(&target, &place_dir, None, stop))?);
+                started.push(start(system, nodes, &dir.join(format!("{system}-{nodes}")))?);
             }
-            for (place, system) in places.iter().zip(systems) {
+            let clusters: Vec<&Cluster> = started.iter().map(cluster_of).collect();
+            for (cluster, system) in clusters.iter().zip(systems) {
                 let _ = writeln!(std::io::stderr(), "{system:>6} x{nodes}  {WRITTEN} keys, then a restart");
-                write(runtime, place, stop)?;
-                footprints.push(footprint(runtime, place, nodes, system)?);
+                write(cluster, stop)?;
+                footprints.push(footprint(runtime, cluster, nodes, system)?);
             }
             flushes_ms.push((nodes, bare_flush_ms(dir)?));
-            measure_all(runtime, &places, nodes, systems, stop, &mut cells)
+            measure_all(runtime, &clusters, nodes, systems, stop, &mut cells)
         })();
-        let mut crashes = Vec::new();
-        for place in places {
-            crashes.extend(runtime.block_on(place.end()));
-        }
+        let ended: Vec<_> = started.into_iter().map(|started| end(runtime, started)).collect();
         outcome?;
-        if let Some(crash) = crashes.into_iter().next() {
-            return Err(Failure::Unknown(crash));
-        }
+        ended.into_iter().collect::<Result<(), _>>()?;
     }
     let json = serde_json::json!({"machine": Machine::here(), "cells": cells, "footprints": footprints, "flushes_ms": flushes_ms});
     let json = format!("{json:#}\n");
@@ -93,7 +88,7 @@ pub(crate) fn run(
 
 fn measure_all(
     runtime: &tokio::runtime::Runtime,
-    places: &[Place],
+    clusters: &[&Cluster],
     nodes: usize,
     systems: &[System; 2],
     stop: &AtomicBool,
@@ -106,7 +101,7 @@ fn measure_all(
             let order = if turn % 2 == 0 { [0, 1] } else { [1, 0] };
             turn += 1;
             for at in order {
-                let cell = cell(runtime, &places[at], nodes, &systems[at], what, clients, stop)?;
+                let cell = cell(runtime, clusters[at], nodes, &systems[at], what, clients, stop)?;
                 let _ = writeln!(
                     std::io::stderr(),
                     "{:>6} x{nodes}  {what:<20}{clients:>5} clients {:>10.0}/s  p50 {:>8.2}  p99 {:>8.2} ms  \
@@ -128,16 +123,16 @@ fn measure_all(
 /// Measures one system once.
 fn cell(
     runtime: &tokio::runtime::Runtime,
-    place: &Place,
+    cluster: &Cluster,
     nodes: usize,
     system: &System,
     what: &str,
     clients: usize,
     stop: &AtomicBool,
 ) -> Result<Cell, Failure> {
-    let endpoints = runtime.block_on(place.endpoints(false))?;
+    let endpoints = bench::endpoints(cluster)?;
     let mut bench = spread(endpoints, what, clients)?;
-    bench.watched = runtime.block_on(place.watched());
+    bench.watched = runtime.block_on(bench::members(cluster, true));
     let results = measure(&bench, stop)?;
     stopped(stop)?;
     Ok(Cell {
@@ -156,8 +151,8 @@ fn cell(
 }
 
 /// Writes the first [`WRITTEN`] keys to a cluster.
-fn write(runtime: &tokio::runtime::Runtime, place: &Place, stop: &AtomicBool) -> Result<(), Failure> {
-    let mut bench = spread(runtime.block_on(place.endpoints(false))?, "put", CLIENTS[CLIENTS.len() - 1])?;
+fn write(cluster: &Cluster, stop: &AtomicBool) -> Result<(), Failure> {
+    let mut bench = spread(bench::endpoints(cluster)?, "put", CLIENTS[CLIENTS.len() - 1])?;
     bench.plan.workload =
         Arc::new(Workload { preload: true, key_count: WRITTEN, ..(*bench.plan.workload).clone() });
     bench.prepare(stop).map_err(|error| Failure::Unknown(error.to_string()))?;

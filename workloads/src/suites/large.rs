@@ -3,11 +3,11 @@
 
 use super::{
     Measured,
-    measure::{closed, footprint, measure, stopped, usage},
+    measure::{Start, closed, cluster_of, end, footprint, measure, stopped, usage},
 };
 use crate::{
-    bench::{Place, Target},
-    cluster::{NodeIndex, System},
+    bench,
+    cluster::{Cluster, NodeIndex, System},
     failure::Failure,
     load::{Arrivals, Bench, Client, Distribution, Load, Machine, Quantiles, Shape, Size, Workload},
 };
@@ -55,6 +55,7 @@ struct Figures {
 pub(crate) fn run(
     runtime: &Runtime,
     systems: &[System; 2],
+    start: Start<'_>,
     dir: &Path,
     stop: &AtomicBool,
 ) -> Result<Measured, Failure> {
@@ -62,17 +63,9 @@ pub(crate) fn run(
     for value_bytes in VALUE_BYTES {
         for system in systems {
             let _ = writeln!(std::io::stderr(), "{system}: {KEYS} keys with values of {value_bytes} B");
-            let target = Target::Start { system: system.clone(), nodes: 1, site: None };
-            let place = runtime.block_on(Place::make(
-                &target,
-                &dir.join(format!("{system}-{value_bytes}")),
-                None,
-                stop,
-            ))?;
-            let figures = figures(runtime, &place, system, value_bytes, stop);
-            if let Some(crash) = runtime.block_on(place.end()).pop() {
-                return Err(Failure::Unknown(crash));
-            }
+            let started = start(system, 1, &dir.join(format!("{system}-{value_bytes}")))?;
+            let figures = figures(runtime, cluster_of(&started), system, value_bytes, stop);
+            end(runtime, started)?;
             all.push(figures?);
         }
     }
@@ -88,12 +81,12 @@ pub(crate) fn run(
 
 fn figures(
     runtime: &Runtime,
-    place: &Place,
+    cluster: &Cluster,
     system: &System,
     value_bytes: usize,
     stop: &AtomicBool,
 ) -> Result<Figures, Failure> {
-    let mut bench = closed(runtime.block_on(place.endpoints(false))?, "put", CLIENTS, Client::Raw)?;
+    let mut bench = closed(bench::endpoints(cluster)?, "put", CLIENTS, Client::Raw)?;
     bench.warmup = Duration::ZERO;
     bench.plan.duration = STEP_LIMIT;
     bench.plan.load = Load::Closed { clients: CLIENTS, operations_max: Some(KEYS) };
@@ -110,12 +103,12 @@ fn figures(
     if filled.all.ok < KEYS {
         return Err(Failure::Unknown(format!("{system} stored {} of {KEYS} keys", filled.all.ok)));
     }
-    let footprint = footprint(runtime, place, 1, system)?;
-    let (restarted_memory_mib, _) = usage(runtime, place);
+    let footprint = footprint(runtime, cluster, 1, system)?;
+    let (restarted_memory_mib, _) = usage(runtime, cluster);
     bench.plan.load =
         Load::Open { shape: Shape::Constant { per_s: BACKUP_RATE }, arrivals: Arrivals::Uniform };
     std::thread::sleep(SETTLE);
-    let (backup_s, during_backup) = backup(runtime, place, &bench, stop)?;
+    let (backup_s, during_backup) = backup(runtime, cluster, &bench, stop)?;
     Ok(Figures {
         system: system.to_string(),
         value_bytes,
@@ -133,11 +126,11 @@ fn figures(
 /// Reads a backup beside the load of `bench`. Returns its duration in s, and the response times of the load.
 fn backup(
     runtime: &Runtime,
-    place: &Place,
+    cluster: &Cluster,
     bench: &Bench,
     stop: &AtomicBool,
 ) -> Result<(f64, Quantiles), Failure> {
-    let (cluster, ended) = (place.cluster()?, AtomicBool::new(false));
+    let ended = AtomicBool::new(false);
     let failed = |why: &str| Failure::Unknown(format!("the backup failed: {why}"));
     let read = async {
         let begun = Instant::now();

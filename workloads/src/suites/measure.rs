@@ -1,10 +1,11 @@
 //! The measurements of which the suites consist.
 
 use crate::{
-    bench::Place,
-    cluster::System,
+    bench,
+    cluster::{Cluster, System},
     failure::Failure,
     load::{Bench, BenchResults, Client, Endpoint, Load, Machine, Plan, Sampler, Workload},
+    runner::{Evidence, Started},
 };
 use serde::Serialize;
 use std::{
@@ -20,6 +21,19 @@ pub(super) const MEASURED: Duration = Duration::from_secs(4);
 pub(super) const WARMUP: Duration = Duration::from_secs(1);
 /// Time limit for a cluster to serve again after all its members were killed.
 const RESTART_LIMIT: Duration = Duration::from_secs(60);
+
+/// Starts this many members of a system, with their files in a folder.
+pub(crate) type Start<'a> = &'a dyn Fn(&System, usize, &Path) -> Result<Started, Failure>;
+
+pub(super) fn cluster_of(started: &Started) -> &Cluster {
+    started.running.cluster().expect("a suite starts its own clusters")
+}
+
+/// Ends a cluster. Fails if a member has crashed.
+pub(super) fn end(runtime: &tokio::runtime::Runtime, started: Started) -> Result<(), Failure> {
+    let reasons = runtime.block_on(started.end(Evidence::default())).reasons;
+    if reasons.is_empty() { Ok(()) } else { Err(Failure::Unknown(reasons.join("; "))) }
+}
 
 /// Resource usage of a cluster after its first writes.
 #[derive(Clone, Debug, Serialize)]
@@ -58,12 +72,11 @@ pub(super) fn stopped(stop: &AtomicBool) -> Result<(), Failure> {
 /// Measures the cluster after the first writes, kills all its members, and measures how long it takes to serve again.
 pub(super) fn footprint(
     runtime: &tokio::runtime::Runtime,
-    place: &Place,
+    cluster: &Cluster,
     nodes: usize,
     system: &System,
 ) -> Result<Footprint, Failure> {
-    let (memory_mib, data_mib) = usage(runtime, place);
-    let cluster = place.cluster()?;
+    let (memory_mib, data_mib) = usage(runtime, cluster);
     let unknown = |error: crate::cluster::ClusterError| Failure::Unknown(error.to_string());
     let restart_s = runtime.block_on(async {
         for index in cluster.indexes() {
@@ -80,8 +93,8 @@ pub(super) fn footprint(
 }
 
 /// Returns the resident memory and the disk usage of all members, in MiB.
-pub(super) fn usage(runtime: &tokio::runtime::Runtime, place: &Place) -> (f64, f64) {
-    let seen = Sampler::start(runtime.block_on(place.watched())).stop();
+pub(super) fn usage(runtime: &tokio::runtime::Runtime, cluster: &Cluster) -> (f64, f64) {
+    let seen = Sampler::start(runtime.block_on(bench::members(cluster, true))).stop();
     let last = || seen.values().filter_map(|usages| usages.last());
     (last().map(|usage| usage.memory_mib).sum(), last().map(|usage| usage.data_mib).sum())
 }

@@ -4,12 +4,15 @@
 //! is put at the widest times that it can have had on the worker's clock, because a longer fault only excuses more.
 
 use super::clock::Reading;
-use checker::history::event::{Event, What};
+use checker::history::{
+    event::{Event, What},
+    recorder::ROLE,
+};
 use std::{
     fs::{self, File},
     io::{self, BufRead, BufReader, BufWriter, Write},
     path::Path,
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 pub(super) const FILE: &str = "history.jsonl";
@@ -18,12 +21,31 @@ pub(super) const FINAL: &str = "final";
 
 /// The events that only the coordinator has seen.
 #[derive(Default)]
-pub(crate) struct Seen {
+pub(super) struct Seen {
     /// All of them happened before the final reads.
-    pub(crate) faults: Vec<(Instant, What)>,
+    faults: Vec<(Instant, What)>,
     /// Observations of the members after the faults and before the final reads.
-    pub(crate) before_final: Vec<What>,
-    pub(crate) after_final: Vec<What>,
+    before_final: Vec<What>,
+    after_final: Vec<What>,
+}
+
+impl Seen {
+    /// Reads the coordinator's own history, whose times count from `origin`.
+    pub(super) fn read(path: &Path, origin: Instant) -> io::Result<Seen> {
+        let mut seen = Seen::default();
+        let mut is_final = false;
+        for line in BufReader::new(File::open(path)?).lines().skip(1) {
+            let Event { t, what, .. } = serde_json::from_str(&line?)?;
+            match &what {
+                What::Phase { f } => is_final = f == FINAL,
+                What::Observe { f, .. } if f == ROLE => {}
+                What::Observe { .. } if is_final => seen.after_final.push(what),
+                What::Observe { .. } => seen.before_final.push(what),
+                _of_a_fault => seen.faults.push((origin + Duration::from_nanos(t), what)),
+            }
+        }
+        Ok(seen)
+    }
 }
 
 /// Rewrites the history at `path`, whose times are those of `clock`'s worker.
@@ -64,7 +86,6 @@ pub(super) fn complete(path: &Path, seen: &Seen, clock: &Reading) -> io::Result<
 mod tests {
     use super::*;
     use serde_json::Value;
-    use std::time::Duration;
 
     #[test]
     fn faults_are_widened_and_end_before_the_final_reads() {

@@ -27,11 +27,10 @@ mod soak;
 mod team;
 
 pub(crate) use crew::Crew;
-pub(crate) use history::Seen;
 pub(crate) use protocol::Store;
 pub(crate) use rounds::rounds;
 pub(crate) use search::{Ending, search};
 pub(crate) use serve::serve;
 pub(crate) use site::{On, Site};
 pub(crate) use soak::soak;
-pub(crate) use team::{Recording, Team};
+pub(crate) use team::Team;

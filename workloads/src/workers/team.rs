@@ -40,6 +40,8 @@ pub(crate) struct Team {
     clocks: BTreeMap<usize, Reading>,
     /// Number of checked keys of the current load.
     checked_keys: u64,
+    /// The workers whose final reads have failed.
+    unread: Failures,
     /// Whether a worker has got as far as the store.
     may_have_written: bool,
 }
@@ -55,6 +57,7 @@ impl Team {
             is_one_machine: site.is_local(),
             clocks: BTreeMap::new(),
             checked_keys: 0,
+            unread: Failures::new(),
             may_have_written: false,
         })
     }
@@ -210,21 +213,22 @@ impl Team {
         (ended, failures)
     }
 
-    /// Has the workers read their checked keys, and fetches their histories to `dir`. `observe` is called after the reads.
-    /// Returns the name of each worker with checked keys, and the path of its history or why there is none.
+    /// Has the workers read their checked keys.
+    pub(crate) fn read_final(&mut self, stop: &AtomicBool) {
+        let order = |worker| ((worker as u64) < self.checked_keys).then_some(Order::ReadFinal);
+        self.unread = self.crew.exchange(order, stop, |_, _, _| {});
+    }
+
+    /// Fetches the workers' histories to `dir`, and adds the coordinator's `events`, whose times count from `origin`. Returns
+    /// the name of each worker with checked keys, and the path of its history or why there is none.
     pub(crate) fn histories(
         &mut self,
         dir: &Path,
-        stop: &AtomicBool,
-        observe: impl FnOnce() -> Seen,
+        events: &Path,
+        origin: Instant,
     ) -> Vec<(String, Result<PathBuf, Failure>)> {
         let recorded = 0..self.crew.len().min(usize::try_from(self.checked_keys).unwrap_or(usize::MAX));
-        let mut failures = self.crew.exchange(
-            |worker| recorded.contains(&worker).then_some(Order::ReadFinal),
-            stop,
-            |_, _, _| {},
-        );
-        let seen = observe();
+        let mut failures = std::mem::take(&mut self.unread);
         let has_history = |worker| recorded.contains(&worker) && !failures.contains_key(&worker);
         let unfetched =
             self.crew.fetch(dir, |worker| Vec::from_iter(has_history(worker).then(|| history::FILE.into())));
@@ -232,7 +236,8 @@ impl Team {
         let one = |worker| {
             let (name, path) = (self.crew.name(worker), dir.join(Crew::folder(worker)).join(history::FILE));
             let completed = failures.remove(&worker).map_or(Ok(()), Err).and_then(|()| {
-                history::complete(&path, &seen, &self.clocks[&worker])
+                Seen::read(events, origin)
+                    .and_then(|seen| history::complete(&path, &seen, &self.clocks[&worker]))
                     .map_err(|error| Failure::Unknown(format!("{name}: {}: {error}", path.display())))
             });
             (name.to_owned(), completed.map(|()| path))

@@ -1,7 +1,7 @@
 //! `assay bench` of programs and system files.
 
 use serde_json::Value;
-use std::{fs, path::Path, process::Command};
+use std::{fs, os::unix::fs::PermissionsExt, path::Path, process::Command};
 
 /// Runs a benchmark without warm-up, and returns its exit status and results; `None` if Python is missing.
 fn bench(dir: &Path, args: &str) -> Option<(i32, Value)> {
@@ -33,6 +33,7 @@ fn program_is_measured_and_checked_across_a_restart() {
         results["invalid"]
     );
     assert!(results["all"]["ok"].as_u64() > Some(200), "{}", results["all"]);
+    assert!(results["proofs"][0]["proof"].is_object(), "{}", results["proofs"]);
     for file in ["results.json", "report.html", "intervals.hlog", "history.jsonl"] {
         assert!(dir.path().join("out").join(file).is_file(), "{file}");
     }
@@ -58,4 +59,53 @@ fn adapter_that_serves_one_request_at_a_time_is_named_as_the_limit() {
         "the file's own workload runs: {}",
         results["ops"]
     );
+}
+
+/// Measures a program that runs this line of Python before each answer. Returns the exit status, the results and the page.
+fn bench_node(line: &str, args: &str) -> Option<(i32, Value, String)> {
+    let dir = tempfile::tempdir().unwrap();
+    let program = format!(
+        "#!/usr/bin/env python3
+import json, sys, time
+for message in map(json.loads, sys.stdin):
+    body = dict(type=message['body']['type'] + '_ok', in_reply_to=message['body']['msg_id'])
+    if body['type'] != 'init_ok':
+        {line}
+    print(json.dumps(dict(src=message['dest'], dest=message['src'], body=body)), flush=True)
+"
+    );
+    fs::write(dir.path().join("node.py"), program).unwrap();
+    fs::set_permissions(dir.path().join("node.py"), fs::Permissions::from_mode(0o755)).unwrap();
+    let (status, results) =
+        bench(dir.path(), &format!("--program ./node.py --rate 40 --time-limit 2s {args}"))?;
+    Some((status, results, fs::read_to_string(dir.path().join("out/report.html")).unwrap()))
+}
+
+#[test]
+fn missed_objective_exits_with_1() {
+    for (line, deadline, miss) in [
+        ("time.sleep(0.05)", "60s", "of the 40/s that were due"),
+        ("continue", "200ms", "none of 80 operations succeeded"),
+        (
+            "if body['in_reply_to'] % 2: body.update(type='error', code=11)",
+            "60s",
+            "50 % of the operations failed",
+        ),
+    ] {
+        let args = format!("--nodes 1 --deadline {deadline} --require p99<60s");
+        let Some((status, results, page)) = bench_node(line, &args) else { return };
+        let reasons = results["reasons"].to_string();
+        assert!(
+            status == 1 && results["verdict"] == "anomaly" && reasons.contains(miss),
+            "{line}: {reasons}"
+        );
+        assert!(page.contains("p99&lt;60s is missed") && page.contains(miss), "{line}");
+    }
+}
+
+#[test]
+fn node_that_serves_nothing_makes_a_bench_unknown() {
+    let line = "if message['dest'] == 'n2': body.update(type='error', code=11)";
+    let Some((status, results, _)) = bench_node(line, "--nodes 2") else { return };
+    assert!(status == 3 && results["invalid"].to_string().contains("n2 served no"), "{}", results["invalid"]);
 }

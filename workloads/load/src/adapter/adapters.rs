@@ -22,7 +22,7 @@ use std::{
     fmt,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     thread,
     time::{Duration, Instant},
@@ -38,6 +38,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// Carries loads to a store through its adapters, or to nodes that speak the protocol themselves. It uses one worker.
 pub struct Adapters {
     nodes: Arc<dyn Nodes>,
+    served: Arc<[AtomicU64]>,
     state: Mutex<(Ongoing, Option<Box<dyn Requests>>)>,
 }
 
@@ -53,7 +54,37 @@ impl Adapters {
 
     /// Without `requests`, the operations of a plan become the requests of `lin-kv`.
     pub fn new(nodes: Arc<dyn Nodes>, requests: Option<Box<dyn Requests>>) -> Adapters {
-        Adapters { nodes, state: Mutex::new((Ongoing::default(), requests)) }
+        let served: Arc<[AtomicU64]> = nodes.names().iter().map(|_| AtomicU64::default()).collect();
+        let ongoing = Ongoing { served: Arc::clone(&served), ..Ongoing::default() };
+        Adapters { nodes, served, state: Mutex::new((ongoing, requests)) }
+    }
+
+    /// The number of operations that each node has served so far.
+    #[doc(hidden)]
+    pub fn served_counts(&self) -> Vec<u64> {
+        self.served.iter().map(|count| count.load(Ordering::Relaxed)).collect()
+    }
+
+    /// Sends writes, which are not recorded, until every node has served one or `limit` has passed. After the first
+    /// successful write, reads count too. Returns the nodes that have not served.
+    #[doc(hidden)]
+    pub fn silent_nodes(&self, plan: &Plan, limit: Duration, stop: &AtomicBool) -> Vec<String> {
+        let until = Instant::now() + limit;
+        let before = self.served_counts();
+        let clients = self.sweep_clients();
+        let mut actions = [Action::Get, Action::Put].into_iter().cycle();
+        loop {
+            let action = actions.next().filter(|_| self.served_counts() != before).unwrap_or(Action::Put);
+            let sweep = plan.sweep(action, clients as u64, clients);
+            self.drive(&Plan { trace: None, duration: RETRY_PAUSE, ..sweep }, stop, drop);
+            let counts = self.nodes.names().into_iter().zip(self.served_counts()).zip(&before);
+            let silent: Vec<String> =
+                counts.filter_map(|((node, now), then)| (now == *then).then_some(node)).collect();
+            if silent.is_empty() || Instant::now() >= until || stop.load(Ordering::Relaxed) {
+                return silent;
+            }
+            thread::sleep(RETRY_PAUSE);
+        }
     }
 
     /// Checks that `lin-kv` can express a workload.

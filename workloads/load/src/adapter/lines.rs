@@ -17,7 +17,13 @@ use nix::{
     poll::{PollFd, PollFlags, ppoll},
     sys::time::TimeSpec,
 };
-use std::time::Duration;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
 
 /// A node gets no new operation while this many bytes wait for room in its pipe. Operations wait in the backlog then.
 const BUFFERED_BYTES_MAX: usize = 64 << 10;
@@ -34,6 +40,8 @@ pub(super) enum Generator<'a> {
 pub(super) struct Ongoing {
     pub calls: Calls,
     pub waits: Waits,
+    /// Number of successful operations of each node.
+    pub served: Arc<[AtomicU64]>,
     /// Number of answers that fit no request, with the first one.
     pub strays: Option<(u64, String)>,
 }
@@ -201,10 +209,12 @@ impl<'a> Lines<'a> {
         let Some(mut pipes) = self.links[node].pipes.take() else { return };
         // One reading of the clock for all lines, after they have been read.
         let mut now = None;
+        let before = ledger.interval.ok();
         let runs = pipes.receive(&mut |line| {
             let now = *now.get_or_insert_with(|| ledger.now());
             self.take_line(ledger, node, line, now)
         });
+        self.ongoing.served[node].fetch_add(ledger.interval.ok() - before, Ordering::Relaxed);
         if runs {
             self.links[node].pipes = Some(pipes);
         } else {

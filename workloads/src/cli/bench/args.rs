@@ -1,13 +1,14 @@
 //! The arguments of `assay bench`, and their validation.
 
+use super::given::Given;
 use crate::{
     cli::{
         ClusterArg, Failure, Format, access::AccessArgs, compare::share, remote::RemoteArgs,
         run::ProgramArgs, workers::WorkerArgs,
     },
     load::{
-        Adapters, Arrivals, Bench, Client, Distribution, Endpoint, Kind, Load, Mix, Plan, Shape, Size, Slo,
-        Watching, Workload,
+        Adapters, Arrivals, Bench, Client, Distribution, Kind, Load, Mix, Plan, Shape, Size, Slo, Watching,
+        Workload,
     },
 };
 use clap::ValueEnum;
@@ -22,6 +23,8 @@ use std::{
 #[command(mut_group("subject", |group| group.conflicts_with_all(["system", "endpoints", "suite"])))]
 #[command(mut_arg("model", |arg| arg.hide(true)))]
 pub(in crate::cli) struct BenchArgs {
+    #[command(flatten)]
+    pub(super) given: Given,
     /// System that the nodes run: assay, etcd (with --etcd-bin), or endpoints:URL,URL for a running store.
     #[arg(long, value_name = "SYSTEM", default_value = "assay")]
     pub(super) system: String,
@@ -33,7 +36,7 @@ pub(in crate::cli) struct BenchArgs {
     pub(super) endpoints: Vec<String>,
     #[command(flatten)]
     pub(super) of_program: ProgramArgs,
-    /// Where the nodes run, as in `assay run`: on this machine for a --system-file, on others for etcd and Assay's server.
+    /// Where the nodes run, as in `assay run`. Only etcd and Assay's server can run on other machines.
     #[arg(long, value_enum, default_value = "auto")]
     pub(super) cluster: ClusterArg,
     /// Number of nodes to start [default: 3, or as in the system file].
@@ -126,6 +129,10 @@ pub(in crate::cli) struct BenchArgs {
     /// Seed of all random choices.
     #[arg(long, default_value_t = 1)]
     pub(super) seed: u64,
+    /// Exit with 1 unless the store keeps up with --rate and meets this objective. Example: p99<20ms,errors<0.1%. Without
+    /// a limit for errors, no operation may fail.
+    #[arg(long, value_name = "OBJECTIVE", conflicts_with_all = ["slo", "vs", "suite"])]
+    pub(super) require: Option<Slo>,
     /// Search for the highest rate that meets an objective, starting at --rate. Example: p99<10ms,errors<0.1%.
     #[arg(long, value_name = "OBJECTIVE", conflicts_with_all = ["clients", "vs", "suite"])]
     pub(super) slo: Option<Slo>,
@@ -155,6 +162,9 @@ pub(in crate::cli) struct BenchArgs {
     /// their names.
     #[arg(long, value_name = "NAMES", conflicts_with_all = ["endpoints", "slo", "suite"])]
     pub(super) faults: Option<String>,
+    /// Duration of each fault [default: as in `assay run`].
+    #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
+    pub(super) fault_time: Option<Duration>,
     /// Record the operations on this number of keys, or `all`, and check them like `assay run`.
     #[arg(long, value_name = "KEYS", num_args = 0..=1, default_missing_value = "100",
         conflicts_with_all = ["endpoints", "slo", "suite", "vs"])]
@@ -259,8 +269,8 @@ impl BenchArgs {
             )));
         }
         let beside = workload.watching.is_some() || workload.compact_every.is_some();
-        if workload.kind == Kind::Store && (self.workers > 1 || beside) {
-            let text = "--workload mvcc-put has no server: it goes with neither --workers, --watch nor --compact-every";
+        if workload.kind == Kind::Store && (self.workers > 1 || beside || workload.preload) {
+            let text = "--workload mvcc-put has no server: it goes with neither --workers, --preload, --watch nor --compact-every";
             return Err(Failure::Usage(text.into()));
         }
         if workload.key_bytes > 1024 || workload.prefix.len() > 1024 {
@@ -301,6 +311,9 @@ impl BenchArgs {
             return Ok(Load::Closed { clients, operations_max: None });
         }
         let shape: Shape = self.rate.parse().map_err(|error| Failure::Usage(format!("--rate: {error}")))?;
+        if self.slo.is_some() && !matches!(shape, Shape::Constant { .. }) {
+            return Err(Failure::Usage("--slo begins at a constant --rate, such as --rate 1000".into()));
+        }
         let arrivals = match self.arrivals {
             ArrivalsArg::Uniform => Arrivals::Uniform,
             ArrivalsArg::Poisson => Arrivals::Poisson,
@@ -327,19 +340,17 @@ impl BenchArgs {
         if self.client == ClientArg::Tonic && self.workers > 1 {
             return refuse("--client tonic has one worker".into());
         }
-        let second = self.second_flags()?;
-        let has_system_file = second.iter().chain([&self.of_program]).any(ProgramArgs::has_system_file);
-        if self.remote.is_named(self.cluster) {
-            if self.has_adapters() || self.suite.is_some() || !self.starts_store() {
-                return refuse("--cluster, --hosts: a bench starts only etcd and Assay's server on other machines, and no --suite".into());
-            }
-        } else if self.cluster != ClusterArg::Auto && !has_system_file {
-            return refuse("--cluster belongs to --system-file".into());
+        if !(1..=100).contains(&self.rounds) {
+            return refuse("--rounds: choose 1 to 100".into());
         }
+        if self.fault_time.is_some_and(|time| time.is_zero() || time > self.time_limit) {
+            return refuse("--fault-time must be longer than 0, and fit into --time-limit".into());
+        }
+        self.refuse_flags_without_effect()?;
         if self.of_workers.on.is_some() {
             self.refuse_for_workers(&self.workload()?)?;
         }
-        self.refuse_for_adapters()
+        Ok(())
     }
 
     /// The workload for a running store: with the run's own prefix and without compaction, unless flags request
@@ -352,9 +363,9 @@ impl BenchArgs {
         }
     }
 
-    /// The benchmark for these endpoints.
-    pub(super) fn bench(&self, endpoints: Vec<Endpoint>, workload: Workload, load: Load) -> Bench {
-        let mut plan = Plan::new(endpoints, workload, load, self.warmup + self.time_limit);
+    /// The benchmark, still without its servers.
+    pub(super) fn bench(&self, workload: Workload, load: Load) -> Bench {
+        let mut plan = Plan::new(Vec::new(), workload, load, self.warmup + self.time_limit);
         plan.deadline = self.deadline;
         plan.connections = self.connections;
         plan.workers = self.workers;

@@ -2,8 +2,7 @@
 
 use super::args::{BenchArgs, ClientArg};
 use crate::{
-    bench::Target,
-    cluster::System,
+    cli::ClusterArg,
     load::{Load, Workload},
     words::Words,
 };
@@ -22,14 +21,13 @@ impl BenchArgs {
         all.into_iter().filter(|(given, _)| *given).map(|(_, flag)| flag).collect()
     }
 
-    /// All settings, by flag.
+    /// Adds all other settings to those of the store.
     pub(super) fn config(
         &self,
-        target: &Target,
+        mut config: BTreeMap<String, String>,
         workload: &Workload,
         load: &Load,
     ) -> BTreeMap<String, String> {
-        let mut config: BTreeMap<String, String> = target.config();
         let mut set = |name: &str, value: String| drop(config.insert(name.to_owned(), value));
         set("workload", self.workload_name().to_owned());
         if workload.name == "mix" {
@@ -76,8 +74,14 @@ impl BenchArgs {
         if let Some(on) = &self.of_workers.on {
             set("on", on.to_string());
         }
-        if let Target::Start { site: Some(site), .. } = target {
-            set("cluster", site.name().to_owned());
+        if let Some(time) = self.fault_time {
+            set("fault-time", duration::format(time));
+        }
+        if let Some(objective) = &self.require {
+            set("require", objective.to_string());
+        }
+        if let Some(cluster) = self.cluster.to_possible_value().filter(|_| self.cluster != ClusterArg::Auto) {
+            set("cluster", cluster.get_name().to_owned());
         }
         self.remote.words().for_each(|(name, value)| set(name, value));
         self.access.flags().into_iter().for_each(|(name, value)| set(name, value));
@@ -132,12 +136,9 @@ impl BenchArgs {
             words.extend(["--mix", mix]);
         }
         let args = Alone::try_parse_from(words).ok()?.args;
-        let target = Target::Start {
-            system: System::Assay { program: std::env::current_exe().ok()?, plant: None },
-            nodes: args.nodes(),
-            site: None,
-        };
+        let store =
+            [("system".to_owned(), args.system.clone()), ("nodes".to_owned(), args.nodes().to_string())];
         let (workload, load) = (args.workload().ok()?, args.load().ok()?);
-        Some(args.config(&target, &workload, &load))
+        Some(args.config(store.into(), &workload, &load))
     }
 }

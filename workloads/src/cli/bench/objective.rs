@@ -1,12 +1,13 @@
 //! The search for the highest rate that meets an objective.
 
-use super::session::Session;
+use super::{job::Route, session::Session};
 use crate::{
-    cli::{Failure, Format, UNKNOWN, print},
-    load::{Found, Load, Machine, Probe, Shape, Slo, Workload, search},
-    report,
+    cli::{Failure, Format, print},
+    load::{Found, Load, Machine, Probe, Shape, Slo, search},
+    report::{self, Conclusion},
+    runner::Evidence,
 };
-use std::{io::Write, path::Path, time::Duration};
+use std::{io::Write, path::Path, sync::Arc, time::Duration};
 
 /// Duration of each attempt in a search.
 const PROBE: Duration = Duration::from_secs(3);
@@ -15,7 +16,7 @@ const RATE_MAX: f64 = 1e6;
 
 impl Session<'_> {
     fn slo_command(&self, slo: &Slo) -> String {
-        let mut config = self.args.config(&self.target, &self.workload, &self.load);
+        let mut config = self.config(&self.first);
         config.insert("slo".to_owned(), slo.to_string());
         self.args.command(self.program, &config)
     }
@@ -23,44 +24,48 @@ impl Session<'_> {
     /// Searches for the highest rate that meets the objective.
     pub(super) fn objective(&self, slo: &Slo) -> Result<u8, Failure> {
         let Load::Open { shape: Shape::Constant { per_s: start }, arrivals } = self.load else {
-            return Err(Failure::Usage("--slo begins at a constant --rate, such as --rate 1000".into()));
+            unreachable!("the flags of a search have a constant rate");
         };
-        let place = self.start(&self.target, &self.dir)?;
-        let name = place.name();
+        let started = self.runtime.block_on(self.first.start(&self.dir, &self.stop))?;
+        let name = self.first.name(&started);
         let mut failure = None;
-        let mut preload = self.workload.preload;
-        let found = search(slo, start, RATE_MAX, |rate, longer| {
-            let load = Load::Open { shape: Shape::Constant { per_s: rate }, arrivals };
-            let workload = Workload { preload, ..self.workload.clone() };
-            preload = false;
-            let mut bench = self.args.bench(Vec::new(), workload, load);
+        let mut route: Option<Route> = None;
+        let mut probe = |rate, longer: bool| {
+            // Each attempt logs in and looks for the leader anew. Adapters stay, since they may still owe answers.
+            let mut generator = self.generator(&self.first, &started)?;
+            let plan = &mut generator.bench.plan;
+            Arc::make_mut(&mut plan.workload).preload &= route.is_none();
+            plan.load = Load::Open { shape: Shape::Constant { per_s: rate }, arrivals };
             if !longer {
-                bench.plan.duration = self.args.warmup + PROBE.min(self.args.time_limit);
+                plan.duration = self.args.warmup + PROBE.min(self.args.time_limit);
             }
-            let tried =
-                self.drive(&self.target, &place, None, bench).and_then(|results| match results.partial {
-                    true => Err(Failure::Unknown("interrupted before the search had finished".into())),
-                    false => Ok(Probe::of(rate, &results)),
-                });
-            match tried {
-                Ok(probe) => {
-                    let kept = if slo.is_kept(&probe) { "kept" } else { "broken" };
-                    let _ = writeln!(
-                        std::io::stderr(),
-                        "{rate:>10.0}/s  {:>9.0}/s done  p99 {:>8.2} ms  {kept}",
-                        probe.per_s,
-                        probe.response.p99_ms
-                    );
-                    Some(probe)
-                }
-                Err(error) => {
-                    failure = Some(error);
-                    None
-                }
+            generator.route = route.get_or_insert(generator.route).clone();
+            generator.prepare(&started, None)?;
+            let mut figures = generator.generate(None)?;
+            if figures.partial {
+                return Err(Failure::Unknown("interrupted before the search had finished".into()));
+            }
+            generator.doubt_route(&mut figures);
+            Ok(Probe::of(rate, &figures))
+        };
+        let found = search(slo, start, RATE_MAX, |rate, longer| match probe(rate, longer) {
+            Ok(probe) => {
+                let kept = if slo.is_kept(&probe) { "kept" } else { "broken" };
+                let _ = writeln!(
+                    std::io::stderr(),
+                    "{rate:>10.0}/s  {:>9.0}/s done  p99 {:>8.2} ms  {kept}",
+                    probe.per_s,
+                    probe.response.p99_ms
+                );
+                Some(probe)
+            }
+            Err(error) => {
+                failure = Some(error);
+                None
             }
         });
-        self.leave(&place);
-        let crashes = self.runtime.block_on(place.end());
+        self.remove_keys(&self.first);
+        let results = self.runtime.block_on(started.end(Evidence::default()));
         std::fs::write(
             self.dir.join("slo.json"),
             serde_json::to_vec_pretty(&found).map_err(std::io::Error::from)?,
@@ -68,8 +73,8 @@ impl Session<'_> {
         if let Some(error) = failure {
             return Err(error);
         }
-        for crash in &crashes {
-            let _ = writeln!(std::io::stderr(), "INVALID    {crash}");
+        for reason in &results.reasons {
+            let _ = writeln!(std::io::stderr(), "INVALID    {reason}");
         }
         let command = self.slo_command(slo);
         let search = report::Search {
@@ -87,7 +92,8 @@ impl Session<'_> {
                 print(&format!("{json}\n"))?;
             }
         }
-        Ok(if found.rate.is_some() && found.doubts().is_empty() && crashes.is_empty() { 0 } else { UNKNOWN })
+        let is_found = found.rate.is_some() && found.doubts().is_empty();
+        Ok(results.verdict.max(if is_found { Conclusion::Valid } else { Conclusion::Unknown }).exit_code())
     }
 }
 

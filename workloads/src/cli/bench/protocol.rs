@@ -1,14 +1,13 @@
-//! Programs, system files and compose files as targets, and the flags that apply to them.
+//! Programs, system files and compose files as targets.
 
-use super::args::{BenchArgs, ClientArg};
+use super::args::BenchArgs;
 use crate::{
-    bench::Protocol,
     catalogue::Entry,
-    cli::{ClusterArg, Failure, run::ProgramArgs},
+    cli::{Failure, run::ProgramArgs},
     load::{Adapters, Size, Workload},
 };
 use program::{SystemFile, WorkloadName};
-use std::{collections::BTreeMap, io::Write, path::PathBuf};
+use std::path::PathBuf;
 
 impl BenchArgs {
     /// The flags of the second system, if `--vs` names a program or a file.
@@ -62,50 +61,6 @@ impl BenchArgs {
         Ok(args)
     }
 
-    /// Refuses the flags that need etcd's API, and with a workload of the protocol those that describe a mix.
-    pub(super) fn refuse_for_adapters(&self) -> Result<(), Failure> {
-        let (api, pipe, key) = ("it needs etcd's API", "an adapter has one pipe", "its keys are integers");
-        let is_own = self.own_workload().is_some();
-        let own = format!("{} has the settings of --workload-file", self.workload_name());
-        let unchecked =
-            format!("only put, get and rmw are recorded; check {} with `assay run`", self.workload_name());
-        for (is_given, flag, why) in [
-            (self.of_program.model.is_some(), "--model", "a benchmark checks no transactions"),
-            (
-                !self.of_program.compose_file.is_empty() && self.nodes.is_some(),
-                "--nodes",
-                "--nodes-from names the nodes",
-            ),
-            (self.target_leader, "--target-leader", api),
-            (self.txn_ops.is_some(), "--txn-ops", api),
-            (self.workers > 1, "--workers", pipe),
-            (self.client == ClientArg::Tonic, "--client", pipe),
-            (self.prefix.is_some(), "--prefix", key),
-            (self.key_size.is_some(), "--key-size", key),
-            (is_own && self.keys.is_some(), "--keys", &own),
-            (is_own && self.key_distribution.is_some(), "--key-distribution", &own),
-            (is_own && self.value_size.is_some(), "--value-size", &own),
-            (is_own && self.compressible.is_some(), "--compressible", &own),
-            (is_own && self.preload.is_some(), "--preload", &own),
-            (is_own && self.check.is_some(), "--check", &unchecked),
-        ] {
-            if is_given && self.has_adapters() {
-                return Err(Failure::Usage(format!(
-                    "{flag} does not apply to this load through an adapter: {why}"
-                )));
-            }
-        }
-        if is_own
-            && (self.of_program.subject().is_none() || (self.vs.is_some() && self.second_flags()?.is_none()))
-        {
-            let name = self.workload_name();
-            return Err(Failure::Usage(format!(
-                "--vs: only adapters know {name}; choose a load such as --workload put"
-            )));
-        }
-        Ok(())
-    }
-
     /// Adapts a named workload to adapters: its values are integers unless it has a size of its own.
     pub(super) fn with_integers(&self, workload: Workload) -> Workload {
         let is_usual = Workload::named("put").is_ok_and(|usual| usual.values == workload.values);
@@ -115,33 +70,6 @@ impl BenchArgs {
             workload.values
         };
         Workload { values, ..workload }
-    }
-
-    /// The target that these flags name. If it needs namespaces, this process moves into them.
-    pub(super) fn protocol(&self, flags: &ProgramArgs) -> Result<Protocol, Failure> {
-        let is_local =
-            self.cluster == ClusterArg::Auto && !has_containers(flags)? && self.needs_own_network()?;
-        let mut notes = Vec::new();
-        let subject =
-            flags.open(if is_local { ClusterArg::Local } else { self.cluster }, self.nodes, &mut notes)?;
-        for note in notes {
-            let _ = writeln!(std::io::stderr(), "{note}");
-        }
-        let own = self.own_workload();
-        let workload = own.unwrap_or(WorkloadName::LinKv);
-        let mix = flags
-            .tables(subject.system_file().map(|(file, _)| file))?
-            .0
-            .remove(&workload)
-            .unwrap_or_default();
-        let mut config = BTreeMap::new();
-        for (flag, value) in flags.words(&subject) {
-            // A flag may be repeated.
-            let mut names =
-                (1..).map(|count| if count == 1 { flag.to_owned() } else { format!("{flag} {count}") });
-            config.insert(names.find(|name| !config.contains_key(name)).expect("numbers do not end"), value);
-        }
-        Ok(Protocol { subject, workload, mix, is_own: own.is_some(), seed: self.seed, config })
     }
 
     /// Whether this process must stay in the machine's network, which its own namespaces would hide.
@@ -167,7 +95,7 @@ fn system_file(flags: &ProgramArgs) -> Result<Option<SystemFile>, Failure> {
     Ok(flags.read_system_file()?.map(|(file, _)| file))
 }
 
-fn has_containers(flags: &ProgramArgs) -> Result<bool, Failure> {
+pub(super) fn has_containers(flags: &ProgramArgs) -> Result<bool, Failure> {
     Ok(!flags.compose_file.is_empty() || system_file(flags)?.is_some_and(|file| file.image.is_some()))
 }
 

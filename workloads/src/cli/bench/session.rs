@@ -1,274 +1,215 @@
-//! State shared by all runs of one command: the target, the folder, and how to drive it.
+//! State shared by all measurements of one command, and how their load reaches the store.
 
-use super::{args::BenchArgs, strain::Strain};
-use crate::{
-    bench::{self, Place, Target},
-    cli::{Failure, out, run::own_prefix},
-    cluster::{Kind, faults::FaultSet},
-    load::{self, Bench, BenchResults, Endpoint, Load, Machine, Row, Workload},
-    report::{self, BenchMetrics, Dashboard},
-    runner::Stop,
-    workers::{Recording, Team},
+use super::{
+    args::BenchArgs,
+    job::{Generator, Route},
+    setup::Setup,
 };
+use crate::{
+    bench,
+    cli::{Failure, out, run::Tested},
+    load::{BenchResults, Endpoint, Load, Machine, Row, Workload},
+    report::{self, BenchMetrics, Dashboard},
+    runner::{Started, Stop},
+    workers::Team,
+};
+use program::Subject;
 use std::{
-    cell::RefCell,
-    io::{IsTerminal, Write},
-    path::{Path, PathBuf},
+    collections::BTreeMap,
+    io::Write,
+    path::PathBuf,
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
     time::SystemTime,
 };
 
-/// State shared by all runs of one command.
+const TUNNEL: &str = "this machine reaches the nodes only through a tunnel, which is in every figure; generate the load near \
+                      them with --on";
+
 pub(super) struct Session<'a> {
     pub(super) args: &'a BenchArgs,
     pub(super) program: &'a str,
-    pub(super) target: Target,
-    /// The target of `--vs`.
-    pub(super) second: Option<Target>,
-    pub(super) workload: Workload,
+    pub(super) first: Setup,
+    /// The store of `--vs`.
+    pub(super) second: Option<Setup>,
+    workload: Workload,
     pub(super) load: Load,
+    pub(super) checked_keys: Option<u64>,
     pub(super) dir: PathBuf,
     pub(super) runtime: tokio::runtime::Runtime,
-    pub(super) stop: Arc<AtomicBool>,
-    /// Prefix of all keys in a running store.
-    own_prefix: String,
-    metrics: Option<BenchMetrics>,
-    strain: Option<Strain>,
+    pub(super) stop: Stop,
+    /// The same flag for the threads of the generator.
+    is_stopped: Arc<AtomicBool>,
+    metrics: Option<Arc<BenchMetrics>>,
     /// The workers of `--on`.
-    pub(super) team: Option<RefCell<Team>>,
+    team: Option<Arc<tokio::sync::Mutex<Team>>>,
 }
 
 impl<'a> Session<'a> {
     pub(super) fn new(args: &'a BenchArgs, program: &'a str) -> Result<Session<'a>, Failure> {
-        let (workload, load) = (args.workload()?, args.load()?);
-        if args.vs.is_some() && !(1..=100).contains(&args.rounds) {
-            return Err(Failure::Usage("--rounds: choose 1 to 100".into()));
-        }
+        let workload = args.workload()?;
+        let load = args.load()?;
+        let checked_keys = args.check_keys(&workload)?;
         let site = args.of_workers.site(&args.remote)?;
-        // These may move the process into namespaces, so they must happen before any thread starts.
-        args.prepare_latency(&workload)?;
-        let (target, second) = (args.target()?, args.second_target()?);
-        let hosts = args.remote.site(args.cluster)?;
-        let target = args.on_hosts(target, hosts.as_ref())?;
-        let second = second.map(|second| args.on_hosts(second, hosts.as_ref())).transpose()?;
-        second.iter().chain([&target]).try_for_each(|target| args.delays(target).map(drop))?;
-        let strain = Strain::of(args, (&target, second.as_ref()), &workload)?;
+        let (first, second) = args.setups()?;
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-        let stop = Arc::new(AtomicBool::new(false));
-        runtime.block_on(stop_on_signals(&stop))?;
+        let is_stopped = Arc::default();
+        let stop = runtime.block_on(stop_on_signals(&is_stopped))?;
         let metrics = args.metrics.as_deref().map(|address| {
             BenchMetrics::serve(address).map_err(|error| {
                 Failure::Usage(format!("--metrics {address}: {error}; name another HOST:PORT"))
             })
         });
-        let metrics = metrics.transpose()?;
-        let team = site.map(|site| Team::start(&site, &stop)).transpose()?.map(RefCell::new);
+        let metrics = metrics.transpose()?.map(Arc::new);
+        let team =
+            site.map(|site| Team::start(&site, &is_stopped)).transpose()?.map(|team| Arc::new(team.into()));
         let dir = out::make(args.out.as_deref(), "bench")?;
         if let Some(metrics) = &metrics {
             let _ = writeln!(std::io::stderr(), "metrics at http://{}/metrics", metrics.address());
         }
-        let own_prefix = own_prefix();
         Ok(Session {
             args,
             program,
-            target,
+            first,
             second,
             workload,
             load,
+            checked_keys,
             dir,
             runtime,
             stop,
-            own_prefix,
+            is_stopped,
             metrics,
-            strain,
             team,
         })
     }
 
-    /// Starts the target on a network that supports the faults and the latency.
-    pub(super) fn start(&self, target: &Target, dir: &Path) -> Result<Place, Failure> {
-        let no_faults = FaultSet::default();
-        let network = self.faults().or(self.args.delays_servers().then_some((Kind::Netns, &no_faults)));
-        self.runtime.block_on(Place::make(target, dir, network, &self.stop))
+    pub(super) fn config(&self, setup: &Setup) -> BTreeMap<String, String> {
+        self.args.config(setup.config(), &self.workload, &self.load)
     }
 
-    /// Starts the target, runs the load, and stops the target.
-    pub(super) fn measure(&self, target: &Target, dir: &Path, load: Load) -> Result<BenchResults, Failure> {
-        let place = match self.workload.kind {
-            // The store runs in this process, so there is nothing to start.
-            load::Kind::Store => Place::Running(Vec::new()),
-            load::Kind::Calls | load::Kind::KeepAlive | load::Kind::Replay { .. } => {
-                self.start(target, dir)?
-            }
-        };
-        let outcome =
-            self.drive(target, &place, Some(dir), self.args.bench(Vec::new(), self.workload.clone(), load));
-        self.leave(&place);
-        let crashes = self.runtime.block_on(place.end());
-        let mut results = outcome.map_err(|failure| match failure {
-            Failure::Unknown(why) => Failure::Unknown([&[why], &crashes[..]].concat().join("; ")),
-            other => other,
-        })?;
-        if !crashes.is_empty() {
-            results.invalid.extend(crashes);
-            keep(dir, &mut results, |results| load::rewrite_results(dir, results));
-        }
-        keep(dir, &mut results, |results| {
-            std::fs::write(dir.join("report.html"), report::bench_html(results))
-        });
-        Ok(results)
-    }
-
-    /// Removes the load's keys from a running store.
-    pub(super) fn leave(&self, place: &Place) {
-        if !place.is_guest() || self.args.keep_keys || self.args.prefix.is_some() {
-            return;
-        }
-        let removed = match (place, &self.team) {
-            (Place::Distant(urls), Some(team)) => {
-                let removed = self
-                    .args
-                    .store(urls.clone())
-                    .and_then(|store| team.borrow_mut().remove_keys(&store, &self.own_prefix));
-                removed.map_err(|why| format!("keys below {} may be left: {why}", self.own_prefix))
-            }
-            _ => self.runtime.block_on(async {
-                let endpoints = self.endpoints(place).await.map_err(|_| "it does not answer".to_owned())?;
-                bench::remove_keys(&endpoints, &self.own_prefix).await
-            }),
-        };
-        if let Err(error) = removed {
-            let _ = writeln!(std::io::stderr(), "assay: {error}");
-        }
-    }
-
-    /// The faults to inject, with the kind of network that they need. With `None`, the nodes are connected directly,
-    /// because a proxy or firewall would take CPU time and add latency.
-    fn faults(&self) -> Option<(Kind, &FaultSet)> {
-        self.args.faults.as_ref().and(self.strain.as_ref()).map(|strain| (strain.kind, &strain.faults))
-    }
-
-    /// Whether live charts are requested and possible.
-    fn draws(&self) -> bool {
-        self.args.tui && std::io::stderr().is_terminal()
-    }
-
-    /// The endpoints for the load, with the user's credentials.
-    async fn endpoints(&self, place: &Place) -> Result<Vec<Endpoint>, Failure> {
-        let endpoints = place.endpoints(self.args.target_leader).await?;
-        bench::log_in(endpoints, self.args.access.credentials()?.as_ref()).await
-    }
-
-    /// Has the workers, if there are any, write the initial keys and get ready for [`Session::generate`].
-    pub(super) fn assign(
-        &self,
-        place: &Place,
-        bench: &Bench,
-        recording: Option<Recording>,
-    ) -> Result<(), Failure> {
-        let Some(team) = &self.team else { return Ok(()) };
-        team.borrow_mut().prepare(
-            bench,
-            &self.args.store(place.urls(self.args.has_distant_workers()))?,
-            recording,
-            &self.stop,
-        )
-    }
-
-    /// Generates the load, here or on the workers.
-    pub(super) fn generate(
-        &self,
-        place: &Place,
-        bench: &Bench,
-        dir: Option<&Path>,
-        results: BenchResults,
-        each: impl FnMut(&Row),
-    ) -> Result<BenchResults, Failure> {
-        if let Some(team) = &self.team {
-            return team.borrow_mut().measure(bench, dir, results, &self.stop, each);
-        }
-        let outcome = bench.run_through(place.adapters(), dir, results, &self.stop, each);
-        Ok(outcome.map_err(|error| Failure::Unknown(error.to_string()))?.0)
-    }
-
-    /// Runs the load on a running target.
-    pub(super) fn drive(
-        &self,
-        target: &Target,
-        place: &Place,
-        dir: Option<&Path>,
-        mut bench: Bench,
-    ) -> Result<BenchResults, Failure> {
-        if self.team.is_none() {
-            bench.plan.endpoints = self.runtime.block_on(self.endpoints(place))?;
-        }
-        let delays = self.args.delays(target)?;
-        let delayed = place.testbed().map(|testbed| self.runtime.block_on(testbed.delay_links(&delays)));
-        let _delays = delayed
-            .transpose()
-            .map_err(|error| Failure::Unknown(format!("--latency did not take effect: {error}")))?;
-        bench.watched = self.runtime.block_on(place.watched());
-        if place.is_guest() {
-            let guest = self.args.as_guest(&bench.plan.workload, &self.own_prefix);
-            bench.plan.workload = Arc::new(guest);
-        }
-        let config = self.args.config(target, &self.workload, &bench.plan.load);
-        let results = BenchResults {
+    /// Connects the load to a started store.
+    pub(super) fn generator(&self, setup: &Setup, started: &Started) -> Result<Generator, Failure> {
+        let config = self.config(setup);
+        let base = BenchResults {
             command: self.args.command(self.program, &config),
             started: report::rfc3339(SystemTime::now()),
-            target: match self.workload.kind {
-                load::Kind::Store => "the store of assay-server, in this process".to_owned(),
-                load::Kind::Calls | load::Kind::KeepAlive | load::Kind::Replay { .. } => place.name(),
-            },
+            target: setup.name(started),
             config,
             machine: Machine::here(),
             ..BenchResults::default()
         };
-        let mut dashboard = self.draws().then(Dashboard::default);
-        let each = |row: &Row| {
-            if let Some(metrics) = &self.metrics {
-                metrics.add(row);
-            }
-            match &mut dashboard {
-                Some(dashboard) => drop(write!(std::io::stderr(), "{}", dashboard.draw(row))),
-                None if dir.is_some() => show_row(row),
-                None => {}
-            }
-        };
-        let mut results = match (&self.strain, dir) {
-            (Some(strain), Some(dir)) => strain.drive(self, place, dir, bench, results, each)?,
-            (None, _) | (_, None) => {
-                self.assign(place, &bench, None)?;
-                self.generate(place, &bench, dir, results, each)?
-            }
-        };
-        if let Some(adapters) = place.adapters() {
-            // First, because a search tells only one reason, and an overloaded machine also makes the generator late.
-            let doubts = adapters.doubts(&results);
-            results.invalid.splice(..0, doubts);
+        let as_guest = setup.guest().map(|(_, prefix)| self.args.as_guest(&self.workload, prefix));
+        let bench = self.args.bench(as_guest.unwrap_or_else(|| self.workload.clone()), self.load.clone());
+        let stop = Arc::clone(&self.is_stopped);
+        let mut generator =
+            Generator { bench, route: Route::Direct, base, stop, show: Box::new(self.show()) };
+        match &setup.tested {
+            Tested::Protocol(subject) => self.through_adapters(&mut generator, setup, started, subject)?,
+            Tested::Etcd(.., site) => self.through_grpc(&mut generator, setup, started, site.is_none())?,
         }
-        if !self.args.has_distant_workers() && place.urls(true) != place.urls(false) {
-            let text = "this machine reaches the nodes only through a tunnel, which is in every figure; generate the load near \
-                        them with --on";
-            results.invalid.push(text.to_owned());
-        }
-        results.invalid.splice(..0, self.runtime.block_on(place.lost_host()));
-        if let Some(dir) = dir {
-            keep(dir, &mut results, |results| load::rewrite_results(dir, results));
-        }
-        Ok(results)
+        Ok(generator)
     }
-}
 
-/// Writes results to a folder. If that fails, the error is added to the results.
-fn keep(dir: &Path, results: &mut BenchResults, write: impl Fn(&BenchResults) -> std::io::Result<()>) {
-    if let Err(error) = write(results) {
-        let why = load::files_not_written(dir, &error);
-        if !results.invalid.contains(&why) {
-            results.invalid.push(why);
+    fn through_adapters(
+        &self,
+        generator: &mut Generator,
+        setup: &Setup,
+        started: &Started,
+        subject: &Subject,
+    ) -> Result<(), Failure> {
+        let running = &started.running;
+        let (store, testbed) =
+            running.behind_protocol().zip(running.testbed()).expect("the subject has started");
+        let mut tables = setup.flags.tables(subject.system_file().map(|(file, _)| file))?.0;
+        let requests =
+            |name| program::Generator::new(name, &tables.remove(&name).unwrap_or_default(), self.args.seed);
+        let requests = self.args.own_workload().map(requests);
+        let adapters = bench::adapters(store, running.nodes(), requests, self.runtime.handle().clone());
+        generator.route = Route::Adapters(Arc::new(adapters));
+        generator.bench.watched =
+            bench::behind_adapters(testbed, if subject.is_program() { 0 } else { subject.members() });
+        Ok(())
+    }
+
+    fn through_grpc(
+        &self,
+        generator: &mut Generator,
+        setup: &Setup,
+        started: &Started,
+        is_local: bool,
+    ) -> Result<(), Failure> {
+        let is_distant = self.args.has_distant_workers();
+        let mut urls = setup.guest().unwrap_or_default().0;
+        let is_guest = !urls.is_empty();
+        if let Some(cluster) = started.running.cluster() {
+            generator.bench.watched = self.runtime.block_on(bench::members(cluster, is_local));
+            urls.extend(cluster.nodes().iter().map(|node| node.client_url.clone()));
+            if is_distant {
+                urls = cluster.listen_urls().to_vec();
+            } else if !is_local && urls != cluster.listen_urls() {
+                generator.base.invalid.push(TUNNEL.to_owned());
+            }
+        } else if !is_distant {
+            generator.bench.watched = self.args.endpoints_at(&urls)?.iter().map(bench::of_endpoint).collect();
+        }
+        match &self.team {
+            Some(team) => {
+                generator.route = Route::Workers(Arc::clone(team), Box::new(self.args.store(urls, is_guest)?))
+            }
+            None => generator.bench.plan.endpoints = self.endpoints(&urls, is_guest)?,
+        }
+        Ok(())
+    }
+
+    /// The endpoints for the load. A guest logs in.
+    fn endpoints(&self, urls: &[String], is_guest: bool) -> Result<Vec<Endpoint>, Failure> {
+        let mut endpoints = self.args.endpoints_at(urls)?;
+        if self.args.target_leader {
+            endpoints = vec![self.runtime.block_on(bench::leader(&endpoints))?];
+        }
+        self.runtime
+            .block_on(bench::log_in(endpoints, self.args.access.credentials()?.filter(|_| is_guest).as_ref()))
+    }
+
+    /// Removes the load's keys from a store that was already running.
+    pub(super) fn remove_keys(&self, setup: &Setup) {
+        let Some((urls, prefix)) =
+            setup.guest().filter(|_| !self.args.keep_keys && self.args.prefix.is_none())
+        else {
+            return;
+        };
+        let remove = || match self.team.as_ref().filter(|_| self.args.has_distant_workers()) {
+            Some(team) => team.blocking_lock().remove_keys(&self.args.store(urls, true)?, prefix),
+            None => self
+                .runtime
+                .block_on(bench::remove_keys(&self.endpoints(&urls, true)?, prefix))
+                .map_err(Failure::Unknown),
+        };
+        if let Err(why) = remove() {
+            let _ = writeln!(std::io::stderr(), "assay: keys below {prefix} may be left: {why}");
+        }
+    }
+
+    /// Shows each row of a load as soon as it is complete.
+    fn show(&self) -> impl Fn(&Row) + Send + Sync + use<> {
+        let metrics = self.metrics.clone();
+        let dashboard = self.args.tui.then(Mutex::<Dashboard>::default);
+        let is_stopped = Arc::clone(&self.is_stopped);
+        let warmup_s = self.args.warmup.as_secs_f64();
+        let is_search = self.args.slo.is_some();
+        move |row| {
+            metrics.iter().for_each(|metrics| metrics.add(row));
+            let is_after_load = row.outside && row.t_s >= warmup_s || is_stopped.load(Ordering::Relaxed);
+            match dashboard.as_ref().and_then(|dashboard| dashboard.lock().ok()) {
+                Some(mut dashboard) if !is_after_load => {
+                    drop(write!(std::io::stderr(), "{}", dashboard.draw(row)))
+                }
+                None if !is_search => show_row(row),
+                Some(_) | None => {}
+            }
         }
     }
 }
@@ -291,11 +232,12 @@ fn show_row(row: &Row) {
 }
 
 /// From now on, Ctrl-C ends the load instead of the program.
-pub(super) async fn stop_on_signals(flag: &Arc<AtomicBool>) -> Result<(), Failure> {
-    let (stop, flag) = (Stop::default(), Arc::clone(flag));
+pub(super) async fn stop_on_signals(flag: &Arc<AtomicBool>) -> Result<Stop, Failure> {
+    let stop = Stop::default();
+    let flag = Arc::clone(flag);
     stop.on_signals(move |_| {
         flag.store(true, Ordering::Relaxed);
         let _ = writeln!(std::io::stderr(), "\nassay: interrupted; writing the partial results");
     })?;
-    Ok(())
+    Ok(stop)
 }

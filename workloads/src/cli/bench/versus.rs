@@ -1,25 +1,25 @@
 //! Compares two systems in alternating runs.
 
-use super::session::Session;
+use super::{session::Session, setup::Setup};
 use crate::{
-    bench::Target,
     cli::{
         Failure, Format,
         compare::{self, Compared, Gate},
         print,
     },
     load::statistics::Run,
+    report::Conclusion,
 };
 
 impl Session<'_> {
     fn versus_command(&self, other: &str) -> String {
-        let mut config = self.args.config(&self.target, &self.workload, &self.load);
+        let mut config = self.config(&self.first);
         config.insert("vs".to_owned(), other.to_owned());
         config.insert("rounds".to_owned(), self.args.rounds.to_string());
         if let Some(share) = self.args.fail_on_regression {
             config.insert("fail-on-regression".to_owned(), share.to_string());
         }
-        if let Some(path) = &self.args.etcd_bin {
+        if let Some(path) = self.args.etcd_bin.as_ref().filter(|_| other == "etcd") {
             config.insert("etcd-bin".to_owned(), path.display().to_string());
         }
         let undecided = if self.args.fail_on_undecided { " --fail-on-undecided" } else { "" };
@@ -27,16 +27,18 @@ impl Session<'_> {
     }
 
     /// Runs two systems alternately, in the order ABBA, and compares them.
-    pub(super) fn versus(&self, other: &str, second: &Target) -> Result<u8, Failure> {
+    pub(super) fn versus(&self, other: &str, second: &Setup) -> Result<u8, Failure> {
         let (mut before, mut after, mut notes) = (Vec::new(), Vec::new(), Vec::new());
         let mut names = (String::new(), String::new());
+        let mut verdict = Conclusion::Valid;
         for turn in 0..2 * self.args.rounds {
             // In the order ABBA, a slow drift of the machine's speed affects both systems equally.
             let is_first = matches!(turn % 4, 0 | 3);
             let dir = self.dir.join(format!("{}-{}", turn + 1, if is_first { "a" } else { "b" }));
             std::fs::create_dir_all(&dir)?;
-            let target = if is_first { &self.target } else { second };
-            let results = self.measure(target, &dir, self.load.clone())?;
+            let judged = self.measure(if is_first { &self.first } else { second }, &dir)?;
+            verdict = verdict.max(judged.verdict);
+            let results = judged.figures;
             if results.partial {
                 return Err(Failure::Unknown("interrupted before there was anything to compare".into()));
             }
@@ -56,6 +58,9 @@ impl Session<'_> {
         compare::tell(&compared, &notes, self.args.format)?;
         if self.args.format == Format::Text {
             print(&format!("\nagain      {}\n", self.versus_command(other)))?;
+        }
+        if verdict == Conclusion::Anomaly {
+            return Ok(verdict.exit_code());
         }
         let gate = Gate::of(self.args.fail_on_regression, self.args.fail_on_undecided);
         Ok(compare::status(&compared, !notes.is_empty(), gate))

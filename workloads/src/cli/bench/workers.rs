@@ -18,7 +18,6 @@ impl BenchArgs {
     pub(super) fn refuse_for_workers(&self, workload: &Workload) -> Result<(), Failure> {
         let Some(count) = self.of_workers.on.as_ref().map(On::count) else { return Ok(()) };
         let refusals = [
-            (self.suite.is_some(), "a --suite measures this machine; leave out one of them"),
             (self.has_adapters(), "workers speak only etcd's API, and start no adapters; leave it out"),
             (self.client == ClientArg::Tonic, "workers have only --client raw"),
             (
@@ -48,8 +47,8 @@ impl BenchArgs {
         }
     }
 
-    /// What workers need to reach the store at these endpoints.
-    pub(super) fn store(&self, urls: Vec<String>) -> Result<Store, Failure> {
+    /// What workers need to reach the store at these endpoints. Only a store that was already running has users.
+    pub(super) fn store(&self, urls: Vec<String>, is_guest: bool) -> Result<Store, Failure> {
         let read = |file: &PathBuf| {
             fs::read_to_string(file).map_err(|error| Failure::Usage(format!("{}: {error}", file.display())))
         };
@@ -63,7 +62,7 @@ impl BenchArgs {
                 None => None,
             },
             accept_any_certificate: security.accept_any_certificate,
-            user: self.access.credentials()?,
+            user: self.access.credentials()?.filter(|_| is_guest),
         })
     }
 }

@@ -1,10 +1,10 @@
 //! HTML page of a search for the highest rate that meets an objective: latency over rate.
 
-use super::{
-    page::STYLE,
-    plot::{Line, Scale, label, lines},
+use super::{figure::Across, page::STYLE};
+use crate::{
+    load::{Found, Machine, Probe},
+    report::chart::{Line, Scale, label},
 };
-use crate::load::{Found, Machine, Probe};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 /// Inputs and result of a search.
@@ -64,26 +64,24 @@ fn verdict(search: &Search<'_>) -> String {
     }
 }
 
-fn per_s(rate: f64) -> String {
-    format!("{}/s", label(rate))
+fn rates(probes: &[&Probe]) -> Across {
+    Across { end: probes.last().map_or(0.0, |probe| probe.rate), label: |rate| format!("{}/s", label(rate)) }
 }
 
 fn latencies(probes: &[&Probe]) -> Markup {
     let line = |name, class, value: fn(&Probe) -> f64| Line {
         name,
         class,
-        points: probes.iter().map(|probe| (probe.rate, value(probe))).collect(),
+        points: probes.iter().map(|probe| (probe.rate, Some(value(probe)))).collect(),
     };
-    lines(
+    rates(probes).plot(
         &[
             line("p50", "a", |probe| probe.response.p50_ms),
             line("p99", "c", |probe| probe.response.p99_ms),
             line("p99.9", "d", |probe| probe.response.p999_ms),
             line("max", "b", |probe| probe.response.max_ms),
         ],
-        Scale::Linear,
         Scale::Log,
-        per_s,
     )
 }
 
@@ -91,10 +89,10 @@ fn done(probes: &[&Probe]) -> Markup {
     let line = |name, class, value: fn(&Probe) -> f64| Line {
         name,
         class,
-        points: probes.iter().map(|probe| (probe.rate, value(probe))).collect(),
+        points: probes.iter().map(|probe| (probe.rate, Some(value(probe)))).collect(),
     };
     let drawn = [line("done", "a", |probe| probe.per_s), line("due", "e", |probe| probe.rate)];
-    lines(&drawn, Scale::Linear, Scale::Linear, per_s)
+    rates(probes).plot(&drawn, Scale::Linear)
 }
 
 fn table(probes: &[&Probe]) -> Markup {

@@ -2,9 +2,10 @@
 
 mod curve;
 mod dashboard;
+mod figure;
+mod judged;
 mod metrics;
 mod page;
-mod plot;
 mod text;
 
 pub use curve::{Search, curve_html};
@@ -12,3 +13,8 @@ pub use dashboard::Dashboard;
 pub use metrics::BenchMetrics;
 pub use page::bench_html;
 pub use text::bench_text;
+pub(crate) use {
+    judged::{JudgedBench, OBJECTIVE},
+    page::judged_html,
+    text::judged_text,
+};

@@ -1,19 +1,29 @@
 //! The results of a benchmark as text.
 
+use super::judged::JudgedBench;
 use crate::load::{ADAPTER_SUFFIX, BenchResults, OpSummary, Outage, Quantiles, Usage};
+use checker::render::visible;
 use std::{fmt::Write, path::Path};
 
 /// The summary that `assay bench` prints at the end.
 pub fn bench_text(results: &BenchResults, dir: Option<&Path>, colour: bool) -> String {
     let mut out = String::new();
     // Writing to a string cannot fail.
-    let _ = write(&mut out, results, dir, colour);
+    let _ = write(&mut out, results, None, dir, colour);
+    out
+}
+
+/// The same with the verdict.
+pub(crate) fn judged_text(judged: &JudgedBench, dir: &Path, colour: bool) -> String {
+    let mut out = String::new();
+    let _ = write(&mut out, &judged.figures, Some(judged), Some(dir), colour);
     out
 }
 
 fn write(
     out: &mut String,
     results: &BenchResults,
+    judged: Option<&JudgedBench>,
     dir: Option<&Path>,
     colour: bool,
 ) -> Result<(), std::fmt::Error> {
@@ -107,6 +117,14 @@ fn write(
     }
     if results.partial {
         writeln!(out, "{red}partial{plain}    the run was interrupted")?;
+    }
+    if let Some(judged) = judged {
+        judged.notes.iter().try_for_each(|note| writeln!(out, "note       {}", visible(note)))?;
+        if let Some((outcome, misses)) = judged.objective() {
+            writeln!(out, "\nobjective  {outcome}")?;
+            misses.iter().try_for_each(|miss| writeln!(out, "  {red}{miss}{plain}"))?;
+        }
+        writeln!(out, "\nverdict    {bold}{}{plain}  {}", judged.verdict, visible(&judged.sentence))?;
     }
     if let Some(dir) = dir {
         writeln!(out, "\nreport     {}", dir.join("report.html").display())?;

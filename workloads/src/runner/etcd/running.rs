@@ -21,7 +21,7 @@ use crate::{
         Stop,
         crashes::members_stay_up,
         known::{SharedKnown, lock},
-        spec::RunSpec,
+        spec::{Recorded, RunSpec},
         store::{Running, Workload},
     },
     scenario::WorkloadName,
@@ -68,6 +68,16 @@ impl RunningEtcd {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Whether the members are asked for their roles and hashes. A benchmark does so only if it needs them, because a large
+    /// store takes long for a hash.
+    fn is_inspected(&self) -> bool {
+        match self.spec.recorded {
+            Recorded::All => true,
+            Recorded::Sample => self.cluster.is_some(),
+            Recorded::Nothing => !self.spec.faults.is_empty(),
+        }
+    }
+
     fn scope(&self) -> Scope {
         let changes_members = |fault: &Fault| {
             matches!(fault.family(), Family::Member | Family::Upgrade | Family::Disk | Family::File)
@@ -99,6 +109,9 @@ impl Driver for RunningEtcd {
     }
 
     async fn beside_load(&self, recorders: &[Arc<Recorder>], until: &Flag) {
+        if !self.is_inspected() {
+            return;
+        }
         let (until, seed) = (&Stop::of(until), self.spec.seed.wrapping_add(self.seen().phase as u64));
         let administrate = async {
             let Some(users) = &self.users else { return 0 };
@@ -109,6 +122,9 @@ impl Driver for RunningEtcd {
     }
 
     async fn settle(&self, limit: Duration) -> Result<Vec<What>, String> {
+        if !self.is_inspected() {
+            return Ok(Vec::new());
+        }
         settle_with(&self.members, &self.store.target.absent_key(), limit, &self.stop).await
     }
 }
@@ -117,6 +133,10 @@ impl Driver for RunningEtcd {
 impl Running for RunningEtcd {
     fn nodes(&self) -> Vec<String> {
         self.members.iter().map(|member| member.name.clone()).collect()
+    }
+
+    fn cluster(&self) -> Option<&Cluster> {
+        self.cluster.as_deref()
     }
 
     fn observed_nodes(&self) -> usize {

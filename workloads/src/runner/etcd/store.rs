@@ -11,7 +11,7 @@ use crate::{
     runner::{
         Stop,
         known::{SharedKnown, lock},
-        spec::RunSpec,
+        spec::{Recorded, RunSpec},
         store::{Running, Store, Workload},
     },
     scenario::{WorkloadName, phases},
@@ -144,7 +144,8 @@ impl EtcdStore {
         let (kind, system, nodes) = match &self.target {
             Target::Start { kind, system, nodes } => (*kind, system, *nodes),
             Target::Running { members, .. } => {
-                let usage = refusal(members).await;
+                // A benchmark needs no status, and perhaps only its workers reach the store.
+                let usage = if run.recorded == Recorded::All { refusal(members).await } else { None };
                 let mut known = lock(known);
                 (known.usage, known.system) = (usage, Some("a running store".into()));
                 known.nodes = members.iter().map(|member| node(member, None)).collect();
@@ -156,6 +157,8 @@ impl EtcdStore {
         // The paths become arguments of the nodes' programs, so they must not depend on the working directory.
         let mut spec = Spec::new(kind, system.clone(), nodes, std::path::absolute(&dir).unwrap_or(dir));
         spec.tuning = self.tuning;
+        // Proxies would be in every figure of a benchmark.
+        spec.direct = run.recorded != Recorded::All && run.faults.is_empty();
         etcd::prepare(&mut spec, run.faults_to_inject());
         lock(known).system = Some(system.to_string());
         let started = Cluster::start_on(

@@ -1,4 +1,5 @@
-//! Line charts over time as stretchable SVG. The x axis is in seconds, so zooming only changes the view box.
+//! Line charts of runs and benchmarks as stretchable SVG. The x axis has the unit of the data, so zooming only changes the
+//! view box.
 
 use maud::{Markup, html};
 
@@ -7,12 +8,12 @@ pub(super) const HEIGHT: f64 = 100.0;
 /// Approximate number of axis marks.
 const MARKS: f64 = 6.0;
 
-/// One line of a chart, with an optional value per bucket.
-pub(super) struct Line {
-    pub name: &'static str,
+pub(super) struct Line<'a> {
+    pub name: &'a str,
     /// CSS class, which also gives the line its own dash pattern.
     pub class: &'static str,
-    pub values: Vec<Option<f64>>,
+    /// A point without a value leaves a gap.
+    pub points: Vec<(f64, Option<f64>)>,
 }
 
 /// Maps values to heights.
@@ -24,22 +25,15 @@ pub(super) enum Scale {
     Log,
 }
 
-/// The lines, with each value in the middle of its bucket, and the marks of the vertical axis.
-pub(super) fn chart(
-    lines: &[Line],
-    bucket_s: f64,
-    end_s: f64,
-    scale: Scale,
-    inner: &Markup,
-) -> (Markup, Markup) {
-    let y = Axis::over(lines, scale);
+/// The lines from 0 to `end` in front of `inner`, and the marks of the vertical axis.
+pub(super) fn chart(lines: &[Line<'_>], end: f64, y: &Axis, inner: &Markup) -> (Markup, Markup) {
     let plot = html! {
-        svg.plot viewBox=(format!("0 0 {end_s:.3} {HEIGHT}")) preserveAspectRatio="none" aria-hidden="true" {
+        svg.plot viewBox=(format!("0 0 {end:.3} {HEIGHT}")) preserveAspectRatio="none" aria-hidden="true" {
             (inner)
             @for mark in y.marks() {
-                line.grid x1="0" x2=(format!("{end_s:.3}")) y1=(round(y.at(mark))) y2=(round(y.at(mark))) {}
+                line.grid x1="0" x2=(format!("{end:.3}")) y1=(round(y.at(mark))) y2=(round(y.at(mark))) {}
             }
-            @for line in lines { path class=(line.class) d=(path(line, bucket_s, &y)) {} }
+            @for line in lines { path class=(line.class) d=(path(line, y)) {} }
         }
     };
     let marks = html! {
@@ -48,41 +42,37 @@ pub(super) fn chart(
     (plot, marks)
 }
 
-fn path(line: &Line, bucket_s: f64, y: &Axis) -> String {
-    let mut path = String::new();
-    let mut pen_down = false;
-    for (index, value) in line.values.iter().enumerate() {
-        let Some(value) = value else {
-            pen_down = false;
-            continue;
-        };
-        let x = (to_f64(index) + 0.5) * bucket_s;
-        let command = if pen_down { 'L' } else { 'M' };
-        path.push_str(&format!("{command}{x:.3} {:.1}", y.at(*value)));
-        if !pen_down {
+fn path(line: &Line<'_>, y: &Axis) -> String {
+    let point = |&(x, value): &(f64, Option<f64>)| Some(format!("{x:.3} {:.1}", y.at(value?)));
+    let stretches = line.points.split(|(_, value)| value.is_none());
+    stretches
+        .map(|stretch| match stretch.iter().filter_map(point).collect::<Vec<_>>().as_slice() {
+            [] => String::new(),
             // A single point has no length; a tiny stroke makes it visible.
-            path.push_str("h0.001");
-        }
-        pen_down = true;
-    }
-    path
+            [only] => format!("M{only}h0.001"),
+            all => format!("M{}", all.join("L")),
+        })
+        .collect()
 }
 
 /// A vertical axis.
-struct Axis {
+pub(super) struct Axis {
     scale: Scale,
     low: f64,
     high: f64,
 }
 
 impl Axis {
-    fn over(lines: &[Line], scale: Scale) -> Axis {
-        let values = || lines.iter().flat_map(|line| line.values.iter().flatten().copied());
-        let high = values().fold(f64::MIN, f64::max);
+    pub(super) fn over(lines: &[Line<'_>], scale: Scale) -> Axis {
+        Axis::covering(lines.iter().flat_map(|line| &line.points).filter_map(|(_, value)| *value), scale)
+    }
+
+    pub(super) fn covering(values: impl Iterator<Item = f64> + Clone, scale: Scale) -> Axis {
+        let high = values.clone().fold(f64::MIN, f64::max);
         match scale {
             Scale::Linear => Axis { scale, low: 0.0, high: if high > 0.0 { high * 1.05 } else { 1.0 } },
             Scale::Log => {
-                let low = values().filter(|value| *value > 0.0).fold(f64::MAX, f64::min);
+                let low = values.filter(|value| *value > 0.0).fold(f64::MAX, f64::min);
                 let (low, high) = if low <= high { (low, high) } else { (1.0, 10.0) };
                 let (low, high) = (low.log10().floor(), high.log10().ceil());
                 Axis { scale, low, high: high.max(low + 1.0) }
@@ -90,7 +80,7 @@ impl Axis {
         }
     }
 
-    fn at(&self, value: f64) -> f64 {
+    pub(super) fn at(&self, value: f64) -> f64 {
         let value = match self.scale {
             Scale::Linear => value,
             Scale::Log => value.max(10f64.powf(self.low)).log10(),
@@ -115,9 +105,9 @@ impl Axis {
     }
 }
 
-/// Marks of the time axis.
-pub(super) fn ticks(end_s: f64) -> Vec<f64> {
-    steps(end_s, MARKS)
+/// Marks of the horizontal axis.
+pub(super) fn ticks(end: f64) -> Vec<f64> {
+    steps(end, MARKS)
 }
 
 /// About `marks` round numbers from 0 to `end`.
@@ -134,9 +124,6 @@ fn steps(end: f64, marks: f64) -> Vec<f64> {
 }
 
 pub(super) fn label(value: f64) -> String {
-    if value >= 1.0 || value == 0.0 {
-        return format!("{value:.0}");
-    }
     let text = format!("{value:.3}");
     text.trim_end_matches('0').trim_end_matches('.').to_string()
 }
@@ -163,13 +150,12 @@ mod tests {
         ] {
             assert_eq!(ticks(end), want);
         }
-        assert_eq!(["0.6", "0.001", "40"], [0.600_000_000_1, 0.001, 40.2].map(label));
+        assert_eq!(["0.6", "0.001", "1.5", "40", "0"], [0.600_000_000_1, 0.001, 1.5, 40.0, 0.0].map(label));
     }
 
     #[test]
     fn a_logarithmic_axis_spans_whole_decades() {
-        let line = Line { name: "p50", class: "a", values: vec![Some(0.4), None, Some(250.0)] };
-        let axis = Axis::over(&[line], Scale::Log);
+        let axis = Axis::covering([0.4, 250.0].into_iter(), Scale::Log);
         assert_eq!((axis.low, axis.high), (-1.0, 3.0));
         assert_eq!(axis.marks().len(), 5);
         assert_eq!(axis.at(1000.0), 0.0);
@@ -178,12 +164,16 @@ mod tests {
 
     #[test]
     fn a_gap_lifts_the_pen_and_nothing_is_no_number() {
-        let line = |values| Line { name: "ok", class: "ok", values };
+        let line = |values: Vec<_>| Line {
+            name: "ok",
+            class: "ok",
+            points: (0..).map(f64::from).zip(values).collect(),
+        };
         let axis = Axis::over(&[line(vec![Some(1.0)])], Scale::Linear);
-        let drawn = path(&line(vec![Some(1.0), Some(1.0), None, Some(1.0)]), 1.0, &axis);
+        let drawn = path(&line(vec![Some(1.0), Some(1.0), None, Some(1.0)]), &axis);
         assert_eq!(drawn.matches('M').count(), 2, "{drawn}");
         for scale in [Scale::Linear, Scale::Log] {
-            let (plot, marks) = chart(&[line(vec![])], 0.25, 1.0, scale, &html! {});
+            let (plot, marks) = chart(&[line(vec![])], 1.0, &Axis::over(&[], scale), &html! {});
             let empty = plot.into_string() + &marks.into_string();
             assert!(!empty.contains("NaN") && !empty.contains("inf"), "{empty}");
         }

@@ -1,0 +1,166 @@
+//! Refuses the flags of `assay bench` that would have no effect.
+
+use super::args::{BenchArgs, ClientArg, Suite};
+use crate::{
+    cli::{ClusterArg, Failure, run::ProgramArgs},
+    load::{Action, Adapters, Kind, Workload},
+    workers::On,
+};
+use std::io::IsTerminal;
+
+/// A condition, the flags that have no effect if it holds, and the reason.
+type Rule = (bool, &'static str, &'static str);
+
+impl BenchArgs {
+    pub(super) fn refuse_flags_without_effect(&self) -> Result<(), Failure> {
+        let has = |flags: &str, flag: &str| flags.split(' ').any(|other| other == flag);
+        let refuse = |flag: &str, why: &str| Err(Failure::Usage(format!("--{flag} does not apply: {why}")));
+        let fixed = "a --suite has fixed settings";
+        let only = match self.suite {
+            Some(Suite::Generator) => Some(("suite format etcd-client", fixed)),
+            Some(Suite::Etcd | Suite::Large) => Some(("suite format etcd-bin out", fixed)),
+            None => (self.workload_name() == "list")
+                .then_some(("workload", "--workload list only prints the names")),
+        };
+        if let Some((flags, why)) = only {
+            return self
+                .given
+                .0
+                .iter()
+                .find(|flag| !has(flags, flag))
+                .map_or(Ok(()), |flag| refuse(flag, why));
+        }
+        let rules = [self.rules_of_store()?, self.rules_of_load(&self.workload()?)].concat();
+        for (_, flags, why) in rules.iter().filter(|(holds, ..)| *holds) {
+            if let Some(flag) = self.given.0.iter().find(|flag| has(flags, flag)) {
+                return refuse(flag, why);
+            }
+        }
+        Ok(())
+    }
+
+    fn rules_of_store(&self) -> Result<Vec<Rule>, Failure> {
+        let second = self.second_flags()?;
+        let any = |has: fn(&ProgramArgs) -> bool| second.iter().chain([&self.of_program]).any(has);
+        let adapters = self.has_adapters();
+        let systems = self.systems_with_etcd_api()?;
+        let (running, started): (Vec<_>, Vec<_>) =
+            systems.iter().partition(|text| text.starts_with("endpoints:"));
+        let has_tls = running.iter().any(|text| text.contains("https://"));
+        let has_compose = !self.of_program.compose_file.is_empty();
+        let has_ssh = !self.remote.hosts.is_empty() || matches!(self.of_workers.on, Some(On::Ssh(_)));
+        let in_pods = self.cluster == ClusterArg::Kubernetes;
+        let has_pods = in_pods || matches!(self.of_workers.on, Some(On::Kubernetes(_)));
+        let is_remote = self.remote.is_named(self.cluster);
+        let takes_cluster =
+            any(ProgramArgs::has_system_file) || !started.is_empty() && self.cluster != ClusterArg::Compose;
+        Ok(vec![
+            (true, "model", "a benchmark checks no transactions"),
+            (true, "etcd-client", "it belongs to --suite generator"),
+            (self.vs.is_none(), "rounds fail-on-regression fail-on-undecided", "it belongs to --vs"),
+            (
+                self.faults.as_deref().is_none_or(|names| names == "none"),
+                "fault-time",
+                "it belongs to --faults",
+            ),
+            (!std::io::stderr().is_terminal(), "tui", "standard error is not a terminal"),
+            (!systems.iter().any(|text| text == "etcd"), "etcd-bin", "it belongs to --system etcd; add that"),
+            (running.is_empty(), "user keep-keys", "it belongs to --endpoints"),
+            (!has_tls, "cacert cert key insecure-skip-tls-verify", "no endpoint begins with https://"),
+            (!running.is_empty(), "faults latency", "it needs a store that the benchmark starts"),
+            (!self.starts_store(), "nodes cluster hosts", "the store is already running"),
+            (
+                is_remote && adapters,
+                "cluster hosts",
+                "a benchmark starts only etcd and Assay's server on other machines",
+            ),
+            (
+                !takes_cluster,
+                "cluster",
+                "it is for a --system-file, or for etcd and Assay's server outside of compose",
+            ),
+            (
+                self.cluster == ClusterArg::Netns && self.needs_own_network()?,
+                "cluster",
+                "network namespaces would hide --endpoints, --metrics and containers; use local",
+            ),
+            (
+                self.delays_servers() && (is_remote || self.needs_own_network()?),
+                "latency",
+                "it needs network namespaces, which exclude --metrics, containers and other hosts",
+            ),
+            (!has_ssh, "ssh-config", "it belongs to --hosts or --on ssh"),
+            (!has_pods, "context image", "it belongs to --cluster kubernetes or --on kubernetes"),
+            (!in_pods, "storage-class", "it belongs to --cluster kubernetes"),
+            (!has_compose, "nodes-from targets adapter data-folder", "it belongs to --compose-file"),
+            (has_compose, "nodes", "--nodes-from names the nodes"),
+            (self.of_program.subject().is_none(), "env", "it belongs to --program, --store or --system-file"),
+            (!any(|flags| flags.program.is_some()), "loss duplication", "it belongs to --program"),
+            (self.nodes == Some(1) && !adapters, "latency", "a single node has no links; raise --nodes"),
+            (adapters, "target-leader txn-ops", "it needs etcd's API"),
+            (adapters, "prefix key-size", "the keys of adapters are integers"),
+            (systems.is_empty(), "watch compact-every", "it needs etcd's API"),
+            (systems.is_empty(), "connections", "an adapter has one pipe"),
+            (
+                systems.is_empty() || adapters && self.client == ClientArg::Tonic,
+                "client",
+                "an adapter has one pipe",
+            ),
+            (adapters && self.workers > 1, "workers", "an adapter has one pipe"),
+            (
+                self.own_workload().is_some() && !systems.is_empty(),
+                "vs",
+                "only adapters know this workload; choose a load such as --workload put",
+            ),
+        ])
+    }
+
+    fn rules_of_load(&self, workload: &Workload) -> Vec<Rule> {
+        let any = |is: fn(Action) -> bool| workload.mix.0.iter().any(|(action, _)| is(*action));
+        let is_own = self.own_workload().is_some();
+        let has_streams = matches!(workload.kind, Kind::KeepAlive | Kind::Replay { .. });
+        let has_values = workload.preload
+            || self.check.is_some()
+            || any(|action| action.writes() && action != Action::Delete);
+        let draws_keys = any(|action| !matches!(action, Action::Insert | Action::List | Action::Count));
+        let is_unchecked = |action| {
+            !matches!(action, Action::Put | Action::Get | Action::GetSerializable | Action::ReadModifyWrite)
+        };
+        vec![
+            (
+                self.clients.is_some(),
+                "arrivals in-flight",
+                "it belongs to --rate, and --clients is a closed loop",
+            ),
+            (self.connections < self.workers, "connections", "each of --workers needs one; raise it"),
+            (!is_own, "workload-file", "it is for the workloads of adapters; name one with --workload"),
+            (is_own, "keys key-distribution value-size compressible preload", "set it in a --workload-file"),
+            (
+                is_own || workload.kind != Kind::Calls || any(is_unchecked),
+                "check",
+                "only loads of put, get, get-serializable and rmw are recorded, such as ycsb-a; check others with `assay run`",
+            ),
+            (
+                workload.kind == Kind::Store,
+                "system endpoints nodes cluster hosts vs faults latency deadline connections in-flight client target-leader",
+                "this workload has no server",
+            ),
+            (has_streams && self.workers > 1, "workers", "streams use tonic on one thread"),
+            (has_streams, "client", "streams always use tonic"),
+            (has_streams || !draws_keys, "key-distribution", "this workload draws no keys"),
+            (has_streams && !workload.preload, "keys compressible", "this workload draws no keys or values"),
+            (
+                workload.kind == Kind::KeepAlive && !workload.preload,
+                "key-size prefix value-size",
+                "this workload has no keys",
+            ),
+            (!has_values, "value-size compressible", "this workload writes no values"),
+            (!any(|action| action == Action::TxnPut), "txn-ops", "this workload has no txn-put"),
+            (
+                self.has_adapters() && workload.values.max() <= Adapters::INTEGER_BYTES,
+                "compressible",
+                "the values are integers; raise --value-size",
+            ),
+        ]
+    }
+}

@@ -1,0 +1,198 @@
+//! The load generator as the job of a phase.
+
+use crate::{
+    cli::Failure,
+    load::{Adapters, Bench, BenchResults, Load, Row, Trace},
+    recorder::Recorder,
+    runner::Started,
+    workers::{self, Team},
+};
+use async_trait::async_trait;
+use checker::history::event::What;
+use harness::{Flag, Gap, GapKind, Job, Sent};
+use std::{
+    io,
+    path::{Path, PathBuf},
+    sync::{Arc, OnceLock, atomic::AtomicBool},
+    time::{Duration, Instant},
+};
+use tokio::{runtime::Runtime, sync::Mutex, task::spawn_blocking, time::sleep};
+
+/// The workload whose checks judge the history.
+pub(super) const JUDGED_AS: &str = "register";
+/// Length of the measurement intervals with faults or a check, short enough to show short outages.
+const INTERVAL: Duration = Duration::from_millis(250);
+/// Interval between checks whether the load has started.
+const BEGUN_POLL: Duration = Duration::from_millis(5);
+
+/// How requests reach the store.
+#[derive(Clone)]
+pub(super) enum Route {
+    /// Through the endpoints of the plan.
+    Direct,
+    Adapters(Arc<Adapters>),
+    Workers(Arc<Mutex<Team>>, Box<workers::Store>),
+}
+
+/// A load with its way to a running store. Its methods block.
+pub(super) struct Generator {
+    pub bench: Bench,
+    pub route: Route,
+    /// The results that are known before the load.
+    pub base: BenchResults,
+    pub stop: Arc<AtomicBool>,
+    pub show: Box<dyn Fn(&Row) + Send + Sync>,
+}
+
+impl Generator {
+    fn adapters(&self) -> Option<&Arc<Adapters>> {
+        match &self.route {
+            Route::Adapters(adapters) => Some(adapters),
+            Route::Direct | Route::Workers(..) => None,
+        }
+    }
+
+    /// Writes the initial keys. Workers begin their histories of `keys` keys.
+    pub(super) fn prepare(&mut self, started: &Started, keys: Option<u64>) -> Result<(), Failure> {
+        if let Route::Workers(team, store) = &self.route {
+            let recording = keys.map(|keys| (started.header(JUDGED_AS), keys));
+            return team.blocking_lock().prepare(&self.bench, store, recording, &self.stop);
+        }
+        let adapters = self.adapters().cloned();
+        self.bench
+            .prepare_through(adapters.as_deref(), &self.stop)
+            .map_err(|error| Failure::Unknown(error.to_string()))
+    }
+
+    pub(super) fn generate(&self, dir: Option<&Path>) -> Result<BenchResults, Failure> {
+        let Generator { bench, route, base, stop, show } = self;
+        if let Route::Workers(team, _) = route {
+            return team.blocking_lock().measure(bench, dir, base.clone(), stop, &**show);
+        }
+        let outcome = bench.run_through(self.adapters().map(Arc::as_ref), dir, base.clone(), stop, &**show);
+        Ok(outcome.map_err(|error| Failure::Unknown(error.to_string()))?.0)
+    }
+
+    /// Adds the reasons why the figures are those of the route. They must have their faults.
+    pub(super) fn doubt_route(&self, figures: &mut BenchResults) {
+        // First, because a search tells only one reason, and an overloaded machine also makes the generator late.
+        let doubts = self.adapters().map(|adapters| adapters.doubts(figures));
+        figures.invalid.splice(..0, doubts.unwrap_or_default());
+        figures.invalid.extend_from_slice(&self.base.invalid);
+    }
+}
+
+pub(super) struct BenchJob {
+    pub generator: Generator,
+    pub recorder: Arc<Recorder>,
+    /// Time 0 of the recorder.
+    pub origin: Instant,
+    pub figures: OnceLock<BenchResults>,
+    dir: PathBuf,
+    nodes: Vec<String>,
+    has_faults: bool,
+}
+
+impl BenchJob {
+    /// Writes the initial keys, and begins the history of the first `keys` of them.
+    pub(super) fn new(
+        mut generator: Generator,
+        started: &Started,
+        keys: Option<u64>,
+        runtime: &Runtime,
+    ) -> Result<BenchJob, Failure> {
+        let has_faults = !started.spec.faults.is_empty();
+        if has_faults || keys.is_some() {
+            generator.bench.plan.interval = INTERVAL;
+        }
+        let own_keys = keys.filter(|_| !matches!(generator.route, Route::Workers(..)));
+        let dir = started.spec.out.clone();
+        let file = dir.join(if own_keys.is_some() { "history.jsonl" } else { "events.jsonl" });
+        let origin = Instant::now();
+        let recorder = Arc::new(Recorder::create_at(&file, &started.header(JUDGED_AS), origin)?);
+        let nodes = started.running.nodes();
+        let new = if generator.adapters().is_some() { Trace::without_revisions } else { Trace::new };
+        generator.bench.plan.trace = own_keys.map(|keys| Arc::new(new(Arc::clone(&recorder), keys)));
+        // Through adapters, the history begins with an empty store and includes the initial keys.
+        if generator.adapters().is_some() {
+            let value = runtime.block_on(started.running.begin(1, 1)).map_err(Failure::Unknown)?;
+            recorder.append(What::Observe { node: nodes[0].clone(), f: "base".into(), value })?;
+        }
+        generator.prepare(started, keys)?;
+        if let (Route::Direct, Some(trace)) = (&generator.route, &generator.bench.plan.trace) {
+            runtime.block_on(trace.write_initial_values(&generator.bench.plan)).map_err(Failure::Unknown)?;
+        }
+        Ok(BenchJob { generator, recorder, origin, figures: OnceLock::new(), dir, nodes, has_faults })
+    }
+
+    fn read_back(&self, limit: Duration) -> io::Result<Vec<Gap>> {
+        let Generator { bench: Bench { plan, .. }, route, stop, .. } = &self.generator;
+        let failure = match (route, &plan.trace) {
+            (Route::Workers(team, _), _) => {
+                team.blocking_lock().read_final(stop);
+                None
+            }
+            (Route::Adapters(adapters), Some(_)) => adapters.read_final_values(plan, stop).err(),
+            (Route::Direct, Some(trace)) => {
+                tokio::runtime::Handle::current().block_on(trace.read_final_values(plan)).err()
+            }
+            (Route::Adapters(_) | Route::Direct, None) => None,
+        };
+        let mut gaps = Vec::from_iter(failure.map(|why| Gap::new(GapKind::NotSettled, why)));
+        if let Some(adapters) = self.generator.adapters().filter(|_| self.has_faults && gaps.is_empty()) {
+            for node in adapters.silent_nodes(plan, limit, stop) {
+                let sentence = format!("{node} served no request after healing");
+                gaps.push(Gap::new(GapKind::Unread(node), sentence));
+            }
+        }
+        plan.trace.as_ref().and_then(|trace| trace.failure()).map_or(Ok(gaps), Err)
+    }
+}
+
+#[async_trait]
+impl Job for BenchJob {
+    fn recorder(&self) -> &Arc<Recorder> {
+        &self.recorder
+    }
+
+    fn served(&self) -> Vec<(&str, bool)> {
+        self.nodes.iter().zip(self.served_counts()).map(|(node, count)| (node.as_str(), count > 0)).collect()
+    }
+
+    /// Members with etcd's API are not counted: the driver asks each of them at the start and after healing.
+    fn served_counts(&self) -> Vec<u64> {
+        let Some(adapters) = self.generator.adapters() else { return Vec::new() };
+        let nodes = self.nodes.len();
+        match self.generator.bench.plan.load {
+            // So few clients may leave a node without requests.
+            Load::Closed { clients, .. } if clients.div_ceil(nodes) * (nodes - 1) >= clients => Vec::new(),
+            Load::Closed { .. } | Load::Open { .. } => adapters.served_counts(),
+        }
+    }
+
+    fn waits_for_plan(&self) -> bool {
+        false
+    }
+
+    async fn warm_up(&self) {
+        while self.generator.bench.plan.began.get().is_none() {
+            sleep(BEGUN_POLL).await;
+        }
+        sleep(self.generator.bench.warmup).await;
+    }
+
+    async fn load(self: Arc<Self>, _: Duration, _: Flag) -> io::Result<Sent> {
+        let generate = move || {
+            let figures =
+                self.generator.generate(Some(&self.dir)).map_err(|why| io::Error::other(why.to_string()))?;
+            self.figures.get_or_init(|| figures);
+            // The figures have the counts.
+            Ok(Sent::default())
+        };
+        spawn_blocking(generate).await?
+    }
+
+    async fn finish(self: Arc<Self>, limit: Duration) -> io::Result<Vec<Gap>> {
+        spawn_blocking(move || self.read_back(limit)).await?
+    }
+}

@@ -1,0 +1,143 @@
+//! One measurement, from the start of the store to its verdict and its files.
+
+use super::{
+    job::{BenchJob, JUDGED_AS, Route},
+    session::Session,
+    setup::Setup,
+};
+use crate::{
+    cli::Failure,
+    load::{self, BenchResults, Checked, Slo},
+    report::{
+        self, Anomaly, Availability, Check, Conclusion, JudgedBench, OBJECTIVE, Results, WorkloadResult,
+    },
+    runner::{Evidence, Started},
+};
+use checker::History;
+use std::{fs, io, path::Path, sync::Arc};
+
+impl Session<'_> {
+    pub(super) fn measure(&self, setup: &Setup, dir: &Path) -> Result<JudgedBench, Failure> {
+        let started = self.runtime.block_on(setup.start(dir, &self.stop))?;
+        let mut evidence = Evidence::default();
+        let outcome = self.run(setup, &started, &mut evidence);
+        self.remove_keys(setup);
+        let results = self.runtime.block_on(started.end(evidence));
+        let figures = outcome
+            .map_err(|failure| failure.map(|why| [&[why], &results.reasons[..]].concat().join("; ")))?;
+        let mut judged = self.join(figures, results);
+        if let Err(error) = write(dir, &judged) {
+            judged.verdict = judged.verdict.max(Conclusion::Unknown);
+            judged.figures.invalid.push(load::files_not_written(dir, &error));
+        }
+        Ok(judged)
+    }
+
+    /// Runs the load beside its faults.
+    fn run(
+        &self,
+        setup: &Setup,
+        started: &Started,
+        evidence: &mut Evidence,
+    ) -> Result<BenchResults, Failure> {
+        let job = Arc::new(BenchJob::new(
+            self.generator(setup, started)?,
+            started,
+            self.checked_keys,
+            &self.runtime,
+        )?);
+        self.runtime.block_on(started.run(Arc::clone(&job) as _));
+        let mut figures =
+            job.figures.get().cloned().ok_or_else(|| Failure::Unknown("the load failed".into()))?;
+        let file = job.recorder.path();
+        let bench = &job.generator.bench;
+        if let Some(began) = bench.plan.began.get().filter(|_| !started.spec.faults.is_empty()) {
+            let history = History::load(file)
+                .map_err(|error| Failure::Unknown(format!("{}: {error}", file.display())))?;
+            let began_s = began.duration_since(job.origin).as_secs_f64();
+            evidence.faults = report::faults(&history, 1);
+            for fault in &mut evidence.faults {
+                fault.start_s -= began_s;
+                fault.end_s = fault.end_s.map(|end_s| end_s - began_s);
+            }
+            let timeline = bench.timeline(&figures.rows);
+            figures.faults = report::set_impacts(&timeline, &mut evidence.faults, |from, to| {
+                let sum = timeline.between(from, to);
+                Availability { due: sum.due.max(sum.served) as u64, served: sum.served as u64 }
+            });
+        }
+        job.generator.doubt_route(&mut figures);
+        evidence.flaws.clone_from(&figures.invalid);
+        evidence.availability =
+            Availability { due: figures.all.ok + figures.all.failed, served: figures.all.ok };
+        let best_per_s = figures.rows.iter().map(|row| row.ok as f64 / row.length_s).fold(0.0, f64::max);
+        evidence.possible = (best_per_s * figures.measured_s) as u64;
+        if self.checked_keys.is_some() && !figures.partial {
+            let lost = || Failure::Unknown("the run ended before the final reads".into());
+            evidence.histories = match &job.generator.route {
+                _ if started.is_stopped() => vec![(JUDGED_AS.to_owned(), Err(lost()))],
+                Route::Workers(team, _) => {
+                    team.blocking_lock().histories(&started.spec.out, file, job.origin)
+                }
+                Route::Direct | Route::Adapters(_) => vec![(JUDGED_AS.to_owned(), Ok(file.to_owned()))],
+            };
+        }
+        Ok(figures)
+    }
+
+    fn join(&self, mut figures: BenchResults, mut results: Results) -> JudgedBench {
+        let doubts = results.doubts.iter().map(|doubt| &doubt.sentence);
+        let failed = results.checks.iter().filter(|check| check.verdict != Conclusion::Valid);
+        let invalid: Vec<String> = failed.flat_map(sentences).chain(doubts).cloned().collect();
+        if let Some(slo) = &self.args.require {
+            results.add_check(objective(slo, &figures, invalid.is_empty()));
+        }
+        figures.invalid = invalid;
+        figures.check = self.checked_keys.and_then(|keys| checked(&results.workloads[1..], keys));
+        let sentence = match results.verdict {
+            Conclusion::Valid if figures.check.is_none() => {
+                "the figures are those of the store; its answers were not checked".to_owned()
+            }
+            Conclusion::Valid | Conclusion::Unknown | Conclusion::Anomaly => results.sentence(),
+        };
+        let Results { verdict, reasons, checks, faults: proofs, notes, .. } = results;
+        JudgedBench { verdict, sentence, reasons, checks, proofs, notes, figures }
+    }
+}
+
+fn sentences(check: &Check) -> impl Iterator<Item = &String> {
+    check.anomalies.iter().map(|anomaly| &anomaly.sentence).chain(&check.reasons)
+}
+
+fn objective(slo: &Slo, figures: &BenchResults, is_valid: bool) -> Check {
+    let check = Check { name: OBJECTIVE.into(), decided_by: slo.to_string(), ..Check::default() };
+    let misses = slo.misses(figures);
+    if slo.is_missed_by_store(figures) {
+        let anomaly = |sentence| Anomaly { kind: "missed-objective".into(), sentence, ..Anomaly::default() };
+        Check { verdict: Conclusion::Anomaly, anomalies: misses.into_iter().map(anomaly).collect(), ..check }
+    } else if is_valid && misses.is_empty() {
+        check
+    } else {
+        Check { verdict: Conclusion::Unknown, reasons: misses, ..check }
+    }
+}
+
+/// Sums up the checks of the histories, if there are any.
+fn checked(histories: &[WorkloadResult], keys: u64) -> Option<Checked> {
+    let verdict = histories.iter().map(|history| history.verdict).max()?;
+    let mut all =
+        Checked { verdict: verdict.to_string(), status: verdict.exit_code(), keys, ..Checked::default() };
+    for history in histories {
+        all.operations += history.counts.values().map(|counts| counts.total()).sum::<u64>();
+        for check in &history.checks {
+            all.reasons
+                .extend(sentences(check).map(|text| format!("{}: {}: {text}", history.name, check.name)));
+        }
+    }
+    Some(all)
+}
+
+fn write(dir: &Path, judged: &JudgedBench) -> io::Result<()> {
+    fs::write(dir.join(report::RESULTS), serde_json::to_vec_pretty(judged)?)?;
+    fs::write(dir.join(report::PAGE), report::judged_html(judged))
+}

@@ -1,0 +1,275 @@
+//! Turns the flags of `assay bench` into the stores of runs.
+
+use super::{args::BenchArgs, protocol::has_containers};
+use crate::{
+    bench::access,
+    cli::{
+        ClusterArg, Failure,
+        access::greet,
+        run::{self, ProgramArgs, SharedFlags, Tested},
+    },
+    cluster::{Ability, Kind, System, etcd_dir, faults::Fault, remote::Site, testbed::Need},
+    load::{self, Endpoint},
+    runner::{Member, Recorded, RunSpec, Started, Stop, Store, Target},
+};
+use program::{Conditions, WorkloadName};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+/// A store with its faults, checked but not started.
+pub(super) struct Setup {
+    pub tested: Tested,
+    pub flags: ProgramArgs,
+    store: Arc<dyn Store>,
+    spec: RunSpec,
+}
+
+impl Setup {
+    pub(super) async fn start(&self, dir: &Path, stop: &Stop) -> Result<Started, Failure> {
+        Started::new(Arc::clone(&self.store), RunSpec { out: dir.to_owned(), ..self.spec.clone() }, stop)
+            .await
+    }
+
+    /// The endpoints of a store that was already running, and the prefix of the load's keys in it.
+    pub(super) fn guest(&self) -> Option<(Vec<String>, &str)> {
+        let Tested::Etcd(Target::Running { members, prefix, .. }, ..) = &self.tested else { return None };
+        (!members.is_empty())
+            .then(|| (members.iter().map(|member| member.url.clone()).collect(), prefix.as_str()))
+    }
+
+    /// A description for users.
+    pub(super) fn name(&self, started: &Started) -> String {
+        let system = started.system();
+        match &self.tested {
+            Tested::Protocol(subject) => {
+                let variables: String =
+                    self.flags.env.iter().map(|(name, value)| format!(" {name}={value}")).collect();
+                format!("{system}{variables}, {} node(s), {}", subject.members(), subject.hosts_name())
+            }
+            Tested::Etcd(Target::Start { nodes, .. }, _, None) => {
+                format!("{system}, {nodes} node(s) on this machine")
+            }
+            Tested::Etcd(Target::Start { nodes, .. }, _, Some(site)) => {
+                format!("{system}, {nodes} node(s) on other machines ({})", site.name())
+            }
+            Tested::Etcd(Target::Running { .. }, ..) => self
+                .guest()
+                .map_or("the store of assay-server, in this process".to_owned(), |(urls, _)| urls.join(",")),
+        }
+    }
+
+    /// The flags that select this store.
+    pub(super) fn config(&self) -> BTreeMap<String, String> {
+        let pairs = match &self.tested {
+            Tested::Protocol(subject) => self.flags.words(subject),
+            Tested::Etcd(Target::Start { system, nodes, .. }, _, site) => {
+                let system = match system {
+                    System::Etcd { dir } => format!("etcd:{}", dir.display()),
+                    System::Assay { program, .. }
+                        if std::env::current_exe().is_ok_and(|own| own == *program) =>
+                    {
+                        "assay".to_owned()
+                    }
+                    System::Assay { program, .. } => format!("assay:{}", program.display()),
+                };
+                let cluster = site.iter().map(|site| ("cluster", site.name().to_owned()));
+                cluster.chain([("system", system), ("nodes", nodes.to_string())]).collect()
+            }
+            Tested::Etcd(Target::Running { .. }, ..) => {
+                Vec::from_iter(self.guest().map(|(urls, _)| ("endpoints", urls.join(","))))
+            }
+        };
+        let mut config = BTreeMap::new();
+        for (at, (flag, value)) in pairs.iter().enumerate() {
+            // A repeated flag has a number after its name.
+            let count = pairs[..=at].iter().filter(|(other, _)| other == flag).count();
+            config.insert(
+                if count == 1 { (*flag).to_owned() } else { format!("{flag} {count}") },
+                value.clone(),
+            );
+        }
+        config
+    }
+}
+
+impl BenchArgs {
+    /// The store, and that of `--vs`. The process may move into namespaces, so no thread may have started.
+    pub(super) fn setups(&self) -> Result<(Setup, Option<Setup>), Failure> {
+        let site = self.remote.site(self.cluster)?;
+        let first = match self.of_program.subject() {
+            Some(_) => self.behind_protocol(self.of_program.clone())?,
+            // The store is in this process, so there is nothing to start.
+            None if self.workload()?.kind == load::Kind::Store => self.running(&[])?,
+            None => self.with_etcd_api("--system", &self.first_system(), site.clone())?,
+        };
+        let second = match (self.second_flags()?, &self.vs) {
+            (Some(flags), _) => self.behind_protocol(flags)?,
+            (None, Some(text)) => self.with_etcd_api("--vs", text, site)?,
+            (None, None) => return Ok((first, None)),
+        };
+        let is_mixed = self.has_adapters() && !self.systems_with_etcd_api()?.is_empty();
+        let is_alike = !is_mixed
+            && first.spec.faults == second.spec.faults
+            && first.spec.fault_time == second.spec.fault_time;
+        if !is_alike && !first.spec.faults.is_empty() {
+            let remedy =
+                if is_mixed { "measure each alone" } else { "name single faults, and a --fault-time" };
+            return Err(Failure::Usage(format!(
+                "--faults: the two systems would get different faults; {remedy}"
+            )));
+        }
+        Ok((first, Some(second)))
+    }
+
+    fn first_system(&self) -> String {
+        if self.endpoints.is_empty() {
+            self.system.clone()
+        } else {
+            format!("endpoints:{}", self.endpoints.join(","))
+        }
+    }
+
+    /// The systems of this command that need no adapter, as `--system` names them.
+    pub(super) fn systems_with_etcd_api(&self) -> Result<Vec<String>, Failure> {
+        let first = self.of_program.subject().is_none().then(|| self.first_system());
+        let second = if self.second_flags()?.is_none() { self.vs.clone() } else { None };
+        Ok(first.into_iter().chain(second).collect())
+    }
+
+    /// Whether this command starts a store.
+    pub(super) fn starts_store(&self) -> bool {
+        self.vs.iter().chain([&self.first_system()]).any(|system| !system.starts_with("endpoints:"))
+    }
+
+    /// Whether `--latency` applies to servers. After `--program` it applies only to programs.
+    pub(super) fn delays_servers(&self) -> bool {
+        self.of_program.latency.word().is_some() && self.of_program.program.is_none()
+    }
+
+    pub(super) fn setup(
+        &self,
+        tested: Tested,
+        flags: ProgramArgs,
+        notes: Vec<String>,
+    ) -> Result<Setup, Failure> {
+        let mut of_program = flags.clone();
+        let is_program = matches!(&tested, Tested::Protocol(subject) if subject.is_program());
+        if !is_program && !self.delays_servers() {
+            of_program.latency = Conditions::default().latency.into();
+        }
+        let BenchArgs { fault_time, time_limit, deadline, seed, .. } = *self;
+        let workload = self.own_workload().unwrap_or(WorkloadName::LinKv);
+        let faults = self.faults.clone().unwrap_or_else(|| "none".to_owned());
+        let shared = SharedFlags { of_program, workload, faults, fault_time, time_limit, deadline, seed };
+        let (store, mut spec) = shared.set_up(&tested, notes)?;
+        spec.recorded = if self.check.is_some() { Recorded::Sample } else { Recorded::Nothing };
+        let cuts_clients = |fault: Fault| fault.needs().contains(&Need::Hosts(Ability::ClientLinks));
+        if self.has_distant_workers() && spec.faults.iter().any(cuts_clients) {
+            let why = "the family `client` cuts off only the clients on this machine";
+            if spec.faults_named {
+                return Err(Failure::Usage(format!("--faults: {why}; leave it out with --on")));
+            }
+            spec.faults = spec.faults.iter().filter(|fault| !cuts_clients(*fault)).collect();
+            spec.notes.push(format!("{why}, and is left out"));
+        }
+        if self.metrics.is_some() && is_program && spec.faults.iter().any(Fault::needs_disks) {
+            return Err(Failure::Usage(
+                "--faults: disks need namespaces, which would hide --metrics; leave one out".into(),
+            ));
+        }
+        Ok(Setup { tested, flags, store, spec })
+    }
+
+    fn behind_protocol(&self, flags: ProgramArgs) -> Result<Setup, Failure> {
+        let is_local =
+            self.cluster == ClusterArg::Auto && !has_containers(&flags)? && self.needs_own_network()?;
+        let mut notes = Vec::new();
+        let subject =
+            flags.open(if is_local { ClusterArg::Local } else { self.cluster }, self.nodes, &mut notes)?;
+        self.setup(Tested::Protocol(subject), flags, notes)
+    }
+
+    fn with_etcd_api(&self, flag: &str, text: &str, site: Option<Arc<dyn Site>>) -> Result<Setup, Failure> {
+        if let Some(urls) = text.strip_prefix("endpoints:") {
+            return self.running(&Vec::from_iter(urls.split(',').map(str::to_owned)));
+        }
+        let system = self.system_named(flag, text)?;
+        let hosts = site.as_ref().and_then(|site| site.size());
+        let nodes = self.nodes.or(hosts).unwrap_or(self.nodes());
+        if !(1..=9).contains(&nodes) {
+            return Err(Failure::Usage(format!("--nodes {nodes}: choose 1 to 9")));
+        }
+        if let Some(hosts) = hosts.filter(|hosts| *hosts < nodes) {
+            return Err(Failure::Usage(format!(
+                "--nodes {nodes}: each needs a host, but --hosts names {hosts}"
+            )));
+        }
+        // Namespaces take CPU time and add latency, so `auto` uses them only if they are needed.
+        let needs_links = (self.faults.is_some() || self.delays_servers())
+            && site.is_none()
+            && !self.needs_own_network()?;
+        let mut notes = Vec::new();
+        let kind = if self.cluster == ClusterArg::Netns || self.cluster == ClusterArg::Auto && needs_links {
+            run::network(self.cluster, &mut notes)?
+        } else {
+            Kind::Local
+        };
+        self.setup(
+            Tested::Etcd(Target::Start { kind, system, nodes }, false, site),
+            self.of_program.clone(),
+            notes,
+        )
+    }
+
+    /// Parses `assay`, `assay:PROGRAM`, `etcd` or `etcd:FOLDER`.
+    pub(super) fn system_named(&self, flag: &str, text: &str) -> Result<System, Failure> {
+        let no_folder =
+            || Failure::Usage(format!("{flag} etcd needs --etcd-bin PATH, the folder that holds `etcd`"));
+        let system = match text.split_once(':').unwrap_or((text, "")) {
+            ("assay", "") => System::Assay { program: std::env::current_exe()?, plant: None },
+            ("assay", program) => System::Assay { program: PathBuf::from(program), plant: None },
+            ("etcd", "") => System::Etcd { dir: etcd_dir(self.etcd_bin.as_deref().ok_or_else(no_folder)?) },
+            ("etcd", folder) => System::Etcd { dir: etcd_dir(Path::new(folder)) },
+            _ => {
+                return Err(Failure::Usage(format!(
+                    "{flag}: there is no system `{text}`; write assay, etcd, etcd:FOLDER, assay:PROGRAM or \
+                     endpoints:URL,URL; --vs also takes store:NAME, system-file:FILE, program:FILE, compose-file:FILE and \
+                     env:NAME=VALUE"
+                )));
+            }
+        };
+        // Checks the program before any files are created.
+        system.version().map_err(|error| Failure::Usage(error.to_string()))?;
+        Ok(system)
+    }
+
+    fn running(&self, urls: &[String]) -> Result<Setup, Failure> {
+        let urls = if self.has_distant_workers() { urls.to_vec() } else { reach(self.endpoints_at(urls)?)? };
+        let members = urls.iter().map(|url| Member::new(url, url)).collect();
+        // The load removes its keys itself, since perhaps only its workers reach the store.
+        let target =
+            Target::Running { members, prefix: run::own_prefix(), keep_keys: true, may_compact: false };
+        self.setup(Tested::Etcd(target, false, None), self.of_program.clone(), Vec::new())
+    }
+
+    pub(super) fn endpoints_at(&self, urls: &[String]) -> Result<Vec<Endpoint>, Failure> {
+        let usage = |error| Failure::Usage(format!("--endpoints: {error}"));
+        urls.iter().map(|url| Endpoint::secure(url, &self.access.security()).map_err(usage)).collect()
+    }
+}
+
+/// Checks that each endpoint accepts connections, and that the TLS flags match it. Returns their URLs.
+fn reach(endpoints: Vec<Endpoint>) -> Result<Vec<String>, Failure> {
+    load::check_reachable(&endpoints)
+        .map_err(|error| Failure::Usage(format!("{error}; is the store running there?")))?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    for endpoint in &endpoints {
+        let access = access(endpoint).map_err(Failure::Usage)?;
+        let greeted = runtime.block_on(greet(&endpoint.url, &access));
+        greeted.map_err(|error| Failure::Usage(format!("--endpoints: {error}")))?;
+    }
+    Ok(endpoints.into_iter().map(|endpoint| endpoint.url).collect())
+}

@@ -1,0 +1,200 @@
+//! A run whose caller brings the load, as a benchmark does. Start, faults and verdict are those of every run.
+
+use super::{
+    judge::judge,
+    known::{Known, SharedKnown, lock},
+    phase::header,
+    run::{fault_names, plans, skeleton, while_hosts_last},
+    spec::RunSpec,
+    stop::Stop,
+    store::{Running, Store},
+    verdict::judge_all,
+    writes,
+};
+use crate::{
+    cluster::faults::{self, Plan},
+    failure::Failure,
+    report::{
+        self, Availability, Check, Conclusion, Doubt, DoubtKind, FaultResult, Progress, Results,
+        WorkloadResult,
+    },
+};
+use checker::{History, history::event::Header};
+use harness::{Job, Phase};
+use std::{
+    path::PathBuf,
+    sync::Arc,
+    time::{Duration, Instant, SystemTime},
+};
+
+/// Time limit for the check of one history. Those of benchmarks are long.
+const CHECK_LIMIT: Duration = Duration::from_secs(120);
+
+/// A store that serves. [`Started::end`] must follow.
+pub(crate) struct Started {
+    pub spec: Arc<RunSpec>,
+    pub running: Box<dyn Running>,
+    store: Arc<dyn Store>,
+    plan: Plan,
+    known: SharedKnown,
+    progress: Progress,
+    stop: Stop,
+    /// Keeps the latency between the servers.
+    delays: Option<Box<dyn Send>>,
+}
+
+/// The results of the caller's load that the verdict needs.
+#[derive(Default)]
+pub(crate) struct Evidence {
+    pub faults: Vec<FaultResult>,
+    pub availability: Availability,
+    /// Number of due operations within the store's throughput.
+    pub possible: u64,
+    /// The name of each history, with its file or the reason why it is missing.
+    pub histories: Vec<(String, Result<PathBuf, Failure>)>,
+    /// Reasons why the figures are not those of the store.
+    pub flaws: Vec<String>,
+}
+
+impl Started {
+    /// Starts the store. After an error nothing is left running.
+    pub(crate) async fn new(store: Arc<dyn Store>, spec: RunSpec, stop: &Stop) -> Result<Started, Failure> {
+        let plan = plans(&*store, &spec).map_err(Failure::Usage)?.swap_remove(0);
+        let spec = Arc::new(spec);
+        let known = SharedKnown::default();
+        let progress = Progress::new(Instant::now(), true);
+        let stop = Stop::of(&stop.flag().child_token());
+        let Some(running) = store.start(&spec, &known, &progress, stop.flag()).await else {
+            let mut known = std::mem::take(&mut *lock(&known));
+            return Err(known.usage.take().map(Failure::Usage).unwrap_or_else(|| {
+                let results = verdict(&*store, &spec, known, &stop, Evidence::default());
+                Failure::Unknown(format!("the store did not start: {}", results.reasons.join("; ")))
+            }));
+        };
+        let mut delays = None;
+        if let Some(testbed) = running.testbed().cloned() {
+            match testbed.delay_links(&spec.delays).await {
+                Ok(guard) => delays = Some(Box::new(guard) as _),
+                Err(error) => {
+                    running.end(&known, &progress).await;
+                    return Err(Failure::Unknown(format!("--latency did not take effect: {error}")));
+                }
+            }
+        }
+        Ok(Started { spec, running, store, plan, known, progress, stop, delays })
+    }
+
+    /// The system with its version.
+    pub(crate) fn system(&self) -> String {
+        lock(&self.known).system.clone().unwrap_or_default()
+    }
+
+    /// The header of a history for the checks of this workload.
+    pub(crate) fn header(&self, judged_as: &str) -> Header {
+        let faults = fault_names(&*self.store, &self.spec);
+        Header {
+            scenario: judged_as.into(),
+            ..header(self.spec.seed, faults, self.system(), self.running.observed_nodes())
+        }
+    }
+
+    /// Runs the only phase.
+    pub(crate) async fn run(&self, job: Arc<dyn Job>) {
+        let phase = Phase {
+            driver: &*self.running,
+            jobs: vec![job],
+            plan: self.plan.clone(),
+            duration: self.spec.time_limit,
+            show: Arc::new(|_| {}),
+            interrupt: self.stop.flag(),
+            stop: &self.stop.flag().child_token(),
+        };
+        let work = async {
+            let outcome = phase.run().await;
+            lock(&self.known).phases.push((Vec::new(), outcome));
+        };
+        while_hosts_last(work, self.running.testbed(), &self.known, &self.stop).await;
+    }
+
+    /// Whether the user or the loss of a host has stopped the run.
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.stop.is_stopped()
+    }
+
+    /// Ends the store, and judges the run. The first workload of the results stands for the load, and the others for the
+    /// histories.
+    pub(crate) async fn end(self, evidence: Evidence) -> Results {
+        if !self.is_stopped() {
+            // Notes a host that was lost outside of a phase.
+            while_hosts_last(async {}, self.running.testbed(), &self.known, &self.stop).await;
+        }
+        drop(self.delays);
+        self.running.end(&self.known, &self.progress).await;
+        let known = std::mem::take(&mut *lock(&self.known));
+        verdict(&*self.store, &self.spec, known, &self.stop, evidence)
+    }
+}
+
+fn verdict(store: &dyn Store, spec: &RunSpec, mut known: Known, stop: &Stop, evidence: Evidence) -> Results {
+    let Evidence { faults, availability, possible, histories, flaws } = evidence;
+    let mut results = Results { faults, availability, ..skeleton(store, spec, &known, SystemTime::now()) };
+    results.workloads.push(WorkloadResult::default());
+    results.workloads.extend(histories.into_iter().map(|(name, file)| check(name, file)));
+    results.verdict = results.workloads.iter().map(|workload| workload.verdict).max().unwrap_or_default();
+    let mut doubts: Vec<Doubt> =
+        flaws.into_iter().map(|flaw| Doubt::new(DoubtKind::HarnessError, flaw)).collect();
+    if known.has_lost_host {
+        known.checks.clear();
+    } else if stop.is_stopped() {
+        known.doubts.insert(0, Doubt::new(DoubtKind::Interrupted, "the run was interrupted"));
+    } else {
+        doubts.extend(faults_without_time(spec, &known));
+        doubts.extend(report::too_little(&results, possible, false));
+    }
+    judge_all(store, spec, known, &checker::Cancel::default(), stop.is_stopped(), &mut results);
+    doubts.into_iter().for_each(|doubt| results.doubt(doubt));
+    results
+}
+
+/// Doubts the faults that the user named, and that the fixed duration of the load has left out.
+fn faults_without_time(spec: &RunSpec, known: &Known) -> Option<Doubt> {
+    let records = &known.phases.first()?.1.faults.outcomes;
+    let reached = records.iter().filter(|record| record.result != faults::Result::NotReached);
+    let reached: faults::FaultSet = reached.map(|record| record.planned.fault).collect();
+    // A whole family without effect has its own doubt.
+    let fault = spec
+        .required
+        .iter()
+        .find(|fault| !reached.contains(*fault) && reached.families().contains(&fault.family()))?;
+    Some(Doubt::new(
+        DoubtKind::FaultWithoutEffect,
+        format!("the load ended before {fault} began; raise --time-limit"),
+    ))
+}
+
+/// Checks a history, and draws its witnesses next to it.
+fn check(name: String, file: Result<PathBuf, Failure>) -> WorkloadResult {
+    let mut result = WorkloadResult::default();
+    let lack = match file.map(|file| (History::load(&file), file)) {
+        Ok((Ok(history), file)) => {
+            let options = checker::Options { time_limit: CHECK_LIMIT, ..checker::Options::default() };
+            report::measure(&history, &mut result);
+            judge(&history, &options, &mut result, file.parent());
+            // A load of reads writes each key only once.
+            writes::missing(&history, true)
+        }
+        Ok((Err(error), file)) => Some(format!("{}: {error}", file.display())),
+        Err(failure) => Some(format!("keys are unchecked: {failure}")),
+    };
+    if let Some(reason) = lack {
+        let verdict = Conclusion::Unknown;
+        result.verdict = result.verdict.max(verdict);
+        result.checks.push(Check {
+            name: "history".into(),
+            verdict,
+            reasons: vec![reason],
+            ..Check::default()
+        });
+    }
+    WorkloadResult { name, ..result }
+}
