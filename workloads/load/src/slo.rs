@@ -4,7 +4,7 @@
 //! result is confirmed by a longer run. A rate fails only after two violations in three attempts. Attempts in which the
 //! generator itself was late are repeated a few times.
 
-use super::summary::{BenchResults, Quantiles};
+use super::summary::{BenchResults, LATE, Quantiles};
 use serde::{Deserialize, Serialize};
 use std::{fmt, str::FromStr};
 
@@ -175,16 +175,17 @@ impl Slo {
     /// Whether the objective is missed, and no flaw of the measurement can explain that.
     #[doc(hidden)]
     pub fn is_missed_by_store(&self, results: &BenchResults) -> bool {
-        let [late, ..] = results.generator.doubts(results.all.response.p99_ms);
-        match results.invalid.as_slice() {
-            _ if results.partial => false,
-            _ if results.all.ok == 0 => results.all.failed > 0,
-            [] => !self.misses(results).is_empty(),
-            [only] if Some(only) == late.as_ref() => {
-                !self.misses_beyond(results, &results.generator.lag).is_empty()
-            }
-            _ => false,
+        if results.all.ok == 0 {
+            return !results.partial && results.all.failed > 0;
         }
+        let lag = if results.invalid.is_empty() { Quantiles::default() } else { results.generator.lag };
+        is_at_worst_late(results) && !self.misses_beyond(results, &lag).is_empty()
+    }
+
+    /// Whether the objective is met. A late generator cannot have helped, since its lag is part of the response times.
+    #[doc(hidden)]
+    pub fn is_met(&self, results: &BenchResults) -> bool {
+        is_at_worst_late(results) && self.misses(results).is_empty()
     }
 
     fn misses_beyond(&self, results: &BenchResults, lag: &Quantiles) -> Vec<String> {
@@ -198,6 +199,11 @@ impl Slo {
             .chain(bounds.filter_map(|bound| bound.violation(&probe, lag)))
             .collect()
     }
+}
+
+/// Whether a measurement is complete, and has no other flaw than a late generator.
+fn is_at_worst_late(results: &BenchResults) -> bool {
+    !results.partial && results.invalid.iter().all(|flaw| flaw.contains(LATE))
 }
 
 /// A sentence if an open loop has ended too few operations within its time.
@@ -459,6 +465,8 @@ mod tests {
         results.invalid.extend(results.generator.doubts(25.0).into_iter().flatten());
         let is_missed = |objective: &str| objective.parse::<Slo>().unwrap().is_missed_by_store(&results);
         assert_eq!(["p99<20ms", "p99<10ms"].map(is_missed), [false, true]);
+        let is_met = |objective: &str| objective.parse::<Slo>().unwrap().is_met(&results);
+        assert_eq!(["p99<30ms", "p99<20ms"].map(is_met), [true, false]);
     }
 
     #[test]

@@ -22,6 +22,8 @@ const BUSY_MAX: f64 = 0.95;
 /// Maximum share of the machine's CPU time for the generator.
 const MACHINE_SHARE_MAX: f64 = 0.5;
 
+/// The beginning of the doubt about the generator's lag.
+pub(super) const LATE: &str = "the generator was late";
 /// Name of the client for adapters, which has one worker.
 pub(super) const ADAPTER_CLIENT: &str = "JSON";
 
@@ -223,7 +225,7 @@ impl Generator {
         let lag = self.lag.p99_ms;
         let late = (lag > LAG_MS_FREE && lag > LAG_SHARE_MAX * response).then(|| {
             format!(
-                "the generator was late: its lag has a p99 of {lag:.2} ms, where the response time has {response:.2} ms; \
+                "{LATE}: its lag has a p99 of {lag:.2} ms, where the response time has {response:.2} ms; \
                  free the machine, or lower the rate{or_workers}"
             )
         });

@@ -46,6 +46,8 @@ pub(crate) struct Started {
 /// The results of the caller's load that the verdict needs.
 #[derive(Default)]
 pub(crate) struct Evidence {
+    /// Its name and its counts.
+    pub load: WorkloadResult,
     pub faults: Vec<FaultResult>,
     pub availability: Availability,
     /// Number of due operations within the store's throughput.
@@ -68,7 +70,7 @@ impl Started {
             let mut known = std::mem::take(&mut *lock(&known));
             return Err(known.usage.take().map(Failure::Usage).unwrap_or_else(|| {
                 let results = verdict(&*store, &spec, known, &stop, Evidence::default());
-                Failure::Unknown(format!("the store did not start: {}", results.reasons.join("; ")))
+                Failure::Unknown(results.reasons.join("; "))
             }));
         };
         let mut delays = None;
@@ -116,6 +118,11 @@ impl Started {
         while_hosts_last(work, self.running.testbed(), &self.known, &self.stop).await;
     }
 
+    /// The faults in the history of the phase, with their proofs.
+    pub(crate) fn faults(&self, history: &History) -> Vec<FaultResult> {
+        report::faults(history, 1)
+    }
+
     /// Whether the user or the loss of a host has stopped the run.
     pub(crate) fn is_stopped(&self) -> bool {
         self.stop.is_stopped()
@@ -136,9 +143,9 @@ impl Started {
 }
 
 fn verdict(store: &dyn Store, spec: &RunSpec, mut known: Known, stop: &Stop, evidence: Evidence) -> Results {
-    let Evidence { faults, availability, possible, histories, flaws } = evidence;
+    let Evidence { load, faults, availability, possible, histories, flaws } = evidence;
     let mut results = Results { faults, availability, ..skeleton(store, spec, &known, SystemTime::now()) };
-    results.workloads.push(WorkloadResult::default());
+    results.workloads.push(load);
     results.workloads.extend(histories.into_iter().map(|(name, file)| check(name, file)));
     results.verdict = results.workloads.iter().map(|workload| workload.verdict).max().unwrap_or_default();
     let mut doubts: Vec<Doubt> =
@@ -148,7 +155,7 @@ fn verdict(store: &dyn Store, spec: &RunSpec, mut known: Known, stop: &Stop, evi
     } else if stop.is_stopped() {
         known.doubts.insert(0, Doubt::new(DoubtKind::Interrupted, "the run was interrupted"));
     } else {
-        doubts.extend(faults_without_time(spec, &known));
+        doubts.extend(faults_without_time(spec, &known, &mut results.notes));
         doubts.extend(report::too_little(&results, possible, false));
     }
     judge_all(store, spec, known, &checker::Cancel::default(), stop.is_stopped(), &mut results);
@@ -156,10 +163,15 @@ fn verdict(store: &dyn Store, spec: &RunSpec, mut known: Known, stop: &Stop, evi
     results
 }
 
-/// Doubts the faults that the user named, and that the fixed duration of the load has left out.
-fn faults_without_time(spec: &RunSpec, known: &Known) -> Option<Doubt> {
+/// Notes the faults that the fixed duration of the load has left out, and doubts one that the user named.
+fn faults_without_time(spec: &RunSpec, known: &Known, notes: &mut Vec<String>) -> Option<Doubt> {
     let records = &known.phases.first()?.1.faults.outcomes;
     let reached = records.iter().filter(|record| record.result != faults::Result::NotReached);
+    let count = reached.clone().count();
+    notes.extend(
+        (count < records.len())
+            .then(|| format!("the load had time for {count} of {} planned faults", records.len())),
+    );
     let reached: faults::FaultSet = reached.map(|record| record.planned.fault).collect();
     // A whole family without effect has its own doubt.
     let fault = spec

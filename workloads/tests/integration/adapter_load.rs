@@ -76,8 +76,7 @@ for message in map(json.loads, sys.stdin):
     );
     fs::write(dir.path().join("node.py"), program).unwrap();
     fs::set_permissions(dir.path().join("node.py"), fs::Permissions::from_mode(0o755)).unwrap();
-    let (status, results) =
-        bench(dir.path(), &format!("--program ./node.py --rate 40 --time-limit 2s {args}"))?;
+    let (status, results) = bench(dir.path(), &format!("--program ./node.py --time-limit 2s {args}"))?;
     Some((status, results, fs::read_to_string(dir.path().join("out/report.html")).unwrap()))
 }
 
@@ -92,7 +91,7 @@ fn missed_objective_exits_with_1() {
             "50 % of the operations failed",
         ),
     ] {
-        let args = format!("--nodes 1 --deadline {deadline} --require p99<60s");
+        let args = format!("--nodes 1 --rate 40 --deadline {deadline} --require p99<60s");
         let Some((status, results, page)) = bench_node(line, &args) else { return };
         let reasons = results["reasons"].to_string();
         assert!(
@@ -104,8 +103,15 @@ fn missed_objective_exits_with_1() {
 }
 
 #[test]
+fn met_objective_exits_with_0() {
+    let args = "--nodes 1 --rate 1 --deadline 60s --require p99<60s";
+    let Some((status, results, page)) = bench_node("pass", args) else { return };
+    assert!(status == 0 && page.contains("p99&lt;60s is met"), "{}", results["reasons"]);
+}
+
+#[test]
 fn node_that_serves_nothing_makes_a_bench_unknown() {
     let line = "if message['dest'] == 'n2': body.update(type='error', code=11)";
-    let Some((status, results, _)) = bench_node(line, "--nodes 2") else { return };
+    let Some((status, results, _)) = bench_node(line, "--nodes 2 --rate 40") else { return };
     assert!(status == 3 && results["invalid"].to_string().contains("n2 served no"), "{}", results["invalid"]);
 }

@@ -9,7 +9,8 @@ use crate::{
     cli::Failure,
     load::{self, BenchResults, Checked, Slo},
     report::{
-        self, Anomaly, Availability, Check, Conclusion, JudgedBench, OBJECTIVE, Results, WorkloadResult,
+        self, Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, JudgedBench, OBJECTIVE,
+        Results, WorkloadResult,
     },
     runner::{Evidence, Started},
 };
@@ -22,15 +23,13 @@ impl Session<'_> {
         let mut evidence = Evidence::default();
         let outcome = self.run(setup, &started, &mut evidence);
         self.remove_keys(setup);
-        let results = self.runtime.block_on(started.end(evidence));
+        let mut results = self.runtime.block_on(started.end(evidence));
         let figures = outcome
             .map_err(|failure| failure.map(|why| [&[why], &results.reasons[..]].concat().join("; ")))?;
-        let mut judged = self.join(figures, results);
-        if let Err(error) = write(dir, &judged) {
-            judged.verdict = judged.verdict.max(Conclusion::Unknown);
-            judged.figures.invalid.push(load::files_not_written(dir, &error));
-        }
-        Ok(judged)
+        let judged = self.join(figures.clone(), results.clone());
+        let Err(error) = write(dir, &judged) else { return Ok(judged) };
+        results.doubt(Doubt::new(DoubtKind::HarnessError, load::files_not_written(dir, &error)));
+        Ok(self.join(figures, results))
     }
 
     /// Runs the load beside its faults.
@@ -55,7 +54,7 @@ impl Session<'_> {
             let history = History::load(file)
                 .map_err(|error| Failure::Unknown(format!("{}: {error}", file.display())))?;
             let began_s = began.duration_since(job.origin).as_secs_f64();
-            evidence.faults = report::faults(&history, 1);
+            evidence.faults = started.faults(&history);
             for fault in &mut evidence.faults {
                 fault.start_s -= began_s;
                 fault.end_s = fault.end_s.map(|end_s| end_s - began_s);
@@ -67,7 +66,13 @@ impl Session<'_> {
             });
         }
         job.generator.doubt_route(&mut figures);
-        evidence.flaws.clone_from(&figures.invalid);
+        if !self.args.require.as_ref().is_some_and(|slo| slo.is_met(&figures)) {
+            evidence.flaws.clone_from(&figures.invalid);
+        }
+        evidence.load.name.clone_from(&bench.plan.workload.name);
+        for (name, op) in &figures.ops {
+            evidence.load.counts.insert(name.clone(), Counts { ok: op.ok, fail: 0, info: op.failed });
+        }
         evidence.availability =
             Availability { due: figures.all.ok + figures.all.failed, served: figures.all.ok };
         let best_per_s = figures.rows.iter().map(|row| row.ok as f64 / row.length_s).fold(0.0, f64::max);
@@ -92,9 +97,13 @@ impl Session<'_> {
         if let Some(slo) = &self.args.require {
             results.add_check(objective(slo, &figures, invalid.is_empty()));
         }
-        figures.invalid = invalid;
+        figures.invalid.retain(|flaw| !invalid.contains(flaw));
+        figures.invalid.splice(..0, invalid);
         figures.check = self.checked_keys.and_then(|keys| checked(&results.workloads[1..], keys));
         let sentence = match results.verdict {
+            Conclusion::Valid if !figures.invalid.is_empty() => {
+                "the objective is met even with the lag of the generator".to_owned()
+            }
             Conclusion::Valid if figures.check.is_none() => {
                 "the figures are those of the store; its answers were not checked".to_owned()
             }

@@ -23,6 +23,8 @@ use std::{
 pub(super) struct Setup {
     pub tested: Tested,
     pub flags: ProgramArgs,
+    /// The endpoints of a store that was already running.
+    urls: Vec<String>,
     store: Arc<dyn Store>,
     spec: RunSpec,
 }
@@ -35,9 +37,8 @@ impl Setup {
 
     /// The endpoints of a store that was already running, and the prefix of the load's keys in it.
     pub(super) fn guest(&self) -> Option<(Vec<String>, &str)> {
-        let Tested::Etcd(Target::Running { members, prefix, .. }, ..) = &self.tested else { return None };
-        (!members.is_empty())
-            .then(|| (members.iter().map(|member| member.url.clone()).collect(), prefix.as_str()))
+        let Tested::Etcd(Target::Running { prefix, .. }, ..) = &self.tested else { return None };
+        (!self.urls.is_empty()).then(|| (self.urls.clone(), prefix.as_str()))
     }
 
     /// A description for users.
@@ -180,7 +181,7 @@ impl BenchArgs {
                 "--faults: disks need namespaces, which would hide --metrics; leave one out".into(),
             ));
         }
-        Ok(Setup { tested, flags, store, spec })
+        Ok(Setup { tested, flags, urls: Vec::new(), store, spec })
     }
 
     fn behind_protocol(&self, flags: ProgramArgs) -> Result<Setup, Failure> {
@@ -247,12 +248,12 @@ impl BenchArgs {
     }
 
     fn running(&self, urls: &[String]) -> Result<Setup, Failure> {
-        let urls = if self.has_distant_workers() { urls.to_vec() } else { reach(self.endpoints_at(urls)?)? };
-        let members = urls.iter().map(|url| Member::new(url, url)).collect();
-        // The load removes its keys itself, since perhaps only its workers reach the store.
+        // This machine need not reach the store of distant workers. So the load removes its keys itself.
+        let members = if self.has_distant_workers() { Vec::new() } else { reach(&self.endpoints_at(urls)?)? };
         let target =
             Target::Running { members, prefix: run::own_prefix(), keep_keys: true, may_compact: false };
-        self.setup(Tested::Etcd(target, false, None), self.of_program.clone(), Vec::new())
+        let setup = self.setup(Tested::Etcd(target, false, None), self.of_program.clone(), Vec::new())?;
+        Ok(Setup { urls: urls.to_vec(), ..setup })
     }
 
     pub(super) fn endpoints_at(&self, urls: &[String]) -> Result<Vec<Endpoint>, Failure> {
@@ -261,15 +262,17 @@ impl BenchArgs {
     }
 }
 
-/// Checks that each endpoint accepts connections, and that the TLS flags match it. Returns their URLs.
-fn reach(endpoints: Vec<Endpoint>) -> Result<Vec<String>, Failure> {
-    load::check_reachable(&endpoints)
+/// Checks that each endpoint accepts connections, and that the TLS flags match it.
+fn reach(endpoints: &[Endpoint]) -> Result<Vec<Member>, Failure> {
+    load::check_reachable(endpoints)
         .map_err(|error| Failure::Usage(format!("{error}; is the store running there?")))?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    for endpoint in &endpoints {
+    let mut members = Vec::new();
+    for endpoint in endpoints {
         let access = access(endpoint).map_err(Failure::Usage)?;
         let greeted = runtime.block_on(greet(&endpoint.url, &access));
         greeted.map_err(|error| Failure::Usage(format!("--endpoints: {error}")))?;
+        members.push(Member { name: endpoint.url.clone(), url: endpoint.url.clone(), access });
     }
-    Ok(endpoints.into_iter().map(|endpoint| endpoint.url).collect())
+    Ok(members)
 }
