@@ -9,6 +9,7 @@ mod cluster_arg;
 mod compare;
 mod containers;
 mod gallery;
+mod given;
 mod help;
 mod init;
 mod interrupt;

@@ -6,7 +6,7 @@ mod bench;
 mod counts;
 mod effects;
 mod faults;
-mod given;
+
 mod maelstrom;
 mod program;
 mod program_args;

@@ -3,7 +3,7 @@
 use super::{cause::lack_of_service, known::Known, spec::RunSpec};
 use crate::{
     cluster::faults::{self, DiskTrouble, Family, Fault, FaultSet, PowerLoss, Reach},
-    report::{Conclusion, Doubt, DoubtKind, FaultResult, Results},
+    report::{Conclusion, Doubt, DoubtKind, FaultResult, NodeResult, Results},
 };
 use checker::{History, history::Operation};
 
@@ -19,10 +19,11 @@ pub(super) fn add_reach(
     faults: &mut [FaultResult],
     summary: &faults::Summary,
     history: &History,
-    members: &[&str],
+    members: &[NodeResult],
 ) {
+    let members = Vec::from_iter(members.iter().map(|node| &*node.name));
     for fault in faults.iter_mut().filter(|fault| fault.proof.is_object()) {
-        let reach = missed_clients(fault, history.operations(), members);
+        let reach = missed_clients(fault, history.operations(), &members);
         if let Some(reach) = reach.or_else(|| summary.reaches.get(&fault.number).cloned()) {
             reach.add_to(&mut fault.proof);
         }

@@ -5,14 +5,14 @@ use super::{
     phase::{Phases, header},
     spec::RunSpec,
     stop::Stop,
-    store::Store,
+    store::{Running, Store},
     verdict::{judge_all, write_early},
     yardstick::Yardstick,
 };
 use crate::{
     cluster::{
         faults::{Plan, PlanFile, Rough},
-        testbed::Testbed,
+        testbed::{Need, Testbed},
     },
     report::{self, Conclusion, Doubt, DoubtKind, Progress, Results, Run},
 };
@@ -178,6 +178,26 @@ pub(crate) fn plans(store: &dyn Store, spec: &RunSpec) -> Result<Vec<Plan>, Stri
     ))
 }
 
+/// Starts the store, and refuses faults that its hosts could not prove.
+pub(super) async fn start_store(
+    store: &dyn Store,
+    spec: &Arc<RunSpec>,
+    known: &SharedKnown,
+    progress: &Progress,
+    stop: &Stop,
+) -> Option<Box<dyn Running>> {
+    let running = store.start(spec, known, progress, stop.flag()).await?;
+    let cuts = spec.faults_to_inject().iter().any(|fault| fault.needs().contains(&Need::Links));
+    if let Some(testbed) = running.testbed().filter(|_| cuts)
+        && let Err(error) = testbed.check_links().await
+    {
+        lock(known).usage = Some(error.to_string());
+        running.end(known, progress).await;
+        return None;
+    }
+    Some(running)
+}
+
 async fn body(
     store: Arc<dyn Store>,
     (spec, plans): (Arc<RunSpec>, Vec<Plan>),
@@ -186,7 +206,7 @@ async fn body(
     stop: Stop,
     known: SharedKnown,
 ) {
-    let Some(running) = store.start(&spec, &known, &progress, stop.flag()).await else { return };
+    let Some(running) = start_store(&*store, &spec, &known, &progress, &stop).await else { return };
     let system = lock(&known).system.clone().unwrap_or_default();
     let mut phases = Phases {
         spec: &spec,

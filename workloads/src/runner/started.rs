@@ -1,10 +1,11 @@
 //! A run whose caller brings the load, as a benchmark does. Start, faults and verdict are those of every run.
 
 use super::{
+    effect,
     judge::judge,
     known::{Known, SharedKnown, lock},
     phase::header,
-    run::{fault_names, plans, skeleton, while_hosts_last},
+    run::{fault_names, plans, skeleton, start_store, while_hosts_last},
     spec::RunSpec,
     stop::Stop,
     store::{Running, Store},
@@ -66,7 +67,7 @@ impl Started {
         let known = SharedKnown::default();
         let progress = Progress::new(Instant::now(), true);
         let stop = Stop::of(&stop.flag().child_token());
-        let Some(running) = store.start(&spec, &known, &progress, stop.flag()).await else {
+        let Some(running) = start_store(&*store, &spec, &known, &progress, &stop).await else {
             let mut known = std::mem::take(&mut *lock(&known));
             return Err(known.usage.take().map(Failure::Usage).unwrap_or_else(|| {
                 let results = verdict(&*store, &spec, known, &stop, Evidence::default());
@@ -120,7 +121,12 @@ impl Started {
 
     /// The faults in the history of the phase, with their proofs.
     pub(crate) fn faults(&self, history: &History) -> Vec<FaultResult> {
-        report::faults(history, 1)
+        let mut faults = report::faults(history, 1);
+        let known = lock(&self.known);
+        if let Some((_, phase)) = known.phases.first() {
+            effect::add_reach(&mut faults, &phase.faults, history, &known.nodes);
+        }
+        faults
     }
 
     /// Whether the user or the loss of a host has stopped the run.

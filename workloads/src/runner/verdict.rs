@@ -60,8 +60,8 @@ pub(super) fn judge_all(
                     not_begun += if part.lasts { 0 } else { workload.not_begun };
                     if at == 0 {
                         faults = report::faults(&history, number);
-                        let members = Vec::from_iter(known.nodes.iter().map(|node| &*node.name));
-                        effect::add_reach(&mut faults, &outcome.faults, &history, &members);
+
+                        effect::add_reach(&mut faults, &outcome.faults, &history, &known.nodes);
                     }
                     if !stopped {
                         causes.examine(history.operations(), &faults, spec.deadline);

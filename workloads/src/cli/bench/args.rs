@@ -1,6 +1,6 @@
 //! The arguments of `assay bench`, and their validation.
 
-use super::given::Given;
+use crate::cli::given::Given;
 use crate::{
     cli::{
         ClusterArg, Failure, Format, access::AccessArgs, compare::share, remote::RemoteArgs,

@@ -25,14 +25,13 @@ impl BenchArgs {
         if let Some((flags, why)) = only {
             return self
                 .given
-                .0
-                .iter()
+                .names()
                 .find(|flag| !has(flags, flag))
                 .map_or(Ok(()), |flag| refuse(flag, why));
         }
         let rules = [self.rules_of_store()?, self.rules_of_load(&self.workload()?)].concat();
         for (_, flags, why) in rules.iter().filter(|(holds, ..)| *holds) {
-            if let Some(flag) = self.given.0.iter().find(|flag| has(flags, flag)) {
+            if let Some(flag) = self.given.names().find(|flag| has(flags, flag)) {
                 return refuse(flag, why);
             }
         }

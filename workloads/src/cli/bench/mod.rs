@@ -3,7 +3,7 @@
 mod args;
 mod config;
 mod effects;
-mod given;
+
 mod job;
 mod measure;
 mod objective;

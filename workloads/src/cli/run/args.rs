@@ -3,12 +3,12 @@
 use super::{
     baseline,
     counts::{self, Concurrency, Nodes},
-    given::Given,
     maelstrom::MaelstromArgs,
     program_args::ProgramArgs,
     statefulset::StatefulSetArgs,
 };
 use crate::{
+    cli::given::Given,
     cli::{
         ClusterArg, Failure, Format, access::AccessArgs, remote::RemoteArgs, settings::Settings,
         workers::WorkerArgs,

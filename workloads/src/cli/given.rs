@@ -12,6 +12,11 @@ impl Given {
     pub(super) fn has(&self, flag: &str) -> bool {
         self.0.contains(flag)
     }
+
+    /// Without their dashes.
+    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|flag| &flag[2..])
+    }
 }
 
 fn flag_of(id: &str) -> String {
@@ -23,7 +28,9 @@ fn flag_of(id: &str) -> String {
 
 impl FromArgMatches for Given {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Given, Error> {
-        let ids = matches.ids().map(|id| id.as_str());
+        // The values of a group are the ids of its flags.
+        let ids =
+            matches.ids().map(clap::Id::as_str).filter(|id| matches.try_get_one::<clap::Id>(id).is_err());
         let typed = ids.filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine));
         Ok(Given(typed.map(flag_of).collect()))
     }
