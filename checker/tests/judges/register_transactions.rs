@@ -3,9 +3,10 @@
 
 use checker::history::event::{Event, What};
 use checker::isolation::levels::named;
-use checker::{History, Options, Verdict, check};
+use checker::{AnomalyKind, History, Options, Verdict, check};
 use serde_json::{Value, json};
 
+use crate::imported_histories::{Want, calls, judge};
 use crate::synthetic::header;
 
 const KEYS: [&str; 3] = ["x", "y", "z"];
@@ -121,5 +122,46 @@ fn levels_apply_only_to_transactions() {
         let report = check(&history, &Options { ok_min: 0, model, ..Options::default() });
         let Verdict::Unknown(why) = report.verdict else { panic!("{scenario}: {:?}", report.verdict) };
         assert!(why[0].to_string().contains(&format!("not of {scenario}")), "{why:?}");
+    }
+}
+
+/// Elle missed this before version 0.2.7.
+#[test]
+fn a_read_of_nothing_binds_later_reads_of_its_transaction() {
+    for (write, nothing, value) in [(":w", "nil", "5"), (":append", "nil", "[5]"), (":append", "[]", "[5]")] {
+        let history = |first: &str, second: &str| {
+            let write = format!("[[{write} :k 5]]");
+            format!(
+                "{{:process 0 :type :invoke :f :txn :value [[:r :k nil] [:r :k nil]]}}\n{}\
+                 {{:process 0 :type :ok :f :txn :value [[:r :k {first}] [:r :k {second}]]}}",
+                calls(&[("1", "txn", &write, &write)])
+            )
+        };
+        judge(&history(nothing, value), Want::Broken(AnomalyKind::Internal));
+        judge(&history(value, nothing), Want::Broken(AnomalyKind::Internal));
+        judge(&history(nothing, nothing), Want::Valid);
+        judge(&history(value, value), Want::Valid);
+    }
+}
+
+/// Before version 0.2.7, such transactions could make Elle infer a cycle of versions.
+#[test]
+fn transactions_without_a_register_do_not_order_its_versions() {
+    let options = Options { ok_min: 0, ..Options::default() };
+    let txn =
+        |process, invoked, acts: &[Act]| Txn { process, invoked, returned: invoked + 3, acts: acts.to_vec() };
+    for unrelated in [&[][..], &[Act::Read(1, None)]] {
+        for (one, other) in (0..14).flat_map(|one| (0..one).map(move |other| (one, other))) {
+            for (last, want) in [(Some(7), "valid"), (None, "anomaly")] {
+                let txns = [
+                    txn(0, 4, &[Act::Read(0, None)]),
+                    txn(1, 5, &[Act::Write(0, 7)]),
+                    txn(0, 14, &[Act::Read(0, last)]),
+                    txn(2, one, unrelated),
+                    txn(3, other, unrelated),
+                ];
+                assert_eq!(check(&history(&txns), &options).verdict.name(), want, "{txns:?}");
+            }
+        }
     }
 }
