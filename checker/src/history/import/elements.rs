@@ -181,22 +181,21 @@ impl<R: Read> Elements<R> {
                     self.place = list.unwrap_or(Place::Sequence);
                     continue;
                 }
-                Place::Start => {
-                    self.place = Place::Sequence;
-                    continue;
-                }
                 Place::Within(end) if byte == end => {
                     self.at += 1;
                     self.place = Place::After;
                     self.lists += 1;
                     continue;
                 }
-                Place::After => {
-                    return Err(syntax(format!("{} stands after the end of the list", shown(byte))));
-                }
-                Place::Sequence | Place::Within(_) => {}
+                Place::After if byte != b'#' => return Err(after_the_list(byte)),
+                Place::Start | Place::Sequence | Place::Within(_) | Place::After => {}
             }
             if self.parse(|parser| parser.value(0))? {
+                match self.place {
+                    Place::Start => self.place = Place::Sequence,
+                    Place::After => return Err(after_the_list(byte)),
+                    Place::Sequence | Place::Within(_) => {}
+                }
                 return Ok(Some(Element { line, text: utf8(&self.text)?, fields: &self.fields }));
             }
         }
@@ -227,11 +226,15 @@ impl<R: Read> Elements<R> {
 
     /// Returns the next value, even if it is a list; `None` at the end.
     pub(super) fn next_value(&mut self) -> Result<Option<Value>, ElementError> {
-        self.parse(|parser| parser.skip_space())?;
-        if self.peek().is_none() || !self.parse(|parser| parser.value(0))? {
-            return Ok(None);
+        loop {
+            self.parse(|parser| parser.skip_space())?;
+            if self.peek().is_none() {
+                return Ok(None);
+            }
+            if self.parse(|parser| parser.value(0))? {
+                return tree(utf8(&self.text)?).map(Some);
+            }
         }
-        tree(utf8(&self.text)?).map(Some)
     }
 
     /// Parses from the current position on. If the chunk ends too early, reads more and parses again.
@@ -282,6 +285,10 @@ impl<R: Read> Elements<R> {
         self.is_last = read < more;
         Ok(())
     }
+}
+
+fn after_the_list(byte: u8) -> ElementError {
+    syntax(format!("{} stands after the end of the list", shown(byte)))
 }
 
 fn newlines(bytes: &[u8]) -> u64 {
@@ -379,7 +386,7 @@ mod tests {
         }
 
         #[test]
-        fn any_edn_like_text_causes_no_panic(text in "[\\[\\](){}#_:;\"\\\\a1 ,\n-]{0,60}") {
+        fn any_edn_like_text_causes_no_panic(text in "[\\[\\](){}#_:;\"\\\\a018xruM./^' ,\n-]{0,60}") {
             let _ = all(&text, Notation::Edn);
         }
     }

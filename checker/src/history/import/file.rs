@@ -28,8 +28,6 @@ const HEAD_BYTES: u64 = 1 << 15;
 const STDIN: &str = "-";
 const GZIP: &[u8] = &[0x1f, 0x8b];
 const ZSTD: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
-/// The text before each event in Jepsen logs of 2014.
-const OF_2014: &[u8] = b"jepsen.util - ";
 
 /// The formats of histories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -284,17 +282,18 @@ fn text<'a>(input: impl Read + 'a, path: &Path, mapping: &'a Mapping) -> Result<
         );
         return Err(ReadError::new(path, 0, ReadErrorKind::Foreign(why)));
     }
-    // The search for a table's header takes longer than the check of a short log.
-    let is_log = start.strip_prefix(b"INFO  ").is_some_and(|rest| rest.starts_with(OF_2014));
-    if !is_log && let Some(separator) = table::separator(start, mapping) {
+    // The head of Jepsen's log may have any text, also that of another format.
+    let is_of_jepsen = printed::has_logger(start);
+    if !is_of_jepsen && let Some(separator) = table::separator(start, mapping) {
         let rows: Box<dyn Read + 'a> = Box::new(json_rows(input, separator, mapping));
         return Ok((Form::Json, BufReader::with_capacity(BUFFER_BYTES, FullReader(rows))));
     }
-    if log::is_log(start, mapping) {
+    if !is_of_jepsen && log::is_log(start, mapping) && form(start) != Form::JepsenLog {
         let lines: Box<dyn Read + 'a> = Box::new(log::json_lines(input, mapping));
         return Ok((Form::Json, BufReader::with_capacity(BUFFER_BYTES, FullReader(lines))));
     }
-    match form(start) {
+    let form = if is_of_jepsen { Form::JepsenLog } else { form(start) };
+    match form {
         form if mapping.is_empty() || start.is_empty() => Ok((form, input)),
         form @ (Form::Edn | Form::Json) => Ok((form, input)),
         // An event may begin with a field `v`, as a header does.
@@ -362,7 +361,7 @@ fn read_text(
 
 fn is_of_2014(input: &mut impl BufRead, path: &Path) -> Result<bool, ReadError> {
     let start = input.fill_buf().map_err(|error| ReadError::new(path, 0, ReadErrorKind::Io(error)))?;
-    Ok(contains(start, OF_2014))
+    Ok(porcupine::is_of_2014(start))
 }
 
 /// Fills each buffer completely if possible, because a decoder may return single bytes.
@@ -427,7 +426,7 @@ fn form(start: &[u8]) -> Form {
             [b'(' | b'#' | b']', ..] => return Form::Edn,
             // An empty file is reported by the reader of `history.jsonl`.
             [] => return Form::Assay,
-            [..] if contains(start, OF_2014) || printed::is_printed(&String::from_utf8_lossy(start)) => {
+            [..] if printed::is_printed(&String::from_utf8_lossy(start)) => {
                 return Form::JepsenLog;
             }
             [..] => return Form::Edn,

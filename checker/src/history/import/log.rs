@@ -25,7 +25,7 @@ const CLIENTS: [&str; 7] = ["client", "worker", "thread", "process", "session", 
 pub(super) fn is_log(start: &[u8], mapping: &Mapping) -> bool {
     let lines = start.split(|byte| *byte == b'\n').filter(|line| !line.trim_ascii().is_empty());
     let mut lines = lines.take(LINES_MAX).filter_map(|line| std::str::from_utf8(line).ok());
-    lines.any(|line| event(line, mapping).is_some())
+    lines.any(|line| !line.starts_with(';') && !line.starts_with("# ") && event(line, mapping).is_some())
 }
 
 /// Returns the lines as JSON. Those that describe no event become observations.
@@ -106,7 +106,8 @@ fn split(line: &str) -> Option<(&str, Map<String, Value>)> {
     {
         return Some((&line[..at], fields));
     }
-    let first = line.find('=')?;
+    // Pairs within a string are no fields.
+    let first = line.find('=').filter(|at| line[..*at].matches('"').count().is_multiple_of(2))?;
     let at = line[..first].rfind(char::is_whitespace)?;
     Some((&line[..at], logfmt::fields(&line[at..])?))
 }

@@ -1,19 +1,21 @@
 //! Converts EDN and JSON values to JSON text, without a tree of values.
 //!
 //! EDN types without a JSON counterpart are converted to the closest one: keywords, symbols and characters become
-//! strings (`:read` is `"read"`), sets and lists become arrays, and the keys of maps become strings. Tags and values
-//! discarded with `#_` are dropped. The elements of sets are sorted, and integers beyond 64 bits become strings of
+//! strings (`:read` is `"read"`), sets and lists become arrays, and the keys of maps become strings. Tags, metadata and
+//! values discarded with `#_` are dropped. The elements of sets are sorted, and integers beyond 64 bits become strings of
 //! digits. The text has no spaces, and the fields of objects are sorted, so that equal values have equal texts.
 //! Source: <https://github.com/edn-format/edn>; RFC 8259.
+
+mod forms;
+mod number;
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::ops::Range;
 
 use serde::Serialize;
-use serde_json::{Number, Value};
 
-use super::super::text::{fields, find, parts, plain};
+use super::super::text::{fields, find, plain};
 use super::elements::{ElementError, Notation};
 use super::output::Output;
 
@@ -60,9 +62,9 @@ impl<'a> Parser<'a> {
     fn skip_any_space(&mut self) -> Result<(), ElementError> {
         while let Some(byte) = self.bytes.get(self.at) {
             match byte {
-                b' ' | b'\t' | b'\r' | b'\n' | b',' => self.at += 1,
+                b'\t'..=b'\r' | 0x1c..=b' ' | b',' => self.at += 1,
                 b';' | b'#' | b'/' | b'`' if self.begins_comment() => {
-                    self.at += self.length(|byte| byte != b'\n')?;
+                    self.at += self.length(|byte| !matches!(byte, b'\n' | b'\r'))?;
                 }
                 _ => return Ok(()),
             }
@@ -79,7 +81,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Parses the value at the current position. Returns whether there is one, and not a discarded value.
+    /// Parses the value at the current position. Returns whether there is one, and not a tag, metadata or a discarded value.
     #[inline]
     pub(super) fn value(&mut self, depth: usize) -> Result<bool, ElementError> {
         // Most values are keywords, strings and numbers.
@@ -100,18 +102,15 @@ impl<'a> Parser<'a> {
         }
         let edn = self.is_edn();
         match self.peek()? {
-            b'{' => self.map(depth)?,
+            b'{' => self.map(depth, None)?,
             b'[' => self.list(b']', depth)?,
             b'(' if edn => self.list(b')', depth)?,
-            b'\\' if edn => {
-                let start = self.at + 1;
-                // The character itself may be one that normally ends a token.
-                self.at += 2;
-                if self.at > self.bytes.len() {
-                    return Err(ElementError::Torn);
-                }
-                self.token()?;
-                self.write_string(&self.bytes[start..self.at])?;
+            b'\\' if edn => self.character()?,
+            b'^' if edn => return self.discard(depth).map(|()| false),
+            // Source code quotes its lists.
+            b'\'' if edn && matches!(self.bytes.get(self.at + 1), Some(b'(' | b'[' | b'{')) => {
+                self.at += 1;
+                return Ok(false);
             }
             b'#' if edn => return self.dispatch(depth),
             b'-' | b'+' => self.number()?,
@@ -178,41 +177,6 @@ impl<'a> Parser<'a> {
         Ok(&self.bytes[start..self.at])
     }
 
-    /// Parses the form after a `#`: a set, a tagged or discarded value, or a symbolic number.
-    fn dispatch(&mut self, depth: usize) -> Result<bool, ElementError> {
-        self.at += 1;
-        match self.peek()? {
-            b'{' => {
-                let start = self.text.len();
-                self.list(b'}', depth)?;
-                self.sort_set(start);
-            }
-            b'_' => {
-                self.at += 1;
-                let start = self.text.len();
-                self.skip_space()?;
-                // If the value is itself a discard, discard the next one.
-                while !self.value(depth + 1)? {
-                    self.skip_space()?;
-                }
-                self.text.truncate(start);
-                return Ok(false);
-            }
-            b'#' => {
-                self.at += 1;
-                let token = self.token()?;
-                self.write_string(token)?;
-            }
-            byte if is_token(byte) => {
-                self.token()?;
-                self.skip_space()?;
-                return self.value(depth + 1);
-            }
-            byte => return Err(syntax(format!("#{} is nothing", byte as char))),
-        }
-        Ok(true)
-    }
-
     fn list(&mut self, end: u8, depth: usize) -> Result<(), ElementError> {
         self.at += 1;
         self.text.push(b'[');
@@ -258,7 +222,7 @@ impl<'a> Parser<'a> {
         true
     }
 
-    fn map(&mut self, depth: usize) -> Result<(), ElementError> {
+    fn map(&mut self, depth: usize, namespace: Option<&[u8]>) -> Result<(), ElementError> {
         let mut is_sorted = true;
         let mut event = self.event.take();
         self.at += 1;
@@ -280,9 +244,15 @@ impl<'a> Parser<'a> {
                 self.text.push(b',');
             }
             let name = self.text.len();
+            let first = self.peek()?;
             if !self.value(depth + 1)? {
                 self.text.truncate(before);
                 continue;
+            }
+            if let Some(namespace) = namespace.filter(|_| !matches!(first, b'"' | b'\\' | b'#' | b'0'..=b'9'))
+            {
+                // The fields of an event are known by their plain names.
+                self.qualify(name, if event.is_some() { &[] } else { namespace })?;
             }
             self.quote(name)?;
             let name = name + 1..self.text.len() - 1;
@@ -336,18 +306,6 @@ impl<'a> Parser<'a> {
         self.text.push_all(format!("{{{}}}", fields.join(",")).as_bytes());
     }
 
-    /// Sorts the elements of the array from `start` on, so that equal sets become equal arrays.
-    fn sort_set(&mut self, start: usize) {
-        let set = self.text.split_off(start);
-        let set = String::from_utf8_lossy(&set);
-        let mut elements: Vec<(Option<i64>, &str)> =
-            parts(&set).into_iter().flatten().map(|element| (element.parse().ok(), element)).collect();
-        // Numbers come first.
-        elements.sort_by_key(|(number, element)| (number.is_none(), *number, *element));
-        let elements: Vec<&str> = elements.into_iter().map(|(_, element)| element).collect();
-        self.text.push_all(format!("[{}]", elements.join(",")).as_bytes());
-    }
-
     fn string(&mut self) -> Result<(), ElementError> {
         let rest = &self.bytes[self.at + 1..];
         let length = find(rest, |byte| !is_plain(byte)).ok_or(ElementError::Torn)?;
@@ -367,38 +325,50 @@ impl<'a> Parser<'a> {
     }
 
     fn escape(&mut self, decoded: &mut Vec<u8>) -> Result<(), ElementError> {
-        decoded.push(match self.next()? {
-            b'n' => b'\n',
-            b't' => b'\t',
-            b'r' => b'\r',
+        let code = match self.next()? {
+            b'n' => '\n'.into(),
+            b't' => '\t'.into(),
+            b'r' => '\r'.into(),
             b'b' => 8,
             b'f' => 12,
-            b'u' => {
-                let letter = self.unicode()?;
-                decoded.extend_from_slice(letter.encode_utf8(&mut [0; 4]).as_bytes());
-                return Ok(());
-            }
-            byte @ (b'"' | b'\\' | b'/') => byte,
+            b'u' => self.unicode()?,
+            first @ b'0'..=b'7' if self.is_edn() => self.octal(first)?,
+            byte @ (b'"' | b'\\' | b'/') => byte.into(),
             byte => return Err(syntax(format!("\\{} is no escape", byte as char))),
-        });
+        };
+        match char::from_u32(code) {
+            Some(letter) => decoded.extend_from_slice(letter.encode_utf8(&mut [0; 4]).as_bytes()),
+            // A string of Java may hold half of a surrogate pair. UTF-8 cannot, so the escape stays.
+            None if self.is_edn() => decoded.extend_from_slice(format!("\\u{code:04x}").as_bytes()),
+            None => return Err(syntax("half of a surrogate pair stands alone")),
+        }
         Ok(())
     }
 
-    fn unicode(&mut self) -> Result<char, ElementError> {
-        let mut code = self.four_digits()?;
-        if (0xD800..0xDC00).contains(&code) {
-            for wanted in *b"\\u" {
-                if self.next()? != wanted {
-                    return Err(syntax("half of a surrogate pair stands alone"));
-                }
-            }
-            let low = self.four_digits()?;
-            if !(0xDC00..0xE000).contains(&low) {
-                return Err(syntax("half of a surrogate pair stands alone"));
-            }
-            code = 0x10000 + ((code - 0xD800) << 10) + (low - 0xDC00);
+    /// Parses up to two more digits of an octal escape.
+    fn octal(&mut self, first: u8) -> Result<u32, ElementError> {
+        let mut code = u32::from(first - b'0');
+        for _ in 0..2 {
+            let Some(digit) = char::from(self.peek()?).to_digit(8) else { break };
+            code = code * 8 + digit;
+            self.at += 1;
         }
-        char::from_u32(code).ok_or_else(|| syntax(format!("\\u{code:04x} is no character")))
+        Ok(code)
+    }
+
+    /// Parses the digits after `\u`, and the second half of a surrogate pair.
+    fn unicode(&mut self) -> Result<u32, ElementError> {
+        let code = self.four_digits()?;
+        let end = self.at;
+        if (0xD800..0xDC00).contains(&code)
+            && self.next()? == b'\\'
+            && self.next()? == b'u'
+            && let low @ 0xDC00..0xE000 = self.four_digits()?
+        {
+            return Ok(0x10000 + ((code - 0xD800) << 10) + (low - 0xDC00));
+        }
+        self.at = end;
+        Ok(code)
     }
 
     fn four_digits(&mut self) -> Result<u32, ElementError> {
@@ -415,8 +385,13 @@ impl<'a> Parser<'a> {
             self.copy(length);
             return Ok(());
         }
-        let token = self.token()?;
-        self.write(&number_or_symbol(token, self.is_edn())?);
+        let start = self.at;
+        // Another form may follow a number without a space.
+        let token = self.token()?.split(|byte| matches!(byte, b'#' | b'^')).next().unwrap_or_default();
+        self.at = start + token.len();
+        let token = &*String::from_utf8_lossy(token);
+        let number = if self.is_edn() { number::of_edn(token) } else { number::of_json(token) };
+        self.write(&number.map_err(|error| syntax(format!("`{token:.40}` {error}")))?);
         Ok(())
     }
 
@@ -469,7 +444,7 @@ fn is_plain_token(byte: u8) -> bool {
 /// For each byte 0 if it ends a token, 2 if it also stands for itself in a JSON string, otherwise 1. A table takes less
 /// time than comparisons.
 const TOKENS: [u8; 256] = {
-    const ENDS: &[u8] = b" \t\r\n,{}[]()\";\\";
+    const ENDS: &[u8] = b" \t\r\n\x0b\x0c\x1c\x1d\x1e\x1f,{}[]()\";\\";
     let mut tokens = [1; 256];
     let mut byte = b' ';
     while byte <= b'~' {
@@ -520,29 +495,6 @@ fn are_natural_numbers(list: &[u8]) -> bool {
     let has_end = |block: &[u8]| block.iter().fold(false, |found, byte| found | is_separator(*byte));
     let are_short = || list.split(|byte| is_separator(*byte)).all(|number| number.len() <= DIGITS_MAX);
     !is_wrong && (list.chunks_exact(BLOCK_BYTES).all(has_end) || are_short())
-}
-
-/// Parses a number. In EDN a symbol may start like a number (`-`, `+x`).
-fn number_or_symbol(bytes: &[u8], edn: bool) -> Result<Value, ElementError> {
-    let whole = String::from_utf8_lossy(bytes);
-    // EDN marks large integers and exact decimals with a suffix.
-    let text = if edn { whole.trim_end_matches(['N', 'M']) } else { &whole };
-    if let Ok(number) = text.parse::<i64>() {
-        return Ok(number.into());
-    }
-    // Large integers and Clojure's ratios have no exact floating-point value, so they are compared as text.
-    let digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    let unsigned = text.trim_start_matches(['-', '+']);
-    let is_ratio = unsigned.split_once('/').is_some_and(|(over, under)| digits(over) && digits(under));
-    if digits(unsigned) || edn && is_ratio {
-        return Ok(Value::String(text.to_owned()));
-    }
-    let float = text.parse::<f64>().ok().and_then(Number::from_f64);
-    match float {
-        Some(float) => Ok(Value::Number(float)),
-        None if edn && !bytes.last().is_some_and(u8::is_ascii_digit) => Ok(Value::String(whole.into_owned())),
-        None => Err(syntax(format!("`{whole}` is no number"))),
-    }
 }
 
 pub(super) fn syntax(why: impl Into<String>) -> ElementError {

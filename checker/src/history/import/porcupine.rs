@@ -17,6 +17,21 @@ const KEY: &str = "r";
 /// The text before each event.
 const LOGGER: &str = "jepsen.util - ";
 
+/// Returns whether a log of Jepsen is of this test. Other tests have the same logger, but other functions or several keys,
+/// and later versions of Jepsen name the thread.
+pub(super) fn is_of_2014(start: &[u8]) -> bool {
+    const EVENTS: usize = 10;
+    let lines = start.split(|byte| *byte == b'\n').filter_map(|line| std::str::from_utf8(line).ok());
+    let mut events = lines.filter_map(|line| line.split_once(LOGGER)).take(EVENTS).peekable();
+    let fits = |(head, text): (&str, &str)| {
+        let words = words(text);
+        let has_more =
+            matches!(words[..], [_, _, ":read" | ":write", _, _, ..] | [_, _, ":cas", _, _, _, ..]);
+        !head.contains("jepsen worker") && !has_more && event(&words).is_ok()
+    };
+    events.peek().is_some() && events.all(fits)
+}
+
 /// Reads a log. Lines without an event, such as etcd's own output, are counted in
 /// [`Origin::rest`](crate::history::Origin::rest).
 ///

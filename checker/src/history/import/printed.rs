@@ -17,6 +17,28 @@ use super::line::{Line, NO_TYPE, Parsed};
 use super::mapping::Mapping;
 
 const TYPES: [&str; 4] = [":invoke", ":ok", ":fail", ":info"];
+/// Jepsen's loggers that begin a log, and those of the events.
+const LOGGERS: [&str; 4] = ["jepsen.core", "jepsen.cli", "jepsen.util", "jepsen.print"];
+const NO_OPERATIONS: &str =
+    "this is a log of Jepsen without operations; if the test ended early, its last lines tell why";
+const SECOND_TEST: &str = "a second test of Jepsen begins here; check the jepsen.log of each test";
+
+/// Returns whether one of Jepsen's loggers wrote a line of a text.
+pub(super) fn has_logger(start: &[u8]) -> bool {
+    let mut lines = start.split(|byte| *byte == b'\n').filter_map(|line| std::str::from_utf8(line).ok());
+    lines.any(|line| line.contains("jepsen.") && message(&without_colours(line)).is_some())
+}
+
+/// Returns the text after the level and the logger.
+fn message(line: &str) -> Option<&str> {
+    let splits = LOGGERS.iter().filter_map(|logger| line.split_once(logger));
+    let (head, rest) = splits.min_by_key(|(head, _)| head.len())?;
+    let has_level = ["INFO", "WARN", "ERROR"].iter().any(|level| head.contains(level));
+    // A history may quote a log in a string or a comment.
+    let is_quoted = head.contains('"') || head.trim_start().starts_with([';', '#']);
+    let rest = rest.strip_prefix([':', ' ']).filter(|_| has_level && !is_quoted)?;
+    Some(rest.trim_start_matches([' ', '-']))
+}
 
 /// Returns whether a text contains such lines.
 pub(super) fn is_printed(start: &str) -> bool {
@@ -25,20 +47,29 @@ pub(super) fn is_printed(start: &str) -> bool {
 
 /// Reads the events. Other lines are only counted.
 pub(super) fn read(input: impl BufRead, path: &Path) -> Result<History, ReadError> {
-    let mut lines = (1..).zip(input.lines());
+    let refusal = |line, why: &str| ReadError::new(path, line, ReadErrorKind::Foreign(why.to_owned()));
+    let mut lines = (1..).zip(input.split(b'\n'));
     let mut others = 0;
+    let mut has_operations = false;
     let next = || {
-        for (number, line) in lines.by_ref() {
-            let line = line.map_err(|error| ReadError::new(path, number, ReadErrorKind::Io(error)))?;
+        for (number, bytes) in lines.by_ref() {
+            let bytes = bytes.map_err(|error| ReadError::new(path, number, ReadErrorKind::Io(error)))?;
+            // Other lines may have the output of any program.
+            let line = String::from_utf8_lossy(&bytes);
             let Some(columns) = columns(&line) else {
+                if has_operations && message(&line).is_some_and(|text| text.starts_with("Running test")) {
+                    return Err(refusal(number, SECOND_TEST));
+                }
                 others += u64::from(!line.trim().is_empty());
                 continue;
             };
-            let event =
-                event(&columns).map_err(|why| ReadError::new(path, number, ReadErrorKind::Foreign(why)))?;
-            return Ok(Some((number, event)));
+            if line.as_bytes() != bytes {
+                return Err(refusal(number, "the text is not UTF-8; save the file as UTF-8 or UTF-16"));
+            }
+            has_operations |= !is_nemesis(&columns[0]);
+            return Ok(Some((number, event(&columns).map_err(|why| refusal(number, &why))?)));
         }
-        Ok(None)
+        if has_operations { Ok(None) } else { Err(refusal(0, NO_OPERATIONS)) }
     };
     let mut history = jepsen::in_order(next, path, &Mapping::default())?;
     history.count_others("log lines without an event", others);
@@ -53,6 +84,15 @@ fn columns(line: &str) -> Option<Vec<String>> {
         .filter_map(|separator| separated_columns(&line, separator))
         .next()
         .or_else(|| spaced_columns(&line))
+        .or_else(|| spaced_columns(message(&line)?))
+}
+
+fn is_nemesis(process: &str) -> bool {
+    process.trim_start_matches(':') == "nemesis"
+}
+
+fn is_usual_process(process: &str) -> bool {
+    process.parse::<u64>().is_ok() || is_nemesis(process)
 }
 
 /// Removes the escape sequences with which terminals are told colours.
@@ -91,7 +131,12 @@ fn separated_columns(line: &str, separator: char) -> Option<Vec<String>> {
     let of_type = columns.iter().position(|column| TYPES.contains(&column.as_str()))?;
     let mut columns = columns.into_iter().skip(of_type.checked_sub(1)?);
     // A logger's prefix may precede the process.
-    let process = columns.next()?.rsplit([' ', ']']).next()?.to_owned();
+    let first = columns.next()?;
+    let process = first.rsplit([' ', ']']).next()?.to_owned();
+    // Other text has commas too.
+    if separator != '\t' && !is_usual_process(&process) && (of_type > 1 || process != first) {
+        return None;
+    }
     let columns: Vec<String> = std::iter::once(process).chain(columns).collect();
     (columns.len() >= 3 && !columns[0].is_empty()).then_some(columns)
 }
@@ -106,8 +151,7 @@ fn spaced_columns(line: &str) -> Option<Vec<String>> {
         (!word.is_empty()).then(|| word.to_owned())
     };
     let (process, kind, f) = (word()?, word()?, word()?);
-    let is_process = process.parse::<u64>().is_ok() || process.trim_start_matches(':') == "nemesis";
-    if !is_process || !TYPES.contains(&kind.as_str()) {
+    if !is_usual_process(&process) || !TYPES.contains(&kind.as_str()) {
         return None;
     }
     let rest = rest.trim();

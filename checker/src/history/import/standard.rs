@@ -112,9 +112,10 @@ fn natural(parser: &mut Parser<'_>) -> Option<i64> {
     let mut number = 0_u64;
     for (length, byte) in parser.bytes.get(parser.at..)?.iter().enumerate() {
         if !byte.is_ascii_digit() {
+            let is_octal = length > 1 && parser.bytes[parser.at] == b'0';
             parser.at += length;
             let is_whole = (1..=DIGITS_MAX).contains(&length) && !is_token(*byte);
-            return number.try_into().ok().filter(|_| is_whole);
+            return number.try_into().ok().filter(|_| is_whole && !is_octal);
         }
         number = number.wrapping_mul(10).wrapping_add(u64::from(byte - b'0'));
     }
@@ -146,7 +147,7 @@ mod tests {
         "nil",
         "null",
         "0",
-        "007",
+        "017",
         "-1",
         "1.5",
         "12N",
