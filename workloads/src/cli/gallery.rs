@@ -28,7 +28,7 @@ pub(super) struct GalleryArgs {
     #[arg(long, value_name = "N", default_value_t = 1)]
     finds: u32,
     /// Maximum number of consecutive runs without finding the bug, and of control runs without a verdict.
-    #[arg(long, value_name = "N", default_value_t = 6)]
+    #[arg(long, value_name = "N", default_value_t = 12)]
     tries: u32,
     /// Number of control runs, with the fixed version or the safe setting.
     #[arg(long, value_name = "N", default_value_t = 1)]

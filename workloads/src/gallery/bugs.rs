@@ -1,5 +1,7 @@
 //! The known bugs of etcd, and the runs that find them.
 
+use super::sign::Sign;
+
 /// A known bug of etcd.
 #[derive(Debug)]
 pub(super) struct Bug {
@@ -14,8 +16,8 @@ pub(super) struct Bug {
     /// Kinds of anomaly that show this bug, if the same run also finds other bugs of these releases. If empty, any
     /// anomaly counts.
     pub(super) shown_by: &'static [&'static str],
-    /// Parts of the anomaly's sentence, if bugs of these releases differ only in that.
-    pub(super) says: &'static [&'static str],
+    /// A fact that the anomaly must have too, if other bugs of these releases cause the same kinds.
+    pub(super) sign: Option<Sign>,
     /// Arguments of `assay run` for the load: workload, rate, concurrency, number of nodes.
     pub(super) load: &'static [&'static str],
     /// Further arguments: faults, settings, time.
@@ -36,7 +38,8 @@ const fn mended_in(release: &'static str) -> Control {
 }
 
 /// Bugs that the controls have too and that runs meet by chance, too rarely for a search: the issue, and the panic message.
-pub(super) const RARE_CRASHES: &[(u32, &str)] = &[(18055, "panic: failed to open snapshot backend")];
+pub(super) const RARE_CRASHES: &[(u32, Sign)] =
+    &[(18055, Sign::Logged("panic: failed to open snapshot backend"))];
 
 /// The load of every run with watches: as many writes as three members on two CPU cores can handle.
 const WATCHES: &[&str] = &["--workload", "watch", "--rate", "2400", "--concurrency", "90"];
@@ -49,7 +52,7 @@ pub(super) const BUGS: &[Bug] = &[
         releases: &["3.5.16", "3.5.30", "3.5.1", "3.5.0", "3.4.23"],
         control: Control { release: "3.5.30", args: &["--txn-revisions", "read-only"] },
         shown_by: &[],
-        says: &[],
+        sign: None,
         load: &["--workload", "kv", "--txn-revisions", "any"],
         args: &["--faults", "none", "--time-limit", "8s"],
     },
@@ -59,7 +62,7 @@ pub(super) const BUGS: &[Bug] = &[
         releases: &["3.5.0", "3.5.1", "3.4.23"],
         control: mended_in("3.5.30"),
         shown_by: &["watch-bookmark-broken"],
-        says: &[],
+        sign: None,
         load: &["--workload", "watch"],
         args: &["--faults", "none", "--time-limit", "10s"],
     },
@@ -69,7 +72,7 @@ pub(super) const BUGS: &[Bug] = &[
         releases: &["3.5.16", "3.5.30"],
         control: Control { release: "3.5.1", args: &[] },
         shown_by: &["crash"],
-        says: &["range failed to find revision pair"],
+        sign: Some(Sign::Logged("range failed to find revision pair")),
         load: &["--workload", "kv", "--txn-rewrites", "any"],
         args: &["--faults", "none", "--time-limit", "10s"],
     },
@@ -79,7 +82,7 @@ pub(super) const BUGS: &[Bug] = &[
         releases: &["3.5.1", "3.5.0"],
         control: mended_in("3.5.30"),
         shown_by: &["crash"],
-        says: &["unexpected error during txn"],
+        sign: Some(Sign::Logged("unexpected error during txn")),
         load: &["--workload", "txn,append", "--rate", "600", "--concurrency", "30", "--impatient", "10ms"],
         args: &["--faults", "none", "--time-limit", "10s"],
     },
@@ -89,7 +92,7 @@ pub(super) const BUGS: &[Bug] = &[
         releases: &["3.5.16"],
         control: mended_in("3.5.30"),
         shown_by: &["watch-gap", "watch-missed"],
-        says: &[],
+        sign: None,
         load: &["--workload", "watch", "--concurrency", "30"],
         args: &["--faults", "none", "--time-limit", "10s"],
     },
@@ -99,7 +102,7 @@ pub(super) const BUGS: &[Bug] = &[
         releases: &["3.5.0", "3.5.1"],
         control: mended_in("3.4.23"),
         shown_by: &[],
-        says: &[],
+        sign: None,
         load: &["--workload", "register,set", "--nodes", "1"],
         args: &["--faults", "syscall-slow-write-kill", "--time-limit", "25s"],
     },
@@ -109,7 +112,7 @@ pub(super) const BUGS: &[Bug] = &[
         releases: &["3.5.0", "3.5.1"],
         control: mended_in("3.4.23"),
         shown_by: &[],
-        says: &[],
+        sign: None,
         load: &["--workload", "register,set", "--rate", "1000", "--concurrency", "30"],
         args: &["--faults", "kill-in-defrag", "--time-limit", "30s"],
     },
@@ -119,7 +122,7 @@ pub(super) const BUGS: &[Bug] = &[
         releases: &["3.4.7"],
         control: mended_in("3.4.23"),
         shown_by: &["permissions-differ"],
-        says: &[],
+        sign: None,
         // The fewer writes, the more often a change of users is the last entry that a member has saved before it ends.
         load: &["--workload", "register", "--auth", "--rate", "50"],
         args: &["--faults", "kill-one", "--fault-time", "1s", "--time-limit", "20s"],
@@ -129,11 +132,11 @@ pub(super) const BUGS: &[Bug] = &[
         what: "a watch misses a deletion at the compacted revision",
         releases: &["3.4.23", "3.5.1", "3.5.0"],
         control: mended_in("3.5.30"),
-        shown_by: &["watch-gap"],
-        says: &["but Delete of", "the first was revision"],
-        // `kv` compacts the store first. Otherwise the same releases show issue 20693 too.
-        load: &["--workload", "kv,watch"],
-        args: &["--faults", "none", "--time-limit", "30s"],
+        shown_by: &["watch-gap", "watch-missed"],
+        sign: Some(Sign::SkippedCompactedDeletion),
+        // Compactions follow after a number of operations, so a busy machine must reach the rate.
+        load: &["--workload", "watch", "--rate", "30"],
+        args: &["--faults", "none", "--time-limit", "20s"],
     },
     Bug {
         issue: 20221,
@@ -141,7 +144,7 @@ pub(super) const BUGS: &[Bug] = &[
         releases: &["3.5.16"],
         control: mended_in("3.5.30"),
         shown_by: &["watch-not-asked-for"],
-        says: &[],
+        sign: None,
         load: &["--workload", "watch", "--concurrency", "30"],
         args: &[
             "--faults",
@@ -160,7 +163,7 @@ pub(super) const BUGS: &[Bug] = &[
         releases: &["3.4.23", "3.5.1", "3.5.0"],
         control: mended_in("3.5.30"),
         shown_by: &["lost-revision", "divergence"],
-        says: &[],
+        sign: None,
         load: &["--workload", "kv", "--rate", "25"],
         args: &[
             "--faults",
@@ -179,7 +182,7 @@ pub(super) const BUGS: &[Bug] = &[
         releases: &["3.5.1", "3.5.0", "3.4.16"],
         control: mended_in("3.5.30"),
         shown_by: &["lease-outlived"],
-        says: &[],
+        sign: None,
         load: &["--workload", "lease", "--rate", "30", "--concurrency", "60"],
         // No `stop-one`: the control takes 5 s for each stop, and then serves too little of the load for a verdict.
         args: &["--faults", "kill-one", "--fault-time", "1s", "--time-limit", "15s"],
@@ -190,7 +193,7 @@ pub(super) const BUGS: &[Bug] = &[
         releases: &["3.5.16"],
         control: mended_in("3.5.30"),
         shown_by: &["watch-gap", "watch-missed"],
-        says: &["but Delete of"],
+        sign: Some(Sign::SkippedCompactedDeletion),
         // With few revisions, the slowed compaction reaches the deletion before the member is killed.
         load: &["--workload", "watch", "--rate", "20"],
         args: &[
@@ -210,7 +213,7 @@ pub(super) const BUGS: &[Bug] = &[
         releases: &["3.5.1", "3.5.0", "3.4.23"],
         control: mended_in("3.5.30"),
         shown_by: &["lease-expired-early"],
-        says: &[],
+        sign: None,
         load: &["--workload", "lease", "--rate", "30", "--concurrency", "60"],
         args: &["--faults", "syscall-stuck-sync", "--fault-time", "5s", "--time-limit", "25s"],
     },
@@ -220,7 +223,7 @@ pub(super) const BUGS: &[Bug] = &[
         releases: &["3.5.16"],
         control: mended_in("3.5.30"),
         shown_by: &["stale-read"],
-        says: &[],
+        sign: None,
         // Requests take seconds during the fault, so the clients are many and patient.
         load: &["--workload", "register", "--rate", "40", "--concurrency", "200", "--deadline", "8s"],
         args: &[
@@ -240,7 +243,7 @@ pub(super) const BUGS: &[Bug] = &[
         releases: &["3.5.1", "3.5.0"],
         control: mended_in("3.5.30"),
         shown_by: &["divergence"],
-        says: &[],
+        sign: None,
         load: WATCHES,
         args: &[
             "--faults",
@@ -259,7 +262,7 @@ pub(super) const BUGS: &[Bug] = &[
         releases: &["3.4.23"],
         control: mended_in("3.5.30"),
         shown_by: &["watch-not-ordered", "watch-duplicate"],
-        says: &[],
+        sign: None,
         load: WATCHES,
         // Long enough for the member to need a snapshot afterwards, and short enough that watches outlast it without a
         // compaction, which would end them.

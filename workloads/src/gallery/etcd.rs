@@ -25,7 +25,7 @@ pub(crate) fn cases(root: &Path, all_releases: bool) -> Vec<Case> {
             affected: releases.iter().map(|release| subject(release, &[])).collect(),
             control: subject(bug.control.release, bug.control.args),
             shown_by: bug.shown_by.iter().map(|kind| (*kind).to_owned()).collect(),
-            says: bug.says,
+            sign: bug.sign,
         }
     };
     BUGS.iter().map(case).collect()

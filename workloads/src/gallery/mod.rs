@@ -6,6 +6,7 @@
 mod bugs;
 pub(crate) mod etcd;
 mod row;
+mod sign;
 pub(crate) mod stores;
 
 use crate::{
@@ -15,7 +16,11 @@ use crate::{
 use bugs::RARE_CRASHES;
 use harness::duration;
 pub(crate) use row::{Row, table, verdict};
-use std::{path::Path, time::Duration};
+use sign::Sign;
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 /// A published bug, and the runs that show it.
 #[derive(Debug)]
@@ -29,8 +34,7 @@ pub(crate) struct Case {
     pub(crate) control: Subject,
     /// Kinds of anomaly that show this bug. If empty, any anomaly counts.
     shown_by: Vec<String>,
-    /// Parts of the anomaly's sentence.
-    says: &'static [&'static str],
+    sign: Option<Sign>,
 }
 
 /// A version and configuration of a store, under a load.
@@ -60,8 +64,8 @@ impl Subject {
         self.words.windows(2).rfind(|pair| pair[0] == flag).map(|pair| &*pair[1])
     }
 
-    /// Executes the next run of a row.
-    fn run(&self, row: &mut Row, first_seed: u64, out: &Path) -> Result<Trial, String> {
+    /// Executes the next run of a row. Also returns its folder.
+    fn run(&self, row: &mut Row, first_seed: u64, out: &Path) -> Result<(Trial, PathBuf), String> {
         let seed = first_seed.wrapping_add(row.tries.into());
         row.tries += 1;
         let name = row.bug.trim_start_matches('#').replace('/', "-");
@@ -74,7 +78,7 @@ impl Subject {
         if self.release.is_empty() {
             row.release = self.label(version(&trial.results.run.system));
         }
-        Ok(trial)
+        Ok((trial, folder))
     }
 
     fn label(&self, release: &str) -> String {
@@ -114,7 +118,7 @@ impl Case {
         let (mut since, mut in_vain, mut verdicts) = (Duration::ZERO, 0, 0);
         while row.found < effort.finds && in_vain < effort.tries {
             in_vain += 1;
-            let Trial { results, took } = match subject.run(&mut row, effort.seed, out) {
+            let (Trial { results, took }, folder) = match subject.run(&mut row, effort.seed, out) {
                 Ok(trial) => trial,
                 Err(error) => {
                     row.said = error;
@@ -123,7 +127,7 @@ impl Case {
             };
             since += took;
             verdicts += u32::from(results.verdict != Conclusion::Unknown);
-            if let Some(sentence) = self.shown(&results) {
+            if let Some(sentence) = self.shown(&results, &folder) {
                 row.found += 1;
                 row.time_to_find_s.push(since.as_secs_f64());
                 row.said = sentence;
@@ -144,7 +148,7 @@ impl Case {
         let (mut verdicts, mut unclear) = (0, 0);
         while verdicts < effort.controls && unclear < effort.tries {
             let (verdict, reason) = match self.control.run(&mut row, effort.seed, out) {
-                Ok(Trial { results, .. }) => match only_rare_crash(&results) {
+                Ok((Trial { results, .. }, _)) => match only_rare_crash(&results) {
                     Some(issue) => {
                         let release = &self.control.release;
                         let note = format!("run {} met issue {issue}, which {release} has too", row.tries);
@@ -169,29 +173,34 @@ impl Case {
     }
 
     /// How the results show the bug, in one sentence; `None` if they do not.
-    fn shown(&self, results: &Results) -> Option<String> {
-        let anomaly = anomalies(results).filter(|anomaly| rare_crash(anomaly).is_none()).find(|anomaly| {
-            (self.shown_by.is_empty() || self.shown_by.contains(&anomaly.kind))
-                && self.says.iter().all(|part| anomaly.sentence.contains(part))
+    fn shown(&self, results: &Results, folder: &Path) -> Option<String> {
+        let (anomaly, _) = anomalies(results).find(|(anomaly, history)| {
+            let history = history.map(|history| folder.join(history));
+            rare_crash(anomaly).is_none()
+                && (self.shown_by.is_empty() || self.shown_by.contains(&anomaly.kind))
+                && self.sign.is_none_or(|sign| sign.is_in(anomaly, history.as_deref()))
         })?;
         Some(format!("{}: {}", anomaly.kind, anomaly.sentence))
     }
 }
 
-fn anomalies(results: &Results) -> impl Iterator<Item = &Anomaly> {
-    let of_workloads = results.workloads.iter().flat_map(|workload| &workload.checks);
-    of_workloads.chain(&results.checks).flat_map(|check| &check.anomalies)
+/// All anomalies, each with the history of its workload.
+fn anomalies(results: &Results) -> impl Iterator<Item = (&Anomaly, Option<&Path>)> {
+    let of_workloads = results.workloads.iter().map(|workload| (&workload.checks, Some(&*workload.history)));
+    of_workloads.chain([(&results.checks, None)]).flat_map(|(checks, history)| {
+        checks.iter().flat_map(|check| &check.anomalies).map(move |anomaly| (anomaly, history))
+    })
 }
 
 /// The issue of an anomaly that is one of the [`RARE_CRASHES`].
 fn rare_crash(anomaly: &Anomaly) -> Option<u32> {
-    let known = RARE_CRASHES.iter().find(|(_, message)| anomaly.sentence.contains(message));
+    let known = RARE_CRASHES.iter().find(|(_, sign)| sign.is_in(anomaly, None));
     known.filter(|_| anomaly.kind == "crash").map(|(issue, _)| *issue)
 }
 
 /// The issue of a rare crash, if the run found nothing else.
 fn only_rare_crash(results: &Results) -> Option<u32> {
-    anomalies(results).map(rare_crash).collect::<Option<Vec<_>>>()?.pop()
+    anomalies(results).map(|(anomaly, _)| rare_crash(anomaly)).collect::<Option<Vec<_>>>()?.pop()
 }
 
 #[cfg(test)]
@@ -201,6 +210,10 @@ mod tests {
 
     fn case(issue: &str) -> Case {
         etcd::cases(Path::new("."), false).into_iter().find(|case| case.is_named(issue)).unwrap()
+    }
+
+    fn shown(case: &Case, results: &Results) -> Option<String> {
+        case.shown(results, Path::new("."))
     }
 
     #[test]
@@ -225,32 +238,28 @@ mod tests {
             Results { checks: vec![check], ..Results::default() }
         };
         let watch = case("15271");
-        assert_eq!(watch.shown(&found("watch-duplicate")).unwrap(), "watch-duplicate: it is so");
-        assert_eq!(watch.shown(&found("watch-bookmark-broken")), None, "another bug of the same release");
+        assert_eq!(shown(&watch, &found("watch-duplicate")).unwrap(), "watch-duplicate: it is so");
+        assert_eq!(shown(&watch, &found("watch-bookmark-broken")), None, "another bug of the same release");
         let gap = case("18089");
-        assert_eq!(gap.shown(&found("watch-gap")), None, "the sentence is about something else");
+        assert_eq!(shown(&gap, &found("watch-gap")), None, "the witness has no deletion");
         let any = case("14685");
-        assert!(any.shown(&found("divergence")).is_some() && any.shown(&Results::default()).is_none());
+        assert!(shown(&any, &found("divergence")).is_some() && shown(&any, &Results::default()).is_none());
     }
 
     #[test]
     fn rare_crash_is_no_find_and_hides_no_other_anomaly() {
-        let results = |sentences: &[&str]| {
-            let crash = |text: &&str| Anomaly {
-                kind: "crash".into(),
-                sentence: (*text).into(),
-                ..Anomaly::default()
-            };
-            let check = Check { anomalies: sentences.iter().map(crash).collect(), ..Check::default() };
+        let results = |logs: &[&str]| {
+            let crash =
+                |text: &&str| Anomaly { kind: "crash".into(), text: (*text).into(), ..Anomaly::default() };
+            let check = Check { anomalies: logs.iter().map(crash).collect(), ..Check::default() };
             Results { checks: vec![check], ..Results::default() }
         };
-        let rare =
-            "n3 ended by itself (exit status: 2): panic: failed to open snapshot backend: goroutine 212";
+        let rare = "panic: failed to open snapshot backend\ngoroutine 212";
         assert_eq!(only_rare_crash(&results(&[rare])), Some(18055));
-        assert_eq!(only_rare_crash(&results(&[rare, "n1 ended by itself"])), None);
+        assert_eq!(only_rare_crash(&results(&[rare, "panic: nil map"])), None);
         assert_eq!(only_rare_crash(&results(&[])), None);
         let any = case("14685");
-        assert_eq!(any.shown(&results(&[rare])), None);
+        assert_eq!(shown(&any, &results(&[rare])), None);
     }
 
     #[test]

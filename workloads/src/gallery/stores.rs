@@ -51,7 +51,7 @@ pub(crate) fn cases(store: &Entry) -> Vec<Case> {
             affected: vec![Subject { release: String::new(), change: String::new(), words }],
             control: Subject { release: String::new(), change: finding.control, words: control },
             shown_by: finding.shown_by,
-            says: &[],
+            sign: None,
         }
     };
     finding.into_iter().map(case).collect()
