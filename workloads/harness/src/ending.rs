@@ -49,6 +49,10 @@ impl Unread {
 impl<L: Load> Clients<L> {
     /// Each node gets `limit` for every answer that it owes.
     pub(crate) async fn end(&self, limit: Duration) -> io::Result<Vec<Gap>> {
+        if self.settings.rate_per_s == 0 {
+            let sentence = "the rate is 0, so no request was sent; a verdict needs --rate 1 or more";
+            return Ok(vec![Gap::new(GapKind::NotServed, sentence)]);
+        }
         let open = L::conclude(self, limit).await?;
         let mut gaps: Vec<Gap> = open.into_iter().map(|why| Gap::new(GapKind::NotSettled, why)).collect();
         let (reads, nodes) = (self.load.final_reads(), &self.settings.nodes);

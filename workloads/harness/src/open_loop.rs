@@ -61,7 +61,12 @@ impl<L: Load> Clients<L> {
             sleep_until(start + duration).await;
             may_end.cancelled().await;
         }));
-        let (mut invoked, rate) = (0, u128::from(settings.rate_per_s.max(1)));
+        let rate = u128::from(settings.rate_per_s);
+        if rate == 0 {
+            over.await;
+            return Ok(Sent { due: 0, invoked: 0, took: start.elapsed() });
+        }
+        let mut invoked = 0;
         'load: loop {
             let early = if settings.has_bursts { BURSTS[invoked as usize % BURSTS.len()] } else { 0 };
             let ns = u64::try_from(u128::from(invoked - early) * 1_000_000_000 / rate).unwrap_or(u64::MAX);

@@ -1,7 +1,10 @@
 //! The flags of Maelstrom that `assay run` has under no other name. Source: `core.clj` of Maelstrom, and `cli.clj` of Jepsen.
 
 use super::{RunArgs, counts::Nodes};
-use crate::cli::{Failure, level};
+use crate::{
+    cli::{Failure, level},
+    generator::Rate,
+};
 use checker::text_file;
 use clap::value_parser;
 use harness::duration;
@@ -122,6 +125,11 @@ impl MaelstromArgs {
 impl RunArgs {
     /// Moves the values of `--node`, `--nodes-file` and `--latency-dist` into `--nodes` and `--latency`.
     pub(super) fn in_plain_flags(mut self) -> Result<RunArgs, Failure> {
+        if self.rate == Some(Rate::ZERO) && !self.maelstrom.is_strict {
+            return Err(Failure::Usage(
+                "--rate 0 sends no request: write 1 or more, or watch the nodes of a program with `assay test`".into(),
+            ));
+        }
         // Before the first of several runs. Workloads that only a file names are checked when they start.
         for workload in self.workload.split(',').filter_map(|name| name.trim().parse().ok()) {
             let mix = Mix::default().with(workload, &self.maelstrom.overrides());

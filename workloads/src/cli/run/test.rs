@@ -15,7 +15,7 @@ const SHOWN: [(&str, &str); 12] = [
     ("workload", "The workload; `assay list` shows them"),
     ("nodes", "Names of the nodes, separated by commas [default: n1,n2,n3,n4,n5]"),
     ("time_limit", "Time under load, in seconds [default: 60]"),
-    ("rate", "Operations per second [default: 5]"),
+    ("rate", "Operations per second; 0 runs the nodes without clients [default: 5]"),
     ("concurrency", "Number of clients; 2n is two for each node [default: 1n]"),
     ("faults", "Faults, separated by commas: partition, or others of `assay list`"),
     ("latency", "Mean time that a message between servers takes, in ms"),
@@ -64,8 +64,9 @@ pub(in crate::cli) fn as_in_maelstrom(arg: Arg) -> Arg {
 impl TestArgs {
     /// The same run in the flags of `assay run`.
     pub(in crate::cli) fn into_run(self) -> Result<RunArgs, Failure> {
-        let mut args = self.run.with_arguments(self.words).in_plain_flags()?;
+        let mut args = self.run.with_arguments(self.words);
         args.maelstrom.is_strict = true;
+        let mut args = args.in_plain_flags()?;
         args.nodes.get_or_insert(Nodes::Count(5));
         args.time_limit.get_or_insert(Duration::from_secs(60));
         args.rate = args.rate.or(Rate::new(5));
@@ -112,6 +113,11 @@ mod tests {
             (
                 "",
                 "--nodes 5 --workload lin-kv --faults none --time-limit 60s --rate 5 --concurrency 5 --deadline 1s \
+                 --seed 7 --maelstrom --nemesis-interval 10s",
+            ),
+            (
+                " --rate 0 --log-stderr",
+                "--nodes 5 --workload lin-kv --faults none --time-limit 60s --rate 0 --concurrency 5 --deadline 1s \
                  --seed 7 --maelstrom --nemesis-interval 10s",
             ),
             (

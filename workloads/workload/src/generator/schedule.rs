@@ -1,26 +1,30 @@
 //! The open-loop schedule: due times of operations.
 
-use std::{fmt, num::NonZeroU64, str::FromStr};
+use std::{fmt, str::FromStr};
 
 /// Operations per second.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Rate(NonZeroU64);
+pub struct Rate(u64);
 
 impl Rate {
+    /// No operation is ever due.
+    #[doc(hidden)]
+    pub const ZERO: Rate = Rate(0);
+
     /// Creates a rate of `per_s` operations per second; `None` for 0.
     pub fn new(per_s: u64) -> Option<Rate> {
-        NonZeroU64::new(per_s).map(Rate)
+        (per_s > 0).then_some(Rate(per_s))
     }
 
     /// Operations per second.
     pub fn per_s(self) -> u64 {
-        self.0.get()
+        self.0
     }
 
     /// An equal share for each of `n` users, at least 1 per second.
     pub fn share(self, n: usize) -> Rate {
         let share = self.per_s() / (n.max(1) as u64);
-        Rate(NonZeroU64::new(share).unwrap_or(NonZeroU64::MIN))
+        Rate(share.max(1).min(self.0))
     }
 }
 
@@ -43,6 +47,9 @@ impl FromStr for Rate {
 /// Due time of operation `n`, in ns from the start. It depends only on the rate, so a stalled server cannot delay later
 /// operations. Source: Tene, "How NOT to Measure Latency".
 pub fn due_ns(n: u64, rate: Rate) -> u64 {
+    if rate == Rate::ZERO {
+        return u64::MAX;
+    }
     let ns = u128::from(n) * 1_000_000_000 / u128::from(rate.per_s());
     u64::try_from(ns).expect("the run is shorter than 584 years")
 }
