@@ -105,7 +105,7 @@ impl<L: Load> Job for Clients<L> {
             .nodes
             .iter()
             .enumerate()
-            .map(|(node, name)| (&**name, self.served_by(node) > 0))
+            .map(|(node, name)| (&**name, self.settings.rate_per_s == 0 || self.served_by(node) > 0))
             .collect()
     }
 

@@ -66,6 +66,9 @@ impl FromStr for Concurrency {
 
 /// Parses a rate. A fraction is rounded up.
 pub(super) fn rate(text: &str) -> Result<Rate, String> {
+    if text.parse() == Ok(0.0_f64) {
+        return Ok(Rate::ZERO);
+    }
     let rounded = text.parse::<f64>().ok().filter(|rate| text.contains('.') && *rate > 0.0);
     rounded.map_or_else(|| text.parse(), |rate| rate.ceil().to_string().parse())
 }
@@ -79,8 +82,6 @@ mod tests {
         assert_eq!("a, b".parse(), Ok(Nodes::Names(vec!["a".into(), "b".into()])));
         assert_eq!("2n".parse::<Concurrency>().map(|given| given.processes(3)), Ok(6));
         assert_eq!(["100.0", "0.5"].map(|text| rate(text).unwrap().per_s()), [100, 1]);
-        assert!(
-            "-1".parse::<Nodes>().is_err() && "n".parse::<Concurrency>().is_err() && rate("0.0").is_err()
-        );
+        assert!("-1".parse::<Nodes>().is_err() && "n".parse::<Concurrency>().is_err() && rate("-1").is_err());
     }
 }
