@@ -10,6 +10,7 @@ mod dead_store;
 mod driver;
 mod guest;
 mod load;
+mod maelstrom;
 mod program;
 mod ready_stores;
 mod run;
