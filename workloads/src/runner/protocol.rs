@@ -101,7 +101,8 @@ impl Store for ProtocolStore {
         let create = program::Store::create(subject, (self.workload, &self.mix), &faults, &folder, spec.seed);
         let store = stop.run_until_cancelled(create).await?.map_err(refuse).ok()?;
         let is_up = stop.run_until_cancelled(store.start()).await.transpose().map_err(refuse);
-        let is_up = is_up == Ok(Some(true)) && store.is_empty(spec.deadline).await;
+        let is_up =
+            is_up == Ok(Some(true)) && (spec.rate.per_s() == 0 || store.is_empty(spec.deadline).await);
         if !stop.is_cancelled() {
             let notes = store.notes().await;
             lock(known).notes.extend(notes);
