@@ -101,8 +101,8 @@ impl Store for ProtocolStore {
         let create = program::Store::create(subject, (self.workload, &self.mix), &faults, &folder, spec.seed);
         let store = stop.run_until_cancelled(create).await?.map_err(refuse).ok()?;
         let is_up = stop.run_until_cancelled(store.start()).await.transpose().map_err(refuse);
-        let is_up = is_up == Ok(Some(true))
-            && (spec.recorded == Recorded::Nothing || store.is_empty(spec.deadline).await);
+        let may_have_data = spec.recorded == Recorded::Nothing || spec.rate.per_s() == 0;
+        let is_up = is_up == Ok(Some(true)) && (may_have_data || store.is_empty(spec.deadline).await);
         if !stop.is_cancelled() {
             let notes = store.notes().await;
             lock(known).notes.extend(notes);
