@@ -26,7 +26,7 @@ use crate::{
     scenario::WorkloadName,
 };
 pub(super) use args::{Profile, RunArgs};
-pub(super) use program_args::ProgramArgs;
+pub(super) use program_args::{ProgramArgs, variable};
 pub(super) use search::{SearchArgs, as_in_search, search};
 use setting::Run;
 pub(super) use setting::Setting;

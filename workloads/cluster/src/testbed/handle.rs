@@ -224,7 +224,8 @@ impl Testbed {
         self.servers[index.0].lock().await.identity()
     }
 
-    pub(crate) async fn kill(&self, index: NodeIndex) -> Result<Option<Ended>, ClusterError> {
+    #[doc(hidden)]
+    pub async fn kill(&self, index: NodeIndex) -> Result<Option<Ended>, ClusterError> {
         self.servers[index.0].lock().await.kill(self.node(index)).await
     }
 

@@ -109,6 +109,11 @@ impl Mix {
         self.amount.unwrap_or(5).into()
     }
 
+    /// Whether the load has requests or steps of this kind.
+    pub(crate) fn sends(&self, kind: &str) -> bool {
+        self.weights.as_ref().is_none_or(|given| given.get(kind).is_some_and(|weight| *weight > 0))
+    }
+
     pub(super) fn values(&self) -> Values {
         Values { last: 0, bytes: self.value_bytes }
     }

@@ -69,7 +69,7 @@ pub(in crate::cli) struct ProgramArgs {
 }
 
 /// Parses `NAME=VALUE`.
-fn variable(text: &str) -> Result<(String, String), String> {
+pub(in crate::cli) fn variable(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
         Some(_) | None => Err("write NAME=VALUE".to_owned()),
