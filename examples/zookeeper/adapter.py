@@ -10,6 +10,8 @@ if os.environ["SYNC"] not in ("no", "yes", "write"):
     raise SystemExit(f"SYNC is `{os.environ['SYNC']}`; use `no`, `yes` or `write`")
 # By default, the pause between attempts to connect doubles up to a minute. No request is sent twice.
 RECONNECT = {"max_tries": -1, "max_delay": 0.5}
+# Takes the writes before reads. A write to "/" would make the servers log that their digests differ.
+BARRIER = "/barrier"
 
 node = Node()
 # A session answers in order, so reads would otherwise wait for writes that a partition holds up.
@@ -19,6 +21,7 @@ reader, writer = (KazooClient(hosts=f"{os.environ['IP']}:{os.environ['PORT']}", 
 def start():
     reader.start(timeout=15)
     writer.start(timeout=15)
+    writer.retry(writer.ensure_path, BARRIER)
 
 
 def path(request):
@@ -28,7 +31,7 @@ def path(request):
 def catch_up(session: KazooClient) -> None:
     """Waits until the server has the leader's data. Only a write proves that this leader has not been deposed."""
     if os.environ["SYNC"] == "write":
-        session.set("/", b"")
+        session.set(BARRIER, b"")
     else:
         session.sync("/")
 
