@@ -9,6 +9,8 @@
 //! The protocol is described in `doc/protocol.md`, `doc/workloads.md` and `doc/services.md` of
 //! <https://github.com/jepsen-io/maelstrom>.
 
+#[doc(hidden)]
+pub mod adapter_check;
 mod calls;
 mod compat;
 mod complaint;

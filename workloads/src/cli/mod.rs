@@ -5,6 +5,7 @@
 mod access;
 mod bench;
 mod check;
+mod check_adapter;
 mod cluster_arg;
 mod compare;
 mod containers;
@@ -86,6 +87,8 @@ enum Command {
     Compare(compare::CompareArgs),
     /// Check stored histories.
     Check(check::CheckArgs),
+    /// Check an adapter against a server that is absent, dies or loses its answer.
+    CheckAdapter(check_adapter::CheckAdapterArgs),
     /// Find published bugs of etcd and other stores again.
     Gallery(gallery::GalleryArgs),
     /// Reduce a failing run to the fewest faults and operations that still fail.
@@ -150,6 +153,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Bench(args)) => bench::bench(&args, &program),
         Some(Command::Compare(args)) => compare::compare_dirs(&args),
         Some(Command::Check(args)) => check::check(args),
+        Some(Command::CheckAdapter(args)) => check_adapter::check_adapter(&args),
         Some(Command::Gallery(args)) => gallery::gallery(&args),
         Some(Command::Shrink(args)) => shrink::shrink(&args),
         Some(Command::Report(args)) => report::report(&args),

@@ -1,0 +1,96 @@
+//! Sends single requests to a process of the adapter.
+
+use super::outcome::CheckError;
+use crate::{
+    calls::{HARNESS, Response},
+    error_code::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED},
+    message::body,
+    speakers::Speakers,
+};
+use serde_json::Value;
+use std::{fmt, sync::Arc, time::Duration};
+
+/// Maximum length of a quoted answer, in characters.
+const QUOTE_CHARS_MAX: usize = 160;
+
+#[derive(Clone, Debug, Default)]
+pub(super) enum Answer {
+    Ok(Value),
+    Error(i64, String),
+    Malformed(Value),
+    #[default]
+    Missing,
+}
+
+impl Answer {
+    pub(super) fn is_ok(&self) -> bool {
+        matches!(self, Answer::Ok(_))
+    }
+
+    /// The answer without its fields.
+    pub(super) fn brief(&self) -> String {
+        match self {
+            Answer::Ok(_) => "ok".to_owned(),
+            Answer::Error(code, _) => format!("code {code}"),
+            Answer::Malformed(_) => "a malformed answer".to_owned(),
+            Answer::Missing => "no answer".to_owned(),
+        }
+    }
+
+    pub(super) fn not_served(&self, request: &Value) -> CheckError {
+        CheckError::NotServed { request: request.to_string(), answer: self.to_string() }
+    }
+}
+
+impl fmt::Display for Answer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Answer::Ok(body) | Answer::Malformed(body) => write!(f, "{:.QUOTE_CHARS_MAX$}", body.to_string()),
+            Answer::Error(code, text) if !text.is_empty() => {
+                write!(f, "code {code} ({text:.QUOTE_CHARS_MAX$})")
+            }
+            Answer::Error(..) | Answer::Missing => f.write_str(&self.brief()),
+        }
+    }
+}
+
+#[derive(Clone)]
+pub(super) struct Caller {
+    pub(super) speakers: Arc<Speakers>,
+    pub(super) deadline: Duration,
+}
+
+impl Caller {
+    pub(super) async fn ask(&self, request: &Value, limit: Duration) -> Answer {
+        let Speakers { network, ids, .. } = &*self.speakers;
+        let response = network.ask(HARNESS + 1, &ids[0], &body(request.clone()), limit).await;
+        let Some(Response::Body(mut answer)) = response else { return Answer::Missing };
+        answer.remove("in_reply_to");
+        let answer = Value::from(answer);
+        match (answer["type"].as_str(), answer["code"].as_i64()) {
+            (Some("error"), Some(code)) => {
+                Answer::Error(code, answer["text"].as_str().unwrap_or_default().to_owned())
+            }
+            (Some(name), _) if name.strip_suffix("_ok") == request["type"].as_str() => Answer::Ok(answer),
+            _ => Answer::Malformed(answer),
+        }
+    }
+
+    /// The body of the answer to a request that must succeed.
+    pub(super) async fn demand(&self, request: Value) -> Result<Value, CheckError> {
+        let answer = self.ask(&request, self.deadline).await;
+        let Answer::Ok(body) = answer else { return Err(answer.not_served(&request)) };
+        Ok(body)
+    }
+
+    /// The same, but null if the key does not exist or a precondition fails.
+    pub(super) async fn query(&self, request: Value) -> Result<Value, CheckError> {
+        match self.ask(&request, self.deadline).await {
+            Answer::Ok(body) => Ok(body),
+            Answer::Error(KEY_DOES_NOT_EXIST | PRECONDITION_FAILED, _) => Ok(Value::Null),
+            answer @ (Answer::Error(..) | Answer::Malformed(_) | Answer::Missing) => {
+                Err(answer.not_served(&request))
+            }
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! A process of the adapter behind the relay.
+
+use super::{caller::Caller, outcome::CheckError};
+use crate::{
+    Program, Store,
+    message::Body,
+    network::Network,
+    speakers::Speakers,
+    store::{Adapter, crash_text},
+};
+use cluster::{
+    Node,
+    relay::Relay,
+    testbed::{Process, Server},
+};
+use std::{sync::Arc, time::Duration};
+use tokio::time::sleep;
+
+/// Time between two looks at a condition.
+pub(super) const POLL: Duration = Duration::from_millis(50);
+
+/// The process ends when this is dropped.
+pub(super) struct Candidate {
+    pub(super) caller: Caller,
+    node: Node,
+    process: Process,
+}
+
+impl Candidate {
+    /// Waits for the answers to `init` and to the workload's `setup`.
+    pub(super) async fn start(
+        store: &Store,
+        relay: &Relay,
+        setup: Option<Body>,
+        deadline: Duration,
+    ) -> Result<Candidate, CheckError> {
+        let Adapter { node, command, .. } = &store.adapters[0];
+        let node = Node { log: node.log.with_file_name("checked.adapter.log"), ..node.clone() };
+        let ids = store.speakers.ids.clone();
+        let network = Arc::new(Network::new(&ids, &Program::default(), 0));
+        network.calls.refuse_repeats();
+        let speakers = Arc::new(Speakers::new(network, ids, setup, store.speakers.limit));
+        let launch = || {
+            let mut command = command();
+            relay.enclose(&mut command)?;
+            Ok(speakers.launch(0, command, &node.data))
+        };
+        let mut process = Process::default();
+        process.start(&node, &launch, store.testbed.hosts()).await?;
+        loop {
+            if let Some(crash) = process.crashes(&node).await.first() {
+                return Err(CheckError::NoStart(crash_text(crash)));
+            }
+            if let Some(greeting) = speakers.greeting(0) {
+                greeting.map_err(CheckError::NoStart)?;
+                return Ok(Candidate { caller: Caller { speakers, deadline }, node, process });
+            }
+            sleep(POLL).await;
+        }
+    }
+
+    /// Fails if the process has ended, or has broken the protocol.
+    pub(super) async fn check_health(&mut self) -> Result<(), CheckError> {
+        if let Some(crash) = self.process.crashes(&self.node).await.first() {
+            return Err(CheckError::Ended(crash_text(crash)));
+        }
+        let complaints = self.caller.speakers.network.complaints.take();
+        complaints.first().map_or(Ok(()), |complaint| Err(CheckError::BrokeProtocol(complaint.to_string())))
+    }
+}

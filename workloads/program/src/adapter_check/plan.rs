@@ -1,0 +1,123 @@
+//! Takes each kind of request through all situations, and repeats trials whose fault has missed.
+
+use super::{
+    outcome::{CheckError, Ending, Line, Outcome, Situation},
+    probe::Kind,
+    trial::{Reach, Seen, Trials},
+};
+use crate::{Mix, Store, WorkloadName};
+use cluster::relay::Half;
+use std::time::Duration;
+
+/// The first loss finds the exchange with the effect, at which the slower ones aim.
+const SITUATIONS: [Situation; 8] = [
+    Situation::Healthy,
+    Situation::Absent,
+    Situation::Lost(Half::Answer, Ending::Reset),
+    Situation::Lost(Half::Answer, Ending::Death),
+    Situation::Lost(Half::Answer, Ending::Silence),
+    Situation::Lost(Half::Request, Ending::Reset),
+    Situation::Lost(Half::Request, Ending::Death),
+    Situation::Lost(Half::Request, Ending::Silence),
+];
+/// For each attempt, the time for the server to show an effect after its answer has begun.
+const GRACES_MS: [u64; 6] = [20, 20, 50, 100, 200, 400];
+/// Maximum number of exchanges of one request.
+const EXCHANGES_MAX: usize = 40;
+
+/// Checks the adapter of a store that has started, and reports each outcome. `deadline` limits each wait for an answer.
+pub async fn check(
+    store: &Store,
+    workload: WorkloadName,
+    mix: &Mix,
+    deadline: Duration,
+    mut report: impl FnMut(Line),
+) {
+    let mut report = |title: String, result: Result<String, CheckError>| {
+        report(Line { title, outcome: result.map_or_else(|error| error.outcome(), Outcome::Passed) });
+    };
+    let mut trials = match Trials::start(store, workload, mix, deadline).await {
+        Ok(trials) => trials,
+        Err(error) => return report(workload.to_string(), Err(error)),
+    };
+    for (name, kind) in Kind::all(workload).into_iter().filter(|(name, _)| mix.sends(name)) {
+        let mut series = Series { trials: &mut trials, kind, decisive: None };
+        for situation in SITUATIONS {
+            let result = series.produce(situation).await;
+            let is_over =
+                result.as_ref().is_err_and(|error| !error.is_local() || situation == Situation::Healthy);
+            report(format!("{workload} {name}: {situation}"), result.map(|seen| describe(&seen, deadline)));
+            if is_over {
+                return;
+            }
+        }
+    }
+    let result = trials.restart_server().await.map(|()| "writes succeed again".to_owned());
+    report(format!("{workload}: server killed and restarted"), result);
+}
+
+fn describe(seen: &Seen, deadline: Duration) -> String {
+    let effect = if seen.effects == 0 { "no effect" } else { "one effect" };
+    let waited = seen.has_waited.then(|| format!(" after the fault's {} s", deadline.as_secs_f64()));
+    format!("{effect}, {}{}", seen.answer.brief(), waited.unwrap_or_default())
+}
+
+/// The trials of one kind of request.
+struct Series<'a, 'b> {
+    trials: &'a mut Trials<'b>,
+    kind: Kind,
+    /// Index of the exchange in which the request takes effect, or of the last one if it need have none.
+    decisive: Option<usize>,
+}
+
+impl Series<'_, '_> {
+    async fn produce(&mut self, situation: Situation) -> Result<Seen, CheckError> {
+        let mut result = Err(CheckError::Missed);
+        for (attempt, grace) in GRACES_MS.map(Duration::from_millis).into_iter().enumerate() {
+            result = match (situation, self.decisive) {
+                (Situation::Healthy | Situation::Absent, _) => self.aim(situation, 0, grace).await,
+                // Handshakes and heartbeats shift the exchanges, so later attempts search again.
+                (Situation::Lost(_, Ending::Death | Ending::Silence), Some(exchange)) if attempt < 2 => {
+                    self.aim(situation, exchange, grace).await
+                }
+                (Situation::Lost(half, ending), _) => self.sweep(half, ending, grace).await,
+            };
+            if !matches!(result, Err(CheckError::Missed | CheckError::NotServed { .. })) {
+                break;
+            }
+        }
+        result
+    }
+
+    fn counts(&self, seen: &Seen) -> bool {
+        seen.reach == Reach::Hit || seen.reach == Reach::Early && !self.kind.has_effect()
+    }
+
+    async fn aim(
+        &mut self,
+        situation: Situation,
+        exchange: usize,
+        grace: Duration,
+    ) -> Result<Seen, CheckError> {
+        let seen = self.trials.run(self.kind, situation, exchange, grace).await?;
+        if self.counts(&seen) { Ok(seen) } else { Err(CheckError::Missed) }
+    }
+
+    /// Breaks each exchange in turn, until a request succeeds before its fault. Returns the trial nearest to the effect.
+    async fn sweep(&mut self, half: Half, ending: Ending, grace: Duration) -> Result<Seen, CheckError> {
+        let mut nearest: Option<Seen> = None;
+        for exchange in 0..EXCHANGES_MAX {
+            let seen = self.trials.run(self.kind, Situation::Lost(half, ending), exchange, grace).await?;
+            if seen.reach == Reach::Spared {
+                return nearest.filter(|_| seen.answer.is_ok()).ok_or(CheckError::Missed);
+            }
+            if self.counts(&seen) && nearest.as_ref().is_none_or(|earlier| earlier.effects == 0) {
+                nearest = Some(seen);
+                if half == Half::Answer {
+                    self.decisive = Some(exchange);
+                }
+            }
+        }
+        Err(CheckError::Missed)
+    }
+}
