@@ -32,6 +32,8 @@ mod preflight;
 mod probe;
 mod process;
 #[doc(hidden)]
+pub mod relay;
+#[doc(hidden)]
 pub mod remote;
 mod shape;
 mod spec;

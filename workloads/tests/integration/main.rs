@@ -4,6 +4,7 @@ mod adapter_load;
 mod agent;
 mod broken_nodes;
 mod browser;
+mod check_adapter;
 mod cli;
 mod compose;
 mod dead_store;
