@@ -50,7 +50,7 @@ def on(work: Callable[[Json, BlockingChannel, str], None]) -> None:
 @on
 def enqueue(request: Json, channel: BlockingChannel, queue: str) -> None:
     # Without `mandatory`, the server also confirms a message that reaches no queue.
-    persistent = pika.BasicProperties(delivery_mode=pika.DeliveryMode.Persistent)
+    persistent = pika.BasicProperties(delivery_mode=pika.spec.PERSISTENT_DELIVERY_MODE)
     channel.basic_publish("", queue, json.dumps(request["body"]["element"]), persistent, mandatory=True)
     node.reply(request, {"type": "enqueue_ok"})
 
