@@ -1,6 +1,6 @@
 //! Carries the TCP connections of one client process, and loses a chosen request or answer. It knows no protocol.
 //!
-//! The client runs in a network namespace of its own, in which every IPv4 address and port leads to the relay. So the relay
+//! The client runs in a network namespace of its own, in which every remote IPv4 address leads to the relay. So the relay
 //! also carries connections to servers that the client discovers by itself.
 
 use crate::{ClusterError, place::Place, tool::run_in};
@@ -83,12 +83,18 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Relay {
     /// Starts a relay that reaches the servers as the process `pid` does. Requires root in the user namespace.
-    pub async fn beside(pid: u32) -> Result<Relay, ClusterError> {
+    ///
+    /// On loopback it carries only `server_port`, because some libraries connect to themselves to wake a thread.
+    pub async fn beside(pid: u32, server_port: Option<u16>) -> Result<Relay, ClusterError> {
         let failed = || ClusterError::io("making the network namespace of the relay");
         let inside = Place::apart("client").map_err(failed())?;
         let routes = "link set lo up\nroute add local default dev lo src 127.0.0.1\n";
         run_in(&inside, Command::new("ip").args(["-batch", "-"]), routes).await?;
-        let rules = format!("*nat\n-A OUTPUT -p tcp -j REDIRECT --to-ports {PORT}\nCOMMIT\n");
+        let other_ports = server_port.map(|port| format!("! --dport {port}")).unwrap_or_default();
+        let rules = format!(
+            "*nat\n-A OUTPUT -d 127.0.0.0/8 -p tcp {other_ports} -j RETURN\n\
+             -A OUTPUT -p tcp -j REDIRECT --to-ports {PORT}\nCOMMIT\n"
+        );
         run_in(&inside, Command::new("iptables-restore").arg("-w"), &rules).await?;
         let shared = Arc::new(Shared {
             outside: Place::beside("relay", pid).map_err(failed())?,

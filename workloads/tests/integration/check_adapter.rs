@@ -1,6 +1,6 @@
 //! `assay check-adapter` with a sound adapter of a small server, and with one bug at a time.
 
-use std::{fs, process::Command};
+use std::{fs, process::Command, thread};
 
 const SYSTEM: &str = r#"
 nodes = 1
@@ -39,8 +39,11 @@ const ADAPTER: &str = r#"
 import json, os, socket
 from single_node import Refusal, Store, serve
 BUG, errors = os.environ["BUG"], []
+# As in Pika, a connection of the process to itself.
+with socket.create_server(("127.0.0.1", 0)) as own, socket.create_connection(own.getsockname()):
+    own.accept()
 def send(request):
-    with socket.create_connection((os.environ["IP"], int(os.environ["PORT"])), timeout=0.5) as connection:
+    with socket.create_connection((os.environ["IP"], int(os.environ["PORT"])), timeout=1) as connection:
         for message in "hello", request:
             connection.sendall(json.dumps(message).encode() + b"\n")
             answer = json.loads(connection.makefile().readline())
@@ -53,7 +56,7 @@ def answer(request, retries=BUG == "retries"):
     try:
         return send(request)
     except ConnectionRefusedError:
-        raise Refusal(20 if BUG == "finds-nothing" else 11, "refused")
+        raise Refusal(22 if BUG == "lies" else 11, "refused")
     except (OSError, ValueError) as error:
         errors.append(error)
         if retries:
@@ -66,10 +69,24 @@ def answer(request, retries=BUG == "retries"):
 serve(Store().answer if BUG == "offline" else answer)
 "#;
 
-const WORKLOADS: &str =
-    "broadcast,g-set,g-counter,lin-kv,txn-list-append,txn-rw-register,kafka,queue,bank,lock";
+const TWICE: &str = "the write took effect 2 times";
+const RESENT: &str = "the write was sent again";
 
-fn expect(arguments: &str, status: i32, texts: &[&str]) {
+/// The writes of each workload, and how their retries show.
+const WRITES: [(&str, &[(&str, &str)]); 10] = [
+    ("broadcast", &[("broadcast", RESENT)]),
+    ("g-set", &[("add", RESENT)]),
+    ("g-counter", &[("add", TWICE)]),
+    ("lin-kv", &[("write", TWICE), ("cas", TWICE)]),
+    ("txn-list-append", &[("append", TWICE)]),
+    ("txn-rw-register", &[("w", TWICE)]),
+    ("kafka", &[("send", TWICE), ("commit_offsets", "the write got ok without the server's answer")]),
+    ("queue", &[("enqueue", TWICE), ("dequeue", TWICE)]),
+    ("bank", &[("transfer", TWICE)]),
+    ("lock", &[("acquire", TWICE), ("release", TWICE)]),
+];
+
+fn expect(arguments: &str, status: i32, texts: &[impl AsRef<str>]) {
     if Command::new("python3").arg("--version").output().is_err() || cluster::netns::available().is_err() {
         return eprintln!("SKIPPED: the check of adapters needs python3 and network namespaces");
     }
@@ -78,7 +95,7 @@ fn expect(arguments: &str, status: i32, texts: &[&str]) {
         fs::write(dir.path().join(name), text).unwrap();
     }
     let output = Command::new(env!("CARGO_BIN_EXE_assay"))
-        .args(["check-adapter", "--system-file", "store.toml", "--deadline", "2s"])
+        .args(["check-adapter", "--system-file", "store.toml", "--deadline", "3s"])
         .args(arguments.split(' '))
         .env("PYTHONPATH", concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/program"))
         .env("PYTHONDONTWRITEBYTECODE", "1")
@@ -87,43 +104,48 @@ fn expect(arguments: &str, status: i32, texts: &[&str]) {
         .unwrap();
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     assert_eq!(output.status.code(), Some(status), "{printed}");
-    for text in texts {
+    for text in texts.iter().map(AsRef::as_ref) {
         assert!(printed.contains(text), "`{text}` is not in:\n{printed}");
     }
 }
 
+/// Checks the workloads side by side, since they mostly wait. `lines` gets a row of [`WRITES`].
+fn expect_of_all(bug: &str, status: i32, lines: fn(&(&str, &str)) -> [String; 3]) {
+    thread::scope(|scope| {
+        for (workload, writes) in WRITES {
+            let texts: Vec<String> = writes.iter().flat_map(lines).collect();
+            scope.spawn(move || expect(&format!("--env BUG={bug} --workload {workload}"), status, &texts));
+        }
+    });
+}
+
 #[test]
 fn sound_adapter_passes_with_every_kind_of_write() {
-    let texts = [
-        "cas: server absent: no effect, code 11",
-        "cas: answer lost, silence: one effect, code 13",
-        "cas: request lost, server dies: no effect, code 13",
-        "passed all 122 situations",
-    ];
-    expect(&format!("--workload {WORKLOADS}"), 0, &texts);
+    expect_of_all("none", 0, |(name, _)| {
+        [
+            format!("{name}: server absent: no effect, code 11"),
+            format!("{name}: answer lost, silence: one effect, code 13"),
+            format!("{name}: request lost, server dies: no effect, code 13"),
+        ]
+    });
 }
 
 #[test]
 fn retry_shows_in_every_kind_of_write() {
-    let twice = "write,cas,g-counter add,append,w,send,enqueue,dequeue,transfer,acquire,release"
-        .split(',')
-        .map(|name| format!(" {name}: answer lost, connection reset: the write took effect 2 times"))
-        .collect::<Vec<_>>();
-    let mut texts = vec![
-        "g-set add: answer lost, silence: the write was sent again",
-        "broadcast: answer lost, connection reset: the write was sent again",
-        "UNKNOWN kafka commit_offsets: answer lost, connection reset",
-        "cas: answer lost, server dies: the write took effect, but got code 11",
-    ];
-    texts.extend(twice.iter().map(String::as_str));
-    expect(&format!("--env BUG=retries --workload {WORKLOADS}"), 1, &texts);
+    expect_of_all("retries", 1, |(name, finding)| {
+        [
+            format!("{name}: answer lost, connection reset: {finding}"),
+            format!("{name}: answer lost, silence: {finding}"),
+            format!("{name}: answer lost, server dies: the write took effect, but got code 11"),
+        ]
+    });
 }
 
 #[test]
 fn wrong_answers_fail() {
     let denied = "answer lost, silence: the write took effect, but got code 11";
     expect("--env BUG=denies --workload g-set", 1, &[denied, "failed 1 of 9"]);
-    expect("--env BUG=finds-nothing", 1, &["cas: server absent: the request got code 20"]);
+    expect("--env BUG=lies --workload bank", 1, &["transfer: server absent: the request got code 22"]);
     expect("--env BUG=hopes --workload g-set", 1, &["request lost, silence: the write had no effect"]);
 }
 

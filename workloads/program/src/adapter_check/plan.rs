@@ -22,8 +22,8 @@ const SITUATIONS: [Situation; 8] = [
 ];
 /// For each attempt, the time for the server to show an effect after its answer has begun.
 const GRACES_MS: [u64; 6] = [20, 20, 50, 100, 200, 400];
-/// Maximum number of exchanges of one request.
-const EXCHANGES_MAX: usize = 40;
+/// Maximum number of trials in one sweep.
+const TRIALS_MAX: usize = 40;
 
 /// Checks the adapter of a store that has started, and reports each outcome. `deadline` limits each wait for an answer.
 pub async fn check(
@@ -106,10 +106,15 @@ impl Series<'_, '_> {
     /// Breaks each exchange in turn, until a request succeeds before its fault. Returns the trial nearest to the effect.
     async fn sweep(&mut self, half: Half, ending: Ending, grace: Duration) -> Result<Seen, CheckError> {
         let mut nearest: Option<Seen> = None;
-        for exchange in 0..EXCHANGES_MAX {
+        let mut exchange = 0;
+        for _ in 0..TRIALS_MAX {
             let seen = self.trials.run(self.kind, Situation::Lost(half, ending), exchange, grace).await?;
             if seen.reach == Reach::Spared {
                 return nearest.filter(|_| seen.answer.is_ok()).ok_or(CheckError::Missed);
+            }
+            // The adapter may have timed out before it could see the fault, so this exchange is still untested.
+            if seen.reach == Reach::Doubtful && !seen.answer.is_ok() {
+                continue;
             }
             if self.counts(&seen) && nearest.as_ref().is_none_or(|earlier| earlier.effects == 0) {
                 nearest = Some(seen);
@@ -117,6 +122,7 @@ impl Series<'_, '_> {
                     self.decisive = Some(exchange);
                 }
             }
+            exchange += 1;
         }
         Err(CheckError::Missed)
     }

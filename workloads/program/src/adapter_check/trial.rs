@@ -84,8 +84,12 @@ impl<'a> Trials<'a> {
         deadline: Duration,
     ) -> Result<Trials<'a>, CheckError> {
         let pid = store.adapter_pids(0).await.first().copied();
-        let relay =
-            Relay::beside(pid.ok_or_else(|| CheckError::Ended("before any request".to_owned()))?).await?;
+        let pid = pid.ok_or_else(|| CheckError::Ended("before any request".to_owned()))?;
+        let port = store
+            .subject
+            .system_file()
+            .and_then(|(file, _)| file.role(NodeIndex(0), store.subject.members).port);
+        let relay = Relay::beside(pid, port).await?;
         let workload = name.create(mix);
         let candidate =
             Candidate::start(store, &relay, workload.setup(&store.speakers.ids), deadline).await?;
