@@ -30,7 +30,7 @@ use crate::{
 };
 pub(super) use args::{Profile, RunArgs};
 pub(super) use bench::SharedFlags;
-pub(super) use program_args::ProgramArgs;
+pub(super) use program_args::{ProgramArgs, variable};
 pub(super) use search::{SearchArgs, as_in_search, search};
 use setting::Run;
 pub(super) use setting::Setting;

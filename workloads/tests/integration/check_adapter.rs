@@ -1,0 +1,166 @@
+//! `assay check-adapter` with a sound adapter of a small server, and with one bug at a time.
+
+use std::{fs, process::Command, thread};
+
+const SYSTEM: &str = r#"
+nodes = 1
+port = 27311
+start = "exec python3 server.py"
+adapter = "exec python3 adapter.py"
+[environment]
+BUG = ""
+[workloads.lin-kv]
+mix = { write = 1, cas = 1 }
+"#;
+
+/// Each request follows a handshake. A set keeps an element once.
+const SERVER: &str = r#"
+import json, os, socketserver
+from single_node import Refusal, Store
+store = Store()
+class Connection(socketserver.StreamRequestHandler):
+    def handle(self):
+        self.wfile.write(self.rfile.readline())
+        for request in map(json.loads, self.rfile):
+            if request["type"] == "broadcast":
+                store.topology(request)
+            try:
+                answer = store.answer(request)
+            except Refusal as refusal:
+                answer = refusal.args
+            if isinstance(store.value, list):
+                store.value = list(set(store.value))
+            self.wfile.write(json.dumps(answer).encode() + b"\n")
+socketserver.ThreadingTCPServer.allow_reuse_address = True
+socketserver.ThreadingTCPServer((os.environ["IP"], int(os.environ["PORT"])), Connection).serve_forever()
+"#;
+
+const ADAPTER: &str = r#"
+import json, os, socket
+from single_node import Refusal, Store, serve
+BUG, errors = os.environ["BUG"], []
+# As in Pika, a connection of the process to itself.
+with socket.create_server(("127.0.0.1", 0)) as own, socket.create_connection(own.getsockname()):
+    own.accept()
+def send(request):
+    with socket.create_connection((os.environ["IP"], int(os.environ["PORT"])), timeout=1) as connection:
+        for message in "hello", request:
+            connection.sendall(json.dumps(message).encode() + b"\n")
+            answer = json.loads(connection.makefile().readline())
+    if isinstance(answer, list):
+        raise Refusal(*answer)
+    return answer
+def answer(request, retries=BUG == "retries"):
+    if BUG == "gives-up" and errors:
+        raise Refusal(11, "closed")
+    try:
+        return send(request)
+    except ConnectionRefusedError:
+        raise Refusal(22 if BUG == "lies" else 11, "refused")
+    except (OSError, ValueError) as error:
+        errors.append(error)
+        if retries:
+            return answer(request, False)
+        if BUG == "ends":
+            raise
+        if BUG == "hopes":
+            return {}
+        raise Refusal(11 if BUG == "denies" and isinstance(error, socket.timeout) else 13, "lost")
+serve(Store().answer if BUG == "offline" else answer)
+"#;
+
+const TWICE: &str = "the write took effect 2 times";
+const RESENT: &str = "the write was sent again";
+
+/// The writes of each workload, and how their retries show.
+const WRITES: [(&str, &[(&str, &str)]); 10] = [
+    ("broadcast", &[("broadcast", RESENT)]),
+    ("g-set", &[("add", RESENT)]),
+    ("g-counter", &[("add", TWICE)]),
+    ("lin-kv", &[("write", TWICE), ("cas", TWICE)]),
+    ("txn-list-append", &[("append", TWICE)]),
+    ("txn-rw-register", &[("w", TWICE)]),
+    ("kafka", &[("send", TWICE), ("commit_offsets", "the write got ok without the server's answer")]),
+    ("queue", &[("enqueue", TWICE), ("dequeue", TWICE)]),
+    ("bank", &[("transfer", TWICE)]),
+    ("lock", &[("acquire", TWICE), ("release", TWICE)]),
+];
+
+fn expect(arguments: &str, status: i32, texts: &[impl AsRef<str>]) {
+    if Command::new("python3").arg("--version").output().is_err() || cluster::netns::available().is_err() {
+        return eprintln!("SKIPPED: the check of adapters needs python3 and network namespaces");
+    }
+    let dir = tempfile::tempdir().unwrap();
+    for (name, text) in [("store.toml", SYSTEM), ("server.py", SERVER), ("adapter.py", ADAPTER)] {
+        fs::write(dir.path().join(name), text).unwrap();
+    }
+    let output = Command::new(env!("CARGO_BIN_EXE_assay"))
+        .args(["check-adapter", "--system-file", "store.toml", "--deadline", "3s"])
+        .args(arguments.split(' '))
+        .env("PYTHONPATH", concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/program"))
+        .env("PYTHONDONTWRITEBYTECODE", "1")
+        .current_dir(dir.path())
+        .output()
+        .unwrap();
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert_eq!(output.status.code(), Some(status), "{printed}");
+    for text in texts.iter().map(AsRef::as_ref) {
+        assert!(printed.contains(text), "`{text}` is not in:\n{printed}");
+    }
+}
+
+/// Checks the workloads side by side, since they mostly wait. `lines` gets a row of [`WRITES`].
+fn expect_of_all(bug: &str, status: i32, lines: fn(&(&str, &str)) -> [String; 3]) {
+    thread::scope(|scope| {
+        for (workload, writes) in WRITES {
+            let texts: Vec<String> = writes.iter().flat_map(lines).collect();
+            scope.spawn(move || expect(&format!("--env BUG={bug} --workload {workload}"), status, &texts));
+        }
+    });
+}
+
+#[test]
+fn sound_adapter_passes_with_every_kind_of_write() {
+    expect_of_all("none", 0, |(name, _)| {
+        [
+            format!("{name}: server absent: no effect, code 11"),
+            format!("{name}: answer lost, silence: one effect, code 13"),
+            format!("{name}: request lost, server dies: no effect, code 13"),
+        ]
+    });
+}
+
+#[test]
+fn retry_shows_in_every_kind_of_write() {
+    expect_of_all("retries", 1, |(name, finding)| {
+        [
+            format!("{name}: answer lost, connection reset: {finding}"),
+            format!("{name}: answer lost, silence: {finding}"),
+            format!("{name}: answer lost, server dies: the write took effect, but got code 11"),
+        ]
+    });
+}
+
+#[test]
+fn wrong_answers_fail() {
+    let denied = "answer lost, silence: the write took effect, but got code 11";
+    expect("--env BUG=denies --workload g-set", 1, &[denied, "failed 1 of 9"]);
+    expect("--env BUG=lies --workload bank", 1, &["transfer: server absent: the request got code 22"]);
+    expect("--env BUG=hopes --workload g-set", 1, &["request lost, silence: the write had no effect"]);
+}
+
+#[test]
+fn adapter_must_survive_and_reconnect() {
+    expect("--env BUG=ends", 1, &["the adapter ended", "ConnectionResetError"]);
+    expect("--env BUG=gives-up", 1, &["although a new process of the adapter serves them"]);
+}
+
+#[test]
+fn adapter_out_of_reach_is_unknown() {
+    expect("--env BUG=offline", 3, &["without sending anything over TCP"]);
+}
+
+#[test]
+fn workload_without_writes_is_refused() {
+    expect("--workload echo", 2, &["echo has no write to check"]);
+}
