@@ -123,12 +123,15 @@ fn failing_requests(operations: &[Operation], deadline: Duration) -> Option<Stri
     }
     let failed =
         |group: &[&Operation]| group.iter().filter_map(|operation| lack_of_service(operation)).count();
-    groups.retain(|_, group| failed(group) >= FAILED_MIN && failed(group) * 3 >= group.len() * 2);
-    // The largest of the groups with about the highest share of failures; among equal ones, the widest.
-    let ((node, f), group) = groups
+    // A node or a function is to blame only if another one works.
+    let working: Vec<_> = groups
         .iter()
-        .rev()
-        .max_by_key(|(_, group)| ((failed(group) * 10 / group.len()).min(9), group.len()))?;
+        .filter(|(_, group)| failed(group) * 4 <= group.len())
+        .map(|((node, f), _)| (node.is_some(), f.is_some()))
+        .collect();
+    groups.retain(|_, group| failed(group) >= FAILED_MIN && failed(group) * 2 >= group.len());
+    let part = groups.iter().find(|((node, f), _)| working.contains(&(node.is_some(), f.is_some())));
+    let ((node, f), group) = part.or(groups.get_key_value(&(None, None)))?;
     let (last, error) =
         group.iter().rev().find_map(|operation| Some((operation, lack_of_service(operation)?)))?;
     let logs = format!("nodes/{}*.log", last.node.as_deref().unwrap_or_default());
