@@ -6,9 +6,6 @@
 //! digits. The text has no spaces, and the fields of objects are sorted, so that equal values have equal texts.
 //! Source: <https://github.com/edn-format/edn>; RFC 8259.
 
-mod forms;
-mod number;
-
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::ops::Range;
@@ -17,6 +14,7 @@ use serde::Serialize;
 
 use super::super::text::{fields, find, plain};
 use super::elements::{ElementError, Notation};
+use super::number;
 use super::output::Output;
 
 /// Maximum nesting depth; deeper values would overflow the stack.
@@ -126,12 +124,12 @@ impl<'a> Parser<'a> {
     }
 
     #[inline]
-    fn peek(&self) -> Result<u8, ElementError> {
+    pub(super) fn peek(&self) -> Result<u8, ElementError> {
         self.bytes.get(self.at).copied().ok_or(ElementError::Torn)
     }
 
     #[inline]
-    fn next(&mut self) -> Result<u8, ElementError> {
+    pub(super) fn next(&mut self) -> Result<u8, ElementError> {
         let byte = self.peek()?;
         self.at += 1;
         Ok(byte)
@@ -169,7 +167,7 @@ impl<'a> Parser<'a> {
     }
 
     #[inline]
-    fn token(&mut self) -> Result<&'a [u8], ElementError> {
+    pub(super) fn token(&mut self) -> Result<&'a [u8], ElementError> {
         // In JSON a colon ends the name of a field.
         let edn = self.is_edn();
         let start = self.at;
@@ -177,7 +175,7 @@ impl<'a> Parser<'a> {
         Ok(&self.bytes[start..self.at])
     }
 
-    fn list(&mut self, end: u8, depth: usize) -> Result<(), ElementError> {
+    pub(super) fn list(&mut self, end: u8, depth: usize) -> Result<(), ElementError> {
         self.at += 1;
         self.text.push(b'[');
         if self.natural_numbers(end) {
@@ -222,7 +220,7 @@ impl<'a> Parser<'a> {
         true
     }
 
-    fn map(&mut self, depth: usize, namespace: Option<&[u8]>) -> Result<(), ElementError> {
+    pub(super) fn map(&mut self, depth: usize, namespace: Option<&[u8]>) -> Result<(), ElementError> {
         let mut is_sorted = true;
         let mut event = self.event.take();
         self.at += 1;
@@ -407,7 +405,7 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    fn write_string(&mut self, content: &[u8]) -> Result<(), ElementError> {
+    pub(super) fn write_string(&mut self, content: &[u8]) -> Result<(), ElementError> {
         if content.iter().all(|byte| is_plain(*byte)) {
             self.text.push_quoted(content.len(), content);
             return Ok(());
@@ -418,7 +416,7 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    fn write(&mut self, value: &(impl Serialize + Display + ?Sized)) {
+    pub(super) fn write(&mut self, value: &(impl Serialize + Display + ?Sized)) {
         serde_json::to_writer(&mut *self.text, value).expect("text and numbers can be written to memory");
     }
 }

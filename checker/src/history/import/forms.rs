@@ -1,8 +1,9 @@
 //! The forms of Clojure that begin with `#`, `^` or `\`. Source: Clojure's `EdnReader.java`; `LispReader.java` for patterns
 //! and vars, and `core_print.clj` for `#object`.
 
-use super::super::super::text::parts;
-use super::{ElementError, Parser, is_token, syntax};
+use super::super::text::parts;
+use super::elements::ElementError;
+use super::parse::{Parser, is_token, syntax};
 
 impl Parser<'_> {
     /// Parses the form after a `#`. Returns whether it is a value.
