@@ -22,7 +22,7 @@ def prepared(run: Run, folder: Path, lane: int) -> Iterator[tuple[list[str], dic
     shared.mkdir()
     source = folder / "source"
     source.mkdir()
-    store = shutil.copy(HERE / "store.py", source)
+    store = str(shutil.copy(HERE / "store.py", source))
     variables = {"VARIANT": run.variant, "SHARED": str(shared)}
     nodes = ["--nodes", str(run.nodes)]
     if run.hosts == "program":
