@@ -43,6 +43,7 @@ class Replica:
         self.ticked = self.gossiped = time.monotonic()
         self.requested = 0.0
         self.stalls: list[float] = []
+        self.leaked: list[bytes] = []
         # The life of each peer, and the time of its latest message.
         self.peers: dict[str, tuple[str, float]] = {}
         self.messages: set[tuple[str, float]] = set()
@@ -92,10 +93,9 @@ class Replica:
             self.sense("clock", abs(time.time() - now - float((self.folder / "boot").read_text())) > 30)
         if now > self.gossiped + GOSSIP_S and VARIANT != "bypass":
             self.gossip()
-            if VARIANT == "memory":
+            if VARIANT == "memory" and not self.is_broken:
                 self.mark("allocating")
-                # Above 32 MiB, glibc returns the memory to the kernel each time.
-                _ = b"x" * (33 << 20)
+                self.leaked.append(b"x" * (4 << 20))
                 (self.folder / "allocating").unlink()
 
     def gossip(self) -> None:
