@@ -11,7 +11,6 @@ Examples:
   assay                                       test three members of Assay's own server under faults
   assay search --program ./node.py            search your program for bugs
   assay check history.edn                     check a stored history
-
 Without a command, `assay` is `assay run`. `assay COMMAND --help` lists the flags of a command.
 Exit status: 0 valid, 1 anomaly, 2 wrong usage, 3 unknown.";
 
