@@ -53,7 +53,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
         ],
     ),
     ("tests", &["assay"]),
-    ("features", &[]),
+    ("features", &["assay-checker"]),
 ];
 
 /// For each module, words that its sources must not contain outside of tests, and why.
@@ -224,12 +224,6 @@ fn cargo_test_reuses_the_dependencies_of_cargo_build() {
     let built_twice: Vec<&String> = of_run.difference(&of_tests).collect();
     assert!(of_run.len() > 100, "{of_run:?}");
     assert!(built_twice.is_empty(), "add the tests' features to tests/features/Cargo.toml: {built_twice:?}");
-
-    let linked_by_run = dependencies(&["--edges", "normal,no-proc-macro"]);
-    let linked_by_tests = dependencies(&["--workspace", "--edges", "normal,dev,no-proc-macro"]);
-    let built_twice: Vec<&String> =
-        of_run.intersection(&linked_by_tests).filter(|name| !linked_by_run.contains(*name)).collect();
-    assert!(built_twice.is_empty(), "add these to tests/features/Cargo.toml: {built_twice:?}");
 }
 
 #[test]

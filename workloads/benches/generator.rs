@@ -1,7 +1,6 @@
 //! Measures the CPU time of the load generator's threads, with a null server and without any server.
 //! `cargo bench -p assay --bench generator`.
 
-use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use std::{
     hint::black_box,
     sync::atomic::AtomicBool,
@@ -26,23 +25,6 @@ fn cpu_of(client: Client, clients: usize, puts: u64) -> Duration {
     Duration::from_nanos(sum.cpu_ns)
 }
 
-fn against_a_null_server(criterion: &mut Criterion) {
-    let mut group = criterion.benchmark_group("put of 256 B, CPU of the generator");
-    group.throughput(Throughput::Elements(1)).sample_size(10).measurement_time(Duration::from_secs(5));
-    for (client, name) in [(Client::Raw, "raw"), (Client::Tonic, "tonic")] {
-        for clients in [16, 256, 1000] {
-            group.bench_function(BenchmarkId::new(name, clients), |bencher| {
-                // Enough puts that all clients take part.
-                bencher.iter_custom(|puts| {
-                    let least = puts.max(20 * clients as u64);
-                    cpu_of(client, clients, least).mul_f64(puts as f64 / least as f64)
-                });
-            });
-        }
-    }
-    group.finish();
-}
-
 /// The response to a put, as a server sends it: headers, message, trailers.
 fn answer(stream: u32) -> Vec<u8> {
     let frame = |kind: u8, flags: u8, payload: &[u8]| {
@@ -59,40 +41,45 @@ fn answer(stream: u32) -> Vec<u8> {
     .concat()
 }
 
-fn without_a_server(criterion: &mut Criterion) {
+/// Time to encode this number of puts and to decode their responses.
+fn without_a_server(puts: u64) -> Duration {
     const BATCH: u32 = 64;
-    let mut group = criterion.benchmark_group("HTTP/2 without IO");
-    group.throughput(Throughput::Elements(1));
     let request = vec![7; 280];
-    group.bench_function("put, in batches of 64", |bencher| {
-        bencher.iter_custom(|puts| {
-            let mut connection = Connection::new(&Peer::plain("localhost:2379"));
-            // Empty settings, which allow an unlimited number of calls.
-            connection.receive(&[0, 0, 0, 4, 0, 0, 0, 0, 0], |(), _| {}).expect("they are valid");
-            // The flow-control windows are never exhausted, because all sent data is acknowledged at once.
-            let update = [&[0, 0, 4, 8, 0, 0, 0, 0, 0][..], &20_000_u32.to_be_bytes()].concat();
-            let (mut next, mut answered) = (1, 0);
-            let mut took = Duration::ZERO;
-            while answered < puts {
-                let answers: Vec<u8> = (0..BATCH).flat_map(|n| answer(next + 2 * n)).collect();
-                next += 2 * BATCH;
-                let start = Instant::now();
-                for _ in 0..BATCH {
-                    connection.send((), Method::Put, black_box(&request));
-                }
-                let written = connection.output().len();
-                connection.wrote(written);
-                connection
-                    .receive(&answers, |(), outcome| answered += u64::from(outcome.is_ok()))
-                    .expect("valid");
-                connection.receive(&update, |(), _| {}).expect("valid");
-                took += start.elapsed();
-            }
-            took.mul_f64(puts as f64 / answered as f64)
-        });
-    });
-    group.finish();
+    let mut connection = Connection::new(&Peer::plain("localhost:2379"));
+    // Empty settings, which allow an unlimited number of calls.
+    connection.receive(&[0, 0, 0, 4, 0, 0, 0, 0, 0], |(), _| {}).expect("they are valid");
+    // The flow-control windows are never exhausted, because all sent data is acknowledged at once.
+    let update = [&[0, 0, 4, 8, 0, 0, 0, 0, 0][..], &20_000_u32.to_be_bytes()].concat();
+    let (mut next, mut answered) = (1, 0);
+    let mut took = Duration::ZERO;
+    while answered < puts {
+        let answers: Vec<u8> = (0..BATCH).flat_map(|n| answer(next + 2 * n)).collect();
+        next += 2 * BATCH;
+        let start = Instant::now();
+        for _ in 0..BATCH {
+            connection.send((), Method::Put, black_box(&request));
+        }
+        let written = connection.output().len();
+        connection.wrote(written);
+        connection.receive(&answers, |(), outcome| answered += u64::from(outcome.is_ok())).expect("valid");
+        connection.receive(&update, |(), _| {}).expect("valid");
+        took += start.elapsed();
+    }
+    took.mul_f64(puts as f64 / answered as f64)
 }
 
-criterion_group!(benches, against_a_null_server, without_a_server);
-criterion_main!(benches);
+/// Prints the median, the least and the most time per put of five samples.
+fn measure(name: &str, puts: u32, sample: impl Fn(u64) -> Duration) {
+    let mut times = [(); 5].map(|()| sample(puts.into()) / puts);
+    times.sort();
+    println!("{name}: {:.2?} per put ({:.2?} to {:.2?})", times[2], times[0], times[4]);
+}
+
+fn main() {
+    for (client, name, puts) in [(Client::Raw, "raw", 500_000), (Client::Tonic, "tonic", 50_000)] {
+        for clients in [16, 256, 1000] {
+            measure(&format!("{name}, {clients} clients"), puts, |puts| cpu_of(client, clients, puts));
+        }
+    }
+    measure("HTTP/2 without IO", 2_000_000, without_a_server);
+}
