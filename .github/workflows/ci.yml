@@ -6,23 +6,41 @@ on:
 
 jobs:
   gate:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          # As root: real etcd, ready stores, SSH hosts, and faults of disks, system calls and clocks.
+          - { name: debian, image: "rust:1-bookworm" }
+          # As an ordinary user of the runner, which has docker for the clusters in containers.
+          - { name: runner, image: "" }
     runs-on: ubuntu-latest
     timeout-minutes: 60
+    container:
+      image: ${{ matrix.image }}
+      options: --privileged --init --volume /dev:/dev
     steps:
       - uses: actions/checkout@v4
+      # For actionlint.
+      - uses: mamba-org/setup-micromamba@v2
       - run: rustup component add rustfmt clippy
       - uses: actions/cache@v4
         with:
           path: |
             ~/.cargo/registry
+            /usr/local/cargo/registry
             target
-          key: ${{ runner.os }}-${{ hashFiles('Cargo.lock', 'rust-toolchain.toml') }}
-      - run: sudo apt-get update && sudo apt-get install -y iptables iproute2
+          key: ${{ matrix.name }}-${{ hashFiles('Cargo.lock', 'Cargo.toml') }}
+      - if: matrix.image != ''
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - if: matrix.image == ''
+        run: sudo apt-get update && sudo apt-get install -y iptables iproute2
       # Clusters in network namespaces need them open to ordinary users, or root.
-      - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 || true
+      - if: matrix.image == ''
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 || true
       - run: bash .ci/run
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: store
+          name: store-${{ matrix.name }}
           path: store
