@@ -1,6 +1,7 @@
 """Builds one program that contains the first mutants of a draw that compile."""
 
 import json
+import os
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -37,7 +38,9 @@ class Tree:
     def cargo(self, *words: str) -> tuple[list[dict[str, Any]], list[dict[str, Any]]]:
         """Returns the compiler's errors, and all messages."""
         command = ["cargo", *words, "--locked", "--keep-going", "--message-format", "json"]
-        done = subprocess.run(command, cwd=self.root, capture_output=True, text=True, check=False)
+        # Checks and dev builds must see the code of a release, without planted bugs.
+        env = os.environ | {"ASSAY_PLANT_IN_DEV": "0"}
+        done = subprocess.run(command, cwd=self.root, env=env, capture_output=True, text=True, check=False)
         messages = [json.loads(line) for line in done.stdout.splitlines()]
         of_compiler = [message["message"] for message in messages if message["reason"] == "compiler-message"]
         errors = [message for message in of_compiler if message["level"] == "error" and message["spans"]]

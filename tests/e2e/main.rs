@@ -9,6 +9,7 @@ mod held;
 mod json_lines;
 mod layering;
 mod manual;
+mod nightly;
 mod pair;
 mod random;
 mod semantics;

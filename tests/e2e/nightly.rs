@@ -1,0 +1,123 @@
+//! `.ci/nightly`: its list drives the workflow and the manual, and each part gets its own result.
+
+use std::{
+    env, fs,
+    os::unix::fs::PermissionsExt,
+    path::Path,
+    process::{self, Command},
+    sync::atomic::{AtomicUsize, Ordering},
+};
+
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+/// Stands in for `assay`. Only `sim` fails, which is not the last step of the part `simulation`.
+const PROGRAM: &str = "#!/bin/sh\necho \"called $1\"\n[ \"$1\" != sim ]\n";
+
+fn read(path: &str) -> String {
+    fs::read_to_string(Path::new(ROOT).join(path)).unwrap()
+}
+
+/// Returns the script's exit status and output.
+fn nightly(arguments: &[&str], variables: &[(&str, &str)]) -> (i32, String) {
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
+    let call = CALLS.fetch_add(1, Ordering::Relaxed);
+    let folder = env::temp_dir().join(format!("assay-nightly-{}-{call}", process::id()));
+    let program = folder.join("assay");
+    fs::create_dir_all(&folder).unwrap();
+    fs::write(&program, PROGRAM).unwrap();
+    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
+    let output = Command::new(Path::new(ROOT).join(".ci/nightly"))
+        .args(arguments)
+        .env_clear()
+        .env("PATH", env::var_os("PATH").unwrap())
+        .envs([("ASSAY", &program), ("ASSAY_PLANTED", &program), ("CARGO_TARGET_DIR", &folder)])
+        .envs(variables.iter().copied())
+        .output()
+        .unwrap();
+    fs::remove_dir_all(folder).unwrap();
+    eprint!("{}", String::from_utf8_lossy(&output.stderr));
+    (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
+}
+
+/// The lines of the summary, without their seconds.
+fn summary(output: &str) -> Vec<String> {
+    let without_seconds = |line: &str| {
+        let words = Vec::from_iter(line.split_whitespace());
+        assert!(words[2].parse::<u64>().is_ok() && words[3] == "s", "{line}");
+        [&words[..2], &words[4..]].concat().join(" ")
+    };
+    output.split_once("=== summary\n").unwrap().1.lines().map(without_seconds).collect()
+}
+
+/// The entries of one column of the list.
+fn column(number: usize) -> Vec<String> {
+    let (_, rows) = nightly(&["--list"], &[]);
+    rows.lines().map(|row| row.split('|').nth(number).unwrap().trim_matches([' ', '`']).to_owned()).collect()
+}
+
+#[test]
+fn manual_lists_the_parts() {
+    let (_, rows) = nightly(&["--list"], &[]);
+    assert!(read("docs/ci.md").contains(&format!("---|\n{rows}\n")), "docs/ci.md needs these rows:\n{rows}");
+}
+
+#[test]
+fn parts_and_needs_have_functions() {
+    let parts = read(".ci/nightly-parts");
+    let defined = parts.lines().filter_map(|line| line.strip_prefix("part_")?.split('(').next());
+    assert_eq!(column(1), Vec::from_iter(defined));
+    let needs = read(".ci/nightly-needs");
+    for need in column(3).iter().flat_map(|needs| needs.split_terminator(", ")) {
+        assert!(needs.contains(&format!("\nneed_{need}()")), "{need}");
+    }
+}
+
+#[test]
+fn workflow_runs_the_parts() {
+    let (_, matrix) = nightly(&["--matrix"], &[]);
+    let mut unscheduled = column(1);
+    unscheduled.retain(|part| !matrix.contains(&format!(r#""part":"{part}""#)));
+    // It needs cgroup v1, which GitHub's runners lack.
+    assert_eq!(unscheduled, ["kubernetes"]);
+    let workflow = read(".github/workflows/nightly.yml");
+    for text in [
+        "matrix=$(.ci/nightly --matrix)",
+        "include: ${{ fromJSON(needs.list.outputs.matrix) }}",
+        ".ci/nightly ${{ matrix.part }}",
+        "fail-fast: false",
+        "ASSAY_NO_SKIP: 1",
+    ] {
+        assert!(workflow.contains(text), "the workflow lacks {text}");
+    }
+}
+
+#[test]
+fn failure_ends_only_its_own_part() {
+    let (status, output) = nightly(&["simulation", "soak"], &[]);
+    let calls = Vec::from_iter(output.lines().filter_map(|line| line.strip_prefix("called ")));
+    assert_eq!(calls, ["sim", "run"]);
+    assert_eq!(summary(&output), ["FAILED simulation exit status 1", "passed soak"]);
+    assert_eq!(status, 1);
+}
+
+#[test]
+fn missed_bug_fails() {
+    let (status, output) = nightly(&["planted"], &[]);
+    assert!(summary(&output)[0].starts_with("FAILED planted no anomaly"), "{output}");
+    assert_eq!(status, 1);
+}
+
+#[test]
+fn skip_fails_only_on_request() {
+    for (no_skip, expected, result) in [("", 0, "skipped"), ("1", 1, "FAILED")] {
+        let (status, output) = nightly(&["gallery", "soak"], &[("ASSAY_NO_SKIP", no_skip)]);
+        let lines = summary(&output);
+        assert!(lines[0].starts_with(&format!("{result} gallery needs old releases of etcd")), "{output}");
+        assert_eq!(lines[1], "passed soak");
+        assert_eq!(status, expected);
+    }
+}
+
+#[test]
+fn unknown_part_runs_nothing() {
+    assert_eq!(nightly(&["soak", "sook"], &[]), (2, String::new()));
+}
