@@ -1,5 +1,5 @@
-//! Checks that README.md, ARCHITECTURE.md and the pages in `docs/` match the program: links, paths, command lines, and
-//! the table of crates.
+//! Checks that README.md, ARCHITECTURE.md and the pages in `docs/` match the program: links, paths, command lines,
+//! examples, and the table of crates. Also bounds their length.
 
 use crate::layering::{CRATES, root};
 use clap::Parser as _;
@@ -11,6 +11,9 @@ use std::{
 
 /// Folders whose paths must exist if they are mentioned in the text.
 const SOURCES: [&str; 5] = ["checker/", "server/", "tests/", "workloads/", ".ci/"];
+
+/// Keeps the manual readable in an afternoon. Words are counted as by `wc -w`.
+const WORDS_LIMIT: usize = 48_000;
 
 /// A page of the documentation.
 struct Page {
@@ -233,6 +236,27 @@ fn command_lines_parse() {
     }
     assert!(refused.is_empty(), "refused command lines:\n{}", refused.join("\n"));
     assert!(count > 50, "only {count} command lines were found");
+}
+
+#[test]
+fn manual_stays_below_its_word_limit() {
+    let count: usize = pages().iter().map(|page| page.text.split_whitespace().count()).sum();
+    assert!(
+        count < WORDS_LIMIT,
+        "the manual has {count} words; remove repetition to get below {WORDS_LIMIT}"
+    );
+}
+
+#[test]
+fn examples_of_the_libraries_are_parts_of_doc_tests() {
+    let read = |path| fs::read_to_string(root().join(path)).expect("a readable file");
+    let page = read("docs/libraries.md");
+    let examples: Vec<&str> = page.split("```").filter_map(|block| block.strip_prefix("rust\n")).collect();
+    let sources = ["checker/src/lib.rs", "workloads/harness/src/lib.rs"];
+    assert_eq!(examples.len(), sources.len());
+    for (example, source) in examples.into_iter().zip(sources) {
+        assert!(read(source).replace("//! ", "").contains(example), "{source} lacks:\n{example}");
+    }
 }
 
 #[test]
