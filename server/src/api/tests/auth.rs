@@ -2,8 +2,9 @@
 
 use super::Server;
 use crate::{
-    api::{Limits, SERVED, tokens::Tokens},
+    api::{Api, Limits, SERVED, tokens::Tokens},
     backend::Backend,
+    error::ApiError,
     proto::etcdserverpb::{
         AuthEnableRequest, AuthRoleAddRequest, AuthRoleGrantPermissionRequest, AuthUserAddRequest,
         AuthUserGrantRoleRequest, AuthenticateRequest, LeaseGrantRequest, Permission, PutRequest,
@@ -11,9 +12,10 @@ use crate::{
     },
 };
 use bytes::{Buf, BufMut, Bytes};
+use futures_util::FutureExt as _;
 use prost::Message;
 use serde_json::Value;
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, pin::pin, sync::mpsc, time::Duration};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tonic::{
     Code, Status,
@@ -176,7 +178,7 @@ fn encoded(method: &str, json: &str) -> Bytes {
 
 /// A server with authentication enabled, and the tokens of `root`, of a user that may read and write the key `a`, and
 /// of a user without permissions.
-async fn server() -> (Server, [String; 3]) {
+pub(super) async fn server() -> (Server, [String; 3]) {
     let server = Server::with(Limits { bcrypt_cost: 4, ..Limits::default() }).await;
     let lease = LeaseGrantRequest { ttl: 1000, id: 7 };
     LeaseClient::new(server.channel().await).lease_grant(lease).await.expect("a lease");
@@ -202,6 +204,12 @@ async fn server() -> (Server, [String; 3]) {
         tokens.push(auth.authenticate(login).await.expect("a token").into_inner().token);
     }
     (server, tokens.try_into().expect("three"))
+}
+
+pub(super) fn by<T>(message: T, token: &str) -> tonic::Request<T> {
+    let mut request = tonic::Request::new(message);
+    request.metadata_mut().insert("token", token.parse().expect("a header"));
+    request
 }
 
 /// The response's code if it concerns authentication or permissions; `None` if it concerns the request itself.
@@ -286,11 +294,6 @@ async fn users_may_read_themselves_and_their_roles() {
     use crate::proto::etcdserverpb::{AuthRoleGetRequest, AuthUserGetRequest};
     let (server, [_, with, _]) = server().await;
     let mut auth = AuthClient::new(server.channel().await);
-    fn by<T>(message: T, token: &str) -> tonic::Request<T> {
-        let mut request = tonic::Request::new(message);
-        request.metadata_mut().insert("token", token.parse().expect("a header"));
-        request
-    }
     let user = auth.user_get(by(AuthUserGetRequest { name: "with".into() }, &with)).await.expect("itself");
     assert_eq!(user.into_inner().roles, ["a"]);
     let role = auth.role_get(by(AuthRoleGetRequest { role: "a".into() }, &with)).await.expect("its role");
@@ -300,6 +303,28 @@ async fn users_may_read_themselves_and_their_roles() {
         let status = auth.authenticate(login).await.expect_err("a wrong password");
         assert_eq!(status.message(), "etcdserver: authentication failed, invalid user ID or password");
     }
+}
+
+#[test]
+fn login_fails_if_the_password_changes_during_its_comparison() {
+    use crate::proto::internal::{AuthChange, AuthUserSecret, auth_change::Change, command::Request};
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().max_blocking_threads(1).build();
+    runtime.expect("a runtime").block_on(async {
+        let (server, _) = server().await;
+        let api = Api::new(server.fake.clone(), Limits::default());
+        // The comparison waits for the only blocking thread.
+        let (release, released) = mpsc::channel();
+        tokio::task::spawn_blocking(move || released.recv());
+        let request = AuthenticateRequest { name: "with".into(), password: "with".into() };
+        let mut login = pin!(api.authenticate(request));
+        assert_eq!(login.as_mut().now_or_never(), None);
+
+        let hash = bcrypt::hash("new", 4).expect("a hash");
+        let change = Some(Change::UserPassword(AuthUserSecret { name: "with".into(), hash }));
+        server.fake.propose(Request::Auth(AuthChange { change })).await.expect("a new password");
+        release.send(()).expect("the thread waits");
+        assert_eq!(login.await, Err(ApiError::AuthOldRevision));
+    });
 }
 
 #[tokio::test]

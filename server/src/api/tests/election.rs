@@ -1,6 +1,9 @@
 //! The Election service through the generated client.
 
-use super::Server;
+use super::{
+    Server,
+    auth::{self, by},
+};
 use crate::proto::{
     etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, lease_client::LeaseClient},
     v3electionpb::{
@@ -88,4 +91,17 @@ async fn election_errors_have_etcds_texts() {
     assert_eq!((status.code(), status.message()), (Code::Unknown, nobody));
     let status = election.proclaim(ProclaimRequest::default()).await.expect_err("whose?");
     assert_eq!((status.code(), status.message()), (Code::Unknown, nobody));
+}
+
+#[tokio::test]
+async fn observe_has_the_permissions_of_its_caller() {
+    let (server, [root, _, without]) = auth::server().await;
+    let mut election = ElectionClient::new(server.channel().await);
+    let campaign = CampaignRequest { name: "e".into(), lease: 7, value: "one".into() };
+    election.campaign(by(campaign, &root)).await.expect("leadership");
+    let name = LeaderRequest { name: "e".into() };
+    let mut leaders = election.observe(by(name.clone(), &root)).await.expect("a stream").into_inner();
+    assert_eq!(seen(&mut leaders).await, "e/7=one");
+    let refused = async { election.observe(by(name, &without)).await?.into_inner().message().await };
+    assert_eq!(refused.await.expect_err("no permission").message(), "etcdserver: permission denied");
 }

@@ -1,11 +1,15 @@
 //! The Lock service through the generated client.
 
-use super::Server;
-use crate::proto::{
-    etcdserverpb::{
-        LeaseGrantRequest, LeaseRevokeRequest, RangeRequest, kv_client::KvClient, lease_client::LeaseClient,
+use super::{
+    Server,
+    auth::{self, by},
+};
+use crate::{
+    api::{Api, Caller, Limits},
+    proto::{
+        etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, RangeRequest, lease_client::LeaseClient},
+        v3lockpb::{LockRequest, LockResponse, UnlockRequest, lock_client::LockClient},
     },
-    v3lockpb::{LockRequest, LockResponse, UnlockRequest, lock_client::LockClient},
 };
 use bytes::Bytes;
 use std::time::Duration;
@@ -23,15 +27,17 @@ async fn lock(channel: Channel, lease: i64) -> Result<LockResponse, Status> {
     LockClient::new(channel).lock(request).await.map(tonic::Response::into_inner)
 }
 
-async fn keys(channel: &Channel) -> Vec<String> {
+/// Reads as the server, which needs no permission.
+async fn keys(server: &Server) -> Vec<String> {
     let all = RangeRequest { key: "l".into(), range_end: "m".into(), ..RangeRequest::default() };
-    let found = KvClient::new(channel.clone()).range(all).await.expect("a read").into_inner();
+    let api = Api::new(server.fake.clone(), Limits::default());
+    let found = Caller::Server.calls(api.range(all)).await.expect("a read");
     found.kvs.iter().map(|kv| String::from_utf8_lossy(&kv.key).into_owned()).collect()
 }
 
-async fn until_keys_are(channel: &Channel, want: &[&str]) {
+async fn until_keys_are(server: &Server, want: &[&str]) {
     let wait = async {
-        while keys(channel).await != want {
+        while keys(server).await != want {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
@@ -53,9 +59,9 @@ async fn lock_passes_to_the_next_waiter() {
     assert_eq!(first.key, "l/a");
     assert_eq!(lock(channel.clone(), 0xa).await.expect("whoever has it has it").key, "l/a");
     let second = tokio::spawn(lock(channel.clone(), 0xb));
-    until_keys_are(&channel, &["l/a", "l/b"]).await;
+    until_keys_are(&server, &["l/a", "l/b"]).await;
     let third = tokio::spawn(lock(channel.clone(), 0xc));
-    until_keys_are(&channel, &["l/a", "l/b", "l/c"]).await;
+    until_keys_are(&server, &["l/a", "l/b", "l/c"]).await;
     assert!(!second.is_finished() && !third.is_finished());
     unlock(&channel, first.key).await;
     let second = second.await.expect("no panic").expect("the lock");
@@ -77,9 +83,26 @@ async fn cancelled_lock_request_leaves_the_queue() {
     }
     lock(channel.clone(), 0xa).await.expect("the lock");
     let second = tokio::spawn(lock(channel.clone(), 0xb));
-    until_keys_are(&channel, &["l/a", "l/b"]).await;
+    until_keys_are(&server, &["l/a", "l/b"]).await;
     second.abort();
-    until_keys_are(&channel, &["l/a"]).await;
+    until_keys_are(&server, &["l/a"]).await;
+}
+
+#[tokio::test]
+async fn cancelled_lock_request_leaves_the_queue_under_authentication() {
+    let (server, [root, ..]) = auth::server().await;
+    let channel = server.channel().await;
+    for id in [0xa, 0xb] {
+        let grant = by(LeaseGrantRequest { id, ttl: 60 }, &root);
+        LeaseClient::new(channel.clone()).lease_grant(grant).await.expect("a lease");
+    }
+    let [first, second] = [0xa, 0xb].map(|lease| by(LockRequest { name: "l".into(), lease }, &root));
+    let mut locks = LockClient::new(channel.clone());
+    locks.lock(first).await.expect("the lock");
+    let waiter = tokio::spawn(async move { locks.lock(second).await });
+    until_keys_are(&server, &["l/a", "l/b"]).await;
+    waiter.abort();
+    until_keys_are(&server, &["l/a"]).await;
 }
 
 #[tokio::test]
@@ -92,7 +115,7 @@ async fn lock_without_lease_gets_one() {
     assert_eq!((status.code(), status.message()), (Code::Unknown, "etcdserver: requested lease not found"));
     // The lease that the server has granted itself is not renewed.
     server.fake.pass(Duration::from_secs(61));
-    assert_eq!(keys(&channel).await, [""; 0]);
+    assert_eq!(keys(&server).await, [""; 0]);
 }
 
 #[tokio::test]
@@ -104,7 +127,7 @@ async fn lock_is_refused_if_the_lease_expired_while_waiting() {
     }
     let first = lock(channel.clone(), 0xa).await.expect("the lock");
     let second = tokio::spawn(lock(channel.clone(), 0xb));
-    until_keys_are(&channel, &["l/a", "l/b"]).await;
+    until_keys_are(&server, &["l/a", "l/b"]).await;
     let revoke = LeaseRevokeRequest { id: 0xb };
     LeaseClient::new(channel.clone()).lease_revoke(revoke).await.expect("a revocation");
     unlock(&channel, first.key).await;
