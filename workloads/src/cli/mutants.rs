@@ -1,9 +1,9 @@
 //! `assay mutants`: searches for every planted bug. Only in builds with the feature `plant`.
 
 use super::{ANOMALY, Failure, print};
-use crate::mutants::{Altitude, CI, Limits, Mutant, Row, head, search, summary, table};
+use crate::mutants::{CI, Limits, Method, Mutant, Row, markdown, saved, search};
 use harness::duration;
-use std::{path::PathBuf, time::Duration};
+use std::{io::ErrorKind, path::PathBuf, time::Duration};
 
 /// Arguments of `assay mutants`.
 #[derive(Debug, clap::Args)]
@@ -28,7 +28,7 @@ pub(super) struct MutantsArgs {
     #[arg(long, default_value_t = 3000)]
     seeds: u64,
     /// File for the matrix, updated after each mutant. Existing rows of other mutants are kept, so a matrix can be made
-    /// in several parts.
+    /// in several parts. They are stored beside it, with the extension `.rows.jsonl`.
     #[arg(long, value_name = "FILE", conflicts_with = "subset")]
     out: Option<PathBuf>,
     /// Test only mutants without a row in the file of --out, to continue an earlier command.
@@ -60,7 +60,7 @@ pub(super) fn mutants(args: &MutantsArgs) -> Result<u8, Failure> {
 
 fn matrix(args: &MutantsArgs) -> Result<u8, Failure> {
     let all = Mutant::all();
-    if let Some(name) = args.only.iter().find(|name| !all.iter().any(|mutant| mutant.name() == *name)) {
+    if let Some(name) = args.only.iter().find(|name| Mutant::named(name).is_none()) {
         let names: Vec<&str> = all.iter().map(|mutant| mutant.name()).collect();
         return Err(Failure::Usage(format!("no mutant is named `{name}`; there are {}", names.join(", "))));
     }
@@ -71,16 +71,16 @@ fn matrix(args: &MutantsArgs) -> Result<u8, Failure> {
     };
     let chosen: Vec<Mutant> = all.iter().filter(chosen).copied().collect();
     for mutant in &chosen {
-        let row = Row::new(&args.limits(), *mutant);
-        print(&row.text())?;
+        let row = Row::search(&args.limits(), *mutant);
+        print(&markdown::line(&row))?;
         rows.retain(|known| known.mutant != *mutant);
         rows.push(row);
         rows.sort_by_key(|row| all.iter().position(|mutant| *mutant == row.mutant));
         if let Some(file) = &args.out {
-            std::fs::write(file, format!("{}\n{}{}", head(), summary(&args.limits(), &rows), table(&rows)))?;
+            saved::write(file, &args.limits(), &rows)?;
         }
     }
-    print(&format!("\n{}\n", summary(&args.limits(), &rows)))?;
+    print(&format!("\n{}\n", markdown::summary(&args.limits(), &rows)))?;
     let looked_at = rows.iter().filter(|row| args.missing || chosen.contains(&row.mutant));
     let complaints: Vec<String> = looked_at.filter_map(Row::complaint).collect();
     print(&complaints.iter().map(|line| format!("{line}\n")).collect::<String>())?;
@@ -89,33 +89,40 @@ fn matrix(args: &MutantsArgs) -> Result<u8, Failure> {
 
 /// The existing rows of the file.
 fn kept(args: &MutantsArgs) -> Result<Vec<Row>, Failure> {
-    let Some(file) = args.out.as_ref().filter(|file| file.exists()) else { return Ok(Vec::new()) };
-    let text = std::fs::read_to_string(file)
-        .map_err(|error| Failure::Usage(format!("--out {}: {error}", file.display())))?;
-    Ok(text.lines().filter_map(Row::parse).collect())
+    let has_content = |file: &&PathBuf| file.metadata().is_ok_and(|file| file.len() > 0);
+    let Some(file) = args.out.as_ref().filter(has_content) else { return Ok(Vec::new()) };
+    match saved::read(file) {
+        Ok(rows) => Ok(rows),
+        // All mutants are searched again, so the page loses no row.
+        Err(error) if error.kind() == ErrorKind::NotFound && args.only.is_empty() => Ok(Vec::new()),
+        Err(error) => Err(Failure::Usage(format!(
+            "--out: cannot read the earlier rows from {}: {error}. Name another file, or delete {} to start again",
+            saved::rows_path(file).display(),
+            file.display()
+        ))),
+    }
 }
 
 /// Runs the quick subset: every bug must be found, and nothing in a server without bugs. The first entry is the canary.
 /// If even that one is missed, the test itself is broken.
 fn ci(args: &MutantsArgs) -> Result<u8, Failure> {
     let mut complaints = Vec::new();
-    for (name, altitudes) in CI {
-        let mutant = Mutant::all().into_iter().find(|mutant| mutant.name() == *name);
-        let mutant =
-            mutant.ok_or_else(|| Failure::Unknown(format!("there is no mutant `{name}` any more")))?;
-        for altitude in *altitudes {
-            let cell = search(&args.limits(), mutant, *altitude);
-            print(&format!("{name}: {altitude}: {}\n", cell.text()))?;
+    for (name, methods) in CI {
+        let mutant = Mutant::named(name)
+            .ok_or_else(|| Failure::Unknown(format!("there is no mutant `{name}` any more")))?;
+        for method in *methods {
+            let cell = search(&args.limits(), mutant, *method);
+            print(&format!("{name}: {method}: {}\n", cell.text()))?;
             if !cell.is_found() {
-                complaints.push(format!("{name}: {altitude} finds it no longer\n"));
+                complaints.push(format!("{name}: {method} finds it no longer\n"));
             }
         }
     }
-    for altitude in Altitude::ALL {
-        let cell = search(&args.limits(), Mutant::None, altitude);
-        print(&format!("no bug: {altitude}: {}\n", cell.text()))?;
+    for method in Method::ALL {
+        let cell = search(&args.limits(), Mutant::None, method);
+        print(&format!("no bug: {method}: {}\n", cell.text()))?;
         if cell.is_found() {
-            complaints.push(format!("{altitude} finds a bug where none is planted\n"));
+            complaints.push(format!("{method} finds a bug where none is planted\n"));
         }
     }
     print(&complaints.concat())?;

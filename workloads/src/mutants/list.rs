@@ -1,6 +1,6 @@
 //! The list of mutants, those that are equivalent to the original, and those that every change must still find.
 
-use super::searches::Altitude;
+use super::searches::Method;
 use raft::Mutation;
 use server::plant::{Area, Plant};
 use std::fmt;
@@ -54,6 +54,10 @@ impl Mutant {
             Mutant::Core(mutation) => mutation.name(),
             Mutant::Server(plant) => plant.name(),
         }
+    }
+
+    pub(crate) fn named(name: &str) -> Option<Mutant> {
+        Mutant::all().into_iter().find(|mutant| mutant.name() == name)
     }
 
     /// The heading under which it is listed.
@@ -155,22 +159,22 @@ pub(crate) fn equivalent(name: &str) -> Option<&'static str> {
 }
 
 /// Mutants that every change must still find, and the searches that find them. The first one is the canary.
-pub(crate) const CI: &[(&str, &[Altitude])] = &[
-    ("ack-before-commit", &[Altitude::Bfs, Altitude::Walks, Altitude::Sim]),
-    ("vote-not-persisted", &[Altitude::Bfs, Altitude::Walks, Altitude::Sim]),
-    ("vote-without-log-check", &[Altitude::Bfs, Altitude::Walks, Altitude::Sim]),
-    ("conflict-kept", &[Altitude::Bfs, Altitude::Walks]),
-    ("stale-round-confirmed", &[Altitude::Bfs, Altitude::Walks]),
-    ("torn-tail-accepted", &[Altitude::Sim]),
-    ("flush-error-swallowed", &[Altitude::Sim]),
-    ("some-turns-not-flushed", &[Altitude::Sim]),
-    ("lost-delete", &[Altitude::Sim]),
-    ("read-before-applied", &[Altitude::Sim]),
-    ("renewal-forgotten", &[Altitude::Sim]),
-    ("keys-end-apart", &[Altitude::Sim]),
-    ("directory-ignored", &[Altitude::Sim]),
-    ("revoke-ignored", &[Altitude::Sim]),
-    ("watches-mixed", &[Altitude::Sim]),
+pub(crate) const CI: &[(&str, &[Method])] = &[
+    ("ack-before-commit", &[Method::Bfs, Method::Walks, Method::Sim]),
+    ("vote-not-persisted", &[Method::Bfs, Method::Walks, Method::Sim]),
+    ("vote-without-log-check", &[Method::Bfs, Method::Walks, Method::Sim]),
+    ("conflict-kept", &[Method::Bfs, Method::Walks]),
+    ("stale-round-confirmed", &[Method::Bfs, Method::Walks]),
+    ("torn-tail-accepted", &[Method::Sim]),
+    ("flush-error-swallowed", &[Method::Sim]),
+    ("some-turns-not-flushed", &[Method::Sim]),
+    ("lost-delete", &[Method::Sim]),
+    ("read-before-applied", &[Method::Sim]),
+    ("renewal-forgotten", &[Method::Sim]),
+    ("keys-end-apart", &[Method::Sim]),
+    ("directory-ignored", &[Method::Sim]),
+    ("revoke-ignored", &[Method::Sim]),
+    ("watches-mixed", &[Method::Sim]),
 ];
 
 #[cfg(test)]

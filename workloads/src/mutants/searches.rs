@@ -3,6 +3,7 @@
 use super::list::Mutant;
 use crate::{scenario::WorkloadName, sim, usage::cpu_s};
 use model::raft::{Bounds, Named, Search, Walks};
+use serde::{Deserialize, Serialize};
 use server::plant::{Area, Plant};
 use std::fmt;
 
@@ -21,7 +22,7 @@ pub(crate) struct Limits {
 
 /// A kind of search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Altitude {
+pub(crate) enum Method {
     /// Breadth-first search in the model.
     Bfs,
     /// Random walks in the model.
@@ -30,16 +31,16 @@ pub(crate) enum Altitude {
     Sim,
 }
 
-impl Altitude {
-    pub(crate) const ALL: [Altitude; 3] = [Altitude::Bfs, Altitude::Walks, Altitude::Sim];
+impl Method {
+    pub(crate) const ALL: [Method; 3] = [Method::Bfs, Method::Walks, Method::Sim];
 }
 
-impl fmt::Display for Altitude {
+impl fmt::Display for Method {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Altitude::Bfs => "breadth first",
-            Altitude::Walks => "walks",
-            Altitude::Sim => "simulation",
+            Method::Bfs => "breadth first",
+            Method::Walks => "walks",
+            Method::Sim => "simulation",
         })
     }
 }
@@ -52,14 +53,14 @@ struct Found {
 }
 
 /// The results of all searches of one kind for a mutant.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
 pub(crate) struct Cell {
     tried: u64,
     found: Option<Finds>,
 }
 
 /// Statistics of the successful searches.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 struct Finds {
     count: u64,
     /// Median CPU time, in seconds.
@@ -108,37 +109,16 @@ impl Cell {
             }
         }
     }
-
-    /// Parses a cell written by [`text`](Cell::text); `None` for other text.
-    pub(crate) fn parse(text: &str) -> Option<Cell> {
-        let seconds = |text: &str| text.strip_suffix(" s")?.parse::<f64>().ok();
-        match text {
-            "-" => return Some(Cell::default()),
-            "not found" => return Some(Cell { tried: 1, found: None }),
-            _ => {}
-        }
-        let (numbers, by) = text.split_once(": ")?;
-        let by = by.to_string();
-        let (tried, count, median_s, worst_s) = match numbers.split(", ").collect::<Vec<_>>()[..] {
-            [only] => (1, 1, seconds(only)?, seconds(only)?),
-            [counts, median, worst] => {
-                let (count, tried) = counts.split_once('/')?;
-                (tried.parse().ok()?, count.parse().ok()?, seconds(median)?, seconds(worst)?)
-            }
-            _ => return None,
-        };
-        Some(Cell { tried, found: Some(Finds { count, median_s, worst_s, by }) })
-    }
 }
 
 /// Searches for a mutant with one kind of search.
-pub(crate) fn search(limits: &Limits, mutant: Mutant, altitude: Altitude) -> Cell {
+pub(crate) fn search(limits: &Limits, mutant: Mutant, method: Method) -> Cell {
     let has_core = mutant == Mutant::None || mutant.core().is_some();
-    match altitude {
-        Altitude::Bfs | Altitude::Walks if !has_core => Cell::default(),
-        Altitude::Bfs => bfs(limits, mutant),
-        Altitude::Walks => repeat(limits, |seed| walks(limits, mutant, seed)),
-        Altitude::Sim => repeat(limits, |seed| simulation(limits, mutant, seed)),
+    match method {
+        Method::Bfs | Method::Walks if !has_core => Cell::default(),
+        Method::Bfs => bfs(limits, mutant),
+        Method::Walks => repeat(limits, |seed| walks(limits, mutant, seed)),
+        Method::Sim => repeat(limits, |seed| simulation(limits, mutant, seed)),
     }
 }
 
@@ -277,7 +257,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn table_cells_are_parsed_back() {
+    fn cell_shows_times_and_the_most_frequent_check_first() {
         let found = |times: &[(f64, &str)]| -> Vec<Found> {
             times.iter().map(|(cpu_s, by)| Found { cpu_s: *cpu_s, by: (*by).into() }).collect()
         };
@@ -287,14 +267,8 @@ mod tests {
             Cell::new(1, &found(&[(0.25, "log matching, depth 4")])),
             Cell::new(3, &found(&[(1.5, "invariants"), (0.5, "liveness"), (0.75, "liveness")])),
         ];
-        for cell in cells {
-            assert_eq!(Cell::parse(&cell.text()), Some(cell.clone()), "{}", cell.text());
-        }
-        let text = "2/3, 0.75 s, 1.50 s: liveness, invariants";
-        assert_eq!(Cell::parse(text).map(|cell| cell.text()), Some(text.into()));
-        for other in ["", "not searched", "at once: log matching (c)", "3 of the first 37 seeds: invariants"]
-        {
-            assert_eq!(Cell::parse(other), None, "{other}");
-        }
+        let texts =
+            ["-", "not found", "0.25 s: log matching, depth 4", "3/3, 0.75 s, 1.50 s: liveness, invariants"];
+        assert_eq!(cells.map(|cell| cell.text()), texts);
     }
 }
