@@ -174,7 +174,7 @@ fn misses_transfer(plan: &Plan, world: &mut World, voter: usize) -> Result<bool,
 }
 
 /// Takes a member away and back. Returns whether a working leader was deposed by that.
-fn deposes(plan: &Plan, world: &mut World, away: usize) -> Result<bool, String> {
+pub(super) fn deposes(plan: &Plan, world: &mut World, away: usize) -> Result<bool, String> {
     world.isolate(away);
     let before = leader_without(plan, world, away);
     let is_spare = world.can_spare(away);

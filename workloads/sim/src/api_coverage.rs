@@ -6,8 +6,10 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use workload::scenario::WorkloadName;
 
-/// Number of runs per workload.
-const RUNS: u64 = 12;
+/// Maximum number of runs per workload.
+const RUNS_MAX: u64 = 12;
+/// Number of times that each option must be used.
+const USES_MIN: u64 = 6;
 
 /// Counts the field names in a request, and its texts, which name the kinds of some operations.
 fn count(value: &Value, counts: &mut BTreeMap<String, u64>) {
@@ -24,10 +26,11 @@ fn count(value: &Value, counts: &mut BTreeMap<String, u64>) {
     }
 }
 
-/// The fields of all requests that succeeded, in runs of this workload.
-fn api_coverage(workload: WorkloadName) -> BTreeMap<String, u64> {
+/// Runs a workload until its successful requests have used each name often enough. Returns the names that they have not.
+fn rarely_used(workload: WorkloadName, names: &[&'static str]) -> Vec<&'static str> {
+    let mut rare = names.to_vec();
     let mut counts = BTreeMap::new();
-    for mut plan in (1..=RUNS).map(Plan::of) {
+    for mut plan in (1..=RUNS_MAX).map(Plan::of) {
         plan.set_workload(workload);
         let mut open: BTreeMap<u64, Value> = BTreeMap::new();
         let outcome = run_with_history(&plan, 0, &mut |events| {
@@ -51,8 +54,12 @@ fn api_coverage(workload: WorkloadName) -> BTreeMap<String, u64> {
             }
         });
         assert_eq!(outcome.failure, None, "{plan}");
+        rare.retain(|name| counts.get(*name).is_none_or(|uses| *uses < USES_MIN));
+        if rare.is_empty() {
+            break;
+        }
     }
-    counts
+    rare
 }
 
 #[test]
@@ -120,11 +127,6 @@ fn runs_exercise_the_api() {
         (WorkloadName::Watch, &watch),
         (WorkloadName::Api, &api),
     ] {
-        let counts = api_coverage(workload);
-        eprintln!("{workload}: {counts:?}");
-        for name in names {
-            let count = counts.get(*name).copied().unwrap_or(0);
-            assert!(count >= RUNS / 2, "{workload} used {name} {count} times in {RUNS} runs");
-        }
+        assert_eq!(rarely_used(workload, names), [""; 0], "{workload} in {RUNS_MAX} runs");
     }
 }

@@ -118,13 +118,6 @@ const DRAWN_FIRST: usize = 6;
 impl Plan {
     /// Derives the plan from a seed.
     pub fn of(seed: u64) -> Plan {
-        let mut plan = Plan::never_calm(seed);
-        plan.draw_calm();
-        plan
-    }
-
-    /// The plan of a seed with its faults, even if the seed's own run is calm.
-    pub(super) fn never_calm(seed: u64) -> Plan {
         let mut rng = stream(seed, 40);
         let nodes = [1, 2, 3, 3, 3, 3, 3, 3, 5, 5, 5, 7][rng.random_range(0..12)];
         let mut plan = Plan {
@@ -183,6 +176,7 @@ impl Plan {
         plan.draw_end(&mut rng);
         plan.draw_extras();
         plan.set_workload(plan.workload);
+        plan.draw_calm();
         plan
     }
 

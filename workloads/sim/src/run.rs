@@ -145,7 +145,7 @@ pub(super) fn run_with_history(
     Outcome { failure, trace, virtual_us, events, ok, diagram }
 }
 
-fn operations_of(plan: &Plan) -> Box<dyn Operations> {
+pub(super) fn operations_of(plan: &Plan) -> Box<dyn Operations> {
     let processes = usize::try_from(plan.clients).unwrap_or(usize::MAX);
     let mut scope = Scope::default();
     (scope.alone, scope.simulated, scope.fixed_members) = (true, true, !plan.changes_membership());
@@ -166,7 +166,7 @@ fn operations_of(plan: &Plan) -> Box<dyn Operations> {
 /// Ends all faults, waits until the cluster has converged, and reads all data from every member. Earlier requests to
 /// change the roster may still take effect now. Removed members need not serve requests any more, and added ones must.
 /// Operations that fail during such a change are retried, as it may remove the leader.
-fn recover(plan: &Plan, world: &mut World) -> Result<(), String> {
+pub(super) fn recover(plan: &Plan, world: &mut World) -> Result<(), String> {
     world.heal();
     if plan.workload == WorkloadName::Api {
         world.run_until(world.now + IN_FLIGHT_US);

@@ -1,4 +1,6 @@
 use super::*;
+use checker::history::event::What;
+use time::SECOND;
 
 /// A short run with this seed.
 fn plan(seed: u64) -> Plan {
@@ -54,46 +56,12 @@ fn classic_raft_bugs_are_found() {
     }
 }
 
-/// A regression: a member that was removed in the last microsecond of the safety phase was expected to serve.
-#[test]
-fn member_removed_during_healing_may_stop_serving() {
-    let leaves_last = |plan: &Plan| {
-        let last =
-            |fault: &Fault| fault.at_us + 1 == plan.safety_us && matches!(fault.kind, FaultKind::Leave(_));
-        plan.faults.iter().any(last)
-    };
-    for plan in (1..).map(Plan::of).filter(leaves_last).take(3) {
-        assert_eq!(run(&plan, false).failure, None, "{plan}");
-    }
-}
-
-/// A regression: a removed leader that alone held the entry which removes it left before that was committed, and the
-/// other member could never win an election.
-#[test]
-fn a_removed_leader_completes_its_removal() {
-    let plan = Plan::never_calm(209_931);
-    assert!(plan.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Leave(_))), "{plan}");
-    assert_eq!(run(&plan, false).failure, None, "{plan}");
-}
-
-/// Plans in which a member loses its disk.
-fn with_lost_disk() -> impl Iterator<Item = Plan> {
-    let loses = |plan: &Plan| plan.faults.iter().any(|fault| matches!(fault.kind, FaultKind::DiskLost(_)));
-    (1..).map(Plan::of).filter(loses)
-}
-
-#[test]
-fn member_with_lost_disk_stays_out() {
-    for plan in with_lost_disk().take(5) {
-        eprintln!("seed {}", plan.seed);
-        assert_eq!(run(&plan, false).failure, None, "{plan}");
-    }
-}
-
 #[cfg(feature = "plant")]
 #[test]
 fn member_that_takes_part_without_its_disk_is_found() {
-    let found = with_lost_disk().take(10).find_map(|mut plan| {
+    let loses_disk =
+        |plan: &Plan| plan.faults.iter().any(|fault| matches!(fault.kind, FaultKind::DiskLost(_)));
+    let found = (1..).map(Plan::of).filter(loses_disk).take(10).find_map(|mut plan| {
         eprintln!("seed {}", plan.seed);
         plan.plant = Some(server::plant::Plant::DirectoryIgnored);
         run(&plan, false).failure.filter(|failure| failure.finder() == "invariants")
@@ -101,46 +69,21 @@ fn member_that_takes_part_without_its_disk_is_found() {
     assert!(found.is_some(), "ten seeds, and nothing");
 }
 
-/// A regression: a removal that had been requested earlier began while another member was taken away, and then needed
-/// the vote of that member.
-#[test]
-fn a_late_removal_may_need_an_absent_member() {
-    let plan = Plan::never_calm(243_684);
-    assert!(plan.absence, "{plan}");
-    assert_eq!(run(&plan, false).failure, None, "{plan}");
-}
-
-/// A regression: every new leader lost power for as long as the faults lasted, and the store was blamed for the silence.
+/// The check of liveness allows 30 s without an answer after a restart. It must know that the faults go on.
 #[test]
 fn silence_during_faults_is_no_anomaly() {
-    let plan = Plan::never_calm(3_027_319);
-    assert_eq!(run(&plan, false).failure, None, "{plan}");
-}
-
-/// A regression: the revocation of an expired lease timed out and was refused afterwards, and the lease never ended.
-#[test]
-fn a_revocation_that_is_refused_late_is_repeated() {
-    let mut plan = Plan::never_calm(2_614);
-    plan.set_workload(workload::WorkloadName::Lease);
-    assert_eq!(run(&plan, false).failure, None, "{plan}");
-}
-
-/// A regression: a paused member crashed with an unread image, and its leader waited for the outcome without end.
-#[test]
-fn an_image_for_a_member_that_crashes_is_sent_again() {
-    let mut plan = Plan::never_calm(5_000_933);
-    plan.set_workload(workload::WorkloadName::Kv);
-    assert_eq!(run(&plan, false).failure, None, "{plan}");
-}
-
-/// Regressions: the other one of two voters restarted from an image, which has no address of a removed member, before the
-/// removal was complete. And a learner that had an uncommitted membership without the removed member sent it away.
-#[test]
-fn a_removed_member_takes_part_while_it_is_needed() {
-    for plan in [21_740, 31_634].map(Plan::of) {
-        assert!(plan.nodes == 2 && plan.changes_membership(), "{plan}");
-        assert_eq!(run(&plan, false).failure, None, "{plan}");
-    }
+    let faults = vec![
+        Fault { at_us: 2 * SECOND, for_us: 1, kind: FaultKind::Crash(0) },
+        Fault { at_us: 3 * SECOND, for_us: 35 * SECOND, kind: FaultKind::Crash(0) },
+    ];
+    let plan = Plan { faults, safety_us: 40 * SECOND, ..Plan::for_script(1) };
+    let mut answers_us = Vec::new();
+    let outcome = run::run_with_history(&plan, 0, &mut |events| {
+        let answers = events.iter().filter(|event| matches!(event.what, What::Ok { .. }));
+        answers_us.extend(answers.map(|event| event.t / 1000));
+    });
+    assert!(answers_us.windows(2).any(|pair| pair[1] - pair[0] > 30 * SECOND), "{answers_us:?}");
+    assert_eq!(outcome.failure, None, "{plan}");
 }
 
 /// The ballast is refused the second time, and the member raises an alarm for itself.

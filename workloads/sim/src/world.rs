@@ -8,6 +8,8 @@ mod learners;
 mod network;
 mod operator;
 mod steps;
+#[cfg(test)]
+mod tests;
 
 use super::{
     clients::Process,

@@ -29,6 +29,34 @@ impl Plan {
         }
     }
 
+    /// A short plan without faults, with quick elections, disks and links. Timeouts are no finding in it.
+    #[cfg(test)]
+    pub(crate) fn for_script(nodes: u64) -> Plan {
+        let is_plain = |plan: &Plan| {
+            let shell = Plan { deadline_us: SECOND, ..plan.clone() }.shell();
+            plan.is_calm() && !shell.weighs_images && shell.unapplied_max == 5_000
+        };
+        let calm = (1..).map(Plan::of).find(is_plain).expect("the seeds do not end");
+        Plan {
+            nodes,
+            workload: WorkloadName::Set,
+            rate: 5,
+            safety_us: 2 * SECOND,
+            deadline_us: SECOND,
+            delay_us: 1_000,
+            flush_us: 1_000,
+            snapshot_count: 100_000,
+            interrupts_changes: false,
+            interrupts_installs: false,
+            core: raft::Config {
+                election_ticks: 10,
+                heartbeat_ticks: 2,
+                ..raft::Config::new(calm.core.id, 0)
+            },
+            ..calm
+        }
+    }
+
     /// Whether every request must be answered.
     pub(crate) fn is_calm(&self) -> bool {
         let has_faults = !self.faults.is_empty() || self.loss_percent > 0 || self.late_percent > 0;

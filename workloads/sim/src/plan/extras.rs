@@ -1,7 +1,7 @@
 //! The parts of a plan that are drawn after its cluster and its random faults: rare workloads, small limits, probes and
 //! scenarios.
 //!
-//! Tests and `assay mutants` name seeds, so the plan of a seed must not change. Every choice therefore keeps its random
+//! Users repeat a run by its seed, so the plan of a seed must not change. Every choice therefore keeps its random
 //! stream, and its place among the draws from that stream. A new choice takes a new stream.
 
 use super::{Plan, stream};

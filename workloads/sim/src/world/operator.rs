@@ -32,7 +32,7 @@ impl World {
     }
 
     /// Gives requests to a member's replica. No client waits for their outcome.
-    fn propose(&mut self, at: usize, requests: Vec<Request>) {
+    pub(super) fn propose(&mut self, at: usize, requests: Vec<Request>) {
         if !self.paused.contains_key(&at) {
             requests.into_iter().for_each(|request| self.members[at].propose(request));
             self.step(at, Effects::default());
