@@ -1,13 +1,13 @@
 //! Tests that simulated runs really use the options of the API that the manual lists.
 
-use super::{Plan, run::run_with_history};
+use super::{Plan, run::run_with_history, time::SECOND};
 use checker::history::event::What;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use workload::scenario::WorkloadName;
 
 /// Maximum number of runs per workload.
-const RUNS_MAX: u64 = 12;
+const RUNS_MAX: usize = 20;
 /// Number of times that each option must be used.
 const USES_MIN: u64 = 6;
 
@@ -26,12 +26,20 @@ fn count(value: &Value, counts: &mut BTreeMap<String, u64>) {
     }
 }
 
+/// The plans that answer the most requests per CPU second: one member, no faults, no images, and wide connections.
+fn quick_plans(workload: WorkloadName) -> impl Iterator<Item = Plan> {
+    let base = Plan { workload, clients: 8, rate: 20, safety_us: 15 * SECOND, ..Plan::for_script(1) };
+    (1..).map(move |seed| Plan { seed, watches: Default::default(), ..base.clone() }).filter(|plan| {
+        let shell = plan.shell();
+        shell.window_bytes > 1_000 && shell.socket_bytes > 1_000 && !shell.audits_steps
+    })
+}
+
 /// Runs a workload until its successful requests have used each name often enough. Returns the names that they have not.
 fn rarely_used(workload: WorkloadName, names: &[&'static str]) -> Vec<&'static str> {
     let mut rare = names.to_vec();
     let mut counts = BTreeMap::new();
-    for mut plan in (1..=RUNS_MAX).map(Plan::of) {
-        plan.set_workload(workload);
+    for plan in quick_plans(workload).take(RUNS_MAX) {
         let mut open: BTreeMap<u64, Value> = BTreeMap::new();
         let outcome = run_with_history(&plan, 0, &mut |events| {
             for event in events {

@@ -47,8 +47,10 @@ fn classic_raft_bugs_are_found() {
     for (name, mistake) in
         [("figure 8", figure_8), ("forgotten vote", forgotten_vote), ("torn tail", torn_tail)]
     {
-        let found = (1..=100).find_map(|seed| {
-            let mut plan = Plan::of(seed);
+        // These plans have short-lived leaders, and so the most elections and crashes.
+        let plans =
+            (1..).map(Plan::of).filter(|plan| plan.core.max_inflight == 1 && plan.nodes == 3 && plan.torn);
+        let found = plans.take(100).find_map(|mut plan| {
             mistake(&mut plan);
             run(&plan, false).failure.filter(|failure| failure.finder() == "invariants")
         });
