@@ -68,8 +68,8 @@ pub(super) fn gallery(args: &GalleryArgs) -> Result<u8, Failure> {
             cases.len(),
             out.display()
         ));
-        for subject in &case.affected {
-            add(case.search(subject, effort, &out));
+        for variant in &case.affected {
+            add(case.search(variant, effort, &out));
         }
         if args.controls > 0 {
             add(case.control(effort, &out));
@@ -85,9 +85,9 @@ pub(super) fn gallery(args: &GalleryArgs) -> Result<u8, Failure> {
 impl GalleryArgs {
     /// The chosen cases. A missing server is reported now, and not hours later.
     fn cases(&self) -> Result<Vec<Case>, Failure> {
-        let of_etcd = self.etcd_root.as_deref().map(|root| gallery::etcd::cases(root, self.all_releases));
+        let of_etcd = self.etcd_root.as_deref().map(|root| gallery::of_etcd(root, self.all_releases));
         let of_stores: Vec<_> =
-            stores::chosen(&self.store).map(|store| (store, gallery::stores::cases(store))).collect();
+            stores::chosen(&self.store).map(|store| (store, gallery::of_store(store))).collect();
         let all = || of_etcd.iter().flatten().chain(of_stores.iter().flat_map(|(_, cases)| cases));
         if let Some(name) = self.bug.iter().find(|name| !all().any(|case| case.is_named(name))) {
             let known: Vec<&str> = all().map(|case| case.name.trim_start_matches('#')).collect();
@@ -96,13 +96,13 @@ impl GalleryArgs {
         let is_chosen = |case: &Case| self.bug.is_empty() || self.bug.iter().any(|name| case.is_named(name));
         let mut chosen: Vec<Case> = of_etcd.into_iter().flatten().filter(is_chosen).collect();
         if let Some(root) = &self.etcd_root {
-            gallery::etcd::check_releases(root, &chosen, self.controls > 0)?;
+            gallery::check_releases(root, &chosen, self.controls > 0)?;
         }
         let mut commands = Vec::new();
         for (store, mut cases) in of_stores {
             cases.retain(is_chosen);
             if !cases.is_empty() {
-                commands.extend(gallery::stores::install_commands(store, &cases)?);
+                commands.extend(gallery::install_commands(store, &cases)?);
             }
             chosen.extend(cases);
         }
@@ -126,12 +126,12 @@ mod tests {
 
     #[test]
     fn cases_have_valid_command_lines() {
-        let cases = gallery::etcd::cases(Path::new("releases"), true);
-        for case in cases.into_iter().chain(STORES.iter().flat_map(gallery::stores::cases)) {
-            for subject in case.affected.iter().chain([&case.control]) {
-                let words = [&["assay".to_owned(), "run".to_owned()], &subject.words[..]].concat();
+        let cases = gallery::of_etcd(Path::new("releases"), true);
+        for case in cases.into_iter().chain(STORES.iter().flat_map(gallery::of_store)) {
+            for variant in case.affected.iter().chain([&case.control]) {
+                let words = [&["assay".to_owned(), "run".to_owned()], &variant.words[..]].concat();
                 assert_eq!(parse_arguments(&words), Ok(()), "{}", case.name);
-                let faults = subject.value("--faults").unwrap();
+                let faults = variant.value("--faults").unwrap();
                 assert!(FaultSet::parse(faults, &[], |_| None).is_ok(), "{}", case.name);
             }
         }

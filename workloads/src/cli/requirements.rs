@@ -20,8 +20,8 @@ pub(super) struct RequirementsArgs {
 pub(super) fn requirements(args: &RequirementsArgs) -> Result<u8, Failure> {
     let mut commands: Vec<String> = Vec::new();
     for store in stores::chosen(&args.store) {
-        let cases = if args.gallery { gallery::stores::cases(store) } else { Vec::new() };
-        let own = gallery::stores::install_commands(store, &cases)?;
+        let cases = if args.gallery { gallery::of_store(store) } else { Vec::new() };
+        let own = gallery::install_commands(store, &cases)?;
         commands.extend(own.into_iter().filter(|command| !commands.contains(command)).collect::<Vec<_>>());
     }
     // `sh -e` ignores a failure in the middle of `a && b`, and a command must not read the rest of the script.

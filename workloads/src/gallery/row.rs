@@ -1,5 +1,6 @@
 //! The results of the gallery.
 
+use super::case::Kind;
 use crate::report::Conclusion;
 use checker::render::visible;
 use serde::Serialize;
@@ -9,8 +10,7 @@ use serde::Serialize;
 pub(crate) struct Row {
     pub(super) bug: String,
     pub(super) what: String,
-    /// `bug`, `setting` or `similar`.
-    pub(super) kind: &'static str,
+    pub(super) kind: Kind,
     pub(super) source: String,
     pub(super) release: String,
     pub(super) control: bool,

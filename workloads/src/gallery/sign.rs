@@ -9,17 +9,18 @@ use checker::{
 use std::path::Path;
 
 /// A fact in the evidence of an anomaly.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub(super) enum Sign {
     /// The log of the crashed server has this message.
-    Logged(&'static str),
+    Logged(String),
     /// A watch began at the revision of a compaction, and skipped a deletion of that revision.
     SkippedCompactedDeletion,
 }
 
 impl Sign {
     /// `history` is the file with the anomaly's operations, if it has any.
-    pub(super) fn is_in(self, anomaly: &Anomaly, history: Option<&Path>) -> bool {
+    pub(super) fn is_in(&self, anomaly: &Anomaly, history: Option<&Path>) -> bool {
         match self {
             Sign::Logged(message) => anomaly.text.contains(message),
             Sign::SkippedCompactedDeletion => {
