@@ -4,6 +4,7 @@
 mod bench;
 mod catalogue;
 pub mod cli;
+mod compat;
 mod failure;
 mod gallery;
 #[cfg(feature = "plant")]
@@ -13,16 +14,18 @@ pub mod runner;
 mod search;
 mod series;
 mod shrink;
-pub mod store;
 mod suites;
 mod traces;
 mod trial;
 mod usage;
+mod viewer;
 mod words;
 mod workers;
 
 pub use checker::history::recorder;
 #[expect(deprecated, reason = "a released name")]
 pub use cluster::nemesis;
+#[expect(deprecated, reason = "a released name")]
+pub use compat::store;
 pub use workload::{driver, generator, scenario};
 pub use {cluster, load, program, sim, workload};

@@ -1,6 +1,8 @@
 //! Containers as nodes: those of the user's compose files, or those made for a system file with an image.
 
-use crate::{ComplaintKind, SystemFile, compose_file, speakers::Speakers, store::Adapter, subject::Compose};
+use crate::{
+    ComplaintKind, SystemFile, compose_file, connections::Connections, store::Adapter, subject::Compose,
+};
 use async_trait::async_trait;
 use cluster::{
     ClusterError, Node, NodeIndex,
@@ -83,7 +85,11 @@ impl Services {
     }
 
     /// Starts the running adapters again whenever a member has got another address, as it may on an external network.
-    pub(crate) async fn follow_addresses(self: Arc<Self>, adapters: Vec<Adapter>, speakers: Arc<Speakers>) {
+    pub(crate) async fn follow_addresses(
+        self: Arc<Self>,
+        adapters: Vec<Adapter>,
+        connections: Arc<Connections>,
+    ) {
         let mut known = self.addresses();
         loop {
             sleep(ADDRESS_POLL).await;
@@ -92,11 +98,11 @@ impl Services {
             }
             for (at, Adapter { node, command, process }) in adapters.iter().enumerate() {
                 let (mut process, launch) =
-                    (process.lock().await, || Ok(speakers.launch(at, command(), &node.data)));
+                    (process.lock().await, || Ok(connections.launch(at, command(), &node.data)));
                 if let Ok(Some(_)) = process.kill(node).await
                     && let Err(error) = process.start(node, &launch, &*self.containers).await
                 {
-                    speakers.network.complaints.add(
+                    connections.network.complaints.add(
                         &node.name,
                         ComplaintKind::Ended,
                         None,

@@ -20,7 +20,7 @@ const CHUNK_BYTES: usize = 1 << 20;
 /// The journal keeps so many chunks from the start of a run, and as many from its end.
 const CHUNKS_KEPT: usize = 16;
 
-/// What became of a message.
+/// The outcome of sending a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]

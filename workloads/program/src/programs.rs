@@ -1,6 +1,6 @@
 //! Nodes that speak the protocol themselves: the program is the store, and the network in this process has the links.
 
-use crate::{Program, network::Network, speakers::Speakers};
+use crate::{Program, connections::Connections, network::Network};
 use async_trait::async_trait;
 use cluster::{
     Ability, ClusterError, Hindrance, Kind, Lack, Link, Node, NodeIndex, Probe, netns,
@@ -34,7 +34,7 @@ pub(crate) fn lack(need: Need) -> Option<Lack> {
 #[derive(Debug)]
 pub(crate) struct Programs {
     pub(crate) program: Program,
-    pub(crate) speakers: Arc<Speakers>,
+    pub(crate) connections: Arc<Connections>,
 }
 
 #[async_trait]
@@ -42,15 +42,17 @@ impl Database for Programs {
     fn launch(&self, node: &Node) -> Result<Launch, ClusterError> {
         let mut command = Command::new(&self.program.path);
         command.args(&self.program.arguments).envs(self.program.environment.iter().cloned());
-        Ok(self.speakers.launch(node.index.0, command, &node.data))
+        Ok(self.connections.launch(node.index.0, command, &node.data))
     }
 
     async fn answers(&self, node: &Node) -> Result<(), String> {
-        self.speakers.greeting(node.index.0).unwrap_or_else(|| Err("it has not answered `init`".to_owned()))
+        self.connections
+            .greeting(node.index.0)
+            .unwrap_or_else(|| Err("it has not answered `init`".to_owned()))
     }
 
     fn limits(&self) -> Limits {
-        Limits::of_any_store(self.speakers.limit)
+        Limits::of_any_store(self.connections.limit)
     }
 
     async fn prepare(&self, node: &Node) -> Result<(), String> {
@@ -59,7 +61,7 @@ impl Database for Programs {
 
     async fn view(&self) -> Option<View> {
         let only = (self.program.nodes.len() == 1).then_some(NodeIndex(0));
-        Some(View { leader: Some(only.or(self.speakers.network.traffic.likely_leader())?), lagging: None })
+        Some(View { leader: Some(only.or(self.connections.network.traffic.likely_leader())?), lagging: None })
     }
 
     fn is_log(&self, _file: &Path) -> bool {

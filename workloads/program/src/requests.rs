@@ -3,11 +3,11 @@
 use crate::{
     calls::{HARNESS, Response},
     complaint::ComplaintKind,
+    connections::Connections,
     converge::{SETTLE_LIMIT, converge},
     drain::drain,
     error_code::{KEY_DOES_NOT_EXIST, NOT_SUPPORTED, is_definite, name},
     message::Body,
-    speakers::Speakers,
     support::Support,
     workload::{Request, Workload, abridge},
 };
@@ -37,7 +37,7 @@ const SOON: u64 = 200;
 pub(crate) const STREAM: u64 = 102;
 
 pub(crate) struct Requests {
-    speakers: Arc<Speakers>,
+    connections: Arc<Connections>,
     state: Mutex<State>,
 }
 
@@ -59,14 +59,14 @@ pub(crate) struct Client {
 
 impl Requests {
     pub(crate) fn new(
-        speakers: Arc<Speakers>,
+        connections: Arc<Connections>,
         workload: Box<dyn Workload>,
         support: Support,
         seed: u64,
     ) -> Requests {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(STREAM);
-        Requests { speakers, state: Mutex::new(State { workload, support, rng, drawn: 0, wary_until: 0 }) }
+        Requests { connections, state: Mutex::new(State { workload, support, rng, drawn: 0, wary_until: 0 }) }
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -79,7 +79,7 @@ impl Requests {
 
     /// Sends a request, and the further ones that a long read needs. The workload does not learn of it.
     pub(crate) async fn ask(&self, request: &Request, client: &Client) -> Completion {
-        let (network, node) = (&self.speakers.network, &self.speakers.ids[client.node]);
+        let (network, node) = (&self.connections.network, &self.connections.ids[client.node]);
         let (mut request, mut all) = (request.clone(), Vec::new());
         for _ in 0..PARTS_MAX {
             let response =
@@ -139,7 +139,7 @@ impl Load for Requests {
     }
 
     async fn execute(&self, request: &Request, client: &mut Client) -> Completion {
-        self.speakers.network.count_operation();
+        self.connections.network.count_operation();
         let mut completion = self.ask(request, client).await;
         let state = &mut *self.lock();
         state.workload.learn(request, &completion);
@@ -159,7 +159,7 @@ impl Load for Requests {
     async fn conclude(clients: &Clients<Requests>, limit: Duration) -> io::Result<Option<String>> {
         let (drawn, limit) = (clients.load.lock().drawn, limit.max(SETTLE_LIMIT));
         let undrained = drain(clients, drawn, limit).await?;
-        converge(clients, limit, clients.load.speakers.network.is_maelstrom).await;
+        converge(clients, limit, clients.load.connections.network.is_maelstrom).await;
         Ok(undrained.map(str::to_owned))
     }
 
@@ -168,7 +168,7 @@ impl Load for Requests {
     }
 
     fn last_write(&self) -> Option<Request> {
-        self.speakers.network.end_count();
+        self.connections.network.end_count();
         Some(self.lock().workload.last_write())
     }
 }

@@ -1,4 +1,4 @@
-//! What a system file needs on this machine: programs, libraries and memory. Checked before anything starts.
+//! The requirements of a system file on this machine: programs, libraries and memory. Checked before anything starts.
 
 use crate::{SystemError, SystemFile};
 use cluster::testbed::Script;

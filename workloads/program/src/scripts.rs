@@ -32,7 +32,7 @@ pub(crate) struct Scripts {
     state: Mutex<State>,
 }
 
-/// What faults have done to the nodes.
+/// The changes that faults have made to the nodes.
 #[derive(Debug, Default)]
 pub(crate) struct State {
     pub(crate) upgraded: BTreeSet<NodeIndex>,

@@ -51,7 +51,7 @@ impl Store {
         }
         self.set_up().await.map_err(failed)?;
         self.start_adapters().await?;
-        let is_ready = self.wait_for_speakers().await;
+        let is_ready = self.wait_for_connections().await;
         // A power loss must not undo the setup.
         for &node in &all {
             self.testbed.hosts().sync(node).await.map_err(|error| RunError::Setting(error.to_string()))?;
@@ -82,16 +82,16 @@ impl Store {
             }
             let launch = || match &on_host {
                 Some(script) => {
-                    Ok(self.speakers.launch(at, script.command(), &self.testbed.node(node.index).data))
+                    Ok(self.connections.launch(at, script.command(), &self.testbed.node(node.index).data))
                 }
-                None => Ok(self.speakers.launch(at, command(), &node.data)),
+                None => Ok(self.connections.launch(at, command(), &node.data)),
             };
             process.start(node, &launch, hosts).await.map_err(cannot_run)?;
         }
         Ok(())
     }
 
-    /// What the user should know about other machines: missing requirements, and where the adapters run.
+    /// Notes on other machines: missing requirements, and where the adapters run.
     #[doc(hidden)]
     pub async fn notes(&self) -> Vec<String> {
         self.missing_on_hosts().await.into_iter().chain(self.adapters_note.get().cloned()).collect()
@@ -130,7 +130,7 @@ impl Store {
                     "the process that listens on {address} is none of its own; make `start` run the server itself, in the \
                      foreground, or choose a `port` that no other program uses"
                 );
-                self.speakers.network.complaints.add(
+                self.connections.network.complaints.add(
                     &format!("{}'s server", node.name),
                     ComplaintKind::Silent,
                     None,
@@ -189,19 +189,19 @@ impl Store {
     }
 
     /// Waits until all programs or adapters have answered their first requests.
-    async fn wait_for_speakers(&self) -> bool {
+    async fn wait_for_connections(&self) -> bool {
         loop {
             let mut are_ready = true;
-            for (at, id) in self.speakers.ids.iter().enumerate() {
+            for (at, id) in self.connections.ids.iter().enumerate() {
                 let state = match self.adapters.get(at) {
                     Some(adapter) => adapter.process.lock().await.state().await,
                     None => self.testbed.state(NodeIndex(at)).await,
                 };
-                match self.speakers.greeting(at) {
+                match self.connections.greeting(at) {
                     _ if matches!(state, ProcessState::Exited { .. }) => return false,
                     Some(Ok(())) => {}
                     Some(Err(why)) => {
-                        self.speakers.network.complaints.add(id, ComplaintKind::Silent, None, &why);
+                        self.connections.network.complaints.add(id, ComplaintKind::Silent, None, &why);
                         return false;
                     }
                     None => are_ready = false,

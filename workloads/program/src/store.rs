@@ -1,7 +1,9 @@
 //! A subject that runs: its testbed, and the processes that speak the protocol.
 
 use crate::{
-    Complaint, ComplaintKind, Loan, Mix, Program, RunError, Subject, SystemFile, WorkloadName, console,
+    Complaint, ComplaintKind, Loan, Mix, Program, RunError, Subject, SystemFile, WorkloadName,
+    connections::Connections,
+    console,
     containers::{self, Services},
     crash_patterns, first_reads,
     journal::Journal,
@@ -12,7 +14,6 @@ use crate::{
     scripted::Scripted,
     scripts::Scripts,
     sdk_files::{AssertionFile, SdkFiles},
-    speakers::Speakers,
     subject::Form,
     support::Support,
     system_file,
@@ -47,7 +48,7 @@ const OPEN_MAX: u64 = 3;
 pub struct Store {
     pub(crate) subject: Subject,
     pub(crate) testbed: Arc<Testbed>,
-    pub(crate) speakers: Arc<Speakers>,
+    pub(crate) connections: Arc<Connections>,
     /// The scripts of a system file.
     pub(crate) scripts: Option<Arc<Scripts>>,
     pub(crate) containers: Option<Arc<cluster::compose::Containers>>,
@@ -74,7 +75,7 @@ pub(crate) struct Adapter {
     pub(crate) process: Arc<Mutex<Box<dyn Server>>>,
 }
 
-/// What a store did besides answering.
+/// Observations of a store besides its answers.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Remarks {
@@ -128,9 +129,9 @@ impl Store {
         let (network, setup) =
             (Arc::new(Network::new(&ids, &program, seed)), workload.create(mix).setup(&ids));
         let sdk_files = Arc::new(SdkFiles::new(folder, &subject.ids));
-        let speakers = Speakers::new(Arc::clone(&network), ids, setup, limit);
-        let speakers =
-            Arc::new(speakers.with_sdk_files(subject.is_program().then(|| Arc::clone(&sdk_files))));
+        let connections = Connections::new(Arc::clone(&network), ids, setup, limit);
+        let connections =
+            Arc::new(connections.with_sdk_files(subject.is_program().then(|| Arc::clone(&sdk_files))));
         let needs = |need| faults.iter().any(|fault| fault.needs().contains(&need));
         let disks = faults.iter().any(|fault| fault.needs_disks());
         // The files of a container are in reach only on a disk of ours.
@@ -206,8 +207,9 @@ impl Store {
                         (Arc::clone(&services), compose.adapter.clone(), node.index);
                     adapters.push(adapter(node, Arc::new(move || services.adapter(&program, index))));
                 }
-                carrier
-                    .spawn(Arc::clone(&services).follow_addresses(adapters.clone(), Arc::clone(&speakers)));
+                carrier.spawn(
+                    Arc::clone(&services).follow_addresses(adapters.clone(), Arc::clone(&connections)),
+                );
                 services
             }
             (Form::Program(_), _) => {
@@ -216,7 +218,7 @@ impl Store {
                 for node in served.iter().filter(|_| program.logs_stderr) {
                     carrier.spawn(console::follow(node.name.clone(), node.log.clone()));
                 }
-                Arc::new(Programs { program, speakers: Arc::clone(&speakers) })
+                Arc::new(Programs { program, connections: Arc::clone(&connections) })
             }
             (Form::Pods(pods), _) => {
                 for node in &served {
@@ -236,7 +238,7 @@ impl Store {
         Ok(Store {
             subject,
             testbed,
-            speakers,
+            connections,
             scripts,
             containers,
             adapters,
@@ -254,25 +256,25 @@ impl Store {
     /// Whether the store is empty, as far as some reads show. Complains if it is not.
     pub async fn is_empty(&self, limit: Duration) -> bool {
         let reads = self.workload.create(&self.mix).first_reads();
-        first_reads::find_nothing(&self.speakers.network, &self.speakers.ids[0], reads, limit).await
+        first_reads::find_nothing(&self.connections.network, &self.connections.ids[0], reads, limit).await
     }
 
     /// The clients of the workload. From now on, the messages of a program go into the journal.
     pub fn job(&self, mut settings: Settings) -> Arc<dyn Job> {
         // A program answers so quickly that evenly spaced requests would never overlap.
         settings.has_bursts = self.subject.is_program();
-        self.speakers.network.replace_journal(self.subject.is_program().then(Journal::new));
+        self.connections.network.replace_journal(self.subject.is_program().then(Journal::new));
         let write = self.workload.create(&self.mix).last_write();
-        let support = Support::new(write, self.speakers.ids.len(), settings.stop.clone());
+        let support = Support::new(write, self.connections.ids.len(), settings.stop.clone());
         let requests =
-            Requests::new(Arc::clone(&self.speakers), self.workload.create(&self.mix), support, self.seed);
+            Requests::new(Arc::clone(&self.connections), self.workload.create(&self.mix), support, self.seed);
         Arc::new(Clients::new(requests, settings))
     }
 
     /// Lends the pipes of a node's program or adapter to a benchmark; `None` while no process runs. After the first loan,
     /// only benchmarks get answers.
     pub fn lend(&self, node: usize) -> Option<Loan> {
-        self.speakers.lend(node)
+        self.connections.lend(node)
     }
 
     /// The ids of the processes of a node's adapter, the first one first.
@@ -290,7 +292,7 @@ impl Store {
 
     /// Ends all processes, and removes the hosts. After a run that `is_complete`, complains about nodes that fell silent.
     pub async fn end(&self, is_complete: bool) -> Remarks {
-        let network = &self.speakers.network;
+        let network = &self.connections.network;
         let mut remarks = Remarks { crashes: self.testbed.crashes().await, ..Remarks::default() };
         for Adapter { node, process, .. } in &self.adapters {
             let mut process = process.lock().await;
@@ -313,7 +315,7 @@ impl Store {
         if let Some(Err(error)) = network.replace_journal(None).map(|journal| journal.write(&self.folder)) {
             remarks.troubles.push(format!("the journal of messages is incomplete: {error}"));
         }
-        for id in &self.speakers.ids {
+        for id in &self.connections.ids {
             let served = network.calls.served(id);
             if is_complete
                 && (served.open >= OPEN_MAX || (served.asked > 0 && served.answered + served.late == 0))

@@ -1,4 +1,4 @@
-//! What a run tests: a program, the servers of a system file, or services of compose files.
+//! The store under test: a program, the servers of a system file, or services of compose files.
 
 use crate::{
     Conditions, Program, RunError, SystemFile, executable,

@@ -164,7 +164,7 @@ pub(crate) struct Upgrade {
     pub(crate) version: Option<String>,
 }
 
-/// What one node runs.
+/// The server that one node runs.
 pub(crate) struct Role<'a> {
     pub(crate) name: String,
     /// Its number in its group, from 1.

@@ -29,7 +29,7 @@ pub(crate) async fn leader(endpoints: &[Endpoint]) -> Result<Endpoint, Failure> 
     found.ok_or_else(|| Failure::Unknown("--target-leader: no endpoint says that it is the leader".into()))
 }
 
-/// Gives the endpoints the token of a user, who has a name and a password.
+/// Logs in with a name and a password, and gives the endpoints the token.
 pub(crate) async fn log_in(
     mut endpoints: Vec<Endpoint>,
     user: Option<&(String, String)>,

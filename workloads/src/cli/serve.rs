@@ -1,7 +1,7 @@
 //! `assay serve`: shows the stored runs in a web page.
 
 use super::{Failure, out::STORE};
-use crate::{runner::Stop, store};
+use crate::{runner::Stop, viewer};
 use std::{
     io::{self, Write},
     net::SocketAddr,
@@ -23,7 +23,7 @@ pub(super) fn serve(args: &ServeArgs) -> Result<u8, Failure> {
     super::log();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
-        let served = store::serve(&args.store, args.listen).await.map_err(Failure::Usage)?;
+        let served = viewer::serve(&args.store, args.listen).await.map_err(Failure::Usage)?;
         let stop = Stop::default();
         stop.on_signals(|_| {})?;
         super::print(&format!("runs in {}: http://{}/\n", args.store.display(), served.address))?;

@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn slow_restart_of_all_nodes_is_excused_after_ample_service() {
+    fn ample_service_excuses_a_slow_restart() {
         let doubts = |due, served, nodes: &[&str]| {
             let during = Availability { due: due * 7 / 10, served: due / 25 };
             let outage =

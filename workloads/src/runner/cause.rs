@@ -31,7 +31,7 @@ pub(super) enum Rank {
     Symptom,
 }
 
-/// What a run has found out about its reasons.
+/// The evidence for the causes of a run's verdict.
 #[derive(Default)]
 pub(super) struct Causes {
     /// The sentences whose rank does not follow from their kind.

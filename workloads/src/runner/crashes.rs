@@ -1,6 +1,6 @@
 //! Checks whether the members kept running, started again, and served again.
 
-use super::{known::Known, spec::RunSpec};
+use super::{collected::Collected, spec::RunSpec};
 use crate::{
     cluster::{
         Crash, NodeIndex,
@@ -55,36 +55,36 @@ fn opening(node: &str) -> String {
 }
 
 /// Completes the check of the members with what the phases have seen. A run has that check only if crashes are anomalies.
-pub(super) fn review(spec: &RunSpec, known: &mut Known, is_stopped: bool) {
-    let phases = known.phases.iter().map(|(_, phase)| phase);
+pub(super) fn review(spec: &RunSpec, collected: &mut Collected, is_stopped: bool) {
+    let phases = collected.phases.iter().map(|(_, phase)| phase);
     let in_faults: Vec<Crash> = phases.flat_map(|phase| phase.crashes_in_faults.clone()).collect();
-    let Some(at) = known.checks.iter().position(|check| check.name == CHECK) else {
+    let Some(at) = collected.checks.iter().position(|check| check.name == CHECK) else {
         let doubt = |Crash { node, status, log_tail }: &Crash| {
             Doubt::new(DoubtKind::NoStore, format!("{node} crashed ({status}): {}", last_words(log_tail)))
         };
-        return known.doubts.extend(in_faults.iter().map(doubt));
+        return collected.doubts.extend(in_faults.iter().map(doubt));
     };
-    let mut check = known.checks[at].clone();
+    let mut check = collected.checks[at].clone();
     check.anomalies.extend(members_stay_up(&in_faults, &spec.faults).anomalies);
     if spec.must_recover {
-        name_failed_restarts(&mut check, known);
+        name_failed_restarts(&mut check, collected);
         // A member that is gone, a broken adapter or damaged files explain an outage.
         let is_explained = check.verdict != Conclusion::Valid
-            || !known.doubts.is_empty()
-            || !known.symptoms.is_empty()
-            || records(known).any(damages_files);
+            || !collected.doubts.is_empty()
+            || !collected.symptoms.is_empty()
+            || records(collected).any(damages_files);
         if !is_stopped && !is_explained {
-            check.anomalies.extend(known.phases.iter().find_map(|(_, phase)| no_recovery(&phase.gaps)));
+            check.anomalies.extend(collected.phases.iter().find_map(|(_, phase)| no_recovery(&phase.gaps)));
         }
     }
     if !check.anomalies.is_empty() {
         check.verdict = Conclusion::Anomaly;
     }
-    known.checks[at] = check;
+    collected.checks[at] = check;
 }
 
-fn records(known: &Known) -> impl Iterator<Item = &FaultRecord> {
-    known.phases.iter().flat_map(|(_, phase)| &phase.faults.outcomes)
+fn records(collected: &Collected) -> impl Iterator<Item = &FaultRecord> {
+    collected.phases.iter().flat_map(|(_, phase)| &phase.faults.outcomes)
 }
 
 fn damages_files(record: &FaultRecord) -> bool {
@@ -93,25 +93,25 @@ fn damages_files(record: &FaultRecord) -> bool {
 }
 
 /// The planned start of the first fault that may have damaged a node's files, from the start of the plan.
-pub(super) fn first_damage(node: NodeIndex, known: &Known) -> Option<Duration> {
-    let damages = records(known).filter(|record| damages_files(record)).map(|record| &record.planned);
+pub(super) fn first_damage(node: NodeIndex, collected: &Collected) -> Option<Duration> {
+    let damages = records(collected).filter(|record| damages_files(record)).map(|record| &record.planned);
     let hits = damages.filter(|planned| planned.nodes.is_empty() || planned.nodes.contains(&node));
     hits.map(|planned| Duration::from_millis(planned.start_ms)).min()
 }
 
 /// Whether the end may be the refusal of files that a fault has damaged, also at a later start.
-pub(super) fn may_be_refusal(crash: &Crash, known: &Known) -> bool {
+pub(super) fn may_be_refusal(crash: &Crash, collected: &Collected) -> bool {
     let is_hit = |record: &FaultRecord| {
-        let mut hit = record.planned.nodes.iter().filter_map(|node| known.nodes.get(node.0));
+        let mut hit = record.planned.nodes.iter().filter_map(|node| collected.nodes.get(node.0));
         record.planned.nodes.is_empty() || hit.any(|node| node.name == crash.node)
     };
-    !crash.is_invalid_access() && records(known).filter(|record| damages_files(record)).any(is_hit)
+    !crash.is_invalid_access() && records(collected).filter(|record| damages_files(record)).any(is_hit)
 }
 
 /// Gives crashes at a restart their own kind, and puts them first: a later fault may have started the node once more.
-fn name_failed_restarts(check: &mut Check, known: &Known) {
-    for node in known.nodes.iter().map(|node| &node.name) {
-        let failed = records(known).find(|record| record.ended_at_start(node) && !damages_files(record));
+fn name_failed_restarts(check: &mut Check, collected: &Collected) {
+    for node in collected.nodes.iter().map(|node| &node.name) {
+        let failed = records(collected).find(|record| record.ended_at_start(node) && !damages_files(record));
         let Some(fault) = failed.map(|record| record.planned.fault) else { continue };
         for anomaly in &mut check.anomalies {
             if let Some(end) = anomaly.sentence.strip_prefix(&opening(node)) {

@@ -1,13 +1,13 @@
 //! Whether the faults of a run touched the store.
 
-use super::{cause::lack_of_service, known::Known, spec::RunSpec};
+use super::{cause::lack_of_service, collected::Collected, spec::RunSpec};
 use crate::{
     cluster::faults::{self, DiskTrouble, Family, Fault, FaultSet, PowerLoss, Reach},
     report::{Conclusion, Doubt, DoubtKind, FaultResult, NodeResult, Results},
 };
 use checker::{History, history::Operation};
 
-/// So many undisturbed requests show that a fault has missed.
+/// This number of undisturbed requests shows that a fault has missed.
 const UNDISTURBED_MIN: usize = 5;
 /// A request that takes this long, in s, or half of the fault's time, may have been held up by the fault.
 const DELAY_MIN_S: f64 = 0.5;
@@ -87,9 +87,9 @@ struct Fates {
 }
 
 impl Fates {
-    fn of(known: &Known, results: &Results) -> Fates {
+    fn of(collected: &Collected, results: &Results) -> Fates {
         let mut fates = Fates::default();
-        for (phase, (_, outcome)) in (1..).zip(&known.phases) {
+        for (phase, (_, outcome)) in (1..).zip(&collected.phases) {
             for faults::FaultRecord { planned, result, .. } in &outcome.faults.outcomes {
                 let recorded = results
                     .faults
@@ -111,16 +111,16 @@ impl Fates {
 
 /// Tells which faults never touched the store. That is a doubt if no fault did. In a run that is not rough it is also one if
 /// the user named them, or if a whole family missed.
-pub(super) fn report(spec: &RunSpec, known: &Known, results: &mut Results) {
-    let Fates { proved, skipped, failed, mut missed } = Fates::of(known, results);
+pub(super) fn report(spec: &RunSpec, collected: &Collected, results: &mut Results) {
+    let Fates { proved, skipped, failed, mut missed } = Fates::of(collected, results);
     let proved = FaultSet::from_iter(proved);
     let is_strict = spec.rough.is_none();
     // Maelstrom's challenges ask for availability in partitions, also of nodes that only use its services.
     let may_be_silent =
         spec.may_be_brief || results.workloads.iter().all(|one| UNCOORDINATED.contains(&&*one.name));
-    let has_ended_early = known.lacks_answers
+    let has_ended_early = collected.lacks_answers
         || results.verdict == Conclusion::Anomaly
-        || known.checks.iter().any(|check| check.verdict != Conclusion::Valid);
+        || collected.checks.iter().any(|check| check.verdict != Conclusion::Valid);
     let mut report = |is_doubt: bool, text: String| {
         if is_doubt {
             results.doubt(Doubt::new(DoubtKind::FaultWithoutEffect, text))

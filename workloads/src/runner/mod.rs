@@ -11,13 +11,13 @@
 
 mod assertions;
 mod cause;
+mod collected;
 mod compat;
 mod crashes;
 mod effect;
 mod etcd;
 mod identity;
 mod judge;
-mod known;
 mod online;
 mod phase;
 mod protocol;

@@ -1,7 +1,7 @@
 //! Gives a phase of the run loop its files, its checks during the load, and its progress.
 
 use super::{
-    known::Part,
+    collected::Part,
     online::Online,
     spec::RunSpec,
     store::{Running, Workload},

@@ -2,9 +2,9 @@
 
 use super::{
     assertions,
+    collected::{SharedCollected, lock},
     crashes::{first_damage, may_be_refusal, members_stay_up},
     identity,
-    known::{SharedKnown, lock},
     spec::{Recorded, RunSpec},
     store::{Running, Store, Workload},
 };
@@ -82,7 +82,7 @@ impl Store for ProtocolStore {
     async fn start(
         &self,
         spec: &Arc<RunSpec>,
-        known: &SharedKnown,
+        collected: &SharedCollected,
         progress: &Progress,
         stop: &Flag,
     ) -> Option<Box<dyn Running>> {
@@ -95,9 +95,9 @@ impl Store for ProtocolStore {
             url: url.to_owned(),
             log: Some(format!("nodes/{name}.log").into()),
         };
-        lock(known).system = Some(subject.name().to_owned());
-        lock(known).nodes = names.iter().map(node).collect();
-        let refuse = |error: program::RunError| lock(known).usage = Some(error.to_string());
+        lock(collected).system = Some(subject.name().to_owned());
+        lock(collected).nodes = names.iter().map(node).collect();
+        let refuse = |error: program::RunError| lock(collected).usage = Some(error.to_string());
         let create = program::Store::create(subject, (self.workload, &self.mix), &faults, &folder, spec.seed);
         let store = stop.run_until_cancelled(create).await?.map_err(refuse).ok()?;
         let is_up = stop.run_until_cancelled(store.start()).await.transpose().map_err(refuse);
@@ -105,14 +105,14 @@ impl Store for ProtocolStore {
         let is_up = is_up == Ok(Some(true)) && (may_have_data || store.is_empty(spec.deadline).await);
         if !stop.is_cancelled() {
             let notes = store.notes().await;
-            lock(known).notes.extend(notes);
+            lock(collected).notes.extend(notes);
         }
         if is_up && let Some(found) = stop.run_until_cancelled(store.identity()).await {
             if let Some((_, version)) = found.versions.first() {
-                lock(known).system = Some(format!("{} ({version})", subject.name()));
+                lock(collected).system = Some(format!("{} ({version})", subject.name()));
             }
             let notes = identity::notes(found, store.testbed().map(Arc::as_ref)).await;
-            lock(known).notes.extend(notes);
+            lock(collected).notes.extend(notes);
         }
         let (is_program, spec, stop) = (subject.is_program(), Arc::clone(spec), stop.clone());
         let running = Box::new(RunningProtocol {
@@ -128,7 +128,7 @@ impl Store for ProtocolStore {
         if is_up {
             return Some(running);
         }
-        running.end(known, progress).await;
+        running.end(collected, progress).await;
         None
     }
 
@@ -171,15 +171,15 @@ struct RunningProtocol {
 }
 
 impl RunningProtocol {
-    async fn judge_assertions(&self, files: &[AssertionFile], known: &SharedKnown) {
-        let damaged = |node| self.begun.get()?.checked_add(first_damage(node, &lock(known))?);
+    async fn judge_assertions(&self, files: &[AssertionFile], collected: &SharedCollected) {
+        let damaged = |node| self.begun.get()?.checked_add(first_damage(node, &lock(collected))?);
         let files: Vec<_> = files.iter().map(|file| (file.clone(), damaged(file.node))).collect();
         let out = self.spec.out.clone();
         let judged = tokio::task::spawn_blocking(move || assertions::judge(&files, &out)).await;
         if let Some((check, notes)) = judged.expect("the check of assertions does not panic") {
-            let mut known = lock(known);
-            known.checks.push(check);
-            known.notes.extend(notes);
+            let mut collected = lock(collected);
+            collected.checks.push(check);
+            collected.notes.extend(notes);
         }
     }
 
@@ -254,37 +254,38 @@ impl Running for RunningProtocol {
         self.store.job(settings)
     }
 
-    async fn end(self: Box<Self>, known: &SharedKnown, _: &Progress) {
+    async fn end(self: Box<Self>, collected: &SharedCollected, _: &Progress) {
         let remarks = self.store.end(!self.stop.is_cancelled()).await;
-        self.judge_assertions(&remarks.assertion_files, known).await;
-        let (mut known, mut complaints) = (lock(known), remarks.complaints.clone());
+        self.judge_assertions(&remarks.assertion_files, collected).await;
+        let (mut collected, mut complaints) = (lock(collected), remarks.complaints.clone());
         // A store that has not come up was given nothing to recover from.
-        let has_run = !known.phases.is_empty();
+        let has_run = !collected.phases.is_empty();
         let (is_promised, must_recover) =
             (self.store.is_crash_an_anomaly(), self.spec.must_recover && has_run);
-        let is_anomaly = |crash: &Crash| is_promised || must_recover && !may_be_refusal(crash, &known);
+        let is_anomaly = |crash: &Crash| is_promised || must_recover && !may_be_refusal(crash, &collected);
         let (anomalies, others): (Vec<Crash>, _) = remarks.crashes.iter().cloned().partition(is_anomaly);
         if is_promised || must_recover {
-            known.checks.push(members_stay_up(&anomalies, &self.spec.faults));
+            collected.checks.push(members_stay_up(&anomalies, &self.spec.faults));
         }
         // The final reads have shown whether a silent node serves.
-        let has_outage = known.phases.iter().flat_map(|(_, phase)| &phase.gaps).any(|gap| gap.is_outage);
+        let has_outage = collected.phases.iter().flat_map(|(_, phase)| &phase.gaps).any(|gap| gap.is_outage);
         if has_run && self.is_rough() || must_recover && has_outage {
             complaints.retain(|complaint| complaint.kind != ComplaintKind::Silent);
         }
         complaints.extend(self.store.complaints_of(&others));
-        known.lacks_answers = !complaints.is_empty();
-        known.is_foreign = complaints.iter().any(|complaint| complaint.kind == ComplaintKind::NotSupported);
+        collected.lacks_answers = !complaints.is_empty();
+        collected.is_foreign =
+            complaints.iter().any(|complaint| complaint.kind == ComplaintKind::NotSupported);
         // The end of a process explains its silence, and the half of a line that it left.
         complaints.sort_by_key(|complaint| complaint.kind != ComplaintKind::Ended);
         for complaint in &complaints {
             let is_symptom = has_run && complaint.kind == ComplaintKind::Silent;
-            let list = if is_symptom { &mut known.symptoms } else { &mut known.doubts };
+            let list = if is_symptom { &mut collected.symptoms } else { &mut collected.doubts };
             list.push(Doubt::new(doubt_kind(complaint.kind), complaint.to_string()));
         }
         if self.is_program && complaints.is_empty() && remarks.operations > 0 {
             let types = self.testbed().and_then(|testbed| Some(testbed.hosts().traffic()?.types()));
-            known.checks.push(figures::of_messages(
+            collected.checks.push(figures::of_messages(
                 remarks.server_messages,
                 remarks.operations,
                 types.unwrap_or_default(),
@@ -296,13 +297,15 @@ impl Running for RunningProtocol {
             let sentence =
                 format!("{late_answers} of {requests} answers came after {deadline}; raise --deadline");
             match late_answers * 4 > requests * 3 && !self.is_rough() {
-                true => known.doubts.push(Doubt::new(DoubtKind::HardlyServed, sentence)),
-                false => known.notes.push(sentence),
+                true => collected.doubts.push(Doubt::new(DoubtKind::HardlyServed, sentence)),
+                false => collected.notes.push(sentence),
             }
         }
-        known.notes.extend(troubles);
-        known.notes.extend((messages > 0).then(|| format!("the nodes sent each other {messages} messages")));
-        known.notes.extend((repeated_answers > 0).then(|| {
+        collected.notes.extend(troubles);
+        collected
+            .notes
+            .extend((messages > 0).then(|| format!("the nodes sent each other {messages} messages")));
+        collected.notes.extend((repeated_answers > 0).then(|| {
             format!("answers to requests that already had one: {repeated_answers}; only the first one counts")
         }));
     }

@@ -1,7 +1,7 @@
 //! A complete run, from starting the store to writing the report.
 
 use super::{
-    known::{Known, SharedKnown, lock},
+    collected::{Collected, SharedCollected, lock},
     phase::{Phases, header},
     spec::RunSpec,
     stop::Stop,
@@ -56,27 +56,29 @@ pub(crate) async fn run_store(store: Arc<dyn Store>, spec: RunSpec, stop: Stop) 
     let (plans, spec) = (plans(&*store, &spec).map_err(RunError::Usage)?, Arc::new(spec));
     let progress = Arc::new(Progress::new(start, spec.quiet));
     progress.set_terse(spec.is_terse);
-    let known = SharedKnown::default();
+    let collected = SharedCollected::default();
     let body = tokio::spawn(body(
         Arc::clone(&store),
         (Arc::clone(&spec), plans),
         start,
         Arc::clone(&progress),
         Stop::of(&stop.flag().child_token()),
-        Arc::clone(&known),
+        Arc::clone(&collected),
     ));
     if let Err(error) = body.await {
-        lock(&known).doubts.push(Doubt::new(DoubtKind::HarnessError, format!("the harness failed: {error}")));
+        lock(&collected)
+            .doubts
+            .push(Doubt::new(DoubtKind::HarnessError, format!("the harness failed: {error}")));
     }
-    let mut known = std::mem::take(&mut *lock(&known));
-    if known.has_lost_host {
-        known.checks.clear();
+    let mut collected = std::mem::take(&mut *lock(&collected));
+    if collected.has_lost_host {
+        collected.checks.clear();
     }
-    if let Some(usage) = known.usage {
+    if let Some(usage) = collected.usage {
         return Err(RunError::Usage(usage));
     }
     progress.phase("checking", Vec::new());
-    let mut results = skeleton(&*store, &spec, &known, started);
+    let mut results = skeleton(&*store, &spec, &collected, started);
     // If the checks crash this process, there is still a report.
     if !spec.is_round {
         write_early(&spec.out, &results, &[]);
@@ -84,9 +86,9 @@ pub(crate) async fn run_store(store: Arc<dyn Store>, spec: RunSpec, stop: Stop) 
     let cancel = checker::Cancel::default();
     let checking = tokio::task::spawn_blocking({
         let (spec, cancel, stopped) =
-            (Arc::clone(&spec), cancel.clone(), stop.is_stopped() || known.has_lost_host);
+            (Arc::clone(&spec), cancel.clone(), stop.is_stopped() || collected.has_lost_host);
         move || {
-            judge_all(&*store, &spec, known, &cancel, stopped, &mut results);
+            judge_all(&*store, &spec, collected, &cancel, stopped, &mut results);
             results
         }
     });
@@ -182,17 +184,17 @@ pub(crate) fn plans(store: &dyn Store, spec: &RunSpec) -> Result<Vec<Plan>, Stri
 pub(super) async fn start_store(
     store: &dyn Store,
     spec: &Arc<RunSpec>,
-    known: &SharedKnown,
+    collected: &SharedCollected,
     progress: &Progress,
     stop: &Stop,
 ) -> Option<Box<dyn Running>> {
-    let running = store.start(spec, known, progress, stop.flag()).await?;
+    let running = store.start(spec, collected, progress, stop.flag()).await?;
     let cuts = spec.faults_to_inject().iter().any(|fault| fault.needs().contains(&Need::Links));
     if let Some(testbed) = running.testbed().filter(|_| cuts)
         && let Err(error) = testbed.check_links().await
     {
-        lock(known).usage = Some(error.to_string());
-        running.end(known, progress).await;
+        lock(collected).usage = Some(error.to_string());
+        running.end(collected, progress).await;
         return None;
     }
     Some(running)
@@ -204,10 +206,10 @@ async fn body(
     start: Instant,
     progress: Arc<Progress>,
     stop: Stop,
-    known: SharedKnown,
+    collected: SharedCollected,
 ) {
-    let Some(running) = start_store(&*store, &spec, &known, &progress, &stop).await else { return };
-    let system = lock(&known).system.clone().unwrap_or_default();
+    let Some(running) = start_store(&*store, &spec, &collected, &progress, &stop).await else { return };
+    let system = lock(&collected).system.clone().unwrap_or_default();
     let mut phases = Phases {
         spec: &spec,
         store: &*running,
@@ -227,9 +229,9 @@ async fn body(
                 break;
             }
             match phases.run(number, &workloads, plan).await {
-                Ok(outcome) => lock(&known).phases.push(outcome),
+                Ok(outcome) => lock(&collected).phases.push(outcome),
                 Err(error) => {
-                    lock(&known)
+                    lock(&collected)
                         .doubts
                         .push(Doubt::new(DoubtKind::NoStore, format!("phase {number}: {error}")));
                 }
@@ -242,17 +244,17 @@ async fn body(
             }
         }
     };
-    while_hosts_last(all_phases, running.testbed(), &known, &stop).await;
+    while_hosts_last(all_phases, running.testbed(), &collected, &stop).await;
     progress.phase(if running.testbed().is_some() { "ending the cluster" } else { "ending" }, Vec::new());
-    lock(&known).yardstick_ms = tokio::task::spawn_blocking(|| yardstick?.stop()).await.ok().flatten();
-    running.end(&known, &progress).await;
+    lock(&collected).yardstick_ms = tokio::task::spawn_blocking(|| yardstick?.stop()).await.ok().flatten();
+    running.end(&collected, &progress).await;
 }
 
 /// Does the work, and asks it to stop if a host is lost.
 pub(super) async fn while_hosts_last(
     work: impl Future<Output = ()>,
     testbed: Option<&Arc<Testbed>>,
-    known: &SharedKnown,
+    collected: &SharedCollected,
     stop: &Stop,
 ) {
     let mut work = std::pin::pin!(work);
@@ -261,8 +263,8 @@ pub(super) async fn while_hosts_last(
         Some(loss) = async { Some(testbed?.hosts().lost().await) } => loss,
         () = &mut work => return,
     };
-    lock(known).has_lost_host = true;
-    lock(known)
+    lock(collected).has_lost_host = true;
+    lock(collected)
         .doubts
         .push(Doubt::new(DoubtKind::NoStore, format!("a host was lost, so nothing is judged: {loss}")));
     stop.stop();
@@ -274,7 +276,12 @@ pub(super) fn fault_names(store: &dyn Store, spec: &RunSpec) -> Vec<String> {
 }
 
 /// The results without the checks of the histories.
-pub(super) fn skeleton(store: &dyn Store, spec: &RunSpec, known: &Known, started: SystemTime) -> Results {
+pub(super) fn skeleton(
+    store: &dyn Store,
+    spec: &RunSpec,
+    collected: &Collected,
+    started: SystemTime,
+) -> Results {
     Results {
         v: report::VERSION,
         verdict: Conclusion::Valid,
@@ -283,17 +290,17 @@ pub(super) fn skeleton(store: &dyn Store, spec: &RunSpec, known: &Known, started
             started: report::rfc3339_ms(started),
             duration_s: 0.0,
             seed: spec.seed,
-            system: known.system.clone().unwrap_or_default(),
+            system: collected.system.clone().unwrap_or_default(),
             cluster: store.hosts_name(),
             faults: fault_names(store, spec),
             rate_per_s: spec.rate.per_s(),
             concurrency: spec.concurrency,
             time_limit_s: spec.time_limit.as_secs_f64(),
-            yardstick_ms: known.yardstick_ms,
+            yardstick_ms: collected.yardstick_ms,
         },
-        notes: spec.notes.iter().chain(&known.notes).cloned().collect(),
+        notes: spec.notes.iter().chain(&collected.notes).cloned().collect(),
         left_out: spec.left_out.clone(),
-        nodes: known.nodes.clone(),
+        nodes: collected.nodes.clone(),
         ..Results::default()
     }
 }

@@ -1,9 +1,9 @@
 //! A run whose caller brings the load, as a benchmark does. Start, faults and verdict are those of every run.
 
 use super::{
+    collected::{Collected, SharedCollected, lock},
     effect,
     judge::judge,
-    known::{Known, SharedKnown, lock},
     phase::header,
     run::{fault_names, plans, skeleton, start_store, while_hosts_last},
     spec::RunSpec,
@@ -37,7 +37,7 @@ pub(crate) struct Started {
     pub running: Box<dyn Running>,
     store: Arc<dyn Store>,
     plan: Plan,
-    known: SharedKnown,
+    collected: SharedCollected,
     progress: Progress,
     stop: Stop,
     /// Keeps the latency between the servers.
@@ -64,13 +64,13 @@ impl Started {
     pub(crate) async fn new(store: Arc<dyn Store>, spec: RunSpec, stop: &Stop) -> Result<Started, Failure> {
         let plan = plans(&*store, &spec).map_err(Failure::Usage)?.swap_remove(0);
         let spec = Arc::new(spec);
-        let known = SharedKnown::default();
+        let collected = SharedCollected::default();
         let progress = Progress::new(Instant::now(), true);
         let stop = Stop::of(&stop.flag().child_token());
-        let Some(running) = start_store(&*store, &spec, &known, &progress, &stop).await else {
-            let mut known = std::mem::take(&mut *lock(&known));
-            return Err(known.usage.take().map(Failure::Usage).unwrap_or_else(|| {
-                let results = verdict(&*store, &spec, known, &stop, Evidence::default());
+        let Some(running) = start_store(&*store, &spec, &collected, &progress, &stop).await else {
+            let mut collected = std::mem::take(&mut *lock(&collected));
+            return Err(collected.usage.take().map(Failure::Usage).unwrap_or_else(|| {
+                let results = verdict(&*store, &spec, collected, &stop, Evidence::default());
                 Failure::Unknown(results.reasons.join("; "))
             }));
         };
@@ -79,17 +79,17 @@ impl Started {
             match testbed.delay_links(&spec.delays).await {
                 Ok(guard) => delays = Some(Box::new(guard) as _),
                 Err(error) => {
-                    running.end(&known, &progress).await;
+                    running.end(&collected, &progress).await;
                     return Err(Failure::Unknown(format!("--latency did not take effect: {error}")));
                 }
             }
         }
-        Ok(Started { spec, running, store, plan, known, progress, stop, delays })
+        Ok(Started { spec, running, store, plan, collected, progress, stop, delays })
     }
 
     /// The system with its version.
     pub(crate) fn system(&self) -> String {
-        lock(&self.known).system.clone().unwrap_or_default()
+        lock(&self.collected).system.clone().unwrap_or_default()
     }
 
     /// The header of a history for the checks of this workload.
@@ -114,17 +114,17 @@ impl Started {
         };
         let work = async {
             let outcome = phase.run().await;
-            lock(&self.known).phases.push((Vec::new(), outcome));
+            lock(&self.collected).phases.push((Vec::new(), outcome));
         };
-        while_hosts_last(work, self.running.testbed(), &self.known, &self.stop).await;
+        while_hosts_last(work, self.running.testbed(), &self.collected, &self.stop).await;
     }
 
     /// The faults in the history of the phase, with their proofs.
     pub(crate) fn faults(&self, history: &History) -> Vec<FaultResult> {
         let mut faults = report::faults(history, 1);
-        let known = lock(&self.known);
-        if let Some((_, phase)) = known.phases.first() {
-            effect::add_reach(&mut faults, &phase.faults, history, &known.nodes);
+        let collected = lock(&self.collected);
+        if let Some((_, phase)) = collected.phases.first() {
+            effect::add_reach(&mut faults, &phase.faults, history, &collected.nodes);
         }
         faults
     }
@@ -139,39 +139,46 @@ impl Started {
     pub(crate) async fn end(self, evidence: Evidence) -> Results {
         if !self.is_stopped() {
             // Notes a host that was lost outside of a phase.
-            while_hosts_last(async {}, self.running.testbed(), &self.known, &self.stop).await;
+            while_hosts_last(async {}, self.running.testbed(), &self.collected, &self.stop).await;
         }
         drop(self.delays);
-        self.running.end(&self.known, &self.progress).await;
-        let known = std::mem::take(&mut *lock(&self.known));
-        verdict(&*self.store, &self.spec, known, &self.stop, evidence)
+        self.running.end(&self.collected, &self.progress).await;
+        let collected = std::mem::take(&mut *lock(&self.collected));
+        verdict(&*self.store, &self.spec, collected, &self.stop, evidence)
     }
 }
 
-fn verdict(store: &dyn Store, spec: &RunSpec, mut known: Known, stop: &Stop, evidence: Evidence) -> Results {
+fn verdict(
+    store: &dyn Store,
+    spec: &RunSpec,
+    mut collected: Collected,
+    stop: &Stop,
+    evidence: Evidence,
+) -> Results {
     let Evidence { load, faults, availability, possible, histories, flaws } = evidence;
-    let mut results = Results { faults, availability, ..skeleton(store, spec, &known, SystemTime::now()) };
+    let mut results =
+        Results { faults, availability, ..skeleton(store, spec, &collected, SystemTime::now()) };
     results.workloads.push(load);
     results.workloads.extend(histories.into_iter().map(|(name, file)| check(name, file)));
     results.verdict = results.workloads.iter().map(|workload| workload.verdict).max().unwrap_or_default();
     let mut doubts: Vec<Doubt> =
         flaws.into_iter().map(|flaw| Doubt::new(DoubtKind::HarnessError, flaw)).collect();
-    if known.has_lost_host {
-        known.checks.clear();
+    if collected.has_lost_host {
+        collected.checks.clear();
     } else if stop.is_stopped() {
-        known.doubts.insert(0, Doubt::new(DoubtKind::Interrupted, "the run was interrupted"));
+        collected.doubts.insert(0, Doubt::new(DoubtKind::Interrupted, "the run was interrupted"));
     } else {
-        doubts.extend(faults_without_time(spec, &known, &mut results.notes));
+        doubts.extend(faults_without_time(spec, &collected, &mut results.notes));
         doubts.extend(report::too_little(&results, possible, false));
     }
-    judge_all(store, spec, known, &checker::Cancel::default(), stop.is_stopped(), &mut results);
+    judge_all(store, spec, collected, &checker::Cancel::default(), stop.is_stopped(), &mut results);
     doubts.into_iter().for_each(|doubt| results.doubt(doubt));
     results
 }
 
 /// Notes the faults that the fixed duration of the load has left out, and doubts one that the user named.
-fn faults_without_time(spec: &RunSpec, known: &Known, notes: &mut Vec<String>) -> Option<Doubt> {
-    let records = &known.phases.first()?.1.faults.outcomes;
+fn faults_without_time(spec: &RunSpec, collected: &Collected, notes: &mut Vec<String>) -> Option<Doubt> {
+    let records = &collected.phases.first()?.1.faults.outcomes;
     let reached = records.iter().filter(|record| record.result != faults::Result::NotReached);
     let count = reached.clone().count();
     notes.extend(

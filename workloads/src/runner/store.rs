@@ -1,6 +1,6 @@
-//! What a run needs to know of a store and its workloads, besides what the loop does.
+//! The interface between a run and a store with its workloads.
 
-use super::{known::SharedKnown, spec::RunSpec};
+use super::{collected::SharedCollected, spec::RunSpec};
 use crate::{
     cluster::{
         Cluster,
@@ -60,11 +60,11 @@ pub(crate) trait Store: Send + Sync {
         earlier: &[Planned],
     ) -> Result<Plan, Duration>;
 
-    /// Starts the store, or connects to it. If it is not there, nothing is left running, and `known` has the reason.
+    /// Starts the store, or connects to it. If it is not there, nothing is left running, and `collected` has the reason.
     async fn start(
         &self,
         spec: &Arc<RunSpec>,
-        known: &SharedKnown,
+        collected: &SharedCollected,
         progress: &Progress,
         stop: &Flag,
     ) -> Option<Box<dyn Running>>;
@@ -115,6 +115,6 @@ pub(crate) trait Running: Driver {
     /// Ends a phase after its final reads.
     async fn conclude(&self, _phase: usize, _is_settled: bool) {}
 
-    /// Ends the store, and adds its crashes and remarks to `known`.
-    async fn end(self: Box<Self>, known: &SharedKnown, progress: &Progress);
+    /// Ends the store, and adds its crashes and remarks to `collected`.
+    async fn end(self: Box<Self>, collected: &SharedCollected, progress: &Progress);
 }

@@ -10,9 +10,9 @@
 
 use super::{
     cause::{Causes, Rank},
+    collected::{Collected, Part},
     crashes, effect,
     judge::{CHECK_LIMIT, judge_guarded},
-    known::{Known, Part},
     online::OnlineOutcome,
     spec::RunSpec,
     store::Store,
@@ -27,17 +27,17 @@ use std::path::Path;
 pub(super) fn judge_all(
     store: &dyn Store,
     spec: &RunSpec,
-    mut known: Known,
+    mut collected: Collected,
     cancel: &checker::Cancel,
     stopped: bool,
     results: &mut Results,
 ) {
-    crashes::review(spec, &mut known, stopped);
+    crashes::review(spec, &mut collected, stopped);
     let mut causes = Causes::default();
-    known.symptoms.iter().for_each(|doubt| causes.rank(&doubt.sentence, Rank::TooLittle));
-    known.doubts.iter().chain(&known.symptoms).for_each(|doubt| results.doubt(doubt.clone()));
+    collected.symptoms.iter().for_each(|doubt| causes.rank(&doubt.sentence, Rank::TooLittle));
+    collected.doubts.iter().chain(&collected.symptoms).for_each(|doubt| results.doubt(doubt.clone()));
     let mut possible = 0;
-    for (number, (parts, outcome)) in (1..).zip(&known.phases) {
+    for (number, (parts, outcome)) in (1..).zip(&collected.phases) {
         let (mut service, mut faults, mut not_begun) = (Service::default(), Vec::new(), 0);
         for (at, part) in parts.iter().enumerate() {
             let sent = outcome.sent.get(at).copied().flatten();
@@ -61,13 +61,13 @@ pub(super) fn judge_all(
                     if at == 0 {
                         faults = report::faults(&history, number);
 
-                        effect::add_reach(&mut faults, &outcome.faults, &history, &known.nodes);
+                        effect::add_reach(&mut faults, &outcome.faults, &history, &collected.nodes);
                     }
                     if !stopped {
                         causes.examine(history.operations(), &faults, spec.deadline);
                     }
                     if !stopped
-                        && judge_history(&history, store, spec, &known, cancel, &mut workload, results)
+                        && judge_history(&history, store, spec, &collected, cancel, &mut workload, results)
                     {
                         online(part, &mut workload, results);
                         spec.availability
@@ -81,7 +81,7 @@ pub(super) fn judge_all(
                     format!("{}: its history cannot be read: {error}", workload.name),
                 )),
             }
-            doubts_of(part, sent, &known, &mut workload, results);
+            doubts_of(part, sent, &collected, &mut workload, results);
             results.verdict = results.verdict.max(workload.verdict);
             let broken = workload.verdict == Conclusion::Anomaly;
             results.workloads.push(workload);
@@ -109,12 +109,12 @@ pub(super) fn judge_all(
         possible += service.possible(not_begun);
         results.notes.extend_from_slice(&outcome.slow_recoveries);
     }
-    if !stopped && !known.phases.is_empty() {
-        effect::report(spec, &known, results);
+    if !stopped && !collected.phases.is_empty() {
+        effect::report(spec, &collected, results);
         let doubts = report::too_little(results, possible, spec.rough.is_some());
         doubts.into_iter().for_each(|doubt| results.doubt(doubt));
     }
-    for check in known.checks {
+    for check in collected.checks {
         for reason in check.reasons.iter().filter(|_| check.name == crashes::CHECK) {
             causes.rank(&format!("{}: {reason}", check.name), Rank::Process);
         }
@@ -136,13 +136,13 @@ fn judge_history(
     history: &History,
     store: &dyn Store,
     spec: &RunSpec,
-    known: &Known,
+    collected: &Collected,
     cancel: &checker::Cancel,
     workload: &mut WorkloadResult,
     results: &mut Results,
 ) -> bool {
     let missing = writes::missing(history, spec.may_be_brief);
-    let is_judged = missing.is_none() || !known.is_foreign;
+    let is_judged = missing.is_none() || !collected.is_foreign;
     if is_judged {
         let options =
             checker::Options { time_limit: CHECK_LIMIT, cancel: cancel.clone(), ..Default::default() };
@@ -208,7 +208,7 @@ fn online(part: &Part, workload: &mut WorkloadResult, results: &mut Results) {
 fn doubts_of(
     part: &Part,
     sent: Option<Sent>,
-    known: &Known,
+    collected: &Collected,
     workload: &mut WorkloadResult,
     results: &mut Results,
 ) {
@@ -217,7 +217,7 @@ fn doubts_of(
         results.doubt(Doubt::new(DoubtKind::HarnessError, sentence));
     }
     let malformed = part.tally.malformed();
-    if known.lacks_answers {
+    if collected.lacks_answers {
         workload.verdict = workload.verdict.max(Conclusion::Unknown);
     } else if malformed > 0 {
         let sentence =

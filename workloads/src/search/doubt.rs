@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn unreadable_keys_and_malformed_answers_are_not_repeated_away() {
+    fn repeats_do_not_excuse_bad_answers() {
         for (kind, may_repeat) in [
             (DoubtKind::NotSettled, false),
             (DoubtKind::MalformedAnswers, false),

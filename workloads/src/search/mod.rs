@@ -32,7 +32,7 @@ use survey::Survey;
 
 /// A round without a verdict is run again so often, each time more gently.
 const EASE_MAX: u32 = 3;
-/// The search gives up after so many rounds in a row without a verdict.
+/// The search gives up after this number of rounds in a row without a verdict.
 const UNKNOWN_MAX: u32 = 5;
 /// The last rounds are shortened to fit the time limit, down to this.
 const LENGTH_MIN: Duration = Duration::from_secs(4);

@@ -3,7 +3,7 @@
 use crate::cluster::faults::{Fault, FaultSet};
 
 /// For a store that names none: crashes and an asynchronous network. Damaged files, failing disks and wrong clocks go beyond
-/// what most stores promise.
+/// the promises of most stores.
 pub(crate) const USUAL: &str = "kill-*,pause-leader,pause-one,pause-minority,partition-*,packet-*,message-*,stop-one,\
     member-shrink,member-replace,custom-*,delete-one,disk-power-loss,disk-power-loss-all,disk-torn-write";
 

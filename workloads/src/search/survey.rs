@@ -23,7 +23,7 @@ use std::{
 
 /// Times of the load. A store that served too little gets the next one, since its first election may take long.
 const LENGTHS: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(6), Duration::from_secs(25)];
-/// A run of a guessed workload may take so many times its load.
+/// Time limit for a run of a guessed workload, as a multiple of its time under load.
 const GUESS_TIMES: u32 = 3;
 /// A variant gets twice the time of the plain runs, and this.
 const VARIANT_EXTRA: Duration = Duration::from_secs(10);

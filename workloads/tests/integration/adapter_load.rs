@@ -40,7 +40,7 @@ fn program_is_measured_and_checked_across_a_restart() {
 }
 
 #[test]
-fn adapter_that_serves_one_request_at_a_time_is_named_as_the_limit() {
+fn serial_adapter_is_named_as_the_limit() {
     let dir = tempfile::tempdir().unwrap();
     let adapter = "import time\nfrom maelstrom import Node\nnode = Node()\n\
         node.on('add')(lambda request: (time.sleep(0.02), node.reply(request, {'type': 'add_ok'})))\nnode.run(threads=1)\n";

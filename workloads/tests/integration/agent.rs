@@ -126,7 +126,7 @@ async fn killed_agent_is_a_lost_host_and_no_crash() {
 }
 
 #[tokio::test]
-async fn tunnel_refuses_as_its_server_does_and_a_stalled_connection_holds_up_no_other() {
+async fn tunnel_forwards_refusals_and_isolates_stalls() {
     let (folder, socket) = (tempfile::tempdir().unwrap(), TcpSocket::new_v4().unwrap());
     socket.bind((ADDRESS, 0).into()).unwrap();
     let port = socket.local_addr().unwrap().port();

@@ -15,7 +15,7 @@ fn assay(dir: &Path, arguments: &str) -> (Option<i32>, String) {
 }
 
 #[test]
-fn missing_server_is_a_usage_error_with_the_install_command() {
+fn missing_server_names_its_install_command() {
     let dir = tempfile::tempdir().unwrap();
     let folder = format!("{}/packages/nats-py", dir.path().display());
     for (command, status) in [("run", 2), ("bench", 2), ("gallery", 2), ("requirements", 0)] {

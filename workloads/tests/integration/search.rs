@@ -58,7 +58,7 @@ fn search_finds_a_crash_point_behind_a_drawn_setting() {
 }
 
 #[test]
-fn program_without_files_is_not_killed_and_its_rounds_are_deleted() {
+fn program_without_files_is_not_killed() {
     if without_python() {
         return;
     }

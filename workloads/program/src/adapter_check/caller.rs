@@ -3,9 +3,9 @@
 use super::outcome::CheckError;
 use crate::{
     calls::{HARNESS, Response},
+    connections::Connections,
     error_code::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED},
     message::body,
-    speakers::Speakers,
 };
 use serde_json::Value;
 use std::{fmt, sync::Arc, time::Duration};
@@ -56,13 +56,13 @@ impl fmt::Display for Answer {
 
 #[derive(Clone)]
 pub(super) struct Caller {
-    pub(super) speakers: Arc<Speakers>,
+    pub(super) connections: Arc<Connections>,
     pub(super) deadline: Duration,
 }
 
 impl Caller {
     pub(super) async fn ask(&self, request: &Value, limit: Duration) -> Answer {
-        let Speakers { network, ids, .. } = &*self.speakers;
+        let Connections { network, ids, .. } = &*self.connections;
         let response = network.ask(HARNESS + 1, &ids[0], &body(request.clone()), limit).await;
         let Some(Response::Body(mut answer)) = response else { return Answer::Missing };
         answer.remove("in_reply_to");

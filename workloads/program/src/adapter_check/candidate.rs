@@ -3,9 +3,9 @@
 use super::{caller::Caller, outcome::CheckError};
 use crate::{
     Program, Store,
+    connections::Connections,
     message::Body,
     network::Network,
-    speakers::Speakers,
     store::{Adapter, crash_text},
 };
 use cluster::{
@@ -36,14 +36,14 @@ impl Candidate {
     ) -> Result<Candidate, CheckError> {
         let Adapter { node, command, .. } = &store.adapters[0];
         let node = Node { log: node.log.with_file_name("checked.adapter.log"), ..node.clone() };
-        let ids = store.speakers.ids.clone();
+        let ids = store.connections.ids.clone();
         let network = Arc::new(Network::new(&ids, &Program::default(), 0));
         network.calls.refuse_repeats();
-        let speakers = Arc::new(Speakers::new(network, ids, setup, store.speakers.limit));
+        let connections = Arc::new(Connections::new(network, ids, setup, store.connections.limit));
         let launch = || {
             let mut command = command();
             relay.enclose(&mut command)?;
-            Ok(speakers.launch(0, command, &node.data))
+            Ok(connections.launch(0, command, &node.data))
         };
         let mut process = Process::default();
         process.start(&node, &launch, store.testbed.hosts()).await?;
@@ -51,9 +51,9 @@ impl Candidate {
             if let Some(crash) = process.crashes(&node).await.first() {
                 return Err(CheckError::NoStart(crash_text(crash)));
             }
-            if let Some(greeting) = speakers.greeting(0) {
+            if let Some(greeting) = connections.greeting(0) {
                 greeting.map_err(CheckError::NoStart)?;
-                return Ok(Candidate { caller: Caller { speakers, deadline }, node, process });
+                return Ok(Candidate { caller: Caller { connections, deadline }, node, process });
             }
             sleep(POLL).await;
         }
@@ -64,7 +64,7 @@ impl Candidate {
         if let Some(crash) = self.process.crashes(&self.node).await.first() {
             return Err(CheckError::Ended(crash_text(crash)));
         }
-        let complaints = self.caller.speakers.network.complaints.take();
+        let complaints = self.caller.connections.network.complaints.take();
         complaints.first().map_or(Ok(()), |complaint| Err(CheckError::BrokeProtocol(complaint.to_string())))
     }
 }

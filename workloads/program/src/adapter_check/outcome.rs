@@ -10,7 +10,7 @@ pub(super) enum Situation {
     Lost(Half, Ending),
 }
 
-/// What the adapter sees after a loss.
+/// The state of the adapter's connection after a loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ending {
     Reset,

@@ -92,8 +92,8 @@ impl<'a> Trials<'a> {
         let relay = Relay::beside(pid, port).await?;
         let workload = name.create(mix);
         let candidate =
-            Candidate::start(store, &relay, workload.setup(&store.speakers.ids), deadline).await?;
-        let observer = Caller { speakers: store.speakers.clone(), deadline };
+            Candidate::start(store, &relay, workload.setup(&store.connections.ids), deadline).await?;
+        let observer = Caller { connections: store.connections.clone(), deadline };
         let mut trials =
             Trials { store, mix, workload, observer, candidate, relay, deadline, number: FIRST_NUMBER };
         trials.await_service(trials.candidate.caller.clone()).await?;
@@ -236,7 +236,7 @@ impl<'a> Trials<'a> {
     async fn recover(&mut self) -> Result<(), CheckError> {
         let outcome = self.await_service(self.candidate.caller.clone()).await;
         let Err(CheckError::NotServed { .. }) = outcome else { return outcome };
-        let setup = self.workload.setup(&self.store.speakers.ids);
+        let setup = self.workload.setup(&self.store.connections.ids);
         let control = Candidate::start(self.store, &self.relay, setup, self.deadline).await?;
         self.await_service(control.caller.clone()).await?;
         let outcome = self.await_service(self.candidate.caller.clone()).await;

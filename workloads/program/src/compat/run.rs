@@ -209,7 +209,8 @@ async fn phase(
         nodes: 0,
         clock: "monotonic_ns".to_owned(),
     };
-    let (recorder, ids) = (Arc::new(Recorder::create(&config.history, &header)?), store.speakers.ids.clone());
+    let (recorder, ids) =
+        (Arc::new(Recorder::create(&config.history, &header)?), store.connections.ids.clone());
     let is_up = interrupt.run_until_cancelled(store.start()).await.transpose()?;
     if is_up != Some(true) || !store.is_empty(config.deadline).await {
         return Ok(None);

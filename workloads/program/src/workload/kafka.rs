@@ -25,7 +25,7 @@ pub(super) const KAFKA: Definition = Definition {
 const BACK_MAX: u64 = 50;
 /// Maximum number of logs in one request.
 const LOGS_MAX: usize = 3;
-/// One of so many reads also names a log without messages.
+/// One in this number of reads also names a log without messages.
 const ABSENT_EVERY: u32 = 10;
 
 /// Generates the requests. Each message has a new content.

@@ -29,9 +29,9 @@ pub(super) const LIN_KV: Definition = Definition {
     },
 };
 
-/// One of so many requests is a compare-and-set that the store should refuse.
+/// One in this number of requests is a compare-and-set that the store should refuse.
 const REFUSAL_EVERY: u32 = 12;
-/// One of so many requests writes a key that is sealed, or seals it.
+/// One in this number of requests writes a key that is sealed, or seals it.
 const SEAL_EVERY: u32 = 10;
 
 struct LinKv {

@@ -47,7 +47,7 @@ impl BenchArgs {
         }
     }
 
-    /// What workers need to reach the store at these endpoints. Only a store that was already running has users.
+    /// The settings with which workers reach the store at these endpoints. Only a store that was already running has users.
     pub(super) fn store(&self, urls: Vec<String>, is_guest: bool) -> Result<Store, Failure> {
         let read = |file: &PathBuf| {
             fs::read_to_string(file).map_err(|error| Failure::Usage(format!("{}: {error}", file.display())))

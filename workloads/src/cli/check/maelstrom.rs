@@ -1,4 +1,4 @@
-//! What the folder of a run of Maelstrom tells about its history.
+//! Reads the workload, levels and results from the folder of a run of Maelstrom.
 
 use crate::cli::levels::level;
 use checker::{

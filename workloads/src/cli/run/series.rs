@@ -169,7 +169,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn workers_get_the_other_flags_and_all_arguments_of_a_program() {
+    fn workers_get_no_flags_of_the_coordinator() {
         let typed = "--on local:2 --env A=--on --out=x -v --seed 7 -- --on x".split(' ').map(String::from);
         assert_eq!(without(&Vec::from_iter(typed), &OF_COORDINATOR).join(" "), "--env A=--on -v -- --on x");
     }

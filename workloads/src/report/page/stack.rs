@@ -18,7 +18,7 @@ pub(super) fn stack(results: &Results, series: &Series, roles: &Roles, data: &Da
     let end_s = data.end_s;
     html! {
         section #timeline {
-            h2 { "What happened when" }
+            h2 { "Timeline" }
             div.tools hidden {
                 button type="button" data-zoom="in" title="zoom in (+)" { "+" }
                 button type="button" data-zoom="out" title="zoom out (-)" { "−" }
@@ -30,7 +30,7 @@ pub(super) fn stack(results: &Results, series: &Series, roles: &Roles, data: &Da
                 output #found {}
             }
             p.note.hint hidden {
-                "Drag to move; Ctrl and the wheel, two fingers or the buttons zoom; a click on an operation or a fault tells all of it."
+                "Drag to move. Zoom with Ctrl and the wheel, two fingers or the buttons. Click an operation or a fault for details."
             }
             div #stack tabindex="0" aria-label="the run over time" {
                 div.row.axis {
@@ -57,7 +57,7 @@ pub(super) fn stack(results: &Results, series: &Series, roles: &Roles, data: &Da
                     "witnesses, those near them, those that did not end in ok, and an even share of the others."
                 }
             }
-            noscript { p.note { "The operations of each process are drawn by a script, which this reader does not run." } }
+            noscript { p.note { "Enable JavaScript to see the operations of each process." } }
             aside #pick aria-live="polite" hidden {}
         }
     }
@@ -176,11 +176,11 @@ fn legend(results: &Results, roles: &Roles) -> Markup {
         p.note.legend {
             @if !results.faults.is_empty() { "Grey bands are faults. " }
             @if !roles.is_empty() {
-                "Of a node: a thick bar while it leads, a thin line while it follows, dots while it knows of no leader, "
-                "a gap while it does not answer. "
+                "Nodes: a thick bar is a leader, a thin line a follower, dots mean no known leader, "
+                "and a gap means no answer. "
             }
-            "Of operations: a full bar ended in ok, a low bar in fail, a hollow one in info (unknown); a frame marks "
-            "those of a witness. Latency (ms) is that of what ended in ok, from sending."
+            "Operations: a full bar succeeded (ok), a low bar failed (fail), and a hollow bar has an unknown outcome (info). "
+            "Framed operations prove an anomaly. Latency (ms) is the time from request to answer of successful operations."
         }
     }
 }

@@ -19,8 +19,8 @@ use crate::{
     report::Progress,
     runner::{
         Stop,
+        collected::{SharedCollected, lock},
         crashes::members_stay_up,
-        known::{SharedKnown, lock},
         spec::{Recorded, RunSpec},
         store::{Running, Workload},
     },
@@ -52,14 +52,14 @@ pub(super) struct RunningEtcd {
     pub seen: Mutex<Seen>,
 }
 
-/// What the phases have shown of users and roles.
+/// Observations of users and roles in all phases.
 #[derive(Default)]
 pub(super) struct Seen {
     /// The current phase, from 1.
     phase: usize,
     /// Number of changes of users and roles during the load.
     changes: u64,
-    /// For each phase, whether the members agree on who may write.
+    /// For each phase, whether the members agree on the permissions to write.
     permissions: Vec<Option<Permissions>>,
 }
 
@@ -201,13 +201,13 @@ impl Running for RunningEtcd {
         self.seen().permissions.push(compared);
     }
 
-    async fn end(mut self: Box<Self>, known: &SharedKnown, progress: &Progress) {
+    async fn end(mut self: Box<Self>, collected: &SharedCollected, progress: &Progress) {
         let Seen { changes, permissions, .. } = std::mem::take(&mut *self.seen());
         if let Some(users) = self.users.take() {
             users.end().await;
-            let mut known = lock(known);
-            known.checks.push(permissions::check(permissions.iter().map(Option::as_ref)));
-            known
+            let mut collected = lock(collected);
+            collected.checks.push(permissions::check(permissions.iter().map(Option::as_ref)));
+            collected
                 .notes
                 .push(format!("an administrator made {changes} changes of users and roles during the load"));
         }
@@ -220,14 +220,14 @@ impl Running for RunningEtcd {
                 progress.phase("removing the run's keys", Vec::new());
                 remove_keys(&self.members, prefix).await.err()
             };
-            lock(known).notes.extend(note);
+            lock(collected).notes.extend(note);
         }
         let mut crashes = Vec::new();
         if let Some(cluster) = self.cluster.take() {
             crashes = cluster.crashes().await;
             let remarks = cluster.testbed().stop().await;
-            lock(known).notes.extend(remarks);
+            lock(collected).notes.extend(remarks);
         }
-        lock(known).checks.push(members_stay_up(&crashes, &self.spec.faults));
+        lock(collected).checks.push(members_stay_up(&crashes, &self.spec.faults));
     }
 }

@@ -10,7 +10,7 @@ use crate::{
     report::{Conclusion, Doubt, DoubtKind, FaultResult, NodeResult, Progress, Results, WorkloadResult},
     runner::{
         Stop,
-        known::{SharedKnown, lock},
+        collected::{SharedCollected, lock},
         spec::{Recorded, RunSpec},
         store::{Running, Store, Workload},
     },
@@ -91,20 +91,20 @@ impl Store for EtcdStore {
     async fn start(
         &self,
         spec: &Arc<RunSpec>,
-        known: &SharedKnown,
+        collected: &SharedCollected,
         progress: &Progress,
         stop: &Flag,
     ) -> Option<Box<dyn Running>> {
-        let (cluster, members) = stop.run_until_cancelled(self.reach(spec, known, progress)).await??;
+        let (cluster, members) = stop.run_until_cancelled(self.reach(spec, collected, progress)).await??;
         let notes = super::identity::notes(cluster.as_deref(), &members).await;
-        lock(known).notes.extend(notes);
+        lock(collected).notes.extend(notes);
         let mut users = None;
         if let Some(started) = cluster.as_ref().filter(|_| self.auth) {
             match Users::create(started, &members, &self.workloads).await {
                 Ok(created) => users = Some(created),
                 Err(error) => {
                     let sentence = format!("authentication was not enabled: {error}");
-                    lock(known).doubts.push(Doubt::new(DoubtKind::NoStore, sentence));
+                    lock(collected).doubts.push(Doubt::new(DoubtKind::NoStore, sentence));
                     started.testbed().stop().await;
                     return None;
                 }
@@ -134,11 +134,11 @@ impl Store for EtcdStore {
 }
 
 impl EtcdStore {
-    /// Starts the cluster, or connects to the existing store. `None` on failure; the reason is then in `known`.
+    /// Starts the cluster, or connects to the existing store. `None` on failure; the reason is then in `collected`.
     async fn reach(
         &self,
         run: &RunSpec,
-        known: &SharedKnown,
+        collected: &SharedCollected,
         progress: &Progress,
     ) -> Option<(Option<Arc<Cluster>>, Vec<Member>)> {
         let node =
@@ -148,10 +148,10 @@ impl EtcdStore {
             Target::Running { members, .. } => {
                 // A benchmark needs no status, and perhaps only its workers reach the store.
                 let usage = if run.recorded == Recorded::All { refusal(members).await } else { None };
-                let mut known = lock(known);
-                (known.usage, known.system) = (usage, Some("a running store".into()));
-                known.nodes = members.iter().map(|member| node(member, None)).collect();
-                return known.usage.is_none().then(|| (None, members.clone()));
+                let mut collected = lock(collected);
+                (collected.usage, collected.system) = (usage, Some("a running store".into()));
+                collected.nodes = members.iter().map(|member| node(member, None)).collect();
+                return collected.usage.is_none().then(|| (None, members.clone()));
             }
         };
         progress.phase(&format!("starting {nodes} nodes of {system} ({})", self.hosts_name()), Vec::new());
@@ -162,26 +162,26 @@ impl EtcdStore {
         // Proxies would be in every figure of a benchmark.
         spec.direct = run.recorded != Recorded::All && run.faults.is_empty();
         etcd::prepare(&mut spec, run.faults_to_inject());
-        lock(known).system = Some(system.to_string());
+        lock(collected).system = Some(system.to_string());
         let started = Cluster::start_on(
             self.site.as_deref(),
             spec,
             self.upgrade_from.as_ref().unwrap_or(system).clone(),
         )
         .await;
-        let mut known = lock(known);
+        let mut collected = lock(collected);
         match started {
             Ok(cluster) => {
                 let members: Vec<Member> =
                     cluster.nodes().iter().map(|node| Member::new(&node.name, &node.client_url)).collect();
-                known.system = Some(format!("{system} {}", cluster.version()));
+                collected.system = Some(format!("{system} {}", cluster.version()));
                 let log = |member: &Member| Path::new("nodes").join(format!("{}.log", member.name));
-                known.nodes = members.iter().map(|member| node(member, Some(log(member)))).collect();
+                collected.nodes = members.iter().map(|member| node(member, Some(log(member)))).collect();
                 return Some((Some(Arc::new(cluster)), members));
             }
-            Err(error) if error.is_usage() => known.usage = Some(error.to_string()),
+            Err(error) if error.is_usage() => collected.usage = Some(error.to_string()),
             Err(error) => {
-                known
+                collected
                     .doubts
                     .push(Doubt::new(DoubtKind::NoStore, format!("the cluster did not start: {error}")));
             }

@@ -35,7 +35,7 @@ fn keys(bed: &mut Bed, line: &str, samples: &'static str) -> Vec<(String, &'stat
 }
 
 #[test]
-fn every_key_of_a_system_file_reaches_the_run_or_gets_a_note() {
+fn system_keys_have_an_effect_or_a_note() {
     let mut bed = Bed::new();
     let least = format!("{LEAST}image = 'i'\n");
     for (hosts, unused) in HOSTS {
@@ -77,7 +77,7 @@ fn values_without_effect_get_a_note() {
 }
 
 #[test]
-fn every_key_of_a_workload_changes_its_requests_or_is_refused() {
+fn workload_keys_have_an_effect_or_are_refused() {
     let mut bed = Bed::new();
     let line = "run --program /bin/sh --workload-file @/w.toml";
     for workload in WorkloadName::ALL {

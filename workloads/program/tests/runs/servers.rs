@@ -1,5 +1,4 @@
 //! Runs the example of `assay init`: a server and an adapter, on loopback addresses.
-#![expect(deprecated, reason = "the released way to do a run is tested here")]
 
 use checker::{History, Options};
 use cluster::Kind;

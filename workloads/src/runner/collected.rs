@@ -12,7 +12,7 @@ use std::{
 
 /// State collected during a run. It is kept outside the run's task, so a panic does not lose it.
 #[derive(Default)]
-pub(crate) struct Known {
+pub(crate) struct Collected {
     pub(super) system: Option<String>,
     pub(super) nodes: Vec<NodeResult>,
     pub(super) phases: Vec<(Vec<Part>, harness::PhaseResult)>,
@@ -46,8 +46,8 @@ pub(super) struct Part {
     pub online: Option<OnlineOutcome>,
 }
 
-pub(crate) type SharedKnown = Arc<Mutex<Known>>;
+pub(crate) type SharedCollected = Arc<Mutex<Collected>>;
 
-pub(super) fn lock(known: &SharedKnown) -> std::sync::MutexGuard<'_, Known> {
-    known.lock().unwrap_or_else(PoisonError::into_inner)
+pub(super) fn lock(collected: &SharedCollected) -> std::sync::MutexGuard<'_, Collected> {
+    collected.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,4 +1,4 @@
-//! The processes that speak the protocol: the nodes themselves, or the adapters of a store.
+//! The connections to the processes that speak the protocol: the nodes themselves, or the adapters of a store.
 
 use crate::{
     calls::{HARNESS, Response},
@@ -28,7 +28,7 @@ const DATA_VARIABLE: &str = "ASSAY_DATA_DIR";
 
 /// Connects processes to the network, and sends them their first requests.
 #[derive(Debug)]
-pub(crate) struct Speakers {
+pub(crate) struct Connections {
     pub(crate) network: Arc<Network>,
     pub(crate) ids: Vec<String>,
     /// Sent to each process after `init`, with its type.
@@ -57,21 +57,21 @@ impl Drop for Pipes {
     }
 }
 
-impl Speakers {
+impl Connections {
     pub(crate) fn new(
         network: Arc<Network>,
         ids: Vec<String>,
         setup: Option<Body>,
         limit: Duration,
-    ) -> Speakers {
+    ) -> Connections {
         let (lines, greetings) =
             (ids.iter().map(|_| Arc::default()).collect(), Mutex::new(vec![None; ids.len()]));
         let pipes = Mutex::new(ids.iter().map(|_| Weak::new()).collect());
-        Speakers { network, ids, setup, limit, lines, greetings, pipes, sdk_files: None }
+        Connections { network, ids, setup, limit, lines, greetings, pipes, sdk_files: None }
     }
 
-    pub(crate) fn with_sdk_files(self, sdk_files: Option<Arc<SdkFiles>>) -> Speakers {
-        Speakers { sdk_files, ..self }
+    pub(crate) fn with_sdk_files(self, sdk_files: Option<Arc<SdkFiles>>) -> Connections {
+        Connections { sdk_files, ..self }
     }
 
     fn greetings(&self) -> MutexGuard<'_, Vec<Option<Result<(), String>>>> {

@@ -1,5 +1,4 @@
 //! Runs small programs as nodes: the examples of the manual, and programs that break the protocol.
-#![expect(deprecated, reason = "the released way to do a run is tested here")]
 
 use checker::{History, Options, Verdict};
 use program::{Complaint, ComplaintKind, Conditions, Config, Fault, Mix, Outcome, WorkloadName};

@@ -5,7 +5,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use serde::Deserialize;
 use std::{fs, io, path::Path, sync::Arc};
 
-const STYLE: &str = include_str!("store.css");
+const STYLE: &str = include_str!("viewer.css");
 /// Number of runs per page.
 const PAGE_RUNS: usize = 200;
 

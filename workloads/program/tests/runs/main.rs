@@ -1,0 +1,5 @@
+//! Whole runs of programs and of servers.
+#![expect(deprecated, reason = "the released way to do a run is tested here")]
+
+mod nodes;
+mod servers;
