@@ -36,6 +36,7 @@ mod message;
 mod named_files;
 mod network;
 mod output;
+mod placement;
 mod pods;
 mod program;
 mod programs;
@@ -69,6 +70,8 @@ pub use generator::Generator;
 pub use identity::Identity;
 pub use journal::{Fate, Journaled, read_journal};
 pub use loan::Loan;
+#[doc(hidden)]
+pub use placement::Placement;
 pub use program::Program;
 #[doc(hidden)]
 pub use sdk_files::AssertionFile;

@@ -1,6 +1,6 @@
 //! Gives the scripts of a system file their variables, user and time limit, and runs them on the nodes.
 
-use crate::{SystemFile, compose_file, requirements::packages_on_hosts};
+use crate::{Placement, SystemFile, compose_file, requirements::packages_on_hosts};
 use cluster::{
     Kind, Node, NodeIndex,
     testbed::{Hosts, Layout, RunAs, Script},
@@ -24,9 +24,7 @@ pub(crate) struct Scripts {
     /// Number of nodes of the store itself. The nodes of its groups follow.
     pub(crate) members: usize,
     nodes: Vec<Node>,
-    kind: Kind,
-    /// Whether the servers run on other machines.
-    is_remote: bool,
+    placement: Placement,
     /// For each node; set if this process runs as root and the server must not.
     users: Vec<Option<RunAs>>,
     state: Mutex<State>,
@@ -45,35 +43,25 @@ pub(crate) struct State {
 impl Scripts {
     pub(crate) fn new(
         file: Arc<SystemFile>,
-        kind: Kind,
-        is_remote: bool,
+        placement: Placement,
         layout: &Layout,
     ) -> Result<Scripts, String> {
         let user = |node: &Node| {
             let name = file.role(node.index, layout.members).user;
-            if is_remote {
+            if placement.site().is_some() {
                 return Ok(name.map(|name| RunAs::OnHost(name.to_owned())));
             }
-            let Some(name) = name.filter(|_| geteuid().is_root() && kind != Kind::Compose) else {
+            let Some(name) = name.filter(|_| geteuid().is_root() && !placement.is(Kind::Compose)) else {
                 return Ok(None);
             };
             let user = User::from_name(name).ok().flatten().ok_or_else(|| {
                 format!("`user`: this machine has no user `{name}`; install the server, or name another")
             })?;
-            Ok(Some(if kind == Kind::Local { RunAs::User(user) } else { RunAs::Mapped(user) }))
+            Ok(Some(if placement.is(Kind::Local) { RunAs::User(user) } else { RunAs::Mapped(user) }))
         };
         let users = layout.nodes.iter().map(user).collect::<Result<_, String>>()?;
         let (hosts, nodes) = (Arc::clone(&layout.hosts), layout.nodes.clone());
-        Ok(Scripts {
-            file,
-            hosts,
-            members: layout.members,
-            nodes,
-            kind,
-            is_remote,
-            users,
-            state: Mutex::default(),
-        })
+        Ok(Scripts { file, hosts, members: layout.members, nodes, placement, users, state: Mutex::default() })
     }
 
     pub(crate) fn state(&self) -> MutexGuard<'_, State> {
@@ -98,7 +86,8 @@ impl Scripts {
 
     /// The same for the node's host, if that is another machine and the file was not written for containers.
     pub(crate) fn adapter_on_host(&self, node: NodeIndex) -> Option<Script> {
-        (self.is_remote && self.file.image.is_none()).then(|| self.of_fault(node, &self.file.adapter))
+        (self.placement.site().is_some() && self.file.image.is_none())
+            .then(|| self.of_fault(node, &self.file.adapter))
     }
 
     /// Why a node's host cannot run its adapter. One that can ends well when it gets no input, or goes on waiting.
@@ -123,12 +112,12 @@ impl Scripts {
     pub(crate) fn script(&self, node: NodeIndex, text: &str) -> Script {
         let mut script = self.plain(node, text, |node| self.hosts.address(node));
         script.user.clone_from(&self.users[node.0]);
-        if self.kind == Kind::Compose {
+        if self.placement.is(Kind::Compose) {
             text.clone_into(&mut script.text);
             script.variables.insert("DATA".to_owned(), compose_file::DATA.to_owned());
             script.variables.remove("ASSAY");
         }
-        if self.is_remote && !self.file.environment.contains_key("PACKAGES") {
+        if self.placement.site().is_some() && !self.file.environment.contains_key("PACKAGES") {
             script.variables.insert("PACKAGES".to_owned(), packages_on_hosts().display().to_string());
         }
         script
@@ -170,7 +159,7 @@ impl Scripts {
     }
 
     pub(crate) async fn make_data_folder(&self, node: &Node) -> Result<(), String> {
-        if self.is_remote {
+        if self.placement.site().is_some() {
             let mut script = self.of_fault(node.index, MAKE_DATA_FOLDER);
             let owner = self.file.role(node.index, self.members).user.unwrap_or_default();
             script.variables.insert("OWNER".to_owned(), owner.to_owned());
@@ -184,7 +173,7 @@ impl Scripts {
     /// A sentence for each requirement that a node's host lacks. On this machine they are checked before the start.
     pub(crate) async fn missing(&self, node: NodeIndex) -> Vec<String> {
         let mut missing = Vec::new();
-        for requirement in self.file.requires.iter().filter(|_| self.is_remote) {
+        for requirement in self.file.requires.iter().filter(|_| self.placement.site().is_some()) {
             let check = self.of_fault(node, &requirement.check);
             if self.hosts.run(node, &check).await.is_err() {
                 missing.push(

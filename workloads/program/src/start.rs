@@ -3,7 +3,6 @@
 use crate::{
     ComplaintKind, RunError, Store,
     store::{Adapter, crash_text},
-    subject::Form,
 };
 use cluster::{
     ClusterError, Kind, NodeIndex, ProcessState,
@@ -42,7 +41,7 @@ impl Store {
                 self.testbed.start_node(node).await.map_err(cannot_run)?;
             }
             // The adapters of compose files wait for their services themselves.
-            if let Form::System(..) = self.subject.form {
+            if self.scripts.is_some() {
                 self.wait_for_servers(nodes).await.map_err(failed)?;
             }
         }
@@ -105,9 +104,9 @@ impl Store {
     }
 
     /// Another server on a node's port would pass for that node, and get the setup and the load. Namespaces and
-    /// containers are new, and remote hosts check their ports themselves.
+    /// containers are new.
     async fn check_ports(&self) -> Result<(), RunError> {
-        if self.subject.system_file().is_none_or(|(_, kind)| kind != Kind::Local) {
+        if !self.subject.is_remote() && self.subject.placement().is_none_or(|hosts| !hosts.is(Kind::Local)) {
             return Ok(());
         }
         for node in self.testbed.nodes() {

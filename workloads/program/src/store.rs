@@ -1,7 +1,7 @@
 //! A subject that runs: its testbed, and the processes that speak the protocol.
 
 use crate::{
-    Complaint, ComplaintKind, Loan, Mix, Program, RunError, Subject, SystemFile, WorkloadName,
+    Complaint, ComplaintKind, Loan, Mix, Placement, Program, RunError, Subject, SystemFile, WorkloadName,
     connections::Connections,
     console,
     containers::{self, Services},
@@ -75,6 +75,19 @@ pub(crate) struct Adapter {
     pub(crate) process: Arc<Mutex<Box<dyn Server>>>,
 }
 
+type AdapterCommand = Arc<dyn Fn(NodeIndex) -> Command + Send + Sync>;
+
+impl Adapter {
+    fn new(node: &Node, command: AdapterCommand, folder: &Path, is_remote: bool) -> Adapter {
+        let mut node = Node { log: folder.join(format!("{}.adapter.log", node.name)), ..node.clone() };
+        if is_remote {
+            node.data = folder.join(format!("{}.data", node.name));
+        }
+        let command = Arc::new(move || command(node.index));
+        Adapter { node, command, process: Arc::new(Mutex::new(Box::new(Process::default()))) }
+    }
+}
+
 /// Observations of a store besides its answers.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
@@ -136,98 +149,86 @@ impl Store {
         let disks = faults.iter().any(|fault| fault.needs_disks());
         // The files of a container are in reach only on a disk of ours.
         let volumes = disks || needs(Need::DataFiles);
-        let (mut of_pods, has_data) = (None, subject.stateful_set().is_some());
-        let made = match &subject.form {
-            Form::Program(..) => lay_out(Kind::Local, &vec![None; members], folder, disks).await,
-            Form::System(file, Kind::Compose) => {
-                containers::of_system(file, (&subject.ids, members), folder, volumes)
-                    .await
-                    .map(with_containers)
-            }
-            Form::System(file, kind) => match &subject.site {
-                Some(site) => lay_out_on(&**site, file, members, folder, disks).await,
-                None => {
-                    lay_out(
-                        *kind,
-                        &file.roles(members).map(|role| role.port).collect::<Vec<_>>(),
-                        folder,
-                        disks,
-                    )
-                    .await
+        let has_data = subject.stateful_set().is_some();
+        let name_nodes = |mut layout: Layout, has_begun_logs: bool| {
+            layout.members = members;
+            layout.clocks = needs(Need::Hosts(Ability::TimeOfDay));
+            for (node, id) in layout.nodes.iter_mut().zip(&subject.ids) {
+                if !has_begun_logs {
+                    node.log.set_file_name(format!("{id}.log"));
                 }
-            },
-            Form::Compose(compose) => {
-                containers::of_compose(compose, folder, volumes).await.map(with_containers)
+                if subject.is_program() && !disks {
+                    node.data.set_file_name(format!("{id}.data"));
+                }
+                node.name.clone_from(id);
             }
-            Form::Pods(pods) => {
-                let made = pods.set.lay_out(faults, folder).await;
-                let (layout, database) = made.map_err(|error| RunError::Setting(error.to_string()))?;
-                of_pods = Some(database);
-                Ok((None, layout))
-            }
+            layout
         };
-        let (containers, mut layout) = made.map_err(RunError::Setting)?;
-        (layout.members, layout.clocks) = (members, needs(Need::Hosts(Ability::TimeOfDay)));
-        for (node, id) in layout.nodes.iter_mut().zip(&subject.ids) {
-            // Containers have begun their logs.
-            if containers.is_none() {
-                node.log.set_file_name(format!("{id}.log"));
-            }
-            if subject.is_program() && !disks {
-                node.data.set_file_name(format!("{id}.data"));
-            }
-            node.name.clone_from(id);
-        }
-        let served = layout.nodes[..members].to_vec();
-        let adapter = |node: &Node, command| {
-            let mut node = Node { log: folder.join(format!("{}.adapter.log", node.name)), ..node.clone() };
-            if subject.site.is_some() {
-                node.data = folder.join(format!("{}.data", node.name));
-            }
-            Adapter { node, command, process: Arc::new(Mutex::new(Box::new(Process::default()))) }
+        let adapters_of = |layout: &Layout, command: AdapterCommand| -> Vec<Adapter> {
+            let adapter = |node| Adapter::new(node, Arc::clone(&command), folder, subject.is_remote());
+            layout.nodes[..members].iter().map(adapter).collect()
         };
-        let (mut scripts, mut adapters, mut carrier) = (None, Vec::new(), JoinSet::new());
-        let database: Arc<dyn Database> = match (&subject.form, containers.clone()) {
-            (Form::System(file, kind), containers) => {
-                let all = Arc::new(
-                    Scripts::new(Arc::clone(file), *kind, subject.site.is_some(), &layout)
-                        .map_err(RunError::Setting)?,
-                );
-                for node in &served {
-                    let (all, index) = (Arc::clone(&all), node.index);
-                    adapters.push(adapter(node, Arc::new(move || all.adapter(index).command())));
-                }
-                let files = (containers.is_none() && subject.site.is_none()).then(|| Arc::clone(&sdk_files));
-                Arc::new(Scripted::new(Arc::clone(scripts.insert(all)), containers, files))
-            }
-            (Form::Compose(compose), Some(containers)) => {
-                let services = Arc::new(Services { containers, members: served.clone() });
-                for node in &served {
-                    let (services, program, index) =
-                        (Arc::clone(&services), compose.adapter.clone(), node.index);
-                    adapters.push(adapter(node, Arc::new(move || services.adapter(&program, index))));
-                }
-                carrier.spawn(
-                    Arc::clone(&services).follow_addresses(adapters.clone(), Arc::clone(&connections)),
-                );
-                services
-            }
-            (Form::Program(_), _) => {
-                let (network, ids) = (Arc::clone(&network), subject.ids.clone());
-                layout.hosts = Arc::new(Routed { hosts: layout.hosts, network, ids });
-                for node in served.iter().filter(|_| program.logs_stderr) {
+        let mut scripts = None;
+        let mut containers = None;
+        let mut carrier = JoinSet::new();
+        let (layout, database, adapters): (_, Arc<dyn Database>, _) = match &subject.form {
+            Form::Program(_) => {
+                let made = cluster::lay_out(Kind::Local, &vec![None; members], folder, disks).await;
+                let mut layout = name_nodes(made.map_err(setting)?, false);
+                let ids = subject.ids.clone();
+                layout.hosts = Arc::new(Routed { hosts: layout.hosts, network: Arc::clone(&network), ids });
+                for node in layout.nodes.iter().filter(|_| program.logs_stderr) {
                     carrier.spawn(console::follow(node.name.clone(), node.log.clone()));
                 }
-                Arc::new(Programs { program, connections: Arc::clone(&connections) })
+                (layout, Arc::new(Programs { program, connections: Arc::clone(&connections) }), Vec::new())
             }
-            (Form::Pods(pods), _) => {
-                for node in &served {
-                    let (pods, hosts, index) = (Arc::clone(pods), Arc::clone(&layout.hosts), node.index);
-                    adapters.push(adapter(node, Arc::new(move || pods.adapter(&*hosts, index))));
-                }
-                of_pods.expect("pods have a database")
+            Form::System(file, placement) => {
+                let mut files = None;
+                let layout = match placement {
+                    Placement::ThisMachine(Kind::Compose) => {
+                        let made = containers::of_system(file, (&subject.ids, members), folder, volumes);
+                        let (made, layout) = made.await.map_err(setting)?;
+                        containers = Some(made);
+                        layout
+                    }
+                    Placement::ThisMachine(kind) => {
+                        files = Some(Arc::clone(&sdk_files));
+                        let ports: Vec<_> = file.roles(members).map(|role| role.port).collect();
+                        cluster::lay_out(*kind, &ports, folder, disks).await.map_err(setting)?
+                    }
+                    Placement::Remote(site) => lay_out_on(&**site, file, members, folder, disks).await?,
+                };
+                let layout = name_nodes(layout, containers.is_some());
+                let all =
+                    Arc::new(Scripts::new(Arc::clone(file), placement.clone(), &layout).map_err(setting)?);
+                scripts = Some(Arc::clone(&all));
+                let database = Arc::new(Scripted::new(Arc::clone(&all), containers.clone(), files));
+                let adapters = adapters_of(&layout, Arc::new(move |node| all.adapter(node).command()));
+                (layout, database, adapters)
             }
-            (Form::Compose(_), None) => unreachable!("compose files have containers"),
+            Form::Compose(compose) => {
+                let (made, layout) =
+                    containers::of_compose(compose, folder, volumes).await.map_err(setting)?;
+                containers = Some(Arc::clone(&made));
+                let layout = name_nodes(layout, true);
+                let services =
+                    Arc::new(Services { containers: made, members: layout.nodes[..members].to_vec() });
+                let database = Arc::clone(&services);
+                let adapter = compose.adapter.clone();
+                let adapters = adapters_of(&layout, Arc::new(move |node| services.adapter(&adapter, node)));
+                carrier.spawn(
+                    Arc::clone(&database).follow_addresses(adapters.clone(), Arc::clone(&connections)),
+                );
+                (layout, database, adapters)
+            }
+            Form::Pods(pods) => {
+                let (layout, database) = pods.set.lay_out(faults, folder).await.map_err(setting)?;
+                let layout = name_nodes(layout, false);
+                let pods = Arc::clone(pods);
+                let hosts = Arc::clone(&layout.hosts);
+                let adapters = adapters_of(&layout, Arc::new(move |node| pods.adapter(&*hosts, node)));
+                (layout, database, adapters)
+            }
         };
         carrier.spawn(Arc::clone(&sdk_files).keep_bounded());
         if !adapters.is_empty() {
@@ -391,10 +392,8 @@ impl Driver for Store {
     }
 }
 
-type Hosted = (Option<Arc<cluster::compose::Containers>>, Layout);
-
-async fn lay_out(kind: Kind, ports: &[Option<u16>], folder: &Path, disks: bool) -> Result<Hosted, String> {
-    Ok((None, cluster::lay_out(kind, ports, folder, disks).await.map_err(|error| error.to_string())?))
+fn setting(error: impl ToString) -> RunError {
+    RunError::Setting(error.to_string())
 }
 
 async fn lay_out_on(
@@ -403,15 +402,12 @@ async fn lay_out_on(
     members: usize,
     folder: &Path,
     disks: bool,
-) -> Result<Hosted, String> {
+) -> Result<Layout, RunError> {
     let nodes = file.roles(members).map(|role| (role.name, Vec::from_iter(role.port))).collect();
-    let files = named_files::find(file).map_err(|error| format!("{}: {error}", file.path.display()))?;
+    let files =
+        named_files::find(file).map_err(|error| setting(format!("{}: {error}", file.path.display())))?;
     let order = Order { nodes, disks, files, ..Order::default() };
-    Ok((None, remote::lay_out(site, &order, folder).await.map_err(|error| error.to_string())?))
-}
-
-fn with_containers((containers, layout): (Arc<cluster::compose::Containers>, Layout)) -> Hosted {
-    (Some(containers), layout)
+    remote::lay_out(site, &order, folder).await.map_err(setting)
 }
 
 pub(crate) fn crash_text(crash: &Crash) -> String {

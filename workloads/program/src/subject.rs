@@ -1,7 +1,7 @@
 //! The store under test: a program, the servers of a system file, or services of compose files.
 
 use crate::{
-    Conditions, Program, RunError, SystemFile, executable,
+    Conditions, Placement, Program, RunError, SystemFile, executable,
     message::is_client,
     pods::{self, Pods},
     programs,
@@ -30,14 +30,12 @@ pub struct Subject {
     /// The names of all nodes. The first `members` serve clients.
     pub(crate) ids: Vec<String>,
     pub(crate) members: usize,
-    /// Set if the servers of a system file run on other machines. Its kind is [`Kind::Local`] then.
-    pub(crate) site: Option<Arc<dyn Site>>,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) enum Form {
     Program(Program),
-    System(Arc<SystemFile>, Kind),
+    System(Arc<SystemFile>, Placement),
     Compose(Compose),
     Pods(Arc<Pods>),
 }
@@ -89,8 +87,17 @@ impl Subject {
             let why = "the file names no `image` for containers; add one, or use --cluster netns or local";
             return Err(RunError::Setting(why.to_owned()));
         }
+        Subject::placed(path, file, Placement::ThisMachine(kind), nodes)
+    }
+
+    fn placed(
+        path: &Path,
+        file: SystemFile,
+        placement: Placement,
+        nodes: usize,
+    ) -> Result<Subject, RunError> {
         let ids = file.roles(nodes).take(Spec::NODES_MAX + 1).map(|role| role.name).collect();
-        Subject::new(Form::System(Arc::new(file), kind), path, ids, nodes)
+        Subject::new(Form::System(Arc::new(file), placement), path, ids, nodes)
     }
 
     /// The containers of the services `served`, each with an adapter, and those of `targets`, which only faults hit.
@@ -130,7 +137,7 @@ impl Subject {
             let nodes = members.max(ids.len());
             return Err(RunError::Setting(format!("{nodes} nodes: choose 1 to {}", Spec::NODES_MAX)));
         }
-        Ok(Subject { form, name: path.display().to_string(), ids, members, site: None })
+        Ok(Subject { form, name: path.display().to_string(), ids, members })
     }
 
     /// The store of a system file on the hosts of a site.
@@ -144,14 +151,14 @@ impl Subject {
         site: Arc<dyn Site>,
         nodes: usize,
     ) -> Result<Subject, RunError> {
-        let subject = Subject::system(path, file, Kind::Local, nodes)?;
+        let subject = Subject::placed(path, file, Placement::Remote(Arc::clone(&site)), nodes)?;
         if let Some(hosts) = site.size().filter(|hosts| *hosts < subject.ids.len()) {
             let nodes = subject.ids.join(", ");
             return Err(RunError::Setting(format!(
                 "each of {nodes} needs a host, but --hosts names {hosts}"
             )));
         }
-        Ok(Subject { site: Some(site), ..subject })
+        Ok(subject)
     }
 
     /// The pods of the StatefulSet `name`, each with an adapter.
@@ -167,10 +174,7 @@ impl Subject {
 
     #[doc(hidden)]
     pub fn stateful_set(&self) -> Option<&StatefulSet> {
-        match &self.form {
-            Form::Pods(pods) => Some(&pods.set),
-            Form::Program(..) | Form::System(..) | Form::Compose(_) => None,
-        }
+        if let Form::Pods(pods) = &self.form { Some(&pods.set) } else { None }
     }
 
     /// The length of each fault, if the store needs another than the usual one.
@@ -196,10 +200,18 @@ impl Subject {
 
     /// The system file, and the kind of its hosts.
     pub fn system_file(&self) -> Option<(&SystemFile, Kind)> {
-        match &self.form {
-            Form::System(file, kind) => Some((file, *kind)),
-            Form::Program(..) | Form::Compose(_) | Form::Pods(_) => None,
-        }
+        let Form::System(file, placement) = &self.form else { return None };
+        Some((file, placement.kind_on_host()))
+    }
+
+    /// The hosts of a system file's servers.
+    #[doc(hidden)]
+    pub fn placement(&self) -> Option<&Placement> {
+        if let Form::System(_, placement) = &self.form { Some(placement) } else { None }
+    }
+
+    pub(crate) fn is_remote(&self) -> bool {
+        self.placement().and_then(Placement::site).is_some()
     }
 
     /// Whether the nodes speak the protocol themselves, without adapters.
@@ -211,9 +223,7 @@ impl Subject {
     pub fn hosts_name(&self) -> String {
         match &self.form {
             Form::Program(..) => "a simulated network".to_owned(),
-            Form::System(_, kind) => {
-                self.site.as_ref().map_or(kind.to_string(), |site| site.name().to_owned())
-            }
+            Form::System(_, placement) => placement.name(),
             Form::Compose(_) => "docker".to_owned(),
             Form::Pods(_) => "kubernetes".to_owned(),
         }
@@ -228,18 +238,18 @@ impl Subject {
             _ if need == Need::Messages => {
                 Lack::always("only a --program has single messages; servers get the faults `packet`")
             }
-            Form::System(file, kind) => file.lack(need).or_else(|| match (need, kind) {
-                (_, Kind::Compose) => Containers::lack(need),
+            Form::System(file, placement) => file.lack(need).or_else(|| match (need, placement) {
+                (_, Placement::ThisMachine(Kind::Compose)) => Containers::lack(need),
                 (Need::Upgrade, _)
                     if file.upgrade.as_ref().is_some_and(|upgrade| upgrade.environment.is_empty()) =>
                 {
                     Lack::always("[upgrade] has only an `image`, and these nodes are no containers")
                 }
-                _ if self.site.is_some() => self.site.as_ref()?.lack(need),
-                (Need::Links, Kind::Local) => {
+                (_, Placement::Remote(site)) => site.lack(need),
+                (Need::Links, Placement::ThisMachine(Kind::Local)) => {
                     Lack::always("a partition needs a network namespace for every node; use --cluster netns")
                 }
-                (Need::Hosts(ability), _) => ability.lack_of_hosts(*kind),
+                (Need::Hosts(ability), Placement::ThisMachine(kind)) => ability.lack_of_hosts(*kind),
                 _ => None,
             }),
             Form::Compose(compose) => match need {

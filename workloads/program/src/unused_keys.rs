@@ -13,7 +13,7 @@ impl Subject {
     pub fn unused_keys(&self, workloads: &[WorkloadName]) -> Vec<String> {
         let Some((file, kind)) = self.system_file() else { return Vec::new() };
         let in_containers = kind == Kind::Compose;
-        let is_remote = self.site.is_some();
+        let is_remote = self.is_remote();
         let has_image = file.roles(1).any(|role| role.image.is_some())
             || file.upgrade.as_ref().is_some_and(|upgrade| upgrade.image.is_some());
         let changes_user = in_containers || is_remote || geteuid().is_root();

@@ -2,7 +2,7 @@
 
 use super::{
     ClusterArg, Failure, Format, print,
-    run::{self, Profile, Tested},
+    run::{self, Profile, StoreUnderTest},
     stores,
 };
 use crate::{
@@ -100,7 +100,7 @@ fn of_store(
     name: &Path,
     args: &ListArgs,
 ) -> Result<Vec<(&'static str, Vec<Item>)>, Failure> {
-    let tested = Tested::Protocol(run::system(file, name, &[], args.cluster, args.nodes, &mut Vec::new())?);
+    let tested = run::system(file, name, &[], args.cluster, args.nodes, &mut Vec::new())?;
     let (met, mut left_out) = tested.possible(tested.parse_faults("*").expect("`*` is known"));
     left_out.extend(met.iter().filter_map(|fault| Some((fault, tested.too_small(fault)?))));
     let possible: FaultSet = met.iter().filter(|fault| tested.too_small(*fault).is_none()).collect();

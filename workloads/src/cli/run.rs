@@ -5,31 +5,35 @@ mod baseline;
 mod bench;
 mod counts;
 mod effects;
+mod etcd;
 mod faults;
-
 mod maelstrom;
+mod open;
 mod program;
 mod program_args;
+mod protocol;
 mod repeat;
 mod search;
 mod series;
 mod setting;
 mod space;
 mod statefulset;
+mod store;
 mod swarm;
 mod test;
-mod tested;
 mod typed;
 
-use super::{ClusterArg, Failure, Format, colour, containers, log, out, output::tell_ci, print, print_json};
+use super::{Failure, Format, colour, containers, log, out, output::tell_ci, print, print_json};
 use crate::{
-    cluster::{Kind, compose},
+    cluster::compose,
     report::{self, Conclusion, Results},
-    runner::{self, RunError, Stop, Target},
-    scenario::WorkloadName,
+    runner::{self, RunError, Stop},
 };
 pub(super) use args::{Profile, RunArgs};
 pub(super) use bench::SharedFlags;
+pub(super) use etcd::EtcdApi;
+use open::{fresh_number, open};
+pub(super) use open::{kind, own_prefix, system};
 pub(super) use program_args::{ProgramArgs, variable};
 pub(super) use search::{SearchArgs, as_in_search, search};
 use setting::Run;
@@ -38,14 +42,8 @@ use std::{
     io::Write,
     path::{Path, PathBuf},
 };
+pub(super) use store::StoreUnderTest;
 pub(super) use test::{TestArgs, as_in_maelstrom};
-use tested::fresh_number;
-pub(super) use tested::{Tested, isolate, own_prefix, system};
-
-/// The kind of cluster on this machine. Must be called before any thread starts.
-pub(super) fn network(cluster: ClusterArg, notes: &mut Vec<String>) -> Result<Kind, Failure> {
-    tested::kind(cluster, notes)
-}
 
 pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
     let mut unused = effects::check_command(args)?;
@@ -62,21 +60,11 @@ pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
     }
     let args = &args;
     let (baseline, mut notes) = (args.baseline()?, Vec::new());
-    let tested = Tested::of(args, &mut notes)?;
-    let (faults, _) = args.faults(&tested, &mut Vec::new())?;
-    unused.extend(effects::Resolved::of_run(args, &tested, faults.clone())?.check()?);
-    if let Tested::Protocol(subject) = &tested {
-        if args.pods.dry_run {
-            let workloads = args.protocol_workloads(subject)?.into_iter().map(|(name, _)| name);
-            return statefulset::dry_run(subject, workloads, &faults);
-        }
-        isolate(subject, &faults)?;
-    }
-    if let Tested::Etcd(Target::Start { kind: Kind::Compose, system, nodes }, ..) = &tested
-        && !compose::inside()
-    {
-        let store = args.out.as_deref().unwrap_or(Path::new(out::STORE));
-        return containers::front(system, *nodes, store, program);
+    let tested = open(args, &mut notes)?;
+    let (faults, _) = args.faults(&*tested, &mut Vec::new())?;
+    unused.extend(effects::Resolved::of_run(args, &*tested, faults.clone())?.check()?);
+    if let Some(status) = tested.enter(args, &faults, program)? {
+        return Ok(status);
     }
     effects::print_notes(&unused);
     notes.append(&mut unused);
@@ -111,8 +99,8 @@ fn repeated(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, Failure>
 fn once(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, Failure> {
     // All runs are checked before any folder is created.
     let mut runs = Vec::new();
-    for one in setting.each(args)? {
-        runs.push((folder_name(&one, &setting.tested)?, setting.run(&one, seed, PathBuf::new())?));
+    for one in setting.tested.runs(args)? {
+        runs.push((setting.tested.folder_name(&one)?, setting.run(&one, seed, PathBuf::new())?));
     }
     let top = args.out.as_deref().filter(|_| runs.len() > 1);
     let (are_several, mut all, mut verdicts) = (runs.len() > 1, Results::default(), Vec::new());
@@ -153,19 +141,6 @@ fn add(all: &mut Results, run: Results) {
     all.doubts.extend(run.doubts);
     all.reasons.extend(run.reasons);
     all.faults.extend(run.faults);
-}
-
-/// The name of a run's folder below `store`.
-fn folder_name(args: &RunArgs, tested: &Tested) -> Result<String, Failure> {
-    if let Tested::Protocol(_) = tested {
-        return Ok(args.workload.clone());
-    }
-    let workloads = args.workloads()?;
-    Ok(match args.scenario {
-        Some(scenario) => scenario.name.to_string(),
-        None if workloads == WorkloadName::ALL.into() => "all".to_string(),
-        None => workloads.iter().map(|workload| workload.name()).collect::<Vec<_>>().join("+"),
-    })
 }
 
 /// Prints the results of the run in the folder `dir`.

@@ -92,8 +92,7 @@ impl Config {
 pub async fn run(config: Config, stop: Stop) -> Result<Results, RunError> {
     let Config { target, workloads, txn_revisions, txn_rewrites, tuning, auth, .. } = config;
     let store = EtcdStore {
-        target,
-        site: None,
+        deployment: target.into_deployment(),
         upgrade_from: None,
         workloads,
         txn_revisions,

@@ -34,7 +34,7 @@ mod yardstick;
 pub(crate) use assertions::CHECK as ASSERTIONS;
 #[expect(deprecated, reason = "released names")]
 pub use compat::{Config, ProgramRun, run, run_program};
-pub(crate) use etcd::EtcdStore;
+pub(crate) use etcd::{Deployment, EtcdStore};
 pub use etcd::{Member, Target, remove_keys, settle};
 pub(crate) use judge::draw;
 pub use judge::{conclude, judge};

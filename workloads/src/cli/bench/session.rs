@@ -7,13 +7,12 @@ use super::{
 };
 use crate::{
     bench,
-    cli::{Failure, out, run::Tested},
+    cli::{Failure, out},
     load::{BenchResults, Endpoint, Load, Machine, Row, Workload},
     report::{self, BenchMetrics, Dashboard},
     runner::{Started, Stop},
     workers::Team,
 };
-use program::Subject;
 use std::{
     collections::BTreeMap,
     io::Write,
@@ -101,14 +100,14 @@ impl<'a> Session<'a> {
             machine: Machine::here(),
             ..BenchResults::default()
         };
-        let as_guest = setup.guest().map(|(_, prefix)| self.args.as_guest(&self.workload, prefix));
+        let as_guest = setup.guest.as_ref().map(|(_, prefix)| self.args.as_guest(&self.workload, prefix));
         let bench = self.args.bench(as_guest.unwrap_or_else(|| self.workload.clone()), self.load.clone());
         let stop = Arc::clone(&self.is_stopped);
         let mut generator =
             Generator { bench, route: Route::Direct, base, stop, show: Box::new(self.show()) };
-        match &setup.tested {
-            Tested::Protocol(subject) => self.through_adapters(&mut generator, setup, started, subject)?,
-            Tested::Etcd(.., site) => self.through_grpc(&mut generator, setup, started, site.is_none())?,
+        match started.running.behind_protocol() {
+            Some(store) => self.through_adapters(&mut generator, setup, started, store)?,
+            None => self.through_grpc(&mut generator, setup, started)?,
         }
         Ok(generator)
     }
@@ -118,19 +117,19 @@ impl<'a> Session<'a> {
         generator: &mut Generator,
         setup: &Setup,
         started: &Started,
-        subject: &Subject,
+        store: &Arc<program::Store>,
     ) -> Result<(), Failure> {
         let running = &started.running;
-        let (store, testbed) =
-            running.behind_protocol().zip(running.testbed()).expect("the subject has started");
-        let mut tables = setup.flags.tables(subject.system_file().map(|(file, _)| file))?.0;
+        let testbed = running.testbed().expect("the store has started");
+        let properties = setup.tested.properties();
+        let mut tables = setup.flags.tables(properties.file)?.0;
         let requests =
             |name| program::Generator::new(name, &tables.remove(&name).unwrap_or_default(), self.args.seed);
         let requests = self.args.own_workload().map(requests);
         let adapters = bench::adapters(store, running.nodes(), requests, self.runtime.handle().clone());
         generator.route = Route::Adapters(Arc::new(adapters));
         generator.bench.watched =
-            bench::behind_adapters(testbed, if subject.is_program() { 0 } else { subject.members() });
+            bench::behind_adapters(testbed, if properties.is_program { 0 } else { setup.tested.members() });
         Ok(())
     }
 
@@ -139,10 +138,10 @@ impl<'a> Session<'a> {
         generator: &mut Generator,
         setup: &Setup,
         started: &Started,
-        is_local: bool,
     ) -> Result<(), Failure> {
+        let is_local = !self.args.remote.is_named(self.args.cluster);
         let is_distant = self.args.has_distant_workers();
-        let mut urls = setup.guest().unwrap_or_default().0;
+        let mut urls = setup.guest.clone().unwrap_or_default().0;
         let is_guest = !urls.is_empty();
         if let Some(cluster) = started.running.cluster() {
             generator.bench.watched = self.runtime.block_on(bench::members(cluster, is_local));
@@ -177,15 +176,15 @@ impl<'a> Session<'a> {
     /// Removes the load's keys from a store that was already running.
     pub(super) fn remove_keys(&self, setup: &Setup) {
         let Some((urls, prefix)) =
-            setup.guest().filter(|_| !self.args.keep_keys && self.args.prefix.is_none())
+            setup.guest.clone().filter(|_| !self.args.keep_keys && self.args.prefix.is_none())
         else {
             return;
         };
         let remove = || match self.team.as_ref().filter(|_| self.args.has_distant_workers()) {
-            Some(team) => team.blocking_lock().remove_keys(&self.args.store(urls, true)?, prefix),
+            Some(team) => team.blocking_lock().remove_keys(&self.args.store(urls, true)?, &prefix),
             None => self
                 .runtime
-                .block_on(bench::remove_keys(&self.endpoints(&urls, true)?, prefix))
+                .block_on(bench::remove_keys(&self.endpoints(&urls, true)?, &prefix))
                 .map_err(Failure::Unknown),
         };
         if let Err(why) = remove() {

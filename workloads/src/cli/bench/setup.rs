@@ -6,25 +6,32 @@ use crate::{
     cli::{
         ClusterArg, Failure,
         access::greet,
-        run::{self, ProgramArgs, SharedFlags, Tested},
+        run::{self, EtcdApi, ProgramArgs, SharedFlags, StoreUnderTest},
     },
     cluster::{Ability, Kind, System, etcd_dir, faults::Fault, remote::Site, testbed::Need},
     load::{self, Endpoint},
-    runner::{Member, Recorded, RunSpec, Started, Stop, Store, Target},
+    runner::{Deployment, Member, Recorded, RunSpec, Started, Stop, Store},
 };
-use program::{Conditions, WorkloadName};
+use program::{Conditions, Placement, WorkloadName};
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
+/// Workloads of etcd's API that share one phase, and allow every fault. A benchmark sends none of their operations.
+const ONE_PHASE: &str = "register,set";
+
 /// A store with its faults, checked but not started.
 pub(super) struct Setup {
-    pub tested: Tested,
+    pub tested: Arc<dyn StoreUnderTest>,
     pub flags: ProgramArgs,
-    /// The endpoints of a store that was already running.
-    urls: Vec<String>,
+    /// The endpoints of a store that was already running, and the prefix of the load's keys in it.
+    pub guest: Option<(Vec<String>, String)>,
+    /// Follows the name of a store that the benchmark starts.
+    details: Option<String>,
+    /// The settings that select the store.
+    selection: Vec<(&'static str, String)>,
     store: Arc<dyn Store>,
     spec: RunSpec,
 }
@@ -35,54 +42,18 @@ impl Setup {
             .await
     }
 
-    /// The endpoints of a store that was already running, and the prefix of the load's keys in it.
-    pub(super) fn guest(&self) -> Option<(Vec<String>, &str)> {
-        let Tested::Etcd(Target::Running { prefix, .. }, ..) = &self.tested else { return None };
-        (!self.urls.is_empty()).then(|| (self.urls.clone(), prefix.as_str()))
-    }
-
     /// A description for users.
     pub(super) fn name(&self, started: &Started) -> String {
-        let system = started.system();
-        match &self.tested {
-            Tested::Protocol(subject) => {
-                let variables: String =
-                    self.flags.env.iter().map(|(name, value)| format!(" {name}={value}")).collect();
-                format!("{system}{variables}, {} node(s), {}", subject.members(), subject.hosts_name())
-            }
-            Tested::Etcd(Target::Start { nodes, .. }, _, None) => {
-                format!("{system}, {nodes} node(s) on this machine")
-            }
-            Tested::Etcd(Target::Start { nodes, .. }, _, Some(site)) => {
-                format!("{system}, {nodes} node(s) on other machines ({})", site.name())
-            }
-            Tested::Etcd(Target::Running { .. }, ..) => self
-                .guest()
-                .map_or("the store of assay-server, in this process".to_owned(), |(urls, _)| urls.join(",")),
+        match (&self.details, &self.guest) {
+            (Some(details), _) => format!("{}{details}", started.system()),
+            (None, Some((urls, _))) => urls.join(","),
+            (None, None) => "the store of assay-server, in this process".to_owned(),
         }
     }
 
     /// The flags that select this store.
     pub(super) fn config(&self) -> BTreeMap<String, String> {
-        let pairs = match &self.tested {
-            Tested::Protocol(subject) => self.flags.words(subject),
-            Tested::Etcd(Target::Start { system, nodes, .. }, _, site) => {
-                let system = match system {
-                    System::Etcd { dir } => format!("etcd:{}", dir.display()),
-                    System::Assay { program, .. }
-                        if std::env::current_exe().is_ok_and(|own| own == *program) =>
-                    {
-                        "assay".to_owned()
-                    }
-                    System::Assay { program, .. } => format!("assay:{}", program.display()),
-                };
-                let cluster = site.iter().map(|site| ("cluster", site.name().to_owned()));
-                cluster.chain([("system", system), ("nodes", nodes.to_string())]).collect()
-            }
-            Tested::Etcd(Target::Running { .. }, ..) => {
-                Vec::from_iter(self.guest().map(|(urls, _)| ("endpoints", urls.join(","))))
-            }
-        };
+        let pairs = &self.selection;
         let mut config = BTreeMap::new();
         for (at, (flag, value)) in pairs.iter().enumerate() {
             // A repeated flag has a number after its name.
@@ -150,22 +121,22 @@ impl BenchArgs {
         self.of_program.latency.word().is_some() && self.of_program.program.is_none()
     }
 
-    pub(super) fn setup(
+    fn setup(
         &self,
-        tested: Tested,
+        tested: Arc<dyn StoreUnderTest>,
+        workload: &'static str,
         flags: ProgramArgs,
         notes: Vec<String>,
     ) -> Result<Setup, Failure> {
         let mut of_program = flags.clone();
-        let is_program = matches!(&tested, Tested::Protocol(subject) if subject.is_program());
+        let is_program = tested.properties().is_program;
         if !is_program && !self.delays_servers() {
             of_program.latency = Conditions::default().latency.into();
         }
         let BenchArgs { fault_time, time_limit, deadline, seed, .. } = *self;
-        let workload = self.own_workload().unwrap_or(WorkloadName::LinKv);
         let faults = self.faults.clone().unwrap_or_else(|| "none".to_owned());
         let shared = SharedFlags { of_program, workload, faults, fault_time, time_limit, deadline, seed };
-        let (store, mut spec) = shared.set_up(&tested, notes)?;
+        let (store, mut spec) = shared.set_up(Arc::clone(&tested), notes)?;
         spec.recorded = if self.check.is_some() { Recorded::Sample } else { Recorded::Nothing };
         let cuts_clients = |fault: Fault| fault.needs().contains(&Need::Hosts(Ability::ClientLinks));
         if self.has_distant_workers() && spec.faults.iter().any(cuts_clients) {
@@ -181,7 +152,7 @@ impl BenchArgs {
                 "--faults: disks need namespaces, which would hide --metrics; leave one out".into(),
             ));
         }
-        Ok(Setup { tested, flags, urls: Vec::new(), store, spec })
+        Ok(Setup { tested, flags, guest: None, details: None, selection: Vec::new(), store, spec })
     }
 
     fn behind_protocol(&self, flags: ProgramArgs) -> Result<Setup, Failure> {
@@ -190,7 +161,11 @@ impl BenchArgs {
         let mut notes = Vec::new();
         let subject =
             flags.open(if is_local { ClusterArg::Local } else { self.cluster }, self.nodes, &mut notes)?;
-        self.setup(Tested::Protocol(subject), flags, notes)
+        let variables: String = flags.env.iter().map(|(name, value)| format!(" {name}={value}")).collect();
+        let details = Some(format!("{variables}, {} node(s), {}", subject.members(), subject.hosts_name()));
+        let selection = flags.words(&subject);
+        let workload = self.own_workload().unwrap_or(WorkloadName::LinKv).name();
+        Ok(Setup { details, selection, ..self.setup(Arc::new(subject), workload, flags, notes)? })
     }
 
     fn with_etcd_api(&self, flag: &str, text: &str, site: Option<Arc<dyn Site>>) -> Result<Setup, Failure> {
@@ -209,20 +184,43 @@ impl BenchArgs {
             )));
         }
         // Namespaces take CPU time and add latency, so `auto` uses them only if they are needed.
-        let needs_links = (self.faults.is_some() || self.delays_servers())
-            && site.is_none()
-            && !self.needs_own_network()?;
+        let needs_links = (self.faults.is_some() || self.delays_servers()) && !self.needs_own_network()?;
         let mut notes = Vec::new();
-        let kind = if self.cluster == ClusterArg::Netns || self.cluster == ClusterArg::Auto && needs_links {
-            run::network(self.cluster, &mut notes)?
-        } else {
-            Kind::Local
+        let placement = match site {
+            Some(site) => Placement::Remote(site),
+            None if self.cluster == ClusterArg::Auto && needs_links || self.cluster == ClusterArg::Netns => {
+                Placement::ThisMachine(run::kind(self.cluster, &mut notes)?)
+            }
+            None => Placement::ThisMachine(Kind::Local),
         };
-        self.setup(
-            Tested::Etcd(Target::Start { kind, system, nodes }, false, site),
-            self.of_program.clone(),
-            notes,
-        )
+        self.cluster_of(system, nodes, placement, notes)
+    }
+
+    pub(super) fn cluster_of(
+        &self,
+        system: System,
+        nodes: usize,
+        placement: Placement,
+        notes: Vec<String>,
+    ) -> Result<Setup, Failure> {
+        let name = match &system {
+            System::Etcd { dir } => format!("etcd:{}", dir.display()),
+            System::Assay { program, .. } if std::env::current_exe().is_ok_and(|own| own == *program) => {
+                "assay".to_owned()
+            }
+            System::Assay { program, .. } => format!("assay:{}", program.display()),
+        };
+        let site = placement.site().map(Site::name);
+        let hosts = site.map_or("this machine".to_owned(), |site| format!("other machines ({site})"));
+        let mut selection = vec![("system", name), ("nodes", nodes.to_string())];
+        selection.extend(site.map(|site| ("cluster", site.to_owned())));
+        let setup = self.deploy(Deployment::Start { placement, system, nodes }, notes)?;
+        Ok(Setup { details: Some(format!(", {nodes} node(s) on {hosts}")), selection, ..setup })
+    }
+
+    fn deploy(&self, deployment: Deployment, notes: Vec<String>) -> Result<Setup, Failure> {
+        let tested = Arc::new(EtcdApi { deployment, upgrade_from: None });
+        self.setup(tested, ONE_PHASE, self.of_program.clone(), notes)
     }
 
     /// Parses `assay`, `assay:PROGRAM`, `etcd` or `etcd:FOLDER`.
@@ -250,10 +248,11 @@ impl BenchArgs {
     fn running(&self, urls: &[String]) -> Result<Setup, Failure> {
         // This machine need not reach the store of distant workers. So the load removes its keys itself.
         let members = if self.has_distant_workers() { Vec::new() } else { reach(&self.endpoints_at(urls)?)? };
-        let target =
-            Target::Running { members, prefix: run::own_prefix(), keep_keys: true, may_compact: false };
-        let setup = self.setup(Tested::Etcd(target, false, None), self.of_program.clone(), Vec::new())?;
-        Ok(Setup { urls: urls.to_vec(), ..setup })
+        let prefix = run::own_prefix();
+        let guest = (!urls.is_empty()).then(|| (urls.to_vec(), prefix.clone()));
+        let selection = guest.iter().map(|(urls, _)| ("endpoints", urls.join(","))).collect();
+        let deployment = Deployment::Running { members, prefix, keep_keys: true, may_compact: false };
+        Ok(Setup { guest, selection, ..self.deploy(deployment, Vec::new())? })
     }
 
     pub(super) fn endpoints_at(&self, urls: &[String]) -> Result<Vec<Endpoint>, Failure> {

@@ -5,11 +5,11 @@ use super::{
     session::stop_on_signals,
 };
 use crate::{
-    cli::{Failure, Format, UNKNOWN, out, print, run::Tested},
+    cli::{Failure, Format, UNKNOWN, out, print},
     cluster::{Kind, System},
-    runner::Target,
     suites::{etcd, generator, large},
 };
+use program::Placement;
 use std::{
     io::Write as _,
     path::Path,
@@ -25,9 +25,8 @@ pub(super) fn run(suite: Suite, args: &BenchArgs) -> Result<u8, Failure> {
         Suite::Etcd | Suite::Large => {
             let systems = [args.system_named("--suite", "assay")?, args.system_named("--suite:", "etcd")?];
             let start = |system: &System, nodes, dir: &Path| {
-                let target = Target::Start { kind: Kind::Local, system: system.clone(), nodes };
                 let setup =
-                    args.setup(Tested::Etcd(target, false, None), args.of_program.clone(), Vec::new())?;
+                    args.cluster_of(system.clone(), nodes, Placement::ThisMachine(Kind::Local), Vec::new())?;
                 runtime.block_on(setup.start(dir, &interrupt))
             };
             let dir = out::make(args.out.as_deref(), "suite")?;

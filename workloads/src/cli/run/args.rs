@@ -16,7 +16,7 @@ use crate::{
     cluster::{SERVER_ARGV0, Spec, System, compose, etcd_dir},
     generator::Rate,
     report,
-    runner::Target,
+    runner::Deployment,
     scenario::{Scenario, WorkloadName},
     workload::TxnRevisions,
 };
@@ -401,10 +401,10 @@ impl RunArgs {
     }
 
     /// Leaves out transactions that are known to break etcd, if the store is or may be etcd, unless they are requested.
-    pub(super) fn txn_revisions(&self, target: &Target, left_out: &mut Vec<String>) -> TxnRevisions {
-        let spared = match target {
-            Target::Start { system: System::Assay { .. }, .. } => false,
-            Target::Start { system: System::Etcd { .. }, .. } | Target::Running { .. } => true,
+    pub(super) fn txn_revisions(&self, deployment: &Deployment, left_out: &mut Vec<String>) -> TxnRevisions {
+        let spared = match deployment {
+            Deployment::Start { system: System::Assay { .. }, .. } => false,
+            Deployment::Start { system: System::Etcd { .. }, .. } | Deployment::Running { .. } => true,
         };
         match self.txn_revisions {
             Some(TxnRevisionsArg::Any) => TxnRevisions::Any,

@@ -1,6 +1,6 @@
 //! The faults of a run: those that its flags name, as far as the store can have them.
 
-use super::{RunArgs, tested::Tested};
+use super::{RunArgs, store::StoreUnderTest};
 use crate::{
     cli::{ClusterArg, Failure},
     cluster::{
@@ -8,22 +8,20 @@ use crate::{
         faults::{Fault, FaultSet, Trigger},
         testbed::Need,
     },
-    runner::Target,
 };
-use harness::duration;
 use std::collections::BTreeMap;
 
 impl RunArgs {
     /// The names that the user gave.
-    fn fault_names(&self) -> Option<&str> {
+    pub(super) fn fault_names(&self) -> Option<&str> {
         self.scenario.map(|scenario| scenario.faults).or(self.faults.as_deref())
     }
 
     /// The event of `--fault-at`.
-    pub(super) fn trigger(&self, tested: &Tested) -> Result<Option<Trigger>, Failure> {
+    pub(super) fn trigger(&self, tested: &dyn StoreUnderTest) -> Result<Option<Trigger>, Failure> {
         let Some(text) = &self.fault_at else { return Ok(None) };
         let refuse = |why| Err(Failure::Usage(format!("--fault-at {text}: {why}")));
-        let has_messages = matches!(tested, Tested::Protocol(subject) if subject.is_program());
+        let has_messages = tested.properties().is_program;
         match Trigger::parse(text) {
             None => refuse("write message:TYPE or log:TEXT"),
             Some(Trigger::Message(_)) if !has_messages => {
@@ -38,20 +36,20 @@ impl RunArgs {
     }
 
     /// Whether faults or families were named, by a flag or by the system file.
-    pub(super) fn names_faults(&self, tested: &Tested) -> bool {
+    pub(super) fn names_faults(&self, tested: &dyn StoreUnderTest) -> bool {
         let names = self.fault_names().map(str::to_owned);
-        let names = names.or_else(|| matches!(tested, Tested::Protocol(_)).then(|| tested.default_faults()));
+        let names = names.or_else(|| promised(tested));
         names.is_some_and(|names| !split(&names).any(|name| matches!(name, "all" | "*")))
     }
 
     /// The faults that the store can have, and those among them that were named one by one. Adds notes on the others.
     pub(super) fn faults(
         &self,
-        tested: &Tested,
+        tested: &dyn StoreUnderTest,
         notes: &mut Vec<String>,
     ) -> Result<(FaultSet, FaultSet), Failure> {
         let refuse = |text: &str| Failure::Usage(format!("--faults: {text}"));
-        let given = self.fault_names().map_or_else(|| tested.default_faults(), str::to_owned);
+        let given = self.fault_names().map_or_else(|| tested.properties().default_faults, str::to_owned);
         let mut names: Vec<&str> = split(&given).collect();
         match names.as_slice() {
             [] => return Err(refuse("it names nothing; write `none` for a run without faults")),
@@ -67,22 +65,8 @@ impl RunArgs {
         let asked: FaultSet = sets.iter().flat_map(FaultSet::iter).collect();
         let single: FaultSet =
             sets.iter().filter(|set| set.iter().count() == 1).flat_map(FaultSet::iter).collect();
-        if matches!(tested, Tested::Etcd(Target::Running { .. }, ..)) && !asked.is_empty() {
-            let remedy = match self.scenario {
-                Some(_) => "choose the workloads with --workload instead of --scenario",
-                None => "leave --faults out",
-            };
-            let text = format!("--endpoints: a store that was not started here gets no faults; {remedy}");
-            return Err(Failure::Usage(text));
-        }
+        tested.check_faults(self, &asked)?;
         let fitting = self.for_nodes(tested, &asked, &single, notes)?;
-        if !fitting.is_empty() && fitting.without_compaction().is_empty() && self.runs_alone(tested)? {
-            return Err(refuse(&format!(
-                "{} compacts the store, and a workload that runs alone accounts for every revision; name two, as in \
-                 --workload kv,register",
-                fitting.names().join(", ")
-            )));
-        }
         let (possible, left_out) = tested.possible(fitting);
         // Ready stores and other machines serve a user without root too, with a note on the faults that this leaves out.
         let in_pods = self.cluster == ClusterArg::Kubernetes;
@@ -106,52 +90,10 @@ impl RunArgs {
         Ok((possible, required))
     }
 
-    /// Leaves out the default faults of a system file for which the time limit has no room at the file's `fault-time`, since
-    /// shorter ones would end before a failover. Consecutive seeds take different faults. Changes nothing if none fits.
-    pub(super) fn with_faults_that_fit(
-        &self,
-        tested: &Tested,
-        seed: u64,
-        notes: &mut Vec<String>,
-    ) -> Result<RunArgs, Failure> {
-        let mut args = self.clone();
-        let Tested::Protocol(subject) = tested else { return Ok(args) };
-        let is_default = self.fault_names().is_none() && self.fault_time.is_none() && self.replay.is_none();
-        let of_file = subject.system_file().and_then(|(file, _)| file.default_fault_time());
-        let Some(fault_time) = of_file.filter(|_| is_default) else { return Ok(args) };
-        let (mut turns, mut of_faults) = (subject.turns(), Vec::new());
-        (turns.faults, turns.required) = self.faults(tested, &mut of_faults)?;
-        (turns.time_limit, turns.fault_time, turns.overlap) = (self.time_limit(), of_file, self.overlap);
-        let Err(needed) = turns.plan() else { return Ok(args) };
-        let all: Vec<Fault> = turns.faults.iter().collect();
-        for room in (1..all.len()).rev() {
-            let first = (seed % all.len() as u64) as usize * room;
-            turns.faults = all.iter().copied().cycle().skip(first).take(room).collect();
-            turns.required = turns.faults.clone();
-            if turns.plan().is_ok() {
-                let names: Vec<String> = turns.faults.iter().map(|fault| subject.fault_name(fault)).collect();
-                (args.faults, args.fault_time) = (Some(names.join(",")), of_file);
-                notes.append(&mut of_faults);
-                notes.push(format!(
-                    "the time limit has room for {room} of the store's {} faults of {} each; --time-limit {} gives all",
-                    all.len(),
-                    duration::format(fault_time),
-                    duration::format(needed)
-                ));
-                break;
-            }
-        }
-        Ok(args)
-    }
-
-    fn runs_alone(&self, tested: &Tested) -> Result<bool, Failure> {
-        Ok(matches!(tested, Tested::Etcd(..)) && self.workloads()?.len() == 1)
-    }
-
     /// Leaves out the faults for which there are too few nodes.
     fn for_nodes(
         &self,
-        tested: &Tested,
+        tested: &dyn StoreUnderTest,
         asked: &FaultSet,
         single: &FaultSet,
         notes: &mut Vec<String>,
@@ -163,15 +105,7 @@ impl RunArgs {
         let nodes = if nodes == 1 { "1 node is".to_owned() } else { format!("{nodes} nodes are") };
         let text =
             format!("{nodes} too few for {}", rest.iter().copied().collect::<FaultSet>().names().join(", "));
-        let is_refused = match tested {
-            Tested::Etcd(..) => fitting.is_empty(),
-            // The faults of a system file are meant for its own number of nodes.
-            Tested::Protocol(_) => {
-                self.faults.is_some()
-                    && (fitting.is_empty() || rest.iter().any(|fault| single.contains(*fault)))
-            }
-        };
-        if is_refused {
+        if tested.needs_more_nodes(self, &fitting, single) {
             let remedy = match self.of_program.compose_file.is_empty() {
                 true if self.pods.statefulset.is_some() => "scale the StatefulSet".to_owned(),
                 true => format!("use --nodes {least}"),
@@ -182,6 +116,22 @@ impl RunArgs {
         notes.push(text);
         Ok(fitting.into_iter().collect())
     }
+}
+
+fn promised(tested: &dyn StoreUnderTest) -> Option<String> {
+    let properties = tested.properties();
+    properties.promises_faults.then_some(properties.default_faults)
+}
+
+/// The faults that a store promises to survive, without those that it cannot have here.
+pub(super) fn defaults_in_force(tested: &dyn StoreUnderTest) -> Option<String> {
+    let names = promised(tested)?;
+    let fits = |name: &&str| {
+        let possible = tested.parse_faults(name).map(|all| tested.possible(all).0);
+        possible.is_ok_and(|all| all.iter().any(|fault| tested.too_small(fault).is_none()))
+    };
+    let names: Vec<&str> = names.split(',').filter(fits).collect();
+    Some(if names.is_empty() { "none".to_owned() } else { names.join(",") })
 }
 
 fn split(names: &str) -> impl Iterator<Item = &str> {

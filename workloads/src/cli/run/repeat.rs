@@ -1,12 +1,7 @@
 //! The command that repeats a run.
 
-use super::{args::RunArgs, tested::Tested};
-use crate::{
-    cli::settings::Settings,
-    cluster::{Kind, System},
-    runner::Target,
-    words::quote,
-};
+use super::{args::RunArgs, faults::defaults_in_force, store::StoreUnderTest};
+use crate::{cli::settings::Settings, words::quote};
 use clap::ValueEnum;
 use harness::duration;
 
@@ -17,47 +12,19 @@ pub(super) fn command(program: &str, words: &[String]) -> String {
 }
 
 /// The arguments that repeat the run. They contain every setting, so later changes of the defaults have no effect.
-pub(super) fn words(args: &RunArgs, tested: &Tested, seed: u64) -> Vec<String> {
+pub(super) fn words(args: &RunArgs, tested: &dyn StoreUnderTest, seed: u64) -> Vec<String> {
     let mut words: Vec<String> = vec!["run".into()];
     let mut flag = |name: &str, value: &str| words.extend([format!("--{name}"), value.to_string()]);
-    match tested {
-        Tested::Protocol(subject) => {
-            for word in args.of_program.words(subject) {
-                let (name, value) = args.nodes_flag().filter(|_| word.0 == "nodes").unwrap_or(word);
-                flag(name, &value);
-            }
-        }
-        Tested::Etcd(Target::Start { kind, system, nodes }, _, site) => {
-            flag("cluster", &site.as_ref().map_or(kind.to_string(), |site| site.name().to_owned()));
-            flag("system", &system.to_string());
-            match system {
-                System::Etcd { .. } if *kind == Kind::Compose => {}
-                System::Etcd { dir } => flag("etcd-bin", &dir.display().to_string()),
-                System::Assay { plant: Some(plant), .. } => flag("plant", plant),
-                System::Assay { plant: None, .. } => {}
-            }
-            flag("nodes", &nodes.to_string());
-            args.of_program.latency.word().iter().for_each(|latency| flag("latency", latency));
-            args.upgrade_from.iter().for_each(|path| flag("upgrade-from", &path.display().to_string()));
-        }
-        Tested::Etcd(Target::Running { .. }, ..) => {
-            flag("endpoints", &args.endpoints.join(","));
-            args.access.flags().iter().for_each(|(name, value)| flag(name, value));
-        }
-    }
+    tested.words(args).iter().for_each(|(name, value)| flag(name, value));
     args.remote.words().chain(args.pods.words()).for_each(|(name, value)| flag(name, &value));
     for (given, switch) in [
         (args.access.insecure_skip_tls_verify, "--insecure-skip-tls-verify"),
         (args.keep_keys, "--keep-keys"),
         (args.allow_compaction, "--allow-compaction"),
+        (args.trace, "--trace"),
+        (args.auth, "--auth"),
+        (args.must_recover, "--must-recover"),
     ] {
-        if given {
-            words.push(switch.into());
-        }
-    }
-    for (given, switch) in
-        [(args.trace, "--trace"), (args.auth, "--auth"), (args.must_recover, "--must-recover")]
-    {
         if given {
             words.push(switch.into());
         }
@@ -72,7 +39,7 @@ pub(super) fn words(args: &RunArgs, tested: &Tested, seed: u64) -> Vec<String> {
         None => flag("workload", &args.workload),
     }
     // The defaults of a system file may change.
-    if let Some(faults) = args.faults.clone().or_else(|| tested.defaults_in_force()) {
+    if let Some(faults) = args.faults.clone().or_else(|| defaults_in_force(tested)) {
         flag("faults", &faults);
     }
     if args.overlap != 1 {
@@ -126,15 +93,15 @@ pub(super) fn words(args: &RunArgs, tested: &Tested, seed: u64) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::{super::args::tests::defaults, *};
+    use crate::{cli::run::EtcdApi, cluster::System};
     use std::path::PathBuf;
 
     #[test]
     fn the_command_that_repeats_a_run_says_everything() {
         let args = RunArgs { workload: "register,kv".into(), ..defaults() };
         let system = System::Etcd { dir: PathBuf::from("/opt/my etcd") };
-        let target = Target::Start { kind: Kind::Local, system, nodes: 5 };
         assert_eq!(
-            command("assay", &words(&args, &Tested::Etcd(target, false, None), 7)),
+            command("assay", &words(&args, &EtcdApi::local(system, 5), 7)),
             "assay run --cluster local --system etcd --etcd-bin '/opt/my etcd' --nodes 5 --workload register,kv \
              --time-limit 25s --rate 300 --concurrency 9 --deadline 1s --seed 7"
         );

@@ -3,9 +3,9 @@
 use super::{
     RunArgs,
     effects::{Resolved, check_search, print_notes},
+    open::{fresh_number, open},
     repeat,
     space::{space, width},
-    tested::{Tested, fresh_number},
     typed::{self, OF_COORDINATOR, without},
 };
 use crate::{
@@ -100,15 +100,15 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
         out = out::make(run.out_folder(), "search")?;
         workers::rounds(&mut crew, &without(&typed, &OF_COORDINATOR), (seed, &out), &mut outcome, &stop)?;
     } else {
-        let tested = Tested::of(run, &mut Vec::new())?;
-        let mut space = space(run, &tested, &args.vary)?;
-        print_notes(&[unused, Resolved::of_search(run, &tested, &space)?.check()?].concat());
+        let tested = open(run, &mut Vec::new())?;
+        let mut space = space(run, &*tested, &args.vary)?;
+        print_notes(&[unused, Resolved::of_search(run, &*tested, &space)?.check()?].concat());
         let flags = without(&typed, &NOT_OF_RUNS).into_iter().take_while(|word| word != "--");
         space.flags = flags.filter(|word| word != "--keep-going").collect();
         space
             .flags
             .extend(args.words.iter().map(|word| format!("--arg={word}")).chain(["--round".to_owned()]));
-        let width = width(run, &tested, args.jobs.map(usize::from))?;
+        let width = width(run, &*tested, args.jobs.map(usize::from))?;
         let stop = interrupt::catch(|_| {
             drop(writeln!(io::stderr(), "\nassay: interrupted; ending the rounds first"))
         })?;

@@ -4,8 +4,9 @@ use crate::{
     cli::{
         Failure, Format, colour, interrupt, log, out, print, print_json,
         run::{
-            self, Profile, RunArgs, Setting, repeat,
-            tested::fresh_number,
+            self, Profile, RunArgs, Setting,
+            open::fresh_number,
+            repeat,
             typed::{self, OF_COORDINATOR, without},
         },
     },
@@ -60,7 +61,7 @@ pub(super) fn regression(args: &RunArgs, setting: &Setting) -> Result<u8, Failur
 /// Repeats runs until the time is over or an anomaly is found.
 pub(super) fn soak(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, Failure> {
     // A store that takes one workload at a time gets them in turn.
-    let each = setting.each(args)?;
+    let each = setting.tested.runs(args)?;
     let length = ROUND.min(args.soak_time() / each.len() as u32);
     for one in &each {
         setting.run(&one.of_soak(length), seed, PathBuf::new())?;

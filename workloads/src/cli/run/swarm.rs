@@ -1,7 +1,7 @@
 //! Draws the load of a run and the length of its faults from the seed, for `--settings swarm` and soaks.
 
-use super::{Profile, RunArgs, counts::Concurrency, tested::Tested};
-use crate::{cli::settings::Settings, generator::Rate, runner::Target};
+use super::{Profile, RunArgs, counts::Concurrency, store::StoreUnderTest};
+use crate::{cli::settings::Settings, generator::Rate};
 use harness::duration;
 use rand::{SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
@@ -27,26 +27,20 @@ impl RunArgs {
     }
 
     /// Sets the missing flags of the load. The draw of one flag does not depend on which others are given.
-    pub(super) fn with_drawn_load(&self, tested: &Tested, seed: u64) -> RunArgs {
+    pub(super) fn with_drawn_load(&self, tested: &dyn StoreUnderTest, seed: u64) -> RunArgs {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(STREAM);
         let [rate, processes, padding, fault_ms] = [&RATES[..], &PROCESSES, &PADDINGS, &FAULTS_MS]
             .map(|values| *values.choose(&mut rng).expect("there are some"));
-        // A program may be slow, and a running store has other users: neither gets more than the default load.
-        let is_started = matches!(tested, Tested::Etcd(Target::Start { .. }, ..));
-        let rate = if is_started { rate } else { rate.min(self.rate().per_s()) };
-        let has_own_pace = match tested {
-            Tested::Protocol(subject) => {
-                subject.default_fault_time().is_some() || self.maelstrom.nemesis_interval.is_some()
-            }
-            Tested::Etcd(..) => false,
-        };
+        let store = tested.properties();
+        let rate = if store.takes_heavy_load { rate } else { rate.min(self.rate().per_s()) };
+        let has_own_pace = store.fault_time.is_some() || self.maelstrom.nemesis_interval.is_some();
         let fault_time =
             (fault_ms > 0 && self.rough.is_none() && !has_own_pace).then(|| Duration::from_millis(fault_ms));
         RunArgs {
             rate: self.rate.or(Rate::new(rate)),
             concurrency: self.concurrency.or(Some(Concurrency::PerNode(processes as usize))),
-            value_padding: self.value_padding.or(is_started.then_some(padding as u16)),
+            value_padding: self.value_padding.or(store.takes_heavy_load.then_some(padding as u16)),
             fault_time: self.fault_time.or(fault_time),
             ..self.clone()
         }
@@ -71,18 +65,18 @@ impl RunArgs {
 #[cfg(test)]
 mod tests {
     use super::{
-        super::{Setting, args::tests::defaults, setting::Run},
+        super::{EtcdApi, Setting, args::tests::defaults, setting::Run},
         *,
     };
     use crate::{
         cli::{Command, parse},
-        cluster::{Kind, System},
+        cluster::System,
     };
-    use std::{collections::BTreeSet, path::PathBuf};
+    use std::{collections::BTreeSet, path::PathBuf, sync::Arc};
 
     fn setting() -> Setting {
         let system = System::Assay { program: "assay".into(), plant: None };
-        let tested = Tested::Etcd(Target::Start { kind: Kind::Local, system, nodes: 3 }, false, None);
+        let tested = Arc::new(EtcdApi::local(system, 3));
         Setting { tested, notes: Vec::new(), baseline: None, program: "assay".into() }
     }
 
@@ -122,7 +116,7 @@ mod tests {
     fn given_flags_and_plain_runs_are_kept() {
         let flags = "--rate 7 --concurrency 5 --value-padding 9 --fault-time 2s";
         let given = args(&format!("assay run --settings swarm {flags}"));
-        assert_eq!(given.with_drawn_load(&setting().tested, 1), given);
+        assert_eq!(given.with_drawn_load(&*setting().tested, 1), given);
         assert!(given.draws_load() && !defaults().draws_load());
     }
 

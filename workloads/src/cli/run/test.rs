@@ -89,7 +89,7 @@ impl TestArgs {
 #[cfg(test)]
 mod tests {
     use super::{
-        super::{Tested, repeat},
+        super::{open::open, repeat},
         *,
     };
     use crate::cli::{Command, parse};
@@ -104,7 +104,7 @@ mod tests {
     }
 
     fn repeated(args: &RunArgs) -> String {
-        repeat::words(args, &Tested::of(args, &mut Vec::new()).unwrap(), 7).join(" ")
+        repeat::words(args, &*open(args, &mut Vec::new()).unwrap(), 7).join(" ")
     }
 
     #[test]

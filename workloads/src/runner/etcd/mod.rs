@@ -17,4 +17,5 @@ pub use guest::remove_keys;
 pub use member::Member;
 pub use settle::settle;
 pub(crate) use store::EtcdStore;
+pub(crate) use target::Deployment;
 pub use target::Target;

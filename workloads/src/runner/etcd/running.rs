@@ -1,7 +1,7 @@
 //! A store with etcd's API while it serves.
 
 use super::{
-    EtcdStore, Member, Target,
+    Deployment, EtcdStore, Member,
     load::EtcdLoad,
     permissions::{self, Permissions},
     remove_keys,
@@ -125,7 +125,7 @@ impl Driver for RunningEtcd {
         if !self.is_inspected() {
             return Ok(Vec::new());
         }
-        settle_with(&self.members, &self.store.target.absent_key(), limit, &self.stop).await
+        settle_with(&self.members, &self.store.deployment.absent_key(), limit, &self.stop).await
     }
 }
 
@@ -164,9 +164,9 @@ impl Running for RunningEtcd {
 
     fn job(&self, workload: &Workload, base: &Value, settings: Settings) -> Arc<dyn Job> {
         let workload = name(workload);
-        let (prefix, own_store, may_compact) = match &self.store.target {
-            Target::Start { .. } => ("", true, true),
-            Target::Running { prefix, may_compact, .. } => (prefix.as_str(), false, *may_compact),
+        let (prefix, own_store, may_compact) = match &self.store.deployment {
+            Deployment::Start { .. } => ("", true, true),
+            Deployment::Running { prefix, may_compact, .. } => (prefix.as_str(), false, *may_compact),
         };
         let members = match &self.users {
             // Only the role `root` may change roles.
@@ -211,7 +211,7 @@ impl Running for RunningEtcd {
                 .notes
                 .push(format!("an administrator made {changes} changes of users and roles during the load"));
         }
-        if let Target::Running { prefix, keep_keys, .. } = &self.store.target
+        if let Deployment::Running { prefix, keep_keys, .. } = &self.store.deployment
             && !permissions.is_empty()
         {
             let note = if *keep_keys {

@@ -1,11 +1,10 @@
 //! A store with etcd's API before its start: its phases, its fault plans, and its known bugs.
 
-use super::{Member, Target, handover, running::RunningEtcd, settle::refusal, users::Users};
+use super::{Deployment, Member, handover, running::RunningEtcd, settle::refusal, users::Users};
 use crate::{
     cluster::{
         Cluster, Spec, System, Tuning, etcd,
         faults::{self, Plan, Planned},
-        remote::Site,
     },
     report::{Conclusion, Doubt, DoubtKind, FaultResult, NodeResult, Progress, Results, WorkloadResult},
     runner::{
@@ -24,10 +23,8 @@ use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 
 #[derive(Clone, Debug)]
 pub(crate) struct EtcdStore {
-    pub target: Target,
-    /// Set if the nodes run on other machines.
-    pub site: Option<Arc<dyn Site>>,
-    /// The program that the nodes run until they are upgraded; `None` for that of the target.
+    pub deployment: Deployment,
+    /// The program that the nodes run until they are upgraded; `None` for that of the deployment.
     pub upgrade_from: Option<System>,
     /// At least one.
     pub workloads: BTreeSet<WorkloadName>,
@@ -45,7 +42,7 @@ pub(crate) struct EtcdStore {
 #[async_trait]
 impl Store for EtcdStore {
     fn hosts_name(&self) -> String {
-        self.site.as_ref().map_or_else(|| self.target.cluster_name(), |site| site.name().to_owned())
+        self.deployment.placement().map_or("endpoints".to_owned(), program::Placement::name)
     }
 
     fn phases(&self) -> Vec<Vec<Workload>> {
@@ -126,7 +123,7 @@ impl Store for EtcdStore {
         if self.txn_rewrites && workload.name == WorkloadName::Kv.name() {
             distrust(workload);
         }
-        let is_etcd = matches!(self.target, Target::Start { system: System::Etcd { .. }, .. });
+        let is_etcd = matches!(self.deployment, Deployment::Start { system: System::Etcd { .. }, .. });
         if is_etcd && !spec.faults_named && handover::leave_out(workload, faults) {
             results.left_out.push(handover::LEFT_OUT.to_owned());
         }
@@ -143,9 +140,9 @@ impl EtcdStore {
     ) -> Option<(Option<Arc<Cluster>>, Vec<Member>)> {
         let node =
             |member: &Member, log| NodeResult { name: member.name.clone(), url: member.url.clone(), log };
-        let (kind, system, nodes) = match &self.target {
-            Target::Start { kind, system, nodes } => (*kind, system, *nodes),
-            Target::Running { members, .. } => {
+        let (placement, system, nodes) = match &self.deployment {
+            Deployment::Start { placement, system, nodes } => (placement, system, *nodes),
+            Deployment::Running { members, .. } => {
                 // A benchmark needs no status, and perhaps only its workers reach the store.
                 let usage = if run.recorded == Recorded::All { refusal(members).await } else { None };
                 let mut collected = lock(collected);
@@ -157,18 +154,20 @@ impl EtcdStore {
         progress.phase(&format!("starting {nodes} nodes of {system} ({})", self.hosts_name()), Vec::new());
         let dir = run.out.join("nodes");
         // The paths become arguments of the nodes' programs, so they must not depend on the working directory.
-        let mut spec = Spec::new(kind, system.clone(), nodes, std::path::absolute(&dir).unwrap_or(dir));
+        let mut spec = Spec::new(
+            placement.kind_on_host(),
+            system.clone(),
+            nodes,
+            std::path::absolute(&dir).unwrap_or(dir),
+        );
         spec.tuning = self.tuning;
         // Proxies would be in every figure of a benchmark.
         spec.direct = run.recorded != Recorded::All && run.faults.is_empty();
         etcd::prepare(&mut spec, run.faults_to_inject());
         lock(collected).system = Some(system.to_string());
-        let started = Cluster::start_on(
-            self.site.as_deref(),
-            spec,
-            self.upgrade_from.as_ref().unwrap_or(system).clone(),
-        )
-        .await;
+        let started =
+            Cluster::start_on(placement.site(), spec, self.upgrade_from.as_ref().unwrap_or(system).clone())
+                .await;
         let mut collected = lock(collected);
         match started {
             Ok(cluster) => {

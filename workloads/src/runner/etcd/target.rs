@@ -2,6 +2,7 @@
 
 use super::{member::Member, settle::ABSENT};
 use crate::cluster::{Kind, System};
+use program::Placement;
 
 /// The store under test.
 #[derive(Clone, Debug)]
@@ -28,12 +29,37 @@ pub enum Target {
     },
 }
 
-impl Target {
+/// A [`Target`] whose nodes may also run on other machines.
+#[derive(Clone, Debug)]
+pub(crate) enum Deployment {
+    Start { placement: Placement, system: System, nodes: usize },
+    Running { members: Vec<Member>, prefix: String, keep_keys: bool, may_compact: bool },
+}
+
+impl Deployment {
     /// A key that is never written.
     pub(super) fn absent_key(&self) -> String {
         match self {
-            Target::Start { .. } => ABSENT.to_owned(),
-            Target::Running { prefix, .. } => format!("{prefix}absent"),
+            Deployment::Start { .. } => ABSENT.to_owned(),
+            Deployment::Running { prefix, .. } => format!("{prefix}absent"),
+        }
+    }
+
+    /// `None` for a running store.
+    pub(crate) fn placement(&self) -> Option<&Placement> {
+        if let Deployment::Start { placement, .. } = self { Some(placement) } else { None }
+    }
+}
+
+impl Target {
+    pub(crate) fn into_deployment(self) -> Deployment {
+        match self {
+            Target::Start { kind, system, nodes } => {
+                Deployment::Start { placement: Placement::ThisMachine(kind), system, nodes }
+            }
+            Target::Running { members, prefix, keep_keys, may_compact } => {
+                Deployment::Running { members, prefix, keep_keys, may_compact }
+            }
         }
     }
 

@@ -8,7 +8,10 @@ use super::rule::{
 use crate::{
     cli::{
         Failure,
-        run::{RunArgs, tested::Tested},
+        run::{
+            RunArgs,
+            store::{Scope, StoreUnderTest},
+        },
     },
     cluster::{faults::FaultSet, testbed::Need},
     scenario::WorkloadName as EtcdWorkload,
@@ -16,63 +19,41 @@ use crate::{
 };
 use checker::Options;
 use program::{WorkloadName, Workloads};
-use std::collections::BTreeSet;
 
 /// The facts that flags, files and defaults give a command.
 pub(in crate::cli::run) struct Resolved {
     args: RunArgs,
-    /// With those that serve no clients.
-    nodes: usize,
+    scope: Scope,
     /// Client processes of the workload that has the most.
     processes: usize,
     faults: FaultSet,
     is_rough: bool,
-    /// One of the two sets of workloads is empty.
-    of_etcd: BTreeSet<EtcdWorkload>,
-    of_protocol: Vec<WorkloadName>,
     /// Those of `--workload-file`.
     tables: Workloads,
-    /// Notes on the keys of a system file.
-    of_keys: Vec<String>,
 }
 
 impl Resolved {
     pub(in crate::cli::run) fn of_run(
         args: &RunArgs,
-        tested: &Tested,
+        tested: &dyn StoreUnderTest,
         faults: FaultSet,
     ) -> Result<Resolved, Failure> {
-        let mut run = Resolved {
+        let scope = tested.scope(args)?;
+        let processes_min = scope.of_etcd.iter().map(|name| name.processes_min());
+        Ok(Resolved {
             args: args.clone(),
-            nodes: tested.members(),
-            processes: args.concurrency(tested.members()),
+            processes: processes_min.fold(args.concurrency(tested.members()), usize::max),
+            scope,
             faults,
             is_rough: args.rough.is_some(),
-            of_etcd: BTreeSet::new(),
-            of_protocol: Vec::new(),
             tables: args.of_program.tables(None)?,
-            of_keys: Vec::new(),
-        };
-        match tested {
-            Tested::Etcd(..) => {
-                run.of_etcd = args.workloads()?;
-                run.processes =
-                    run.of_etcd.iter().map(|name| name.processes_min()).fold(run.processes, usize::max);
-            }
-            Tested::Protocol(subject) => {
-                run.nodes = subject.nodes().len();
-                run.of_protocol =
-                    args.protocol_workloads(subject)?.into_iter().map(|(name, _)| name).collect();
-                run.of_keys = subject.unused_keys(&run.of_protocol);
-            }
-        }
-        Ok(run)
+        })
     }
 
     /// All rounds of a search together.
     pub(in crate::cli::run) fn of_search(
         args: &RunArgs,
-        tested: &Tested,
+        tested: &dyn StoreUnderTest,
         space: &Space,
     ) -> Result<Resolved, Failure> {
         let names: Vec<&str> = space.workloads.iter().map(|workload| &*workload.name).collect();
@@ -83,22 +64,22 @@ impl Resolved {
     /// Returns the notes on flags and keys.
     pub(in crate::cli::run) fn check(self) -> Result<Vec<String>, Failure> {
         let mut notes = check(RULES, &self.args, &self)?;
-        let spare = self.args.remote.hosts.iter().skip(self.nodes);
+        let spare = self.args.remote.hosts.iter().skip(self.scope.nodes);
         notes.extend(spare.map(|host| format!("--hosts: {host} gets no node; --nodes sets their number")));
-        notes.extend(self.of_keys);
+        notes.extend(self.scope.unused_keys);
         Ok(notes)
     }
 
     /// Whether the store speaks the protocol, and gets no such workload.
     fn lacks(&self, is_wanted: impl Fn(WorkloadName) -> bool) -> bool {
-        self.of_etcd.is_empty() && !self.of_protocol.iter().copied().any(is_wanted)
+        self.scope.of_etcd.is_empty() && !self.scope.of_protocol.iter().copied().any(is_wanted)
     }
 
     fn has_online_check(&self) -> bool {
         let options = Options { model: self.args.of_program.model, ..Options::default() };
-        self.of_etcd.iter().any(|name| name.definition().online.is_some())
+        self.scope.of_etcd.iter().any(|name| name.definition().online.is_some())
             || self.args.rough.is_none()
-                && self.of_protocol.iter().any(|name| name.online(&options).is_some())
+                && self.scope.of_protocol.iter().any(|name| name.online(&options).is_some())
     }
 
     /// The inherited flags that would be refused if the user typed them. Each takes a value.
@@ -113,19 +94,21 @@ const RULES: &[Rule<Resolved>] = &[
         flags: "--latency",
         severity: Misleading,
         // Maelstrom also delays the messages to its services.
-        when: |run| run.nodes == 1 && !run.args.of_program.latency.is_zero() && !run.args.maelstrom.is_strict,
+        when: |run| {
+            run.scope.nodes == 1 && !run.args.of_program.latency.is_zero() && !run.args.maelstrom.is_strict
+        },
         text: "it delays messages between nodes, and there is one node; use more, or leave it out",
     },
     Rule {
         flags: "--loss",
         severity: Misleading,
-        when: |run| run.nodes == 1 && run.args.of_program.loss > 0,
+        when: |run| run.scope.nodes == 1 && run.args.of_program.loss > 0,
         text: "it drops messages between nodes, and there is one node; use more, or leave it out",
     },
     Rule {
         flags: "--duplication",
         severity: Misleading,
-        when: |run| run.nodes == 1 && run.args.of_program.duplication > 0,
+        when: |run| run.scope.nodes == 1 && run.args.of_program.duplication > 0,
         text: "it repeats messages between nodes, and there is one node; use more, or leave it out",
     },
     Rule {
@@ -163,13 +146,13 @@ const RULES: &[Rule<Resolved>] = &[
     Rule {
         flags: "--txn-revisions --txn-rewrites",
         severity: Harmless,
-        when: |run| !run.of_etcd.contains(&EtcdWorkload::Kv),
+        when: |run| !run.scope.of_etcd.contains(&EtcdWorkload::Kv),
         text: "it is for the workload `kv`",
     },
     Rule {
         flags: "--value-padding",
         severity: Harmless,
-        when: |run| run.of_etcd == [EtcdWorkload::Api].into(),
+        when: |run| run.scope.of_etcd == [EtcdWorkload::Api].into(),
         text: "the workload `api` chooses its own sizes",
     },
     Rule {
@@ -177,7 +160,7 @@ const RULES: &[Rule<Resolved>] = &[
         severity: Harmless,
         when: |run| {
             !run.args.endpoints.is_empty()
-                && run.of_etcd.is_disjoint(&[EtcdWorkload::Watch, EtcdWorkload::Api].into())
+                && run.scope.of_etcd.is_disjoint(&[EtcdWorkload::Watch, EtcdWorkload::Api].into())
         },
         text: "only the workloads `watch` and `api` compact",
     },

@@ -4,10 +4,11 @@ use crate::{
     cli::{
         Cli, ClusterArg, Command, Failure, definition,
         run::{
-            Profile, RunArgs, SearchArgs, Setting, Tested,
+            EtcdApi, Profile, RunArgs, SearchArgs, Setting, StoreUnderTest,
             effects::{Resolved, check_command, check_search},
-            setting::etcd,
+            open::open,
             space::{space, width},
+            store::Draft,
         },
     },
     cluster::{
@@ -16,13 +17,13 @@ use crate::{
         remote::{Powers, Seat, Site},
     },
     report::{self, Results},
-    runner::{self, Member, RunSpec, Target},
+    runner::{self, Deployment, Member, RunSpec},
     scenario::WorkloadName::{Api, Kv, Watch},
 };
 use async_trait::async_trait;
 use clap::FromArgMatches;
-use program::{Generator, Subject, SystemFile, WorkloadName};
-use std::{fs, os::unix::fs::PermissionsExt, path::PathBuf, sync::Arc};
+use program::{Generator, Placement, Subject, SystemFile, WorkloadName};
+use std::{any::Any, fs, os::unix::fs::PermissionsExt, path::PathBuf, sync::Arc};
 
 pub(super) const LEAST: &str = "port = 5\nstart = 'x'\nadapter = 'y'\n";
 
@@ -101,10 +102,10 @@ impl Bed {
         let args = &search.run.clone().in_plain_flags()?;
         let mut outcome = Outcome { notes: check_search(args)?, ..Outcome::default() };
         let tested = self.open(args, &mut outcome)?;
-        let space = space(args, &tested, &search.vary)?;
-        outcome.notes.extend(Resolved::of_search(args, &tested, &space)?.check()?);
+        let space = space(args, &*tested, &search.vary)?;
+        outcome.notes.extend(Resolved::of_search(args, &*tested, &space)?.check()?);
         outcome.add((
-            width(args, &tested, search.jobs.map(usize::from))?,
+            width(args, &*tested, search.jobs.map(usize::from))?,
             search.keep_going,
             search.shrink_time,
         ));
@@ -123,8 +124,8 @@ impl Bed {
         let mut outcome = Outcome { notes: check_command(args)?, ..Outcome::default() };
         let args = &args.clone().in_plain_flags()?;
         let tested = self.open(args, &mut outcome)?;
-        let (faults, _) = args.faults(&tested, &mut Vec::new())?;
-        outcome.notes.extend(Resolved::of_run(args, &tested, faults)?.check()?);
+        let (faults, _) = args.faults(&*tested, &mut Vec::new())?;
+        outcome.notes.extend(Resolved::of_run(args, &*tested, faults)?.check()?);
         outcome.add((args.profile, args.maelstrom.test_count, args.verbose, &args.replay));
         if args.profile == Some(Profile::Regression) {
             for name in ["calm", "lost-leader"] {
@@ -137,7 +138,7 @@ impl Bed {
     }
 
     /// Stores that only ssh, docker, kubectl or a server could describe get a stand-in. The questions count as behaviour.
-    fn open(&self, args: &RunArgs, outcome: &mut Outcome) -> Result<Tested, Failure> {
+    fn open(&self, args: &RunArgs, outcome: &mut Outcome) -> Result<Arc<dyn StoreUnderTest>, Failure> {
         let RunArgs { of_program: named, remote, .. } = args;
         outcome.add((args.of_workers.site(remote)?, &args.out, args.format));
         if args.pods.statefulset.is_some() {
@@ -150,27 +151,25 @@ impl Bed {
                 args.endpoints[0].starts_with("https").then(|| args.access.security()),
             ));
             let members = args.endpoints.iter().map(|url| Member::new("n1", url)).collect();
-            let target = Target::Running {
+            let deployment = Deployment::Running {
                 members,
                 prefix: String::new(),
                 keep_keys: args.keep_keys,
                 may_compact: args.allow_compaction,
             };
-            return Ok(Tested::Etcd(target, false, None));
+            return Ok(Arc::new(EtcdApi { deployment, upgrade_from: None }));
         } else {
             return open_started(args, outcome);
         }
         let path = self.folder.path().join("store.toml");
-        Ok(Tested::Protocol(
-            Subject::system(&path, SystemFile::read(&path).unwrap(), Kind::Local, 3).unwrap(),
-        ))
+        Ok(Arc::new(Subject::system(&path, SystemFile::read(&path).unwrap(), Kind::Local, 3).unwrap()))
     }
 }
 
-fn open_started(args: &RunArgs, outcome: &mut Outcome) -> Result<Tested, Failure> {
+fn open_started(args: &RunArgs, outcome: &mut Outcome) -> Result<Arc<dyn StoreUnderTest>, Failure> {
     let remote = &args.remote;
     if args.of_program.program.is_some() || !remote.is_named(args.cluster) {
-        return Tested::of(args, &mut Vec::new());
+        return open(args, &mut Vec::new());
     }
     if remote.hosts.is_empty() {
         outcome.add((&remote.context, &remote.image, &remote.storage_class));
@@ -181,10 +180,11 @@ fn open_started(args: &RunArgs, outcome: &mut Outcome) -> Result<Tested, Failure
     }
     let site = Arc::new(OtherMachines::default());
     if args.of_program.subject().is_some() {
-        return args.of_program.open_on(site, args.given_nodes()).map(Tested::Protocol);
+        return Ok(Arc::new(args.of_program.open_on(site, args.given_nodes())?));
     }
-    let target = Target::Start { kind: Kind::Local, system: args.system()?, nodes: args.nodes() };
-    Ok(Tested::Etcd(target, args.upgrade_from()?.is_some(), Some(site)))
+    let deployment =
+        Deployment::Start { placement: Placement::Remote(site), system: args.system()?, nodes: args.nodes() };
+    Ok(Arc::new(EtcdApi { deployment, upgrade_from: args.upgrade_from()? }))
 }
 
 impl Outcome {
@@ -192,10 +192,10 @@ impl Outcome {
         self.behaviour.push(format!("{part:?}"));
     }
 
-    fn add_runs(&mut self, args: &RunArgs, tested: Tested) -> Result<(), Failure> {
+    fn add_runs(&mut self, args: &RunArgs, tested: Arc<dyn StoreUnderTest>) -> Result<(), Failure> {
         let setting =
             Setting { tested, notes: Vec::new(), baseline: args.baseline()?, program: String::new() };
-        for one in setting.each(args)? {
+        for one in setting.tested.runs(args)? {
             let run = setting.run(&one, args.seed_or(1), PathBuf::new())?;
             let spec = &run.spec;
             self.add(Vec::from_iter(
@@ -217,9 +217,10 @@ impl Outcome {
                 &spec.baseline,
                 spec.is_round,
             ));
-            match &setting.tested {
-                Tested::Etcd(target, ..) => self.add_etcd(&one, target, spec)?,
-                Tested::Protocol(subject) => self.add_protocol(&one, subject, spec)?,
+            let tested: &dyn Any = &*setting.tested;
+            match tested.downcast_ref() {
+                Some(etcd) => self.add_etcd(&one, etcd, spec)?,
+                None => self.add_protocol(&one, tested.downcast_ref().unwrap(), spec)?,
             }
             self.notes.extend(run.spec.notes);
             self.repeat = run.spec.args.join(" ");
@@ -227,14 +228,15 @@ impl Outcome {
         Ok(())
     }
 
-    fn add_etcd(&mut self, args: &RunArgs, target: &Target, spec: &RunSpec) -> Result<(), Failure> {
-        let store = etcd(args, &mut target.clone(), spec.seed, &mut Vec::new(), &mut Vec::new())?;
+    fn add_etcd(&mut self, args: &RunArgs, etcd: &EtcdApi, spec: &RunSpec) -> Result<(), Failure> {
+        let mut draft = Draft { args: args.clone(), notes: Vec::new(), left_out: Vec::new(), baseline: None };
+        let store = etcd.configure(&mut draft, spec.seed)?;
         let names = &store.workloads;
         self.add(names.contains(&Kv).then_some((store.txn_revisions, store.txn_rewrites)));
         self.add((*names != [Api].into()).then_some(store.value_padding));
         self.add(spec.online && names.iter().any(|name| name.definition().online.is_some()));
-        match &store.target {
-            Target::Start { system, nodes, .. } => {
+        match &store.deployment {
+            Deployment::Start { system, nodes, .. } => {
                 let [name, client_url, peer_url, peer_listen_url] = Default::default();
                 let node = Node {
                     index: NodeIndex(0),
@@ -252,7 +254,7 @@ impl Outcome {
                     &store.upgrade_from,
                 ));
             }
-            Target::Running { members, keep_keys, may_compact, .. } => {
+            Deployment::Running { members, keep_keys, may_compact, .. } => {
                 self.add((
                     members,
                     keep_keys,

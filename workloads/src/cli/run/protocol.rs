@@ -1,0 +1,238 @@
+//! The runs of programs, and of stores behind adapters.
+
+use super::{
+    Profile, RunArgs,
+    space::choice,
+    statefulset,
+    store::{Draft, Properties, Scope, StoreUnderTest},
+};
+use crate::{
+    cli::Failure,
+    cluster::{
+        Delays, Kind, Lack,
+        faults::{Fault, FaultSet, UnknownFault},
+        netns,
+    },
+    generator::Rate,
+    report::Results,
+    runner::{ProtocolStore, Store},
+    search::{Space, Workload, promise},
+};
+use harness::duration;
+use program::{Mix, Subject, WorkloadName};
+use std::{sync::Arc, time::Duration};
+
+/// Minimum load of each workload of a smoke test.
+const SMOKE_MIN: Duration = Duration::from_secs(5);
+/// Mean times between the faults of a search, in ms. They lie around the usual timeouts of programs.
+const GAPS_OF_PROGRAMS: [u64; 8] = [300, 400, 400, 500, 500, 600, 800, 1500];
+/// A single node has no replica that hides a mistake in its storage.
+const SIZES: [usize; 10] = [3, 3, 3, 3, 3, 3, 5, 5, 5, 1];
+
+impl StoreUnderTest for Subject {
+    fn members(&self) -> usize {
+        Subject::members(self)
+    }
+
+    fn properties(&self) -> Properties<'_> {
+        let file = self.system_file().map(|(file, _)| file);
+        Properties {
+            file,
+            is_program: self.is_program(),
+            default_faults: file.and_then(|file| file.default_faults()).unwrap_or_else(|| "none".to_owned()),
+            promises_faults: true,
+            fault_time: self.default_fault_time(),
+            plan_flags: &["--seed", "--nodes", "--node-count", "--nemesis-interval", "--fault-at"],
+            takes_heavy_load: false,
+            runs_side_by_side: self.placement().map_or(self.is_program(), |hosts| hosts.is(Kind::Netns)),
+        }
+    }
+
+    fn words(&self, args: &RunArgs) -> Vec<(&'static str, String)> {
+        let words = args.of_program.words(self).into_iter();
+        words.map(|word| args.nodes_flag().filter(|_| word.0 == "nodes").unwrap_or(word)).collect()
+    }
+
+    fn scope(&self, args: &RunArgs) -> Result<Scope, Failure> {
+        let of_protocol: Vec<_> = args.protocol_workloads(self)?.into_iter().map(|(name, _)| name).collect();
+        let unused_keys = self.unused_keys(&of_protocol);
+        Ok(Scope { nodes: self.nodes().len(), of_protocol, unused_keys, ..Scope::default() })
+    }
+
+    fn delays(&self, args: &RunArgs) -> Result<Delays, Failure> {
+        args.of_program.latency.of_subject(self)
+    }
+
+    fn parse_faults(&self, names: &str) -> Result<FaultSet, UnknownFault> {
+        self.faults(names)
+    }
+
+    fn too_small(&self, fault: Fault) -> Option<Lack> {
+        Subject::too_small(self, fault)
+    }
+
+    /// The faults of a system file are meant for its own number of nodes, so only `--faults` counts.
+    fn needs_more_nodes(&self, args: &RunArgs, fitting: &[Fault], single: &FaultSet) -> bool {
+        args.faults.is_some() && (fitting.is_empty() || single.iter().any(|fault| !fitting.contains(&fault)))
+    }
+
+    fn possible(&self, faults: FaultSet) -> (FaultSet, Vec<(Fault, Lack)>) {
+        match self.stateful_set() {
+            Some(set) => set.possible(faults),
+            None => faults.possible(|need| self.lack(need)),
+        }
+    }
+
+    fn enter(&self, args: &RunArgs, faults: &FaultSet, _: &str) -> Result<Option<u8>, Failure> {
+        if args.pods.dry_run {
+            return statefulset::dry_run(self, self.scope(args)?.of_protocol.into_iter(), faults).map(Some);
+        }
+        // The mounts of disks must disappear with the run.
+        if self.is_program() && faults.iter().any(Fault::needs_disks) {
+            netns::enter()
+                .map_err(|why| Failure::Usage(format!("--faults: disks need namespaces: {why}")))?;
+        }
+        Ok(None)
+    }
+
+    /// The store is started anew for each workload.
+    fn runs(&self, args: &RunArgs) -> Result<Vec<RunArgs>, Failure> {
+        let workloads = args.protocol_workloads(self)?;
+        let mut shared = args.clone();
+        if args.profile == Some(Profile::Smoke) && args.time_limit.is_none() {
+            shared.time_limit = Some(
+                Duration::from_secs(args.time_limit().as_secs() / workloads.len() as u64).max(SMOKE_MIN),
+            );
+        }
+        lengthen_faults(&mut shared, self)?;
+        let one = |(name, mix): &(WorkloadName, Mix)| RunArgs {
+            workload: name.to_string(),
+            rate: args.rate.or(mix.rate_per_s().and_then(Rate::new)),
+            ..shared.clone()
+        };
+        Ok(workloads.iter().map(one).collect())
+    }
+
+    fn folder_name(&self, args: &RunArgs) -> Result<String, Failure> {
+        Ok(args.workload.clone())
+    }
+
+    fn prepare(&self, draft: &mut Draft, seed: u64) -> Result<Arc<dyn Store>, Failure> {
+        let Draft { args, notes, baseline, .. } = draft;
+        fit_faults(args, self, seed, notes)?;
+        let (workload, mix) = args.protocol_workloads(self)?.swap_remove(0);
+        mix.check_load(workload).map_err(Failure::Usage)?;
+        // The folder of an earlier command holds a run for each workload.
+        let is_like = |run: &Results| run.workloads.iter().any(|other| other.name == workload.name());
+        if let Some((runs, _)) = baseline.as_mut().filter(|(runs, _)| runs.iter().any(is_like)) {
+            runs.retain(is_like);
+        }
+        let levels = args.levels(self, workload)?;
+        let has_fault_time = self.system_file().is_some_and(|(file, _)| file.default_fault_time().is_some());
+        let draws_times = args.fault_time.is_none() && args.rough.is_none() && args.replay.is_none();
+        if has_fault_time && draws_times && !args.faults(self, &mut Vec::new())?.0.is_empty() {
+            let why = "such faults do not fit; raise --time-limit";
+            notes.push(format!("`fault-time` of {} has no effect: {why}", self.name()));
+        }
+        let fault_interval = args.maelstrom.nemesis_interval;
+        Ok(Arc::new(ProtocolStore { subject: self.clone(), workload, mix, levels, fault_interval }))
+    }
+
+    fn add_choices(&self, args: &RunArgs, space: &mut Space) -> Result<&'static str, Failure> {
+        space.guesses_workloads =
+            self.is_program() && args.workload == "all" && args.of_program.workload_file.is_none();
+        let workloads = if space.guesses_workloads {
+            WorkloadName::ALL.map(|name| (name, Mix::default())).to_vec()
+        } else {
+            args.protocol_workloads(self)?
+        };
+        for (name, mix) in workloads {
+            let settings = name.settings().iter().copied().chain(args.rate.is_none().then_some("rate"));
+            let open = settings.filter(|setting| !mix.is_set(setting)).collect();
+            space.workloads.push(Workload { name: name.to_string(), open, forbids_compaction: false });
+        }
+        space.load = args.maelstrom.load.map(|load| load.load_text());
+        if self.is_program() {
+            space.gaps = GAPS_OF_PROGRAMS.map(Duration::from_millis).to_vec();
+            space.sizes = SIZES.to_vec();
+            space.guesses_durability = args.faults.is_none();
+            space.choices.push(choice("concurrency", "12 30 60 120"));
+            space
+                .choices
+                .push(choice("latency", "0ms 5ms exponential:3ms exponential:10ms exponential:30ms"));
+        } else {
+            space.choices.push(choice("concurrency", "3n 6n 12n"));
+        }
+        if let Some(time) = self.default_fault_time() {
+            space.gaps = vec![time / 2, time];
+        }
+        if self.system_file().is_some_and(|(file, _)| file.leaves_size_open())
+            && !args.remote.is_named(args.cluster)
+        {
+            space.sizes = vec![3, 3, 5];
+        }
+        if self.stateful_set().is_some() {
+            // The pods outlive the search, so a majority stays.
+            space.overlap_max = 1;
+            return Ok("kill,pause,partition");
+        }
+        Ok(promise::USUAL)
+    }
+}
+
+/// Applies the `fault-time` of a system file. The default time limit grows until every fault fits. For a given one that
+/// is too short, see [`fit_faults`].
+fn lengthen_faults(args: &mut RunArgs, subject: &Subject) -> Result<(), Failure> {
+    let of_file = subject.default_fault_time();
+    if of_file.is_none() || args.fault_time.is_some() || args.replay.is_some() || args.rough.is_some() {
+        return Ok(());
+    }
+    let mut turns = subject.turns();
+    (turns.faults, turns.required) = args.faults(subject, &mut Vec::new())?;
+    (turns.time_limit, turns.fault_time, turns.overlap) = (args.time_limit(), of_file, args.overlap);
+    match turns.plan() {
+        Ok(_) => args.fault_time = of_file,
+        Err(needed) if args.time_limit.is_none() && args.profile.is_none() => {
+            (args.fault_time, args.time_limit) = (of_file, Some(needed))
+        }
+        Err(_) => {}
+    }
+    Ok(())
+}
+
+/// Leaves out the default faults of a system file for which the time limit has no room at the file's `fault-time`, since
+/// shorter ones would end before a failover. Consecutive seeds take different faults. Changes nothing if none fits.
+fn fit_faults(
+    args: &mut RunArgs,
+    subject: &Subject,
+    seed: u64,
+    notes: &mut Vec<String>,
+) -> Result<(), Failure> {
+    let is_default = args.fault_names().is_none() && args.fault_time.is_none() && args.replay.is_none();
+    let of_file = subject.system_file().and_then(|(file, _)| file.default_fault_time());
+    let Some(fault_time) = of_file.filter(|_| is_default) else { return Ok(()) };
+    let mut turns = subject.turns();
+    let mut of_faults = Vec::new();
+    (turns.faults, turns.required) = args.faults(subject, &mut of_faults)?;
+    (turns.time_limit, turns.fault_time, turns.overlap) = (args.time_limit(), of_file, args.overlap);
+    let Err(needed) = turns.plan() else { return Ok(()) };
+    let all: Vec<Fault> = turns.faults.iter().collect();
+    for room in (1..all.len()).rev() {
+        let first = (seed % all.len() as u64) as usize * room;
+        turns.faults = all.iter().copied().cycle().skip(first).take(room).collect();
+        turns.required = turns.faults.clone();
+        if turns.plan().is_ok() {
+            let names: Vec<String> = turns.faults.iter().map(|fault| subject.fault_name(fault)).collect();
+            (args.faults, args.fault_time) = (Some(names.join(",")), of_file);
+            notes.append(&mut of_faults);
+            notes.push(format!(
+                    "the time limit has room for {room} of the store's {} faults of {} each; --time-limit {} gives all",
+                    all.len(),
+                    duration::format(fault_time),
+                    duration::format(needed)
+                ));
+            break;
+        }
+    }
+    Ok(())
+}
