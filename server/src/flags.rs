@@ -14,6 +14,14 @@ pub(crate) const SNAPSHOT_COUNT: u64 = 10_000;
 /// Default of `--snapshot-catchup-entries`. As in etcd.
 pub(crate) const CATCH_UP_ENTRIES: u64 = 5000;
 
+/// Leaves in `-h` only the flags that start a cluster.
+fn shorten_help(arg: clap::Arg) -> clap::Arg {
+    let main =
+        "name data-dir listen-peer-urls listen-client-urls advertise-client-urls initial-cluster config-file";
+    let is_main = main.split(' ').any(|flag| arg.get_long() == Some(flag));
+    arg.hide_short_help(!is_main)
+}
+
 /// A replicated key-value store that speaks etcd's v3 API.
 ///
 /// Flags and ETCD_* variables are the same as etcd's; a flag takes precedence over its variable.
@@ -22,7 +30,9 @@ pub(crate) const CATCH_UP_ENTRIES: u64 = 5000;
     name = "assay-server",
     disable_version_flag = true,
     args_override_self = true,
-    max_term_width = 110
+    max_term_width = 110,
+    mut_args = shorten_help,
+    after_help = "Examples:\n  assay-server --name n1 --data-dir n1.etcd\n  assay-server snapshot save backup.db"
 )]
 pub struct Flags {
     /// Name of this member.

@@ -21,6 +21,7 @@ use tonic::transport::Endpoint;
 /// Saves, checks and restores snapshots.
 #[derive(Debug, Parser)]
 #[command(name = "assay-server snapshot", disable_version_flag = true)]
+#[command(after_help = "Examples:\n  assay-server snapshot save backup.db")]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -29,6 +30,7 @@ struct Arguments {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Save a snapshot of a member's data to a file, like `etcdctl snapshot save`.
+    #[command(after_help = "Examples:\n  assay-server snapshot save backup.db")]
     Save {
         /// The file to create; it must not exist yet.
         file: PathBuf,
@@ -41,6 +43,7 @@ enum Command {
     },
     /// Check a snapshot of this server or of etcd, and print its hash, revision, number of rows and size in bytes, like
     /// `etcdutl snapshot status`.
+    #[command(after_help = "Examples:\n  assay-server snapshot status backup.db")]
     Status {
         /// The file.
         file: PathBuf,
@@ -54,6 +57,7 @@ enum Command {
     /// A snapshot creates a new cluster: restore all its members from the same file, with the same --initial-cluster.
     /// An etcd data directory keeps its cluster: each member converts its own directory and needs no flags. The
     /// original data is not changed.
+    #[command(after_help = "Examples:\n  assay-server snapshot restore backup.db --data-dir restored.etcd")]
     Restore {
         /// The snapshot, or etcd's data directory.
         file: PathBuf,

@@ -49,16 +49,16 @@ pub(super) struct CheckArgs {
     /// Workload as which to judge the histories, if the file does not name it or names the wrong one.
     #[arg(long, value_name = "WORKLOAD", value_parser = workload, long_help = workloads_help())]
     spec: Option<String>,
-    /// Which field is what, which words mean what, and how times are written: NAME=VALUE, or a file of such lines.
+    /// The meaning of fields and words, and the format of times: NAME=VALUE, or a file of such lines.
     #[arg(long, value_name = "SETTING|FILE", long_help = map::HELP)]
     map: Vec<String>,
     /// Initial value of every register or counter, such as 0 or "a" [default: registers are absent, counters are 0].
     #[arg(long, value_name = "VALUE", value_parser = initial, allow_hyphen_values = true)]
     initial: Option<serde_json::Value>,
-    /// Consistency level to check transactions against, such as serializable or causal; --explain describes the levels
+    /// Consistency level to check transactions against, such as serializable or causal. --explain describes the levels
     /// [default: the level of the run that recorded the history, or else strict-serializable].
-    #[arg(long, value_name = "LEVEL", value_parser = level)]
-    model: Option<&'static str>,
+    #[arg(long, value_name = "LEVEL", alias = "model", value_parser = level)]
+    level: Option<&'static str>,
     /// Time limit for all checks of a history; undecided checks are then unknown.
     #[arg(long, alias = "time-limit", value_name = "DURATION", default_value = "60s", value_parser = duration::parse)]
     time: Duration,
@@ -287,7 +287,7 @@ fn judge(
         states_max: usize::try_from((memory / STATE_BYTES).max(1)).unwrap_or(usize::MAX),
         memory_max: Some(memory),
         engine,
-        model: args.model,
+        model: args.level,
         threads: args.threads.map_or(defaults.threads, usize::from),
         ..defaults
     };
@@ -311,7 +311,7 @@ fn judge(
     let reason = run.as_ref().map(|run| format!("its folder is a run of Maelstrom's {}", run.workload));
     result.checks.insert(0, judged_as(path, mapping, form, &history, reason));
     let models = run.map(|run| run.models.join(" and ")).filter(|models| !models.is_empty());
-    let level = models.as_deref().or(history.level()).filter(|_| args.model.is_none());
+    let level = models.as_deref().or(history.level()).filter(|_| args.level.is_none());
     result.checks[0]
         .reasons
         .extend(level.map(|level| format!("checked against {level}, the level of its run")));

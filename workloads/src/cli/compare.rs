@@ -107,9 +107,8 @@ pub(super) fn compare_dirs(args: &CompareArgs) -> Result<u8, Failure> {
 }
 
 /// Settings that may differ between compared benchmarks: the target, the connection to it, and the duration.
-const MAY_DIFFER: [&str; 25] = [
+const MAY_DIFFER: [&str; 24] = [
     "require",
-    "system",
     "store",
     "system-file",
     "program",
@@ -135,17 +134,24 @@ const MAY_DIFFER: [&str; 25] = [
     "prefix",
 ];
 
+/// The flag of a setting in the results. These keep the released names, and number a repeated flag.
+pub(super) fn flag_of(setting: &str) -> &str {
+    match setting.split(' ').next().unwrap_or(setting) {
+        "system" => "store",
+        "workers" => "threads",
+        flag => flag,
+    }
+}
+
 /// The first setting that differs between two loads.
 fn unlike(one: &BTreeMap<String, String>, other: &BTreeMap<String, String>) -> Option<String> {
     let names: BTreeSet<&String> = one.keys().chain(other.keys()).collect();
-    // A repeated flag has a number after its name.
-    let mut names =
-        names.into_iter().filter(|name| !MAY_DIFFER.contains(&name.split(' ').next().unwrap_or(name)));
+    let mut names = names.into_iter().filter(|name| !MAY_DIFFER.contains(&flag_of(name)));
     let name = names.find(|name| one.get(*name) != other.get(*name))?;
     let value = |of: &BTreeMap<String, String>| {
         of.get(name).map_or("nothing".to_owned(), |value| format!("`{value}`"))
     };
-    Some(format!("--{name} was {} and {}", value(one), value(other)))
+    Some(format!("--{} was {} and {}", flag_of(name), value(one), value(other)))
 }
 
 /// The rules for the comparison, if the values are valid.

@@ -15,8 +15,8 @@ use std::{
 #[derive(Debug, clap::Args)]
 #[command(group(clap::ArgGroup::new("stores").args(["store", "etcd_root"]).required(true).multiple(true)))]
 pub(super) struct GalleryArgs {
-    /// Search in these ready stores, separated by commas, or in `all`.
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', ignore_case = true, value_parser = stores::names())]
+    /// Search in these stores, separated by commas, or in `all` ready ones.
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', ignore_case = true, value_parser = stores::names(&["all", "etcd"]), requires_if("etcd", "etcd_root"))]
     store: Vec<String>,
     /// Search in etcd. The folder has a subfolder for each release, named by its version, with the program `etcd`.
     #[arg(long, value_name = "DIR")]

@@ -1,7 +1,7 @@
 //! The layout of `--help`, shell completions, and the manual page.
 
 use super::{Failure, print};
-use clap::Command;
+use clap::{Arg, Command};
 use clap_complete::Shell;
 use clap_mangen::Man;
 use std::io;
@@ -11,8 +11,37 @@ Examples:
   assay                                       test three members of Assay's own server under faults
   assay search --program ./node.py            search your program for bugs
   assay check history.edn                     check a stored history
-Without a command, `assay` is `assay run`. `assay COMMAND --help` lists the flags of a command.
+Without a command, `assay` is `assay run`. `assay COMMAND -h` has its main flags, `--help` all.
 Exit status: 0 valid, 1 anomaly, 2 wrong usage, 3 unknown.";
+
+/// For each command, the flags that `-h` shows (all if there are none), and the arguments of its examples.
+#[rustfmt::skip]
+const SUMMARIES: &[(&str, &str, &str)] = &[
+    ("run", "store etcd-bin program system-file compose-file nodes workload time-limit rate seed replay faults out",
+     "--store etcd --etcd-bin /usr/bin --faults kill-leader; --store redis; --program ./node.py --workload lin-kv --faults partition"),
+    ("search", "store etcd-bin program system-file workload faults nodes time-limit seed out vary keep-going",
+     "--program ./node.py; --store redis --time-limit 10m"),
+    ("test", "bin workload node-count time-limit rate concurrency nemesis latency topology availability log-stderr",
+     "-w echo --bin ./echo.py --node-count 1 --time-limit 10"),
+    ("init", "", "my-store/store.toml; --store redis redis/store.toml"),
+    ("requirements", "", "--store nats | sh -e"),
+    ("bench", "store etcd-bin endpoints workload rate clients time-limit require slo vs faults",
+     "--workload ycsb-a --rate 5000; --store etcd --etcd-bin /usr/bin --slo 'p99<10ms'"),
+    ("compare", "", "before after --fail-on-regression 5%"),
+    ("check", "files spec map initial level time explain format", "history.edn; --level snapshot-isolation store/latest"),
+    ("check-adapter", "", "--system-file store.toml"),
+    ("gallery", "", "--store redis; --etcd-root releases --bug 14370"),
+    ("shrink", "", "store/latest"),
+    ("report", "", "store/latest"),
+    ("serve", "", "--listen 127.0.0.1:9000"),
+    ("list", "", "--store redis; --format json"),
+    ("model", "config search threads time-limit seed walks out replay", "--config standard"),
+    ("sim", "seed seeds first on threads workload out", "--seeds 1000; --seed 7"),
+    ("merge", "", "shard-1.json shard-2.json"),
+    ("mutants", "", "--subset ci"),
+    ("completions", "", "bash > ~/.local/share/bash-completion/completions/assay"),
+    ("manual", "", "| man -l -"),
+];
 
 /// Headings with their flags, in the order of the help.
 type Groups = &'static [(&'static str, &'static str)];
@@ -20,7 +49,7 @@ type Groups = &'static [(&'static str, &'static str)];
 const RUN: Groups = &[
     (
         "What to test",
-        "store program arg system-file env compose-file nodes-from targets adapter data-folder system etcd-bin endpoints nodes cluster",
+        "store etcd-bin program arg system-file env compose-file nodes-from targets adapter data-folder endpoints nodes cluster",
     ),
     (
         "Load",
@@ -29,13 +58,8 @@ const RUN: Groups = &[
     ("Faults", "faults fault-time overlap rough fault-at upgrade-from latency loss duplication"),
     ("Other machines", "on hosts ssh-config context image storage-class"),
     ("Pods that exist in Kubernetes", "statefulset namespace container ports dry-run"),
-    ("Checks", "model availability must-recover no-online baseline baseline-tolerance"),
+    ("Checks", "level availability must-recover no-online baseline baseline-tolerance"),
     ("Output", "out format verbose"),
-    (
-        "Flags of Maelstrom",
-        "maelstrom node-count node nodes-file consistency-models latency-dist nemesis-interval topology key-count \
-         max-txn-length max-writes-per-key test-count log-net-send log-net-recv log-stderr",
-    ),
     (
         "A running store with etcd's API",
         "user cacert cert key insecure-skip-tls-verify keep-keys allow-compaction",
@@ -49,11 +73,11 @@ const RUN: Groups = &[
 const BENCH: Groups = &[
     (
         "What to measure",
-        "store system etcd-bin endpoints program system-file env compose-file nodes-from targets adapter data-folder nodes cluster",
+        "store etcd-bin endpoints program system-file env compose-file nodes-from targets adapter data-folder nodes cluster",
     ),
     (
         "Load",
-        "workload workload-file mix rate arrivals clients workers time-limit warmup deadline seed suite",
+        "workload workload-file mix rate arrivals clients threads time-limit warmup deadline seed suite",
     ),
     ("Keys and values", "keys key-distribution key-size prefix value-size compressible preload"),
     ("Objectives and comparisons", "require slo vs rounds fail-on-regression fail-on-undecided"),
@@ -73,11 +97,40 @@ pub(super) fn laid_out(command: Command) -> Command {
         .mut_args(|arg| arg.hide(true))
         .override_usage("assay [COMMAND] [OPTIONS]")
         .after_help(EXAMPLES)
-        .mut_subcommands(|subcommand| match subcommand.get_name() {
-            "run" => grouped(subcommand, RUN),
-            "bench" => grouped(subcommand, BENCH),
-            _ => subcommand,
+        .mut_subcommands(|subcommand| {
+            with_summary(match subcommand.get_name() {
+                "run" => grouped(subcommand, RUN).mut_args(hide_maelstrom),
+                "bench" => grouped(subcommand, BENCH),
+                _ => subcommand,
+            })
         })
+}
+
+/// Only `assay test` shows the flags of Maelstrom.
+fn hide_maelstrom(arg: Arg) -> Arg {
+    if arg.get_help_heading() == Some("Flags of Maelstrom") { arg.hide(true) } else { arg }
+}
+
+/// Adds the examples, and shortens `-h` to the first sentence of the main flags.
+fn with_summary(command: Command) -> Command {
+    let Some((name, flags, examples)) = SUMMARIES.iter().find(|(name, ..)| *name == command.get_name())
+    else {
+        return command;
+    };
+    let examples: String = examples.split("; ").map(|words| format!("\n  assay {name} {words}")).collect();
+    let remark = command.get_after_help().map(|text| format!("{text}\n\n")).unwrap_or_default();
+    let command = command.after_help(format!("{remark}Examples:{examples}"));
+    if flags.is_empty() {
+        return command;
+    }
+    command.mut_args(|arg| {
+        let name = arg.get_long().unwrap_or(arg.get_id().as_str());
+        let is_main = flags.split(' ').any(|flag| flag == name);
+        let help = arg.get_help().map(ToString::to_string).unwrap_or_default();
+        let long_help = arg.get_long_help().cloned().unwrap_or_else(|| help.clone().into());
+        let sentence = help.split(". ").next().unwrap_or_default().to_owned();
+        arg.help(sentence).long_help(long_help).hide_short_help(!is_main)
+    })
 }
 
 fn grouped(mut command: Command, groups: Groups) -> Command {
@@ -126,9 +179,20 @@ mod tests {
     use super::{super::definition, *};
 
     #[test]
-    fn top_level_help_fits_one_screen() {
-        let help = definition().term_width(100).render_long_help().to_string();
-        assert!(help.lines().count() <= 40, "{help}");
+    fn summaries_have_existing_flags_and_valid_examples() {
+        let root = definition();
+        for command in root.get_subcommands().filter(|command| !command.is_hide_set()) {
+            let (name, flags, examples) =
+                SUMMARIES.iter().find(|(name, ..)| *name == command.get_name()).unwrap();
+            let shown =
+                command.get_arguments().filter(|arg| !arg.is_hide_set() && !arg.is_hide_short_help_set());
+            assert!(flags.is_empty() || shown.count() == flags.split(' ').count(), "{name}");
+            for example in examples.split("; ") {
+                let mut words = crate::words::unquote(&format!("assay {name} {example}"));
+                words.truncate(words.iter().take_while(|word| !["|", ">"].contains(&word.as_str())).count());
+                assert_eq!(crate::cli::parse_arguments(&words), Ok(()), "{name} {example}");
+            }
+        }
     }
 
     #[test]

@@ -15,12 +15,9 @@ pub(super) struct InitArgs {
     /// The system file to write. The programs of its example are written beside it.
     #[arg(default_value = "store.toml")]
     file: PathBuf,
-    /// The store that the file describes.
-    #[arg(long, value_enum, default_value = "example")]
-    system: Template,
-    /// Write the files of a ready store instead; `assay list` shows them all.
-    #[arg(long, value_name = "NAME", ignore_case = true, value_parser = stores::entry(), conflicts_with_all = ["system", "language"])]
-    store: Option<&'static Entry>,
+    /// The store that the file describes; `example` is a small server in Python.
+    #[arg(long, alias = "system", value_name = "NAME", default_value = "example", ignore_case = true, value_parser = stores::names(&["example", "assay", "etcd"]))]
+    store: String,
     /// The language of the example's adapter.
     #[arg(long, value_enum, ignore_case = true, default_value = "python")]
     language: Language,
@@ -62,16 +59,6 @@ const RUST: Compiled = Compiled {
     program: "target/release/adapter",
 };
 
-#[derive(Clone, Copy, Debug, PartialEq, clap::ValueEnum)]
-enum Template {
-    /// A small server in Python.
-    Example,
-    /// Three members of etcd.
-    Etcd,
-    /// Three members of Assay's server.
-    Assay,
-}
-
 impl InitArgs {
     fn compiled(&self) -> Option<Compiled> {
         match self.language {
@@ -83,13 +70,13 @@ impl InitArgs {
 
     /// The text of the system file, and the names and texts of the files beside it.
     fn texts(&self) -> (String, Vec<(&'static str, &'static str)>) {
-        if let Some(store) = self.store {
+        if let Some(store) = Entry::named(&self.store) {
             return (store.files[0].1.to_owned(), store.files[1..].to_vec());
         }
-        let text = match self.system {
-            Template::Example => program::TEMPLATE,
-            Template::Etcd => program::TEMPLATE_ETCD,
-            Template::Assay => program::TEMPLATE_ASSAY,
+        let text = match self.store.to_ascii_lowercase().as_str() {
+            "etcd" => program::TEMPLATE_ETCD,
+            "assay" => program::TEMPLATE_ASSAY,
+            _ => program::TEMPLATE,
         };
         let programs = program::TEMPLATE_PROGRAMS.into_iter();
         let Some(compiled) = self.compiled() else { return (text.to_owned(), programs.collect()) };
@@ -103,9 +90,9 @@ impl InitArgs {
 }
 
 pub(super) fn init(args: &InitArgs) -> Result<u8, Failure> {
-    if args.language != Language::Python && args.system != Template::Example {
+    if args.language != Language::Python && !args.store.eq_ignore_ascii_case("example") {
         return Err(Failure::Usage(
-            "--language is for the example; the adapter of --system is in Python".into(),
+            "--language is for the example; the adapter of --store is in Python".into(),
         ));
     }
     let folder = args.file.parent().unwrap_or(Path::new(""));

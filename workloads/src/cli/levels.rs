@@ -19,7 +19,7 @@ pub(super) fn explain(name: &str) -> Result<String, String> {
     };
     let mut text = format!("{name}\n  {}\n  Broken, for example: {}\n", example.means, example.broken);
     // Writing to a string cannot fail.
-    let _ = writeln!(text, "\n  As a history, of which `assay check --model {name} FILE` says so:");
+    let _ = writeln!(text, "\n  As a history, of which `assay check --level {name} FILE` says so:");
     for event in example.history().lines() {
         let _ = writeln!(text, "    {event}");
     }

@@ -20,6 +20,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
+const FAMILIES: &str = "
+  In --faults, the name of a family stands for its faults. But except for etcd and Assay's server,
+  kill, pause, partition and delete are one fault each, on a minority; write 'kill-*' for all.
+";
+
 /// Arguments of `assay list`.
 #[derive(Debug, clap::Args)]
 #[command(group(clap::ArgGroup::new("described").args(["store", "system_file"])))]
@@ -69,7 +74,9 @@ pub(super) fn list(args: &ListArgs) -> Result<u8, Failure> {
     };
     let text = match args.format {
         Format::Text => {
-            sections.iter().map(|(title, items)| section(title, items)).collect::<Vec<_>>().join("\n")
+            let note = |title| if title == "faults" { FAMILIES } else { "" };
+            let texts = sections.iter().map(|(title, items)| section(title, items) + note(*title));
+            texts.collect::<Vec<_>>().join("\n")
         }
         Format::Json => {
             let items = |items: &[Item]| items.iter().map(Item::to_json).collect::<Value>();
@@ -128,9 +135,7 @@ fn of_store(
 
 fn section(title: &str, items: &[Item]) -> String {
     let width = items.iter().map(|item| item.name.len()).max().unwrap_or(0);
-    // In a pipe, each item has one line.
-    let columns =
-        terminal_size::terminal_size_of(std::io::stdout()).map_or(usize::MAX, |(width, _)| width.0.into());
+    let columns = terminal_size::terminal_size_of(std::io::stdout()).map_or(100, |(width, _)| width.0.into());
     let mut text = format!("{title}\n");
     for item in items {
         let mut line = format!("  {:<width$} ", item.name);

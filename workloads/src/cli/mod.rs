@@ -215,8 +215,9 @@ fn again(cli: Cli, args: &[OsString]) -> Result<Cli, Replay> {
     let Some(folder) = folder else { return Ok(cli) };
     let file = replay::plan_file(&folder).map_err(|error| Replay::Folder(format!("--replay: {error}")))?;
     let own = args.iter().skip(1).skip_while(|word| *word == "run").cloned();
-    let words =
-        args.first().cloned().into_iter().chain(file.header.args.iter().map(OsString::from)).chain(own);
+    // Under its released name, the recorded store would take precedence over an additional --store.
+    let recorded = file.header.args.iter().map(|word| if word == "--system" { "--store" } else { word });
+    let words = args.first().cloned().into_iter().chain(recorded.map(OsString::from)).chain(own);
     parse(words.collect()).map_err(Replay::Arguments)
 }
 
@@ -246,6 +247,23 @@ mod tests {
     #[test]
     fn the_definition_is_sound() {
         definition().debug_assert();
+    }
+
+    #[test]
+    fn released_names_are_hidden_aliases() {
+        for (command, old, new, rest) in [
+            ("init", "--system", "--store", "etcd"),
+            ("check", "--model", "--level", "serializable file"),
+            ("search", "--model", "--level", "serializable"),
+            ("bench", "--workers", "--threads", "2"),
+            ("sim", "--jobs", "--threads", "2"),
+            ("model", "--jobs", "--threads", "2"),
+        ] {
+            let parsed =
+                |flag| parse(format!("assay {command} {flag} {rest}").split(' ').map(Into::into).collect());
+            assert_eq!(format!("{:?}", parsed(old).unwrap()), format!("{:?}", parsed(new).unwrap()));
+            assert!(!parsed("--help").unwrap_err().to_string().contains(&format!("{old} ")), "{command}");
+        }
     }
 
     #[test]

@@ -18,7 +18,7 @@ use std::{
 /// Arguments of `assay model`.
 #[derive(Debug, clap::Args)]
 pub(super) struct ModelArgs {
-    /// Named bounds. For exhaustive search: smoke (takes seconds) and standard (takes minutes). For random walks: deep,
+    /// Named bounds, such as smoke, standard or deep. For exhaustive search: smoke (takes seconds) and standard (takes minutes). For random walks: deep,
     /// churn (frequent changes of leader), members (voters and learners are added and removed), growing (from one
     /// voter), five (members) and exchange (of two voters at once).
     #[arg(long, default_value_t = Named::Smoke)]
@@ -31,12 +31,12 @@ pub(super) struct ModelArgs {
     /// Search engine: our own, or stateright (for bfs and dfs).
     #[arg(long, value_enum, default_value_t)]
     engine: Engine,
-    /// Treat states that differ only by the names of up to three nodes as equal [default: true].
+    /// Treat states that differ only by the names of up to three nodes as equal.
     #[arg(long, value_name = "BOOL", default_value_t = true, action = clap::ArgAction::Set)]
     symmetry: bool,
     /// Number of threads [default: all cores].
-    #[arg(long)]
-    jobs: Option<usize>,
+    #[arg(long, alias = "jobs", value_name = "N")]
+    threads: Option<usize>,
     /// Stop after this number of distinct states.
     #[arg(long, value_name = "COUNT")]
     states: Option<usize>,
@@ -224,8 +224,8 @@ fn ticking<T>(doing: &str, work: impl FnOnce() -> T) -> T {
     work()
 }
 
-fn jobs(args: &ModelArgs) -> usize {
-    args.jobs.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, usize::from)).max(1)
+fn threads(args: &ModelArgs) -> usize {
+    args.threads.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, usize::from)).max(1)
 }
 
 fn search(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
@@ -233,7 +233,7 @@ fn search(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
         bounds,
         symmetry: args.symmetry,
         depth_first: args.search == Order::Dfs,
-        threads: jobs(args),
+        threads: threads(args),
         states_max: args.states,
         time_max: args.time_limit,
         depth_max: args.depth,
@@ -322,7 +322,7 @@ fn walk(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
         steps_max: args.steps,
         walks_max: args.walks,
         time_max: args.time_limit,
-        threads: jobs(args),
+        threads: threads(args),
     };
     let report = ticking("walking", || walks.run());
     let cpu = cpu_s();
@@ -406,7 +406,7 @@ fn replay(file: &Path, bounds: &Bounds) -> Result<u8, Failure> {
 
 fn with_stateright(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
     let model = RaftModel { bounds: bounds.clone() };
-    let mut builder = model.checker().threads(jobs(args));
+    let mut builder = model.checker().threads(threads(args));
     if let Some(states) = args.states {
         builder = builder.target_state_count(states);
     }

@@ -1,5 +1,6 @@
 //! Reads from an earlier run's folder how it was started.
 
+use super::stores::WITH_ETCD_API;
 use crate::{
     cluster::faults::PlanFile,
     report::{self, Results},
@@ -14,7 +15,9 @@ const OF_PROGRAMS: [&str; 4] = ["--program", "--store", "--system-file", "--comp
 
 /// Whether this was a run of a program, or of a store behind adapters.
 fn is_of_program(results: &Results) -> bool {
-    unquote(&results.run.command).iter().any(|word| OF_PROGRAMS.contains(&word.as_str()))
+    let words = unquote(&results.run.command);
+    words.iter().any(|word| OF_PROGRAMS.contains(&word.as_str()))
+        && !words.windows(2).any(|pair| pair[0] == "--store" && WITH_ETCD_API.contains(&pair[1].as_str()))
 }
 
 /// The faults and arguments of the run in `folder`. If a run has no plan file, because it had no faults or they follow from

@@ -5,12 +5,10 @@ use crate::gallery;
 
 /// Arguments of `assay requirements`.
 #[derive(Debug, clap::Args)]
-#[command(
-    after_help = "The output is a script, and empty if nothing is missing: assay requirements --store nats | sh -e"
-)]
+#[command(after_help = "The output is a script, and empty if nothing is missing.")]
 pub(super) struct RequirementsArgs {
     /// Ready stores, separated by commas, or `all`.
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', required = true, ignore_case = true, value_parser = stores::names())]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', required = true, ignore_case = true, value_parser = stores::names(&["all"]))]
     store: Vec<String>,
     /// Include the other versions that `assay gallery` runs.
     #[arg(long)]

@@ -54,8 +54,8 @@ pub(super) struct SimArgs {
     #[arg(long, hide = true, default_value_t = FAILURES_MAX)]
     failures_max: usize,
     /// Number of threads; with --on, of each worker [default: all cores].
-    #[arg(long)]
-    jobs: Option<usize>,
+    #[arg(long, alias = "jobs", value_name = "N")]
+    threads: Option<usize>,
     /// Simulate each seed twice, and check that both runs are identical.
     #[arg(long)]
     check_determinism: bool,
@@ -231,7 +231,8 @@ fn one(args: &SimArgs, seed: u64) -> Result<u8, Failure> {
 
 fn many(args: &SimArgs) -> Result<u8, Failure> {
     let seeds: Range<u64> = args.first..args.first + args.seeds;
-    let jobs = args.jobs.unwrap_or_else(|| thread::available_parallelism().map_or(1, usize::from)).max(1);
+    let threads =
+        args.threads.unwrap_or_else(|| thread::available_parallelism().map_or(1, usize::from)).max(1);
     let next = AtomicU64::new(seeds.start + args.shard.this - 1);
     let over = AtomicBool::new(false);
     let total = Mutex::new(Total::default());
@@ -245,7 +246,7 @@ fn many(args: &SimArgs) -> Result<u8, Failure> {
     let progress = Progress::new(begun, false);
     let count = (args.seeds + args.shard.of - args.shard.this) / args.shard.of;
     thread::scope(|scope| {
-        for _ in 0..jobs {
+        for _ in 0..threads {
             scope.spawn(|| {
                 loop {
                     let seed = next.fetch_add(args.shard.of, Relaxed);
@@ -326,7 +327,7 @@ fn on_workers(args: &SimArgs, site: &Site) -> Result<u8, Failure> {
     let stop = interrupt::flag()?;
     let mut crew = Crew::start(site, &stop)?;
     let (count, cores) = (crew.len(), thread::available_parallelism().map_or(1, usize::from));
-    let jobs = args.jobs.or(site.is_local().then(|| cores.div_ceil(count)));
+    let threads = args.threads.or(site.is_local().then(|| cores.div_ceil(count)));
     let words = |worker: usize| {
         let (first, seeds, this) = (args.first, args.seeds, worker + 1);
         let mut words = plan_flags(args);
@@ -336,7 +337,7 @@ fn on_workers(args: &SimArgs, site: &Site) -> Result<u8, Failure> {
             format!("--shard={this}/{count}"),
         ]);
         words.push("--failures-max=1".to_owned());
-        words.extend(jobs.map(|jobs| format!("--jobs={jobs}")));
+        words.extend(threads.map(|threads| format!("--threads={threads}")));
         words.extend(args.check_determinism.then(|| "--check-determinism".to_owned()));
         words
     };

@@ -6,15 +6,35 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use program::SystemFile;
 use std::path::Path;
 
-/// Parses the name of one store.
-pub(super) fn entry() -> impl TypedValueParser<Value = &'static Entry> {
-    PossibleValuesParser::new(STORES.iter().map(|store| store.name))
-        .map(|name| Entry::named(&name).expect("the parser takes only these names"))
+/// The stores that are reached through etcd's API, and need no adapter.
+pub(super) const WITH_ETCD_API: [&str; 2] = ["assay", "etcd"];
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum StoreArg {
+    Ready(&'static Entry),
+    /// In a benchmark, a path or endpoints may follow the name.
+    EtcdApi(String),
 }
 
-/// Parses a name in a list, which may be `all`.
-pub(super) fn names() -> PossibleValuesParser {
-    PossibleValuesParser::new(STORES.iter().map(|store| store.name).chain(["all"]))
+impl StoreArg {
+    pub(super) fn named(name: String) -> StoreArg {
+        Entry::named(&name).map_or(StoreArg::EtcdApi(name), StoreArg::Ready)
+    }
+}
+
+/// Parses the name of any store.
+pub(super) fn any() -> impl TypedValueParser<Value = StoreArg> {
+    names(&WITH_ETCD_API).map(|name| StoreArg::named(name.to_ascii_lowercase()))
+}
+
+/// Parses the name of a ready store.
+pub(super) fn entry() -> impl TypedValueParser<Value = &'static Entry> {
+    names(&[]).map(|name| Entry::named(&name).expect("the parser takes only these names"))
+}
+
+/// Parses the name of a ready store, or one of `others`.
+pub(super) fn names(others: &[&'static str]) -> PossibleValuesParser {
+    PossibleValuesParser::new(others.iter().copied().chain(STORES.iter().map(|store| store.name)))
 }
 
 pub(super) fn chosen(names: &[String]) -> impl Iterator<Item = &'static Entry> {

@@ -99,7 +99,7 @@ fn judge(case: &Case, python: &str, seed: &str, lane: &Mutex<()>) -> Result<(), 
         command.args(["--workload", &case.workload, "--seed", seed, "--time-limit", &format!("{millis}ms")]);
         command.args(["--rate", &rate.to_string(), "--deadline", "20s", "--format", "json"]);
         command.args(["--nodes", &case.nodes.to_string(), "--concurrency", &case.nodes.to_string()]);
-        command.args(case.model.map(|model| format!("--model={model}")));
+        command.args(case.model.map(|model| format!("--level={model}")));
         // The check during the load ends it at the first anomaly, and a change may cause several kinds.
         command.args(has_other_anomaly.then_some("--no-online"));
         let results = run(&mut command, lane);

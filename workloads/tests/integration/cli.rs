@@ -1,6 +1,9 @@
 //! The program's command line: what it refuses, with which message and exit status.
 
-use std::process::{Command, Output};
+use std::{
+    os::unix::process::CommandExt,
+    process::{Command, Output},
+};
 
 fn assay(args: &[&str], dir: &std::path::Path) -> Output {
     Command::new(env!("CARGO_BIN_EXE_assay")).args(args).current_dir(dir).output().expect("assay runs")
@@ -18,10 +21,12 @@ fn usage_errors_exit_with_2_and_leave_no_files() {
         (&["run", "--frobnicate"], "--frobnicate"),
         (&["run", "--workload", "banks"], "`assay list`"),
         (&["run", "--faults", "meteor"], "known are all, none"),
-        (&["run", "--system", "oracle"], "possible values: assay, etcd"),
-        (&["run", "--system", "etcd"], "--etcd-bin PATH"),
+        (&["run", "--store", "oracle"], "possible values: assay, etcd"),
+        (&["run", "--store", "etcd", "--system", "assay"], "names another store"),
+        (&["run", "--store", "assay", "--env", "A=1"], "--env does not apply"),
+        (&["run", "--store", "etcd"], "--etcd-bin PATH"),
         (
-            &["run", "--cluster", "local", "--system", "etcd", "--etcd-bin", "/nonexistent"],
+            &["run", "--cluster", "local", "--store", "etcd", "--etcd-bin", "/nonexistent"],
             "/nonexistent/etcd",
         ),
         (&["run", "--cluster", "local", "--faults", "packet"], "need --cluster netns"),
@@ -54,7 +59,7 @@ fn usage_errors_exit_with_2_and_leave_no_files() {
         (&["run", "--baseline", "nowhere"], "--baseline nowhere"),
         (&["run", "--baseline-tolerance", "5"], "--baseline <DIR>"),
         (&["model", "--validate", "/nonexistent"], "/nonexistent"),
-        (&["run", "--system", "etcd", "--etcd-bin", "/nonexistent", "--trace"], "--trace"),
+        (&["run", "--store", "etcd", "--etcd-bin", "/nonexistent", "--trace"], "--trace"),
         (&["merge"], "<FILES>"),
         (&["merge", "/nonexistent"], "/nonexistent"),
         (&["sim", "--shard", "3/2"], "I from 1 to N"),
@@ -89,6 +94,27 @@ fn bugs_cannot_be_planted_in_an_ordinary_build() {
     let output = assay(&["run", "--plant", "local-read"], dir.path());
     assert_eq!(output.status.code(), Some(2));
     assert!(stderr(&output).contains("--features plant"), "{}", stderr(&output));
+}
+
+/// Without a terminal, the help has 100 columns.
+#[test]
+fn every_short_help_fits_one_screen() {
+    let mut pending = ["assay", "assay-server", "assay-server snapshot"].map(String::from).to_vec();
+    let mut count = 0;
+    while let Some(line) = pending.pop() {
+        let mut words = line.split(' ');
+        let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
+        let output = command.arg0(words.next().unwrap()).args(words).arg("-h").env_clear().output().unwrap();
+        let help = String::from_utf8(output.stdout).unwrap();
+        assert!(help.lines().count() <= 40 && help.contains("Examples:"), "{line}:\n{help}");
+        assert!(help.lines().all(|row| row.chars().count() <= 100), "{line}:\n{help}");
+        let rows = help.lines().skip_while(|row| *row != "Commands:").skip(1);
+        let names = rows.map_while(|row| row.strip_prefix("  ")?.split(' ').next());
+        pending
+            .extend(names.filter(|name| !["", "help"].contains(name)).map(|name| format!("{line} {name}")));
+        count += 1;
+    }
+    assert!(count > 20, "only {count} commands");
 }
 
 #[test]
@@ -174,10 +200,10 @@ fn a_level_is_asked_for_by_name() {
     std::fs::write(dir.path().join("r.edn"), VALID).unwrap();
     for (args, status, say) in [
         (&["check", "h.txt"][..], 1, "fractured-read"),
-        (&["check", "--model", "read-atomic", "h.txt"], 1, "fractured read: "),
-        (&["check", "--model", "read-committed", "h.txt"], 0, "valid"),
-        (&["check", "--model", "strict-serializable", "h.txt"], 1, "fractured-read"),
-        (&["check", "--model", "causal", "r.edn"], 3, "not of register"),
+        (&["check", "--level", "read-atomic", "h.txt"], 1, "fractured read: "),
+        (&["check", "--level", "read-committed", "h.txt"], 0, "valid"),
+        (&["check", "--level", "strict-serializable", "h.txt"], 1, "fractured-read"),
+        (&["check", "--level", "causal", "r.edn"], 3, "not of register"),
         (&["check", "--explain", "causal"], 0, "sees all that its writer had seen"),
     ] {
         let output = assay(args, dir.path());
@@ -185,7 +211,7 @@ fn a_level_is_asked_for_by_name() {
         assert_eq!(output.status.code(), Some(status), "{args:?}: {stdout}{}", stderr(&output));
         assert!(stdout.contains(say), "{args:?} prints {stdout}");
     }
-    let unknown = assay(&["check", "--model", "eventual", "h.txt"], dir.path());
+    let unknown = assay(&["check", "--level", "eventual", "h.txt"], dir.path());
     assert_eq!(unknown.status.code(), Some(2));
     assert!(stderr(&unknown).contains("strong-session-causal"), "{}", stderr(&unknown));
 }

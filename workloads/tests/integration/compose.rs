@@ -100,7 +100,7 @@ fn missing_container_requirements_are_reported() {
         command
     };
     ends_with(&mut run(&["--nodes", "6"]), 2, &["1 to 5 nodes"]);
-    ends_with(&mut run(&["--system", "etcd", "--etcd-bin", "/opt/etcd"]), 2, &["ETCD_IMAGE"]);
+    ends_with(&mut run(&["--store", "etcd", "--etcd-bin", "/opt/etcd"]), 2, &["ETCD_IMAGE"]);
     ends_with(&mut run(&["--faults", "meteor"]), 2, &["meteor"]);
     ends_with(run(&[]).env("PATH", dir.path()), 3, &["install docker"]);
     let left: Vec<_> = fs::read_dir(dir.path()).unwrap().collect();
@@ -167,7 +167,7 @@ fn real_etcd_on_containers_is_judged_and_nothing_is_left() {
     let dir = tempfile::tempdir().unwrap();
     let out = dir.path().join("results");
     let arguments = [
-        "--system",
+        "--store",
         "etcd",
         "--time-limit",
         "12s",
@@ -211,7 +211,7 @@ fn system_file_with_an_image_runs_in_containers() {
         let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
         command.args(arguments.split(' ')).current_dir(&dir).stdout(Stdio::null()).spawn().unwrap()
     };
-    assert!(assay("init --system etcd").wait().unwrap().success());
+    assert!(assay("init --store etcd").wait().unwrap().success());
     let file = dir.path().join("store.toml");
     fs::write(&file, fs::read_to_string(&file).unwrap().replace("# image", "image")).unwrap();
     let mut run =
@@ -232,7 +232,7 @@ fn killed_run_leaves_no_containers() {
     }
     let dir = tempfile::tempdir().unwrap();
     let arguments = [
-        "--system",
+        "--store",
         "etcd",
         "--time-limit",
         "120s",

@@ -140,7 +140,14 @@ fn missing_evidence_is_never_valid() {
 #[test]
 fn list_names_the_key_that_a_fault_needs() {
     let Some((_dir, output)) = assay(SERVER, "list") else { return };
-    let text = text(&output);
+    assert!(text(&output).lines().all(|line| line.len() <= 100), "{}", text(&output));
+    // Joins the lines of each item.
+    let text = text(&output)
+        .replace("\n   ", " ")
+        .split(' ')
+        .filter(|word| !word.is_empty())
+        .collect::<Vec<_>>()
+        .join(" ");
     let line = |fault: &str| text.lines().find(|line| line.contains(fault)).expect(fault);
     assert!(line("kill-leader").ends_with("add `leader` to the system file"), "{text}");
     assert!(line("kill-one").trim_start().starts_with("kill "), "{text}");

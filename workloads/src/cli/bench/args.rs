@@ -4,29 +4,36 @@ use crate::cli::given::Given;
 use crate::{
     cli::{
         ClusterArg, Failure, Format, access::AccessArgs, compare::share, remote::RemoteArgs,
-        run::ProgramArgs, workers::WorkerArgs,
+        run::ProgramArgs, stores::StoreArg, workers::WorkerArgs,
     },
     load::{
         Adapters, Arrivals, Bench, Client, Distribution, Kind, Load, Mix, Plan, Shape, Size, Slo, Watching,
         Workload,
     },
 };
-use clap::ValueEnum;
+use clap::{
+    ValueEnum,
+    builder::{StringValueParser, TypedValueParser},
+};
 use harness::duration;
 use std::{
     path::{Path, PathBuf},
     time::Duration,
 };
 
+const STORE: &str = "The store: assay (the default), etcd, or a ready store of `assay list`. Other builds are \
+                     assay:PROGRAM and etcd:FOLDER";
+
 /// Arguments of `assay bench`.
 #[derive(Clone, Debug, PartialEq, clap::Args)]
 #[command(mut_group("subject", |group| group.conflicts_with_all(["system", "endpoints", "suite"])))]
-#[command(mut_arg("model", |arg| arg.hide(true)))]
+#[command(mut_arg("level", |arg| arg.hide(true)))]
+#[command(mut_arg("store", |arg| arg.help(STORE).value_parser(StringValueParser::new().map(StoreArg::named))))]
 pub(in crate::cli) struct BenchArgs {
     #[command(flatten)]
     pub(super) given: Given,
-    /// System that the nodes run: assay, etcd (with --etcd-bin), or endpoints:URL,URL for a running store.
-    #[arg(long, value_name = "SYSTEM", default_value = "assay")]
+    /// The released name of --store.
+    #[arg(long, default_value = "assay", hide = true)]
     pub(super) system: String,
     /// Folder with etcd's programs.
     #[arg(long, value_name = "PATH")]
@@ -42,8 +49,8 @@ pub(in crate::cli) struct BenchArgs {
     /// Number of nodes to start [default: 3, or as in the system file].
     #[arg(long, value_name = "N")]
     pub(super) nodes: Option<usize>,
-    /// Workload: a name from `assay bench --workload list`, or a TOML file [default: put, or the system file's
-    /// first workload if it has none for lin-kv].
+    /// A name from `--workload list`, or a TOML file. The default is put, or the system file's
+    /// first workload if it has none for lin-kv.
     #[arg(long, value_name = "NAME|FILE")]
     pub(super) workload: Option<String>,
     /// Operations and their weights for --workload mix: get=95,put=5.
@@ -72,8 +79,8 @@ pub(in crate::cli) struct BenchArgs {
     #[arg(long, value_name = "N", default_value_t = 8)]
     pub(super) connections: usize,
     /// Number of threads that generate the load; with --on, in each worker.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    pub(super) workers: usize,
+    #[arg(long, value_name = "N", default_value_t = 1, alias = "workers")]
+    pub(super) threads: usize,
     #[command(flatten)]
     pub(super) of_workers: WorkerArgs,
     #[command(flatten)]
@@ -136,9 +143,9 @@ pub(in crate::cli) struct BenchArgs {
     /// Search for the highest rate that meets an objective, starting at --rate. Example: p99<10ms,errors<0.1%.
     #[arg(long, value_name = "OBJECTIVE", conflicts_with_all = ["clients", "vs", "suite"])]
     pub(super) slo: Option<Slo>,
-    /// Compare with another system in alternating runs: assay, etcd, etcd:FOLDER, assay:PROGRAM, endpoints:URLS,
+    /// Compare with another store in alternating runs. It is assay, etcd, etcd:FOLDER, assay:PROGRAM, endpoints:URLS,
     /// store:NAME, system-file:FILE, program:FILE, compose-file:FILE, or env:NAME=VALUE for the same system file with other variables.
-    #[arg(long, value_name = "SYSTEM", conflicts_with = "suite")]
+    #[arg(long, value_name = "STORE", conflicts_with = "suite")]
     pub(super) vs: Option<String>,
     /// Number of run pairs for --vs.
     #[arg(long, value_name = "N", default_value_t = 5)]
@@ -158,8 +165,7 @@ pub(in crate::cli) struct BenchArgs {
     /// Default: etcd-client-bench next to this program.
     #[arg(long, value_name = "PROGRAM", requires = "suite")]
     pub(super) etcd_client: Option<PathBuf>,
-    /// Inject these faults during the load, separated by commas, or `all` that are supported here; `assay list` shows
-    /// their names.
+    /// Faults during the load, separated by commas, or `all`. The names are those of `assay run`.
     #[arg(long, value_name = "NAMES", conflicts_with_all = ["endpoints", "slo", "suite"])]
     pub(super) faults: Option<String>,
     /// Duration of each fault [default: as in `assay run`].
@@ -204,7 +210,7 @@ pub(super) enum ClientArg {
 
 /// Upper limits that are reasonable on one machine.
 const CONNECTIONS_MAX: usize = 10_000;
-const WORKERS_MAX: usize = 64;
+const THREADS_MAX: usize = 64;
 const CLIENTS_MAX: usize = 1_000_000;
 
 impl BenchArgs {
@@ -269,8 +275,8 @@ impl BenchArgs {
             )));
         }
         let beside = workload.watching.is_some() || workload.compact_every.is_some();
-        if workload.kind == Kind::Store && (self.workers > 1 || beside || workload.preload) {
-            let text = "--workload mvcc-put has no server: it goes with neither --workers, --preload, --watch nor --compact-every";
+        if workload.kind == Kind::Store && (self.threads > 1 || beside || workload.preload) {
+            let text = "--workload mvcc-put has no server: it goes with neither --threads, --preload, --watch nor --compact-every";
             return Err(Failure::Usage(text.into()));
         }
         if workload.key_bytes > 1024 || workload.prefix.len() > 1024 {
@@ -329,16 +335,16 @@ impl BenchArgs {
         if self.warmup.subsec_nanos() != 0 || self.time_limit.subsec_nanos() != 0 {
             return refuse("--warmup and --time-limit are whole seconds".into());
         }
-        if !(1..=CONNECTIONS_MAX).contains(&self.connections) || !(1..=WORKERS_MAX).contains(&self.workers) {
+        if !(1..=CONNECTIONS_MAX).contains(&self.connections) || !(1..=THREADS_MAX).contains(&self.threads) {
             return refuse(format!(
-                "--connections: choose 1 to {CONNECTIONS_MAX}; --workers: choose 1 to {WORKERS_MAX}"
+                "--connections: choose 1 to {CONNECTIONS_MAX}; --threads: choose 1 to {THREADS_MAX}"
             ));
         }
         if self.in_flight == 0 {
             return refuse("--in-flight 0 would never do anything: choose 1 or more".into());
         }
-        if self.client == ClientArg::Tonic && self.workers > 1 {
-            return refuse("--client tonic has one worker".into());
+        if self.client == ClientArg::Tonic && self.threads > 1 {
+            return refuse("--client tonic has one thread".into());
         }
         if !(1..=100).contains(&self.rounds) {
             return refuse("--rounds: choose 1 to 100".into());
@@ -368,7 +374,7 @@ impl BenchArgs {
         let mut plan = Plan::new(Vec::new(), workload, load, self.warmup + self.time_limit);
         plan.deadline = self.deadline;
         plan.connections = self.connections;
-        plan.workers = self.workers;
+        plan.workers = self.threads;
         plan.in_flight_max = self.in_flight;
         plan.seed = self.seed;
         let client = match self.client {

@@ -2,7 +2,7 @@
 
 use super::args::{BenchArgs, ClientArg};
 use crate::{
-    cli::ClusterArg,
+    cli::{ClusterArg, compare::flag_of},
     load::{Load, Workload},
     words::Words,
 };
@@ -46,7 +46,7 @@ impl BenchArgs {
         set("warmup", duration::format(self.warmup));
         set("deadline", duration::format(self.deadline));
         set("connections", self.connections.to_string());
-        set("workers", self.workers.to_string());
+        set("workers", self.threads.to_string());
         set("client", if self.client == ClientArg::Raw { "raw" } else { "tonic" }.to_owned());
         set("keys", workload.key_count.to_string());
         set("key-distribution", workload.keys.to_string());
@@ -110,8 +110,7 @@ impl BenchArgs {
             let is_needed = ALWAYS.contains(&name.as_str())
                 || (name == "nodes" && (self.has_adapters() || !self.remote.hosts.is_empty()));
             if is_needed || defaults.get(name) != Some(value) {
-                // A repeated flag has a number after its name.
-                words.flag(name.split(' ').next().unwrap_or(name), value);
+                words.flag(flag_of(name), value);
             }
         }
         for switch in self.switches() {

@@ -54,7 +54,7 @@ impl BenchArgs {
         let takes_cluster =
             any(ProgramArgs::has_system_file) || !started.is_empty() && self.cluster != ClusterArg::Compose;
         Ok(vec![
-            (true, "model", "a benchmark checks no transactions"),
+            (true, "level", "a benchmark checks no transactions"),
             (true, "etcd-client", "it belongs to --suite generator"),
             (self.vs.is_none(), "rounds fail-on-regression fail-on-undecided", "it belongs to --vs"),
             (
@@ -63,7 +63,7 @@ impl BenchArgs {
                 "it belongs to --faults",
             ),
             (!std::io::stderr().is_terminal(), "tui", "standard error is not a terminal"),
-            (!systems.iter().any(|text| text == "etcd"), "etcd-bin", "it belongs to --system etcd; add that"),
+            (!systems.iter().any(|text| text == "etcd"), "etcd-bin", "it belongs to --store etcd; add that"),
             (running.is_empty(), "user keep-keys", "it belongs to --endpoints"),
             (!has_tls, "cacert cert key insecure-skip-tls-verify", "no endpoint begins with https://"),
             (!running.is_empty(), "faults latency", "it needs a store that the benchmark starts"),
@@ -93,7 +93,11 @@ impl BenchArgs {
             (!in_pods, "storage-class", "it belongs to --cluster kubernetes"),
             (!has_compose, "nodes-from targets adapter data-folder", "it belongs to --compose-file"),
             (has_compose, "nodes", "--nodes-from names the nodes"),
-            (self.of_program.subject().is_none(), "env", "it belongs to --program, --store or --system-file"),
+            (
+                self.of_program.subject().is_none(),
+                "env",
+                "it belongs to --program, --system-file or a ready store",
+            ),
             (!any(|flags| flags.program.is_some()), "loss duplication", "it belongs to --program"),
             (self.nodes == Some(1) && !adapters, "latency", "a single node has no links; raise --nodes"),
             (adapters, "target-leader txn-ops", "it needs etcd's API"),
@@ -105,7 +109,7 @@ impl BenchArgs {
                 "client",
                 "an adapter has one pipe",
             ),
-            (adapters && self.workers > 1, "workers", "an adapter has one pipe"),
+            (adapters && self.threads > 1, "threads", "an adapter has one pipe"),
             (
                 self.own_workload().is_some() && !systems.is_empty(),
                 "vs",
@@ -131,7 +135,7 @@ impl BenchArgs {
                 "arrivals in-flight",
                 "it belongs to --rate, and --clients is a closed loop",
             ),
-            (self.connections < self.workers, "connections", "each of --workers needs one; raise it"),
+            (self.connections < self.threads, "connections", "each of --threads needs one; raise it"),
             (!is_own, "workload-file", "it is for the workloads of adapters; name one with --workload"),
             (is_own, "keys key-distribution value-size compressible preload", "set it in a --workload-file"),
             (
@@ -141,10 +145,10 @@ impl BenchArgs {
             ),
             (
                 workload.kind == Kind::Store,
-                "system endpoints nodes cluster hosts vs faults latency deadline connections in-flight client target-leader",
+                "store system endpoints nodes cluster hosts vs faults latency deadline connections in-flight client target-leader",
                 "this workload has no server",
             ),
-            (has_streams && self.workers > 1, "workers", "streams use tonic on one thread"),
+            (has_streams && self.threads > 1, "threads", "streams use tonic on one thread"),
             (has_streams, "client", "streams always use tonic"),
             (has_streams || !draws_keys, "key-distribution", "this workload draws no keys"),
             (has_streams && !workload.preload, "keys compressible", "this workload draws no keys or values"),

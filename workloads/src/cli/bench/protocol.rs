@@ -3,7 +3,7 @@
 use super::args::BenchArgs;
 use crate::{
     catalogue::Entry,
-    cli::{Failure, run::ProgramArgs},
+    cli::{Failure, run::ProgramArgs, stores::StoreArg},
     load::{Adapters, Size, Workload},
 };
 use program::{SystemFile, WorkloadName};
@@ -28,7 +28,7 @@ impl BenchArgs {
                 (flags.program, flags.system_file, flags.adapter, flags.data_folder) = Default::default();
                 (flags.compose_file, flags.nodes_from, flags.targets, flags.env) = Default::default();
                 match kind {
-                    "store" => flags.store = Some(ready_store(rest)?),
+                    "store" => flags.store = Some(StoreArg::Ready(ready_store(rest)?)),
                     "program" => flags.program = Some(file),
                     _ => flags.system_file = Some(file),
                 }
@@ -75,7 +75,7 @@ impl BenchArgs {
     /// Whether this process must stay in the machine's network, which its own namespaces would hide.
     pub(super) fn needs_own_network(&self) -> Result<bool, Failure> {
         let is_running = |system: &str| system.starts_with("endpoints:");
-        let mut needs = self.metrics.is_some() || !self.endpoints.is_empty() || is_running(&self.system);
+        let mut needs = self.metrics.is_some() || is_running(&self.first_system());
         needs |= self.vs.as_deref().is_some_and(is_running);
         for flags in std::iter::once(self.of_program.clone()).chain(self.second_flags()?) {
             needs |= has_containers(&flags)?;

@@ -75,7 +75,7 @@ impl BenchArgs {
             Some(_) => self.behind_protocol(self.of_program.clone())?,
             // The store is in this process, so there is nothing to start.
             None if self.workload()?.kind == load::Kind::Store => self.running(&[])?,
-            None => self.with_etcd_api("--system", &self.first_system(), site.clone())?,
+            None => self.with_etcd_api("--store", &self.first_system(), site.clone())?,
         };
         let second = match (self.second_flags()?, &self.vs) {
             (Some(flags), _) => self.behind_protocol(flags)?,
@@ -96,15 +96,15 @@ impl BenchArgs {
         Ok((first, Some(second)))
     }
 
-    fn first_system(&self) -> String {
+    pub(super) fn first_system(&self) -> String {
         if self.endpoints.is_empty() {
-            self.system.clone()
+            self.of_program.store_with_etcd_api().unwrap_or(&self.system).to_owned()
         } else {
             format!("endpoints:{}", self.endpoints.join(","))
         }
     }
 
-    /// The systems of this command that need no adapter, as `--system` names them.
+    /// The systems of this command that need no adapter, as `--store` names them.
     pub(super) fn systems_with_etcd_api(&self) -> Result<Vec<String>, Failure> {
         let first = self.of_program.subject().is_none().then(|| self.first_system());
         let second = if self.second_flags()?.is_none() { self.vs.clone() } else { None };
@@ -234,9 +234,9 @@ impl BenchArgs {
             ("etcd", folder) => System::Etcd { dir: etcd_dir(Path::new(folder)) },
             _ => {
                 return Err(Failure::Usage(format!(
-                    "{flag}: there is no system `{text}`; write assay, etcd, etcd:FOLDER, assay:PROGRAM or \
-                     endpoints:URL,URL; --vs also takes store:NAME, system-file:FILE, program:FILE, compose-file:FILE and \
-                     env:NAME=VALUE"
+                    "{flag}: there is no store `{text}`; write assay, etcd, etcd:FOLDER, assay:PROGRAM or \
+                     endpoints:URL,URL; --store also takes the ready stores of `assay list`, and --vs takes store:NAME, \
+                     system-file:FILE, program:FILE, compose-file:FILE and env:NAME=VALUE"
                 )));
             }
         };

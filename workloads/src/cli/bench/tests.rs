@@ -25,7 +25,7 @@ fn invalid_arguments_are_refused_with_a_remedy() {
         (&["--keys", "0"], "choose 1 to"),
         (&["--txn-ops", "500"], "choose 1 to 128"),
         (&["--warmup", "1500ms"], "whole seconds"),
-        (&["--client", "tonic", "--workers", "2"], "one worker"),
+        (&["--client", "tonic", "--threads", "2"], "one thread"),
         (&["--endpoints", "https://localhost:1"], "--cacert FILE"),
         (&["--endpoints", "ftp://localhost:1"], "only http"),
         (&["--watch", "3x2", "--value-size", "8"], "at least 28 bytes"),
@@ -33,11 +33,11 @@ fn invalid_arguments_are_refused_with_a_remedy() {
         (&["--workload", "mvcc-put", "--watch", "1x1"], "no server"),
         (&["--check", "few"], "how many keys"),
         (&["--check", "5", "--client", "tonic"], "only --client raw"),
-        (&["--system", "zookeeper"], "endpoints:URL"),
-        (&["--system", "etcd"], "--etcd-bin PATH"),
-        (&["--etcd-bin", "/x"], "--system etcd"),
+        (&["--store", "oracle"], "endpoints:URL"),
+        (&["--store", "etcd"], "--etcd-bin PATH"),
+        (&["--etcd-bin", "/x"], "--store etcd"),
         (&["--program", "p", "--workload", "ycsb-e"], "`scan` needs etcd's API"),
-        (&["--program", "p", "--workers", "2"], "one pipe"),
+        (&["--program", "p", "--threads", "2"], "one pipe"),
         (&["--program", "p", "--workload", "g-set", "--check"], "with `assay run`"),
         (&["--program", "p", "--workload", "g-set", "--vs", "assay"], "only adapters know this workload"),
         (&["--program", "p", "--vs", "env:A=1"], "needs --system-file"),
@@ -67,7 +67,7 @@ fn invalid_arguments_are_refused_with_a_remedy() {
 
 /// Stores and modes, each with a letter. No test starts or reaches them.
 const MODES: [(char, &str); 13] = [
-    ('a', "--system assay --workload put"),
+    ('a', "--store assay --workload put"),
     ('e', "--endpoints https://store.invalid:1"),
     ('p', "--program p"),
     ('s', "--store redis"),
@@ -84,6 +84,7 @@ const MODES: [(char, &str); 13] = [
 
 /// Each flag with a value, and the modes in which it has an effect. Modes that have the flag already are not tried.
 const EFFECTS: &[(&str, &str)] = &[
+    ("--store etcd", "lvhk"),
     ("--system etcd", "lvhk"),
     ("--etcd-bin e", "vx"),
     ("--endpoints store.invalid:1", "lvhk"),
@@ -97,7 +98,7 @@ const EFFECTS: &[(&str, &str)] = &[
     ("--data-folder /data", "c"),
     ("--workload-file w", "o"),
     ("--env A=1", "pso"),
-    ("--model serializable", ""),
+    ("--level serializable", ""),
     ("--latency 5ms", "apsolvhk"),
     ("--loss 1", "po"),
     ("--duplication 1", "po"),
@@ -113,7 +114,7 @@ const EFFECTS: &[(&str, &str)] = &[
     ("--warmup 2s", "aepsoclvhkm"),
     ("--deadline 5s", "aepsoclvhk"),
     ("--connections 8", "aelvhk"),
-    ("--workers 2", "aelvh"),
+    ("--threads 2", "aelvh"),
     ("--on local:2", "aelvh"),
     ("--hosts a", "alvhk"),
     ("--ssh-config s", ""),
@@ -207,6 +208,7 @@ fn repeat_command_contains_only_changed_settings() {
     let words: Vec<&str> = command.split(' ').skip(2).collect();
     let again = parse(&words).unwrap();
     assert!(again.target_leader && again.seed == 7 && again.rate == "ramp:10-20:5s", "{command}");
+    assert!(repeated(&["--workers", "2"]).contains("--threads 2"));
     let words = ["--workload", "mix", "--mix", "get=95,put=5", "--clients", "9", "--key-size", "16"];
     assert_eq!(
         repeated(&words),

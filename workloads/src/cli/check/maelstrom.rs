@@ -49,7 +49,7 @@ impl Run {
                     results: Vec::new(),
                     elapsed: Duration::ZERO,
                 };
-                with_doubt(empty, format!("the run asks for {name}: {why}; choose one with --model"))
+                with_doubt(empty, format!("the run asks for {name}: {why}; choose one with --level"))
             }
         };
         let badness =

@@ -41,19 +41,19 @@ pub(in crate::cli) struct RunArgs {
     /// Kind of cluster: where the nodes run; auto: netns if it works, otherwise local.
     #[arg(long, value_enum, value_name = "KIND", default_value = "auto")]
     pub(super) cluster: ClusterArg,
-    /// System that the nodes run.
-    #[arg(long, value_enum, default_value = "assay")]
-    pub(super) system: SystemArg,
-    /// Folder with etcd's programs; needed for --system etcd.
+    /// The released name of --store. It is no alias, since `--system assay` is accepted beside any other store.
+    #[arg(long, value_enum, hide = true)]
+    pub(super) system: Option<SystemArg>,
+    /// Folder with etcd's programs; needed for --store etcd.
     #[arg(long, value_name = "PATH")]
     pub(super) etcd_bin: Option<PathBuf>,
-    /// Begin with this older program, of etcd or of Assay as in --system, and upgrade the members one by one under load.
+    /// Begin with this older program, of etcd or of Assay as in --store, and upgrade the members one by one under load.
     #[arg(long, value_name = "PATH", conflicts_with = "endpoints")]
     pub(super) upgrade_from: Option<PathBuf>,
-    /// Number of nodes, or the names of a program's nodes [default: 3, one for each of --hosts, or as in the --system-file].
+    /// Number of nodes. A --program also takes their names [default: 3, one for each of --hosts, or as in the --system-file].
     #[arg(long, value_name = "N")]
     pub(super) nodes: Option<Nodes>,
-    /// Workloads, separated by commas, or `all`.
+    /// Workloads of `assay list`, separated by commas.
     #[arg(long, short_alias = 'w', value_name = "NAMES", default_value = "all")]
     pub(super) workload: String,
     /// Which transactions of `kv` may read ranges at past, compacted and future revisions; default: any, but only
@@ -64,8 +64,11 @@ pub(in crate::cli) struct RunArgs {
     /// If any may, only crashes and differences between members count as anomalies of `kv`; default: none.
     #[arg(long, value_enum, value_name = "WHICH")]
     pub(super) txn_rewrites: Option<TxnRewritesArg>,
-    /// Faults and families, separated by commas; `all` that the store can have, or `none`. `assay list` shows them. Default:
-    /// kill, pause and partition; those of the --system-file; none for other stores.
+    /// Faults of `assay list`, separated by commas; `all`, or `none`. A family, such as `clock`, stands for its faults. For
+    /// etcd and Assay's server that also holds for `kill`, `pause` and `partition`. For all other stores, each of these
+    /// three and `delete` is one fault, which hits a minority: `kill` is `kill-minority`, or `kill-one` with fewer than
+    /// three nodes. Write `kill-*` for the whole family. Default: kill, pause and partition for etcd and Assay's server;
+    /// those of the system file; otherwise none.
     #[arg(long, alias = "nemesis", value_name = "NAMES")]
     pub(super) faults: Option<String>,
     /// Maximum number of simultaneous faults, which are always of different kinds.
@@ -99,7 +102,7 @@ pub(in crate::cli) struct RunArgs {
     /// other users, roles and permissions. At the end, all members must have the same permissions.
     #[arg(long, conflicts_with = "endpoints")]
     pub(super) auth: bool,
-    /// Repeat the run in this folder, with the same seed, faults and targets; additional flags take precedence.
+    /// Repeat the run in this folder. It gets the same seed, faults and targets; additional flags take precedence.
     #[arg(long, value_name = "DIR")]
     pub(in crate::cli) replay: Option<PathBuf>,
     /// Named combination of workloads and faults; `assay list` shows which bugs each one catches.
@@ -110,7 +113,8 @@ pub(in crate::cli) struct RunArgs {
     pub(super) profile: Option<Profile>,
     #[command(flatten)]
     pub(super) of_workers: WorkerArgs,
-    /// Time under load, which goes on until the last fault has ended: 60s, 2m, 1m30s; default: 25s, or as set by the profile.
+    /// Time under load, such as 60s or 1m30s [default: 25s]. A profile has its own default. The load goes on until the last
+    /// fault has ended.
     #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
     pub(super) time_limit: Option<Duration>,
     /// Operations per second [default: 300].
@@ -153,7 +157,7 @@ pub(in crate::cli) struct RunArgs {
     pub(super) plant: Option<String>,
     /// Test a running store: the endpoints of its members, separated by commas. No faults are injected. The run writes
     /// only below its own prefix, and removes its keys at the end.
-    #[arg(long, value_name = "URLS", value_delimiter = ',', conflicts_with_all = ["cluster", "hosts", "system", "etcd_bin", "nodes", "plant"])]
+    #[arg(long, value_name = "URLS", value_delimiter = ',', conflicts_with_all = ["cluster", "hosts", "store", "system", "etcd_bin", "nodes", "plant"])]
     pub(super) endpoints: Vec<String>,
     /// Leave the run's keys in a running store.
     #[arg(long, requires = "endpoints")]
@@ -234,6 +238,15 @@ pub(super) enum SystemArg {
 }
 
 impl RunArgs {
+    /// The program of a cluster with etcd's API.
+    pub(super) fn server(&self) -> SystemArg {
+        self.system.or(self.server_of_store()).unwrap_or(SystemArg::Assay)
+    }
+
+    pub(super) fn server_of_store(&self) -> Option<SystemArg> {
+        SystemArg::from_str(self.of_program.store_with_etcd_api()?, true).ok()
+    }
+
     pub(super) fn nodes(&self) -> usize {
         self.given_nodes().unwrap_or(3)
     }
@@ -266,7 +279,7 @@ impl RunArgs {
         let Some(path) = &self.upgrade_from else { return Ok(None) };
         let usage = |text: String| Failure::Usage(format!("--upgrade-from: {text}"));
         let path = std::path::absolute(path)?;
-        let old = match self.system {
+        let old = match self.server() {
             SystemArg::Assay => System::Assay { program: path, plant: None },
             SystemArg::Etcd => System::Etcd { dir: etcd_dir(&path) },
         };
@@ -366,18 +379,18 @@ impl RunArgs {
         if self.cluster == ClusterArg::Compose {
             return self.system_in_image();
         }
-        match (self.system, &self.etcd_bin) {
+        match (self.server(), &self.etcd_bin) {
             (SystemArg::Etcd, Some(path)) => {
                 let system = System::Etcd { dir: etcd_dir(path) };
                 // Checks the program before any files are created.
                 system.version().map_err(|error| Failure::Usage(error.to_string()))?;
                 Ok(system)
             }
-            (SystemArg::Etcd, None) => Err(Failure::Usage(
-                "--system etcd needs --etcd-bin PATH, the folder that holds `etcd`".into(),
-            )),
+            (SystemArg::Etcd, None) => {
+                Err(Failure::Usage("--store etcd needs --etcd-bin PATH, the folder that holds `etcd`".into()))
+            }
             (SystemArg::Assay, Some(_)) => {
-                Err(Failure::Usage("--etcd-bin belongs to --system etcd; add that".into()))
+                Err(Failure::Usage("--etcd-bin belongs to --store etcd; add that".into()))
             }
             (SystemArg::Assay, None) => {
                 Ok(System::Assay { program: std::env::current_exe()?, plant: self.plant.clone() })
@@ -387,7 +400,7 @@ impl RunArgs {
 
     /// The system, if its programs are in a container image.
     fn system_in_image(&self) -> Result<System, Failure> {
-        match (self.system, &self.etcd_bin, &self.plant) {
+        match (self.server(), &self.etcd_bin, &self.plant) {
             (_, Some(_), _) => Err(Failure::Usage(
                 "--etcd-bin: --cluster compose takes etcd out of an image; name one in ETCD_IMAGE, or make one with \
                  `.docker/build-images etcd DIR`"
@@ -498,8 +511,8 @@ pub(super) mod tests {
         for (args, say) in [
             (RunArgs { workload: "bnak".into(), ..defaults() }, "`assay list`"),
             (RunArgs { workload: ",".into(), ..defaults() }, "names none"),
-            (RunArgs { system: SystemArg::Etcd, ..defaults() }, "--etcd-bin PATH"),
-            (RunArgs { etcd_bin: Some("/x".into()), ..defaults() }, "--system etcd"),
+            (RunArgs { system: Some(SystemArg::Etcd), ..defaults() }, "--etcd-bin PATH"),
+            (RunArgs { etcd_bin: Some("/x".into()), ..defaults() }, "--store etcd"),
             (RunArgs { nodes: Some(Nodes::Count(0)), ..defaults() }, "1 to 99"),
             (RunArgs { concurrency: Some(Concurrency::InAll(0)), ..defaults() }, "1 to 1000"),
             (RunArgs { time_limit: Some(Duration::ZERO), ..defaults() }, "longer than 0"),

@@ -74,8 +74,9 @@ impl RunArgs {
         let is_essential = |(fault, lack): &&(Fault, Lack)| {
             // For pods that cannot cut links, the user can change the image or the cluster's policy.
             let is_remediable = in_pods && lack.of_machine && fault.needs().contains(&Need::Links);
-            let takes_any =
-                (self.of_program.store.is_some() || is_remote) && self.faults.is_none() && !is_remediable;
+            let takes_any = (self.of_program.ready_store().is_some() || is_remote)
+                && self.faults.is_none()
+                && !is_remediable;
             let loses_family = !self.asks_for_all() && !possible.families().contains(&fault.family());
             !takes_any && (single.contains(*fault) || loses_family)
         };

@@ -34,7 +34,7 @@ pub(super) struct MaelstromArgs {
     #[arg(long, value_name = "SHARE", value_parser = share)]
     pub(super) availability: Option<f64>,
     /// Consistency levels to check transactions against, separated by commas. Other workloads ignore them.
-    #[arg(long, value_name = "LEVELS", value_delimiter = ',', value_parser = |text: &str| level(text.trim()), requires = "subject", action = clap::ArgAction::Set, overrides_with = "model")]
+    #[arg(long, value_name = "LEVELS", value_delimiter = ',', value_parser = |text: &str| level(text.trim()), requires = "subject", action = clap::ArgAction::Set, overrides_with = "level")]
     pub(super) consistency_models: Vec<&'static str>,
     /// Distribution of the --latency.
     #[arg(long, value_name = "NAME", value_parser = ["constant", "uniform", "exponential"], requires = "program")]

@@ -52,10 +52,10 @@ impl RunArgs {
                 format!("[promises]: {workload} is checked only for its eventual state; remove its line");
             return Err(Failure::Usage(text));
         }
-        let level = self.of_program.model.or(promised.map(|level| level.0));
+        let level = self.of_program.level.or(promised.map(|level| level.0));
         if let Some(level) = level.filter(|level| *level != STRONGEST && !workload.has_levels()) {
             let text = format!(
-                "--model or [promises]: the level {level} is for transactions; {workload} has one guarantee only, \
+                "--level or [promises]: the level {level} is for transactions; {workload} has one guarantee only, \
                  so leave out one of them"
             );
             return Err(Failure::Usage(text));
@@ -66,7 +66,7 @@ impl RunArgs {
     /// Refuses a workload that a ready store does not list. The user's own adapter may answer more than its file lists.
     fn check_served(&self, subject: &Subject, workload: WorkloadName) -> Result<(), Failure> {
         let Some((file, _)) = subject.system_file() else { return Ok(()) };
-        if self.of_program.store.is_none() || file.serves(workload) || self.replay.is_some() {
+        if self.of_program.ready_store().is_none() || file.serves(workload) || self.replay.is_some() {
             return Ok(());
         }
         let names: Vec<&str> = file.workloads.0.keys().map(|name| name.name()).collect();

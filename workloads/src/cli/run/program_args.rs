@@ -4,7 +4,10 @@ mod latency;
 
 use crate::{
     catalogue::Entry,
-    cli::{Failure, level, stores},
+    cli::{
+        Failure, level,
+        stores::{self, StoreArg},
+    },
 };
 use latency::Latencies;
 use program::{Conditions, Program, Subject, SystemFile, Workloads};
@@ -15,19 +18,19 @@ use std::path::{Path, PathBuf};
 #[command(group(clap::ArgGroup::new("subject").args(["program", "store", "system_file", "compose_file"])))]
 #[command(group(clap::ArgGroup::new("adapted").args(["compose_file"])))]
 pub(in crate::cli) struct ProgramArgs {
-    /// Test a program that speaks Maelstrom's protocol: messages as lines of JSON on standard input and output. Every
-    /// node runs it. --workload names some of the protocol's workloads.
+    /// A program that speaks Maelstrom's protocol. Every node runs it, and exchanges lines of JSON on standard input and
+    /// output. --workload names some of the protocol's workloads.
     #[arg(long, alias = "bin", value_name = "FILE")]
     pub(in crate::cli) program: Option<PathBuf>,
-    /// Test a ready store, such as nats or postgresql, with its safe settings; `assay list` shows them all. It stands for a
-    /// --system-file that is built in.
-    #[arg(long, value_name = "NAME", ignore_case = true, hide_possible_values = true, value_parser = stores::entry())]
-    pub(in crate::cli) store: Option<&'static Entry>,
-    /// Test a store of any kind: the TOML file says how its nodes start, and which adapter passes requests on to them.
-    /// `assay init` writes such a file. --workload is that of --program [default: as in the file].
+    /// The store: assay (the default), etcd, or a ready store of `assay list`, such as nats or postgresql. A ready store
+    /// is a built-in --system-file with safe settings.
+    #[arg(long, value_name = "NAME", ignore_case = true, hide_possible_values = true, value_parser = stores::any())]
+    pub(in crate::cli) store: Option<StoreArg>,
+    /// Your own store, in a file such as `assay init` writes. The file says how the nodes start, and which adapter passes
+    /// requests on to them. --workload is that of --program [default: as in the file].
     #[arg(long, value_name = "FILE", conflicts_with = "program")]
     pub(in crate::cli) system_file: Option<PathBuf>,
-    /// Test a store in a compose file, which stays as it is: it is started as a project of its own, and removed at the end.
+    /// A store in a compose file. The file stays as it is, and is started as a project of its own, and removed at the end.
     /// Repeat the flag for several files. A folder stands for the files that compose uses in it. --workload is that of
     /// --program.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["program", "store", "system_file"], requires_all = ["nodes_from", "adapter"])]
@@ -54,8 +57,8 @@ pub(in crate::cli) struct ProgramArgs {
     pub(in crate::cli) env: Vec<(String, String)>,
     /// Consistency level to check the transactions of a --program or a --system-file against; `assay check --explain`
     /// describes the levels [default: what the system file promises, or strict-serializable].
-    #[arg(long, value_name = "LEVEL", value_parser = level)]
-    pub(in crate::cli) model: Option<&'static str>,
+    #[arg(long, value_name = "LEVEL", alias = "model", value_parser = level)]
+    pub(in crate::cli) level: Option<&'static str>,
     /// One-way delay between nodes: 10ms, or a distribution with its mean, as uniform:10ms or, for a --program,
     /// exponential:10ms. Servers need --cluster netns, and also take delays between groups: 2ms,n1+n2/n3=40ms.
     #[arg(long, value_name = "LATENCY", default_value = "0ms", conflicts_with_all = ["endpoints", "compose_file"])]
@@ -85,18 +88,27 @@ fn inner_folder(text: &str) -> Result<String, String> {
 }
 
 impl ProgramArgs {
-    /// The program, the store, the system file or the adapter, if one is given.
+    pub(in crate::cli) fn ready_store(&self) -> Option<&'static Entry> {
+        if let Some(StoreArg::Ready(store)) = self.store { Some(store) } else { None }
+    }
+
+    /// The value of `--store`, unless it is a ready store.
+    pub(in crate::cli) fn store_with_etcd_api(&self) -> Option<&str> {
+        if let Some(StoreArg::EtcdApi(name)) = &self.store { Some(name) } else { None }
+    }
+
+    /// The program, the ready store, the system file or the adapter, if one is given.
     pub(in crate::cli) fn subject(&self) -> Option<&Path> {
-        let store = self.store.map(|store| Path::new(store.name));
+        let store = self.ready_store().map(|store| Path::new(store.name));
         self.program.as_deref().or(store).or(self.system_file.as_deref()).or(self.adapter.as_deref())
     }
 
     pub(in crate::cli) fn has_system_file(&self) -> bool {
-        self.store.is_some() || self.system_file.is_some()
+        self.ready_store().is_some() || self.system_file.is_some()
     }
 
     pub(in crate::cli) fn read_system_file(&self) -> Result<Option<(SystemFile, &Path)>, Failure> {
-        stores::system_file(self.store, self.system_file.as_deref())
+        stores::system_file(self.ready_store(), self.system_file.as_deref())
     }
 
     /// The program at `path`, with the network and the environment of these flags.
@@ -120,7 +132,7 @@ impl ProgramArgs {
         match (&self.program, self.compose_file.first()) {
             (Some(_), _) => "--program",
             (None, Some(_)) => "--compose-file",
-            (None, None) if self.store.is_some() => "--store",
+            (None, None) if self.ready_store().is_some() => "--store",
             (None, None) if self.system_file.is_none() && self.adapter.is_some() => "--statefulset",
             (None, None) => "--system-file",
         }
@@ -143,7 +155,7 @@ impl ProgramArgs {
         let share = |percent: u8| (percent > 0).then(|| percent.to_string());
         let flags = [
             ("program", self.program.as_ref().map(path)),
-            ("store", self.store.map(|store| store.name.to_owned())),
+            ("store", self.ready_store().map(|store| store.name.to_owned())),
             ("system-file", self.system_file.as_ref().map(path)),
             ("nodes-from", list(&self.nodes_from)),
             ("adapter", self.adapter.as_ref().map(path)),
@@ -156,7 +168,7 @@ impl ProgramArgs {
             ("targets", list(&self.targets)),
             ("data-folder", self.data_folder.clone()),
             ("workload-file", self.workload_file.as_ref().map(path)),
-            ("model", self.model.map(str::to_owned)),
+            ("level", self.level.map(str::to_owned)),
             ("latency", self.latency.word()),
             ("loss", share(self.loss)),
             ("duplication", share(self.duplication)),

@@ -102,7 +102,7 @@ mod tests {
         let system = System::Etcd { dir: PathBuf::from("/opt/my etcd") };
         assert_eq!(
             command("assay", &words(&args, &EtcdApi::local(system, 5), 7)),
-            "assay run --cluster local --system etcd --etcd-bin '/opt/my etcd' --nodes 5 --workload register,kv \
+            "assay run --cluster local --store etcd --etcd-bin '/opt/my etcd' --nodes 5 --workload register,kv \
              --time-limit 25s --rate 300 --concurrency 9 --deadline 1s --seed 7"
         );
     }

@@ -26,10 +26,11 @@ const TIME_LIMIT: Duration = Duration::from_secs(300);
 const NOT_OF_RUNS: [&str; 7] =
     ["--vary", "--jobs", "--shrink-time", "--out", "--rough", "--fault-at", "--fault-time"];
 /// The flags of `run` that the help shows, each with its text here.
-const SHOWN: [(&str, &str); 12] = [
+const SHOWN: [(&str, &str); 13] = [
     ("program", "Search a program that speaks Maelstrom's protocol"),
     ("system_file", "Search the store that this file describes; `assay init` writes one"),
-    ("store", "Search a ready store; `assay list` shows them"),
+    ("store", "Search assay, etcd, or a ready store of `assay list`"),
+    ("etcd_bin", "Folder with etcd's programs, for --store etcd"),
     ("workload", "Workloads to draw from"),
     (
         "faults",

@@ -47,8 +47,21 @@ const STORE: &[Rule<RunArgs>] = &[
     Rule {
         flags: "--system",
         severity: Impossible,
-        when: |args| speaks_protocol(args) && args.system != SystemArg::Assay,
+        when: |args| speaks_protocol(args) && args.server() != SystemArg::Assay,
         text: "another flag names the store; leave out one of them",
+    },
+    Rule {
+        flags: "--store",
+        severity: Misleading,
+        when: |args| args.server_of_store().is_some_and(|named| named != args.server()),
+        text: "--system names another store; leave out one of them",
+    },
+    Rule {
+        flags: "--workload-file --env --load --consistency-models --nemesis-interval --topology --key-count \
+                --max-txn-length --max-writes-per-key",
+        severity: Impossible,
+        when: |args| !speaks_protocol(args),
+        text: "it is for programs and stores behind adapters; leave it out",
     },
     Rule {
         flags: "--etcd-bin --endpoints",
@@ -89,8 +102,8 @@ const STORE: &[Rule<RunArgs>] = &[
     Rule {
         flags: "--settings",
         severity: Misleading,
-        when: |args| args.system == SystemArg::Assay && args.settings.needs_etcd(),
-        text: "only etcd has batch sizes, batch-interval and pre-vote=false; use --system etcd",
+        when: |args| args.server() == SystemArg::Assay && args.settings.needs_etcd(),
+        text: "only etcd has batch sizes, batch-interval and pre-vote=false; use --store etcd",
     },
     Rule {
         flags: "--upgrade-from",
@@ -101,7 +114,7 @@ const STORE: &[Rule<RunArgs>] = &[
     Rule {
         flags: "--trace --plant",
         severity: Impossible,
-        when: |args| speaks_protocol(args) || args.system != SystemArg::Assay,
+        when: |args| speaks_protocol(args) || args.server() != SystemArg::Assay,
         text: "it is for Assay's own server; leave it out",
     },
     Rule {
@@ -111,15 +124,15 @@ const STORE: &[Rule<RunArgs>] = &[
         text: "the run does not start the servers; give the flag to each of them",
     },
     Rule {
-        flags: "--model",
+        flags: "--level",
         severity: Misleading,
-        when: |args| !speaks_protocol(args) && args.of_program.model != Some(STRONGEST),
-        text: "etcd's API promises strict serializability; use `assay check --model` on the history",
+        when: |args| !speaks_protocol(args) && args.of_program.level != Some(STRONGEST),
+        text: "etcd's API promises strict serializability; use `assay check --level` on the history",
     },
     Rule {
-        flags: "--model",
+        flags: "--level",
         severity: Harmless,
-        when: |args| !speaks_protocol(args) && args.of_program.model == Some(STRONGEST),
+        when: |args| !speaks_protocol(args) && args.of_program.level == Some(STRONGEST),
         text: "etcd's API is always checked against that level",
     },
     Rule {

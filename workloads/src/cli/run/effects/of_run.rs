@@ -76,7 +76,7 @@ impl Resolved {
     }
 
     fn has_online_check(&self) -> bool {
-        let options = Options { model: self.args.of_program.model, ..Options::default() };
+        let options = Options { model: self.args.of_program.level, ..Options::default() };
         self.scope.of_etcd.iter().any(|name| name.definition().online.is_some())
             || self.args.rough.is_none()
                 && self.scope.of_protocol.iter().any(|name| name.online(&options).is_some())
@@ -171,13 +171,13 @@ const RULES: &[Rule<Resolved>] = &[
         text: "these workloads are checked only after the load",
     },
     Rule {
-        flags: "--model",
+        flags: "--level",
         severity: Misleading,
         when: |run| run.lacks(|name| !name.is_eventual()),
         text: "these workloads are checked only for their eventual state; leave it out, or use `lin-kv`",
     },
     Rule {
-        flags: "--model --consistency-models --max-txn-length",
+        flags: "--level --consistency-models --max-txn-length",
         severity: Harmless,
         when: |run| run.lacks(WorkloadName::has_levels),
         text: "it is for the workloads `txn-list-append` and `txn-rw-register`",

@@ -5,7 +5,7 @@ use crate::cli::Failure;
 const SCENES: [&str; 20] = [
     "run --cluster local",
     "run --cluster local --profile regression",
-    "run --cluster local --system etcd --etcd-bin @ --nodes 1 --faults none -w api",
+    "run --cluster local --store etcd --etcd-bin @ --nodes 1 --faults none -w api",
     "run --cluster compose -w bank --faults kill",
     "run --cluster ssh --hosts a,b,c",
     "run --cluster kubernetes --image i",
@@ -37,7 +37,7 @@ const VALUES: &str = "
     container x; ports 7; program /bin/cat; bin /bin/cat; store mongodb --cluster ssh --hosts d;
     system-file @/image.toml|@/store.toml;
     compose-file x; nodes-from x; targets x; data-folder /x; workload-file @/load.toml; adapter /bin/cat; env A=2;
-    model read-committed; model strict-serializable; latency 7ms; loss 7; duplication 7; arg x; node-count 4; node x;
+    level read-committed; level strict-serializable; latency 7ms; loss 7; duplication 7; arg x; node-count 4; node x;
     nodes-file @/names; availability 0.7; consistency-models read-committed; latency-dist uniform; nemesis-interval 1;
     topology line; load keys=2; key-count 2; max-txn-length 9; max-writes-per-key 1; test-count 2; username u; vary A=3,4;
     jobs 7; shrink-time 7s";
@@ -110,6 +110,21 @@ fn inherited_flag_gets_a_note_and_is_not_repeated() {
         let outcome = bed.resolve(&format!("{line} {heir}")).unwrap();
         assert!(outcome.notes[0].starts_with("--latency has no effect"), "{:?}", outcome.notes);
         assert_eq!(bed.resolve(&outcome.repeat).unwrap().notes, [""; 0]);
+    }
+}
+
+#[test]
+fn released_names_give_the_same_run() {
+    let mut bed = Bed::new();
+    for (scene, old, new) in [
+        ("run --cluster local --etcd-bin @", "--system etcd", "--store etcd"),
+        ("run --cluster local", "--system assay", "--store assay"),
+        ("run --cluster local --etcd-bin @ --replay @ --store assay", "--system etcd", "--store etcd"),
+        ("run --program /bin/sh -w txn-list-append", "--model serializable", "--level serializable"),
+    ] {
+        let [before, after] = [old, new].map(|flag| bed.resolve(&format!("{scene} {flag}")).unwrap());
+        assert_eq!(before.behaviour, after.behaviour, "{old}");
+        assert!(before.repeat.contains(new), "{}", before.repeat);
     }
 }
 

@@ -113,7 +113,7 @@ fn ready_stores_read_all_their_variables() {
 fn level_that_would_not_be_checked_is_refused() {
     let mut bed = Bed::new();
     bed.write("s.toml", &format!("{LEAST}promises.g-set = 'linearizable'"));
-    for flags in ["s.toml", "store.toml --model linearizable"] {
+    for flags in ["s.toml", "store.toml --level linearizable"] {
         let error =
             bed.resolve(&format!("run --cluster local -w g-set --system-file @/{flags}")).unwrap_err();
         assert!(error.to_string().contains("eventual state"), "{error}");
