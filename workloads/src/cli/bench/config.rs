@@ -56,30 +56,20 @@ impl BenchArgs {
         set("compressible", workload.compressible.to_string());
         set("txn-ops", workload.txn_ops.to_string());
         set("preload", workload.preload.to_string());
-        if let Some(watching) = workload.watching {
-            set("watch", watching.to_string());
-        }
-        if let Some(every) = workload.compact_every {
-            set("compact-every", duration::format(every));
-        }
-        if let Some(faults) = &self.faults {
-            set("faults", faults.clone());
-        }
-        if let Some(latency) = self.of_program.latency.word().filter(|_| self.delays_servers()) {
-            set("latency", latency);
-        }
-        if let Some(keys) = &self.check {
-            set("check", keys.clone());
-        }
-        if let Some(on) = &self.of_workers.on {
-            set("on", on.to_string());
-        }
-        if let Some(time) = self.fault_time {
-            set("fault-time", duration::format(time));
-        }
-        if let Some(objective) = &self.require {
-            set("require", objective.to_string());
-        }
+        let optional = [
+            ("watch", workload.watching.map(|watching| watching.to_string())),
+            ("compact-every", workload.compact_every.map(duration::format)),
+            ("faults", self.faults.clone()),
+            ("latency", self.of_program.latency.word().filter(|_| self.delays_servers())),
+            ("check", self.check.clone()),
+            ("on", self.of_workers.on.as_ref().map(ToString::to_string)),
+            ("fault-time", self.fault_time.map(duration::format)),
+            ("require", self.require.as_ref().map(ToString::to_string)),
+        ];
+        optional
+            .into_iter()
+            .filter_map(|(name, value)| Some((name, value?)))
+            .for_each(|(name, value)| set(name, value));
         if let Some(cluster) = self.cluster.to_possible_value().filter(|_| self.cluster != ClusterArg::Auto) {
             set("cluster", cluster.get_name().to_owned());
         }

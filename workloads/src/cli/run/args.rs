@@ -25,7 +25,7 @@ use harness::duration;
 use std::{
     collections::BTreeSet,
     io::{self, IsTerminal},
-    path::{Path, PathBuf},
+    path::PathBuf,
     time::Duration,
 };
 
@@ -296,26 +296,6 @@ impl RunArgs {
         self.time_limit.unwrap_or_else(|| self.profile.map_or(ONE_RUN, Profile::time_limit))
     }
 
-    /// The given seed, or `other` if there is none.
-    pub(in crate::cli) fn seed_or(&self, other: u64) -> u64 {
-        self.seed.unwrap_or(other)
-    }
-
-    /// Duration of a soak.
-    pub(in crate::cli) fn soak_time(&self) -> Duration {
-        self.time_limit()
-    }
-
-    /// The output folder, if given.
-    pub(in crate::cli) fn out_folder(&self) -> Option<&Path> {
-        self.out.as_deref()
-    }
-
-    /// The output format.
-    pub(in crate::cli) fn format(&self) -> Format {
-        self.format
-    }
-
     /// The arguments for one run of a scenario.
     pub(in crate::cli) fn of_scenario(&self, scenario: Scenario, plant: Option<&str>) -> RunArgs {
         RunArgs {
@@ -415,10 +395,7 @@ impl RunArgs {
 
     /// Leaves out transactions that are known to break etcd, if the store is or may be etcd, unless they are requested.
     pub(super) fn txn_revisions(&self, deployment: &Deployment, left_out: &mut Vec<String>) -> TxnRevisions {
-        let spared = match deployment {
-            Deployment::Start { system: System::Assay { .. }, .. } => false,
-            Deployment::Start { system: System::Etcd { .. }, .. } | Deployment::Running { .. } => true,
-        };
+        let spared = !matches!(deployment, Deployment::Start { system: System::Assay { .. }, .. });
         match self.txn_revisions {
             Some(TxnRevisionsArg::Any) => TxnRevisions::Any,
             Some(TxnRevisionsArg::ReadOnly) => TxnRevisions::ReadOnly,
@@ -437,15 +414,8 @@ impl RunArgs {
     /// Checks the numeric arguments.
     pub(super) fn bounds(&self) -> Result<(), Failure> {
         let refuse = |text: String| Err(Failure::Usage(text));
-        let nodes_max = match self.cluster {
-            ClusterArg::Compose if self.of_program.subject().is_none() => compose::NODES_MAX,
-            ClusterArg::Compose
-            | ClusterArg::Auto
-            | ClusterArg::Netns
-            | ClusterArg::Local
-            | ClusterArg::Ssh
-            | ClusterArg::Kubernetes => Spec::NODES_MAX,
-        };
+        let is_fleet = self.cluster == ClusterArg::Compose && self.of_program.subject().is_none();
+        let nodes_max = if is_fleet { compose::NODES_MAX } else { Spec::NODES_MAX };
         if !(1..=nodes_max).contains(&self.nodes()) {
             return refuse(format!("--nodes {}: such a cluster has 1 to {nodes_max} nodes", self.nodes()));
         }

@@ -166,7 +166,7 @@ impl StoreUnderTest for EtcdApi {
         if !placement.is(Kind::Compose) || compose::inside() {
             return Ok(None);
         }
-        containers::front(system, *nodes, args.out_folder().unwrap_or(Path::new(out::STORE)), program)
+        containers::front(system, *nodes, args.out.as_deref().unwrap_or(Path::new(out::STORE)), program)
             .map(Some)
     }
 

@@ -13,81 +13,52 @@ pub(super) fn command(program: &str, words: &[String]) -> String {
 
 /// The arguments that repeat the run. They contain every setting, so later changes of the defaults have no effect.
 pub(super) fn words(args: &RunArgs, tested: &dyn StoreUnderTest, seed: u64) -> Vec<String> {
-    let mut words: Vec<String> = vec!["run".into()];
-    let mut flag = |name: &str, value: &str| words.extend([format!("--{name}"), value.to_string()]);
-    tested.words(args).iter().for_each(|(name, value)| flag(name, value));
-    args.remote.words().chain(args.pods.words()).for_each(|(name, value)| flag(name, &value));
-    for (given, switch) in [
+    let switches = [
         (args.access.insecure_skip_tls_verify, "--insecure-skip-tls-verify"),
         (args.keep_keys, "--keep-keys"),
         (args.allow_compaction, "--allow-compaction"),
         (args.trace, "--trace"),
         (args.auth, "--auth"),
         (args.must_recover, "--must-recover"),
-    ] {
-        if given {
-            words.push(switch.into());
-        }
-    }
-    let mut flag = |name: &str, value: &str| words.extend([format!("--{name}"), value.to_string()]);
-    let profile = args.profile.and_then(|profile| profile.to_possible_value());
-    if let Some(profile) = &profile {
-        flag("profile", profile.get_name());
-    }
-    match args.scenario {
-        Some(scenario) => flag("scenario", scenario.name),
-        None => flag("workload", &args.workload),
-    }
-    // The defaults of a system file may change.
-    if let Some(faults) = args.faults.clone().or_else(|| defaults_in_force(tested)) {
-        flag("faults", &faults);
-    }
-    if args.overlap != 1 {
-        flag("overlap", &args.overlap.to_string());
-    }
-    if let Some(time) = args.fault_time {
-        flag("fault-time", &duration::format(time));
-    }
-    if let Some(gap) = args.rough {
-        flag("rough", &duration::format(gap));
-    }
-    if let Some(event) = &args.fault_at {
-        flag("fault-at", event);
-    }
-    if args.settings != Settings::default() {
-        flag("settings", &args.settings.to_string());
-    }
-    if let Some(which) = args.txn_revisions.and_then(|which| which.to_possible_value()) {
-        flag("txn-revisions", which.get_name());
-    }
-    if let Some(which) = args.txn_rewrites.and_then(|which| which.to_possible_value()) {
-        flag("txn-rewrites", which.get_name());
-    }
-    flag("time-limit", &duration::format(args.time_limit()));
+    ];
     // Each run of a series draws the missing flags from its own seed.
-    if args.rate.is_some() || !args.draws_load() {
-        flag("rate", &args.rate().to_string());
-    }
-    if args.concurrency.is_some() || !args.draws_load() {
-        flag("concurrency", &args.concurrency(tested.members()).to_string());
-    }
-    if let Some(bytes) = args.value_padding {
-        flag("value-padding", &bytes.to_string());
-    }
-    flag("deadline", &duration::format(args.deadline()));
-    if let Some(deadline) = args.impatient {
-        flag("impatient", &duration::format(deadline));
-    }
-    if let Some(baseline) = &args.baseline {
-        flag("baseline", &baseline.display().to_string());
-        flag("baseline-tolerance", &args.baseline_tolerance.to_string());
-    }
-    flag("seed", &seed.to_string());
+    let fixed = |is_given: bool, value: String| (is_given || !args.draws_load()).then_some(value);
+    let flags = [
+        ("profile", args.profile.and_then(name)),
+        ("scenario", args.scenario.map(|scenario| scenario.name.to_owned())),
+        ("workload", args.scenario.is_none().then(|| args.workload.clone())),
+        // The defaults of a system file may change.
+        ("faults", args.faults.clone().or_else(|| defaults_in_force(tested))),
+        ("overlap", (args.overlap != 1).then(|| args.overlap.to_string())),
+        ("fault-time", args.fault_time.map(duration::format)),
+        ("rough", args.rough.map(duration::format)),
+        ("fault-at", args.fault_at.clone()),
+        ("settings", (args.settings != Settings::default()).then(|| args.settings.to_string())),
+        ("txn-revisions", args.txn_revisions.and_then(name)),
+        ("txn-rewrites", args.txn_rewrites.and_then(name)),
+        ("time-limit", Some(duration::format(args.time_limit()))),
+        ("rate", fixed(args.rate.is_some(), args.rate().to_string())),
+        ("concurrency", fixed(args.concurrency.is_some(), args.concurrency(tested.members()).to_string())),
+        ("value-padding", args.value_padding.map(|bytes| bytes.to_string())),
+        ("deadline", Some(duration::format(args.deadline()))),
+        ("impatient", args.impatient.map(duration::format)),
+        ("baseline", args.baseline.as_ref().map(|folder| folder.display().to_string())),
+        ("baseline-tolerance", args.baseline.is_some().then(|| args.baseline_tolerance.to_string())),
+        ("seed", Some(seed.to_string())),
+    ];
+    let pair = |(flag, value): (&str, String)| [format!("--{flag}"), value];
+    let of_store = tested.words(args).into_iter().chain(args.remote.words()).chain(args.pods.words());
+    let mut words = vec!["run".to_owned()];
+    words.extend(of_store.flat_map(pair));
+    words.extend(switches.into_iter().filter(|(is_given, _)| *is_given).map(|(_, flag)| flag.to_owned()));
+    words.extend(flags.into_iter().filter_map(|(flag, value)| Some((flag, value?))).flat_map(pair));
     words.extend(args.maelstrom.words());
-    if args.no_online {
-        words.push("--no-online".into());
-    }
+    words.extend(args.no_online.then(|| "--no-online".to_owned()));
     words
+}
+
+fn name(value: impl ValueEnum) -> Option<String> {
+    Some(value.to_possible_value()?.get_name().to_owned())
 }
 
 #[cfg(test)]

@@ -98,7 +98,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
         print_notes(&unused);
         let stop = interrupt::flag()?;
         let mut crew = Crew::start(&site, &stop)?;
-        out = out::make(run.out_folder(), "search")?;
+        out = out::make(run.out.as_deref(), "search")?;
         workers::rounds(&mut crew, &without(&typed, &OF_COORDINATOR), (seed, &out), &mut outcome, &stop)?;
     } else {
         let tested = open(run, &mut Vec::new())?;
@@ -113,7 +113,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
         let stop = interrupt::catch(|_| {
             drop(writeln!(io::stderr(), "\nassay: interrupted; ending the rounds first"))
         })?;
-        out = out::make(run.out_folder(), "search")?;
+        out = out::make(run.out.as_deref(), "search")?;
         let _ = writeln!(io::stderr(), "seed {seed}, results in {}", out.display());
         let time_limit = run.time_limit.unwrap_or(TIME_LIMIT);
         Search {

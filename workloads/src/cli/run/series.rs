@@ -41,7 +41,7 @@ const MUST_FIND: [(&str, &str); 0] = [];
 
 /// Runs every scenario, and every planted bug that this program contains.
 pub(super) fn regression(args: &RunArgs, setting: &Setting) -> Result<u8, Failure> {
-    let seed = args.seed_or(1);
+    let seed = args.seed.unwrap_or(1);
     let mut series = begin("regression", args, setting, seed)?;
     log();
     let stop = interrupt::catch(|_| {})?;
@@ -62,14 +62,14 @@ pub(super) fn regression(args: &RunArgs, setting: &Setting) -> Result<u8, Failur
 pub(super) fn soak(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, Failure> {
     // A store that takes one workload at a time gets them in turn.
     let each = setting.tested.runs(args)?;
-    let length = ROUND.min(args.soak_time() / each.len() as u32);
+    let length = ROUND.min(args.time_limit() / each.len() as u32);
     for one in &each {
         setting.run(&one.of_soak(length), seed, PathBuf::new())?;
     }
     let mut series = begin("soak", args, setting, seed)?;
     log();
     let stop = interrupt::catch(|_| {})?;
-    let (began, limit) = (Instant::now(), args.soak_time());
+    let (began, limit) = (Instant::now(), args.time_limit());
     let mut unknown_in_a_row = 0;
     for (round, args) in (0u64..).zip(each.iter().cycle()) {
         let left = limit.saturating_sub(began.elapsed());
@@ -105,7 +105,7 @@ pub(super) fn soak_on_workers(args: &RunArgs, site: &Site, program: &str) -> Res
     log();
     let stop = interrupt::flag()?;
     let mut crew = Crew::start(site, &stop)?;
-    let out = out::make(args.out_folder(), "soak")?;
+    let out = out::make(args.out.as_deref(), "soak")?;
     let mut series = Series::new("soak", repeat::command(program, &again), out.clone());
     workers::soak(&mut crew, &without(flags, &OF_COORDINATOR), seed, &mut series, &stop)
         // Only an empty folder is removed.
@@ -124,7 +124,7 @@ impl RunArgs {
 }
 
 fn begin(profile: &'static str, args: &RunArgs, setting: &Setting, seed: u64) -> Result<Series, Failure> {
-    Ok(Series::new(profile, setting.command(args, seed), out::make(args.out_folder(), profile)?))
+    Ok(Series::new(profile, setting.command(args, seed), out::make(args.out.as_deref(), profile)?))
 }
 
 fn run_next(
@@ -158,7 +158,7 @@ fn run_next(
 fn end(mut series: Series, args: &RunArgs) -> Result<u8, Failure> {
     let verdict = series.end()?;
     run::tell_ci(&series.summary());
-    match args.format() {
+    match args.format {
         Format::Text => print(&series.text(colour()))?,
         Format::Json => print_json(&series)?,
     }

@@ -196,7 +196,7 @@ impl Outcome {
         let setting =
             Setting { tested, notes: Vec::new(), baseline: args.baseline()?, program: String::new() };
         for one in setting.tested.runs(args)? {
-            let run = setting.run(&one, args.seed_or(1), PathBuf::new())?;
+            let run = setting.run(&one, args.seed.unwrap_or(1), PathBuf::new())?;
             let spec = &run.spec;
             self.add(Vec::from_iter(
                 runner::plans(&*run.store, spec).unwrap().into_iter().map(|plan| plan.faults),
