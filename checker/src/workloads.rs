@@ -16,9 +16,9 @@ const fn workload(name: &'static str, meaning: &'static str) -> Workload {
 /// All workloads, those of other tools first.
 pub const ALL: [Workload; 37] = [
     workload("register", "read, write, cas and delete of registers, or get and put: linearizable"),
-    workload("append", "transactions of reads and appends on lists: the level of --model"),
+    workload("append", "transactions of reads and appends on lists: the level of --level"),
     workload("list-append", "the same as append"),
-    workload("rw-register", "transactions of reads and writes on registers: the level of --model"),
+    workload("rw-register", "transactions of reads and writes on registers: the level of --level"),
     workload("multi-register", "reads and writes of several registers at once: linearizable"),
     workload("set", "add and read of whole sets: nothing is lost, and reads agree"),
     workload("members", "add, remove and contains of single elements, and reads of all: linearizable"),

@@ -120,7 +120,7 @@ fn compare(context: Context<'_>, bank: &Bank, ledger: &Ledger<'_>) -> Result<Ver
         return Ok(match is_strict || has_final_reads {
             true => Verdict::of(vec![anomaly]),
             false => not_observed(format!(
-                "whether answers may be old, as --model {SERIALIZABLE} allows. With --model {STRONGEST}, {}",
+                "whether answers may be old, as --level {SERIALIZABLE} allows. With --level {STRONGEST}, {}",
                 anomaly.sentence
             )),
         });

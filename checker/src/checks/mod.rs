@@ -116,7 +116,7 @@ fn cannot(context: Context<'_>) -> Option<String> {
     }
     if let Some(level) = context.history.level().filter(|_| context.options.model.is_none()) {
         return Some(format!(
-            "the header names the level {level}, which this build does not know; choose one with --model"
+            "the header names the level {level}, which this build does not know; choose one with --level"
         ));
     }
     let has_initial = scenario == "txn" || scenario.ends_with("register") || scenario.ends_with("counter");

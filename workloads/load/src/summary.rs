@@ -221,7 +221,7 @@ impl Generator {
     /// Whether it was late, was too busy, and used too much of the machine. `response` is the 99th percentile of the
     /// response time, in ms.
     pub(super) fn doubts(&self, response: f64) -> [Option<String>; 3] {
-        let or_workers = if self.client == ADAPTER_CLIENT { "" } else { " or add --workers" };
+        let or_workers = if self.client == ADAPTER_CLIENT { "" } else { " or add --threads" };
         let lag = self.lag.p99_ms;
         let late = (lag > LAG_MS_FREE && lag > LAG_SHARE_MAX * response).then(|| {
             format!(

@@ -40,7 +40,7 @@ fn usage_errors_exit_with_2_and_leave_no_files() {
         (&["run", "--store", "redsi"], "similar value exists: 'redis'"),
         (&["run", "--store", "redis", "--env", "APENDFSYNC=no"], "did you mean `APPENDFSYNC`?"),
         (&["run", "--store", "redis", "--program", "p"], "cannot be used with"),
-        (&["init", "--store", "redis", "--language", "go"], "cannot be used with"),
+        (&["init", "--store", "redis", "--language", "go"], "--language is for the example"),
         (&["gallery", "--etcd-root", "/nonexistent"], "/nonexistent/3.5.16/etcd"),
         (&["gallery", "--etcd-root", ".", "--bug", "1"], "18667"),
         (&["run", "--cluster", "moon"], "possible values: auto, netns, local"),
