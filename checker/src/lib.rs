@@ -62,6 +62,8 @@ mod options;
 pub mod render;
 pub mod revision;
 pub mod session;
+#[doc(hidden)]
+pub mod sort;
 pub mod spec;
 pub mod text_file;
 pub mod verdict;

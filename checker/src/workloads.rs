@@ -9,50 +9,117 @@ pub struct Workload {
     pub meaning: &'static str,
 }
 
-const fn workload(name: &'static str, meaning: &'static str) -> Workload {
-    Workload { name, meaning }
+/// The guarantee by which a history is judged. Several names may have the same one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Spec {
+    Register,
+    Append,
+    RwRegister,
+    MultiRegister,
+    Set,
+    Members,
+    Counter,
+    LinearizableCounter,
+    Queue,
+    TotalQueue,
+    FifoQueue,
+    UnorderedQueue,
+    Stack,
+    Mutex,
+    TryLock,
+    Log,
+    Strings,
+    Bank,
+    LongFork,
+    UniqueIds,
+    G2,
+    Kafka,
+    Kv,
+    Txn,
+    Watch,
+    Lease,
+    Lock,
+    LockUnfenced,
+    Election,
+    Api,
+    GSet,
+    GCounter,
+    Echo,
+    /// No check knows the name.
+    Unknown,
 }
 
-/// All workloads, those of other tools first.
-pub const ALL: [Workload; 37] = [
-    workload("register", "read, write, cas and delete of registers, or get and put: linearizable"),
-    workload("append", "transactions of reads and appends on lists: the level of --level"),
-    workload("list-append", "the same as append"),
-    workload("rw-register", "transactions of reads and writes on registers: the level of --level"),
-    workload("multi-register", "reads and writes of several registers at once: linearizable"),
-    workload("set", "add and read of whole sets: nothing is lost, and reads agree"),
-    workload("members", "add, remove and contains of single elements, and reads of all: linearizable"),
-    workload("counter", "add and read: reads are sums that additions explain"),
-    workload("linearizable-counter", "add and read: linearizable"),
-    workload("queue", "enqueue, dequeue and drain: what goes in comes out, once"),
-    workload("total-queue", "as queue, and an element may be delivered again"),
-    workload("fifo-queue", "enqueue, dequeue and drain: linearizable, the oldest first"),
-    workload("unordered-queue", "enqueue, dequeue and drain: linearizable, in any order"),
-    workload("stack", "push and pop: linearizable, the newest first"),
-    workload("mutex", "acquire and release: one holder at a time"),
-    workload("try-lock", "as mutex, with a new holder in each acquire: refusals are right too"),
-    workload("log", "append and read by offset: linearizable"),
-    workload("strings", "get, put and append of text: linearizable"),
-    workload("bank", "transfer and read of all accounts: the total stays"),
-    workload("long-fork", "reads of several registers that are written once: no long fork"),
-    workload("unique-ids", "generate: no id is given twice"),
-    workload("g2", "insert of one of two rows that exclude each other: one of them fails"),
-    workload("kafka", "send and poll of logs with offsets: no message is lost, doubled or passed over"),
-    workload("kv", "range, put, delete and txn on a store with revisions, as assay run records them"),
-    workload("txn", "transactions on registers with revisions, as assay run records them"),
-    workload("watch", "watches, as assay run records them"),
-    workload("lease", "leases, as assay run records them"),
-    workload("lock", "fenced locks, as assay run records them"),
-    workload("lock-unfenced", "locks without fencing tokens, as assay run records them"),
-    workload("election", "elections, as assay run records them"),
-    workload("api", "sessions on keys and leases of their own, as assay run records them"),
-    workload("comments", "write of elements and read of all: as set"),
-    workload("g-set", "add and read of whole sets: reads may lag, and the final ones lack nothing"),
-    workload("broadcast", "the same as g-set"),
-    workload("g-counter", "add and read: reads may lag, and the final ones are the sum"),
-    workload("pn-counter", "the same as g-counter"),
-    workload("echo", "echo: each answer repeats its request"),
+impl Spec {
+    pub(crate) fn named(name: &str) -> Spec {
+        SPECS.iter().find(|(known, ..)| *known == name).map_or(Spec::Unknown, |(_, spec, _)| *spec)
+    }
+
+    /// Returns whether its transactions are judged at a level of consistency.
+    pub(crate) fn has_levels(self) -> bool {
+        matches!(self, Spec::Append | Spec::Txn | Spec::RwRegister)
+    }
+
+    pub(crate) fn is_counter(self) -> bool {
+        matches!(self, Spec::Counter | Spec::LinearizableCounter | Spec::GCounter)
+    }
+
+    pub(crate) fn is_queue(self) -> bool {
+        matches!(self, Spec::Queue | Spec::TotalQueue | Spec::FifoQueue | Spec::UnorderedQueue)
+    }
+}
+
+/// Name, spec and meaning.
+#[rustfmt::skip]
+const SPECS: &[(&str, Spec, &str)] = &[
+    ("register", Spec::Register, "read, write, cas and delete of registers, or get and put: linearizable"),
+    ("append", Spec::Append, "transactions of reads and appends on lists: the level of --level"),
+    ("list-append", Spec::Append, "the same as append"),
+    ("rw-register", Spec::RwRegister, "transactions of reads and writes on registers: the level of --level"),
+    ("multi-register", Spec::MultiRegister, "reads and writes of several registers at once: linearizable"),
+    ("set", Spec::Set, "add and read of whole sets: nothing is lost, and reads agree"),
+    ("members", Spec::Members, "add, remove and contains of single elements, and reads of all: linearizable"),
+    ("counter", Spec::Counter, "add and read: reads are sums that additions explain"),
+    ("linearizable-counter", Spec::LinearizableCounter, "add and read: linearizable"),
+    ("queue", Spec::Queue, "enqueue, dequeue and drain: what goes in comes out, once"),
+    ("total-queue", Spec::TotalQueue, "as queue, and an element may be delivered again"),
+    ("fifo-queue", Spec::FifoQueue, "enqueue, dequeue and drain: linearizable, the oldest first"),
+    ("unordered-queue", Spec::UnorderedQueue, "enqueue, dequeue and drain: linearizable, in any order"),
+    ("stack", Spec::Stack, "push and pop: linearizable, the newest first"),
+    ("mutex", Spec::Mutex, "acquire and release: one holder at a time"),
+    ("try-lock", Spec::TryLock, "as mutex, with a new holder in each acquire: refusals are right too"),
+    ("log", Spec::Log, "append and read by offset: linearizable"),
+    ("strings", Spec::Strings, "get, put and append of text: linearizable"),
+    ("bank", Spec::Bank, "transfer and read of all accounts: the total stays"),
+    ("long-fork", Spec::LongFork, "reads of several registers that are written once: no long fork"),
+    ("unique-ids", Spec::UniqueIds, "generate: no id is given twice"),
+    ("g2", Spec::G2, "insert of one of two rows that exclude each other: one of them fails"),
+    ("kafka", Spec::Kafka, "send and poll of logs with offsets: no message is lost, doubled or passed over"),
+    ("kv", Spec::Kv, "range, put, delete and txn on a store with revisions, as assay run records them"),
+    ("txn", Spec::Txn, "transactions on registers with revisions, as assay run records them"),
+    ("watch", Spec::Watch, "watches, as assay run records them"),
+    ("lease", Spec::Lease, "leases, as assay run records them"),
+    ("lock", Spec::Lock, "fenced locks, as assay run records them"),
+    ("lock-unfenced", Spec::LockUnfenced, "locks without fencing tokens, as assay run records them"),
+    ("election", Spec::Election, "elections, as assay run records them"),
+    ("api", Spec::Api, "sessions on keys and leases of their own, as assay run records them"),
+    ("comments", Spec::Set, "write of elements and read of all: as set"),
+    ("g-set", Spec::GSet, "add and read of whole sets: reads may lag, and the final ones lack nothing"),
+    ("broadcast", Spec::GSet, "the same as g-set"),
+    ("g-counter", Spec::GCounter, "add and read: reads may lag, and the final ones are the sum"),
+    ("pn-counter", Spec::GCounter, "the same as g-counter"),
+    ("echo", Spec::Echo, "echo: each answer repeats its request"),
 ];
+
+/// All workloads, those of other tools first.
+pub const ALL: [Workload; 37] = {
+    let mut all = [Workload { name: "", meaning: "" }; 37];
+    let mut at = 0;
+    while at < all.len() {
+        all[at] = Workload { name: SPECS[at].0, meaning: SPECS[at].2 };
+        at += 1;
+    }
+    all
+};
 
 /// The workloads of `assay run` that are judged as one of [`ALL`] with another name.
 pub(crate) const ALIASES: [(&str, &str); 4] = [
@@ -69,5 +136,5 @@ pub fn names() -> String {
 
 /// Returns whether there is a workload with this name, here or in `assay run`.
 pub fn is_known(name: &str) -> bool {
-    ALL.iter().any(|workload| workload.name == name) || ALIASES.iter().any(|(alias, _)| *alias == name)
+    Spec::named(name) != Spec::Unknown || ALIASES.iter().any(|(alias, _)| *alias == name)
 }

@@ -9,6 +9,7 @@ use crate::budget::Stop;
 use crate::decode::bank::{Bank, Read, Transfer};
 use crate::history::OpId;
 use crate::linearizability::Call;
+use crate::sort::SharedSort;
 
 /// Maximum number of open transfers whose selections are tried. With more, each balance is compared with its bounds.
 const SELECTED_MAX: usize = 14;
@@ -90,7 +91,7 @@ impl<'a> Ledger<'a> {
                 .flatten()
                 .filter_map(|call| Some((position(call)?, &call.op)))
                 .collect();
-            transfers.sort_by_key(|(at, _)| *at);
+            transfers.shared_sort_by_key(|(at, _)| *at);
             let mut sums = vec![Sums::default(); bank.accounts.len()];
             for (at, transfer) in transfers {
                 changes(transfer).for_each(|(account, amount)| sums[account].add(at, amount));
@@ -98,7 +99,7 @@ impl<'a> Ledger<'a> {
             sums
         };
         let mut ends: Vec<u64> = acknowledged.iter().filter_map(|transfer| transfer.returned).collect();
-        ends.sort_unstable();
+        ends.shared_sort();
         let (begun, finished) = (sums(|call| Some(call.invoked)), sums(|call| call.returned));
         Ledger { bank, acknowledged, unanswered, ends, begun, finished }
     }
@@ -179,7 +180,7 @@ impl<'a> Ledger<'a> {
             starts.push(less(change));
             false
         });
-        starts.sort_unstable();
+        starts.shared_sort();
         starts.dedup();
         starts
     }

@@ -5,6 +5,7 @@ use crate::calls::{Call, Candidates, Objection, Turn};
 use crate::history::Operation;
 use crate::history::lint::{Problem, ProblemKind};
 use crate::render::who;
+use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Progress, Verdict, Why};
 use crate::witness::{circumstances, witness};
 use std::collections::BTreeSet;
@@ -27,7 +28,7 @@ pub(super) fn check(context: Context<'_>) -> Result<Option<CheckResult>, Vec<Pro
         })?;
         turns.extend(own.into_iter().map(|turn| (turn, operation)));
     }
-    turns.sort_by_key(|(turn, _)| turn.number);
+    turns.shared_sort_by_key(|(turn, _)| turn.number);
     let calls = || turns.iter().flat_map(|(turn, _)| &turn.calls);
     let answered = || calls().filter(|call| call.is_answered());
     builder.count("answers", answered().count());

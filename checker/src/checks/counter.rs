@@ -15,6 +15,7 @@ use crate::history::codes::whole;
 use crate::history::lint::{Problem, ProblemKind};
 use crate::linearizability::Call;
 use crate::render::who;
+use crate::sort::SharedSort;
 use crate::spec::counter::Addition;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Progress, Verdict};
 use crate::witness::{aside, witness};
@@ -147,7 +148,7 @@ fn reads(calls: &[Call<Addition>]) -> Vec<Read<'_>> {
         events.push((call.invoked, false, call));
         events.extend(call.returned.map(|returned| (returned, true, call)));
     }
-    events.sort_by_key(|(at, returns, _)| (*at, *returns));
+    events.shared_sort_by_key(|(at, returns, _)| (*at, *returns));
     let mut counters: BTreeMap<&Arc<str>, Counter<'_>> = BTreeMap::new();
     let mut reads = Vec::new();
     for (_, returns, call) in events {
@@ -230,7 +231,7 @@ impl Read<'_> {
             self.may.iter().map(|(amount, count)| (i128::from(*amount), i128::from(*count))).collect();
         amounts.retain(|(amount, _)| *amount != 0);
         // Leave the most frequent amount to the end, where a division tells how often it is needed.
-        amounts.sort_by_key(|(_, count)| *count);
+        amounts.shared_sort_by_key(|(_, count)| *count);
         let Some((last, most_often)) = amounts.pop() else { return wanted == 0 };
         let mut sums: FxHashSet<i128> = FxHashSet::from_iter([0]);
         for (amount, count) in amounts {

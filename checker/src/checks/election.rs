@@ -12,6 +12,7 @@ use crate::answers::Leader;
 use crate::history::OpId;
 use crate::history::lint::{Problem, ProblemKind};
 use crate::render::who;
+use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 use crate::witness::{circumstances, witness};
 
@@ -154,7 +155,7 @@ fn judge(
     // After each return, the newest term that had been seen.
     let mut newest: Vec<(u64, (i64, OpId))> =
         seen.iter().map(|(id, seen)| (returned(*id), (seen.term, *id))).collect();
-    newest.sort_unstable();
+    newest.shared_sort();
     (1..newest.len()).for_each(|at| newest[at].1 = newest[at].1.max(newest[at - 1].1));
     let newest_before =
         |at: u64| newest[..newest.partition_point(|(returned, _)| *returned < at)].last().map(|last| last.1);

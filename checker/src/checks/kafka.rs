@@ -10,6 +10,7 @@ use crate::decode::kafka::{Consumers, Log, Logs, Message, Poll, logs};
 use crate::history::OpId;
 use crate::history::lint::Problem;
 use crate::render::{invocation, who};
+use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 use crate::witness::{aside, witness};
 
@@ -166,7 +167,7 @@ impl Log {
     /// Messages in polls that no operation had sent, or only failed ones.
     fn phantoms(&self, context: Context<'_>) -> Vec<NamedAnomaly> {
         let mut polled: Vec<_> = self.polled().collect();
-        polled.sort_by_key(|(poll, ..)| context.operation(poll.id).returned());
+        polled.shared_sort_by_key(|(poll, ..)| context.operation(poll.id).returned());
         let (mut offsets, mut found) = (BTreeMap::<&Message, BTreeSet<i64>>::new(), Vec::new());
         for (poll, offset, message) in polled {
             let seen = offsets.entry(message).or_default();
@@ -264,7 +265,7 @@ impl Log {
     fn never_committed(&self, context: Context<'_>) -> Vec<NamedAnomaly> {
         let mut committed: Vec<_> =
             self.committed.iter().filter_map(|(id, offset)| Some((*id, (*offset)?))).collect();
-        committed.sort_by_key(|(id, _)| context.operation(*id).returned());
+        committed.shared_sort_by_key(|(id, _)| context.operation(*id).returned());
         let (mut commits, mut begun, mut found) =
             (self.commits.iter().peekable(), BTreeMap::new(), Vec::new());
         for (id, offset) in &committed {

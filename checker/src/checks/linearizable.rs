@@ -9,6 +9,7 @@ use crate::linearizability::{
 };
 use crate::options::Engine;
 use crate::render::{answer, invocation, who};
+use crate::sort::SharedSort;
 use crate::spec::SequentialSpec;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Progress, Verdict, Why, Witness};
 use crate::witness::{Shrunk, shrink, when, witness};
@@ -172,7 +173,7 @@ fn explain<S: SequentialSpec>(
         return Anomaly { kind, sentence, witness: witness(context.history, &ids, &ids, Vec::new()) };
     }
     let mut ids: Vec<OpId> = shrunk.calls.iter().map(|call| call.id).collect();
-    ids.sort_unstable();
+    ids.shared_sort();
     ids.dedup();
     let longest =
         longest_order(spec, if shrunk.calls.len() <= ORDER_CALLS { &shrunk.calls } else { &[] }, ORDER_STEPS);

@@ -9,6 +9,7 @@ use super::context::{Context, ResultBuilder};
 use crate::decode::served_by_one;
 use crate::history::{Operation, Outcome};
 use crate::render::moment;
+use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 use crate::witness::witness;
 
@@ -31,7 +32,7 @@ pub(super) fn check(context: Context<'_>) -> Option<CheckResult> {
     if healed.is_empty() {
         return None;
     }
-    healed.sort_unstable();
+    healed.shared_sort();
     let mut builder = ResultBuilder::new("liveness");
     builder.count("recoveries", healed.len());
     let operations: Vec<&Operation> =
@@ -41,7 +42,7 @@ pub(super) fn check(context: Context<'_>) -> Option<CheckResult> {
         .filter(|operation| is_answered(operation))
         .filter_map(|operation| Some(operation.ended()?.t))
         .collect();
-    answers.sort_unstable();
+    answers.shared_sort();
     // The history may end before the bound is over, for example if the run was interrupted. That proves nothing.
     let last = operations.iter().filter_map(|operation| Some(operation.ended()?.t)).max().unwrap_or(0);
     let mut slowest_ms = 0;

@@ -12,6 +12,7 @@ use crate::answers::LockHold;
 use crate::history::lint::{Problem, ProblemKind};
 use crate::history::{OpId, Operation, Outcome};
 use crate::render::who;
+use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 use crate::witness::{circumstances, witness};
 
@@ -103,7 +104,7 @@ fn read(context: Context<'_>) -> Result<Holds, Vec<Problem>> {
 /// Returns pairs of operations that held a lock at the same time, with the overlap in ns.
 fn overlapping(held: &[(OpId, i64, LockHold)]) -> Vec<(OpId, OpId, u64)> {
     let mut by_time: Vec<&(OpId, i64, LockHold)> = held.iter().collect();
-    by_time.sort_by_key(|(id, _, held)| (held.from_ns, *id));
+    by_time.shared_sort_by_key(|(id, _, held)| (held.from_ns, *id));
     let mut overlaps = Vec::new();
     let mut latest: Option<(OpId, u64)> = None;
     for (id, _, held) in by_time {
@@ -141,7 +142,7 @@ impl LockReport<'_> {
     fn fences(&mut self, lock: &str, held: &[(OpId, i64, LockHold)]) {
         let mut by_fence: Vec<(i64, i64, OpId)> =
             held.iter().map(|(id, _, held)| (held.fence, held.wrote, *id)).collect();
-        by_fence.sort_unstable();
+        by_fence.shared_sort();
         for pair in by_fence.windows(2) {
             let ((fence, wrote, one), (next, _, other)) = (pair[0], pair[1]);
             if fence == next {
@@ -170,7 +171,7 @@ impl LockReport<'_> {
         let mut known: Vec<(u64, (i64, OpId))> = operations
             .filter_map(|operation| Some((operation.returned()?.i, (operation.rev()?, operation.id))))
             .collect();
-        known.sort_unstable();
+        known.shared_sort();
         (1..known.len()).for_each(|at| known[at].1 = known[at].1.max(known[at - 1].1));
         for (id, _, LockHold { fence, wrote, .. }) in holds.held.values().flatten() {
             let operation = self.context.operation(*id);
@@ -223,7 +224,7 @@ impl LockReport<'_> {
         let context = self.context;
         let mut reads: Vec<_> =
             reads.iter().map(|(id, found)| (context.operation(*id).rev(), found.len(), *id, found)).collect();
-        reads.sort_unstable();
+        reads.shared_sort();
         for pair in reads.windows(2) {
             let ((rev, _, one, before), (next, _, other, after)) = (pair[0], pair[1]);
             if !after.starts_with(before) || rev.is_some() && rev == next && before != after {

@@ -11,6 +11,7 @@ use crate::decode::{repeats_steps, steps_of};
 use crate::history::OpId;
 use crate::history::lint::{Problem, ProblemKind};
 use crate::render::who;
+use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 use crate::witness::{aside, witness};
 
@@ -78,7 +79,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let mut forks = Vec::new();
     for reads in groups.values_mut() {
         // In a chain, a read that saw more keys saw all keys of the others, so comparing neighbours is enough.
-        reads.sort_by_key(|(id, seen)| (seen.values().filter(|written| **written).count(), *id));
+        reads.shared_sort_by_key(|(id, seen)| (seen.values().filter(|written| **written).count(), *id));
         forks.extend(reads.windows(2).filter_map(|pair| fork(&pair[0], &pair[1])));
     }
     let verdict = conclude(&forks, |(one, other, only_one, only_other)| {

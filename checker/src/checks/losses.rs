@@ -8,6 +8,7 @@ use super::context::{Context, not_observed};
 use crate::history::Operation;
 use crate::isolation::levels::STRONGEST;
 use crate::verdict::{CheckResult, Verdict};
+use crate::workloads::Spec;
 
 /// Share of the acknowledged writes, in percent, from which excuses leave too little for a verdict.
 const EXCUSED_PERCENT_MAX: u128 = 90;
@@ -67,9 +68,9 @@ struct Object<'a> {
 /// Counts the acknowledged writes that no final read shows, for the result that found an anomaly. Levels without real
 /// time allow a read of the empty store, so their final reads are compared in any case.
 pub(super) fn count(context: Context<'_>, results: &mut [CheckResult]) {
-    let overwrites = match context.history.header().scenario.as_str() {
-        "register" | "txn" | "rw-register" => true,
-        "append" | "list-append" | "set" | "kafka" => false,
+    let overwrites = match context.history.spec() {
+        Spec::Register | Spec::Txn | Spec::RwRegister => true,
+        Spec::Append | Spec::Set | Spec::Kafka => false,
         _ => return,
     };
     let is_weak = context.options.model.is_some_and(|level| level != STRONGEST) && has_final_reads(context);

@@ -50,9 +50,11 @@ use crate::revision::{self, Stamp, Step};
 use crate::spec::append::{ListTxn, Lists};
 use crate::spec::kv::{Kv, KvOp};
 use crate::spec::kv_types::Request;
+use crate::spec::queue::Discipline;
 use crate::spec::register::{Action, RegisterOp};
 use crate::spec::set::{Set, SetOp};
 use crate::verdict::{CheckResult, Verdict, Why};
+use crate::workloads::Spec;
 
 /// Maximum number of operations for an exact search on a whole store.
 const KV_SEARCH_MAX: usize = 2_000;
@@ -65,33 +67,39 @@ pub(crate) fn all(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>
             ResultBuilder::new("isolation").end("nothing", Verdict::unknown(Why::EngineCannot { what })),
         ]);
     }
-    let mut results = match history.header().scenario.as_str() {
-        "register" => register(context)?,
-        "kv" => kv(context)?,
-        "append" | "list-append" => append_checks(context)?,
-        "txn" | "rw-register" => txn_checks(context)?,
-        "set" | "comments" => set_checks(context)?,
-        "g-set" | "broadcast" => vec![eventual::set(context)?],
-        "g-counter" | "pn-counter" => vec![eventual::counter(context)?],
-        "echo" => vec![echo::check(context)?],
-        "bank" => bank_checks(context)?,
-        "long-fork" => vec![long_fork::check(context)?],
-        "counter" => vec![counter::check(context, &sound(decode::additions(history))?)?],
-        scenario @ ("queue" | "total-queue") => vec![queue::check(context, scenario == "total-queue")?],
-        "unique-ids" => vec![unique_ids::check(context)],
-        "kafka" => vec![kafka::check(context)?],
-        "try-lock" => vec![try_lock::check(context)?],
-        "g2" => vec![g2::check(context)?],
-        "watch" => watch_checks(context)?,
-        scenario @ ("lock" | "lock-unfenced") => lock_checks(context, scenario == "lock")?,
-        "lease" => vec![lease::check(context)?],
-        "api" => [session::check(context)?].into_iter().chain(calls::check(context)?).collect(),
-        "election" => vec![election::check(context)?],
-        scenario if objects::NAMES.contains(&scenario) => {
-            vec![objects::check(context, scenario)?]
-        }
-        scenario => {
-            let kind = ProblemKind::UnknownScenario { scenario: scenario.to_owned() };
+    let mut results = match history.spec() {
+        Spec::Register => register(context)?,
+        Spec::Kv => kv(context)?,
+        Spec::Append => append_checks(context)?,
+        Spec::Txn | Spec::RwRegister => txn_checks(context)?,
+        Spec::Set => set_checks(context)?,
+        Spec::GSet => vec![eventual::set(context)?],
+        Spec::GCounter => vec![eventual::counter(context)?],
+        Spec::Echo => vec![echo::check(context)?],
+        Spec::Bank => bank_checks(context)?,
+        Spec::LongFork => vec![long_fork::check(context)?],
+        Spec::Counter => vec![counter::check(context, &sound(decode::additions(history))?)?],
+        spec @ (Spec::Queue | Spec::TotalQueue) => vec![queue::check(context, spec == Spec::TotalQueue)?],
+        Spec::UniqueIds => vec![unique_ids::check(context)],
+        Spec::Kafka => vec![kafka::check(context)?],
+        Spec::TryLock => vec![try_lock::check(context)?],
+        Spec::G2 => vec![g2::check(context)?],
+        Spec::Watch => watch_checks(context)?,
+        spec @ (Spec::Lock | Spec::LockUnfenced) => lock_checks(context, spec == Spec::Lock)?,
+        Spec::Lease => vec![lease::check(context)?],
+        Spec::Api => [session::check(context)?].into_iter().chain(calls::check(context)?).collect(),
+        Spec::Election => vec![election::check(context)?],
+        Spec::MultiRegister => vec![objects::multi_register(context)?],
+        Spec::FifoQueue => vec![objects::queue(context, Discipline::Fifo)?],
+        Spec::UnorderedQueue => vec![objects::queue(context, Discipline::Any)?],
+        Spec::Stack => vec![objects::queue(context, Discipline::Lifo)?],
+        Spec::Mutex => vec![objects::mutex(context)?],
+        Spec::LinearizableCounter => vec![objects::linearizable_counter(context)?],
+        Spec::Members => vec![objects::members(context)?],
+        Spec::Log => vec![objects::log(context)?],
+        Spec::Strings => vec![objects::strings(context)?],
+        Spec::Unknown => {
+            let kind = ProblemKind::UnknownScenario { scenario: history.header().scenario.clone() };
             return Err(vec![Problem { line: history.header_line(), kind }]);
         }
     };
@@ -109,7 +117,8 @@ pub(crate) fn all(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>
 fn cannot(context: Context<'_>) -> Option<String> {
     let header = context.history.header();
     let scenario = header.scenario.as_str();
-    if header.clock == CLOCK_SESSIONS && !matches!(scenario, "txn" | "rw-register") {
+    let spec = context.history.spec();
+    if header.clock == CLOCK_SESSIONS && !matches!(spec, Spec::Txn | Spec::RwRegister) {
         return Some(format!(
             "the history knows no real time, only what each session did; that suits rw-register, not {scenario}"
         ));
@@ -119,14 +128,14 @@ fn cannot(context: Context<'_>) -> Option<String> {
             "the header names the level {level}, which this build does not know; choose one with --level"
         ));
     }
-    let has_initial = scenario == "txn" || scenario.ends_with("register") || scenario.ends_with("counter");
+    let has_initial = spec.is_counter()
+        || matches!(spec, Spec::Txn | Spec::Register | Spec::RwRegister | Spec::MultiRegister);
     if context.history.initial().is_some() && !has_initial {
         return Some(format!(
             "an initial value is for registers and counters, not for {scenario}; leave it out"
         ));
     }
-    let levels = matches!(scenario, "append" | "list-append" | "txn" | "rw-register");
-    let levels = levels || scenario == "bank" && context.options.model == Some(bank::SERIALIZABLE);
+    let levels = spec.has_levels() || spec == Spec::Bank && context.options.model == Some(bank::SERIALIZABLE);
     // For single operations, strict serializability is linearizability.
     let model = context.options.model.filter(|model| !levels && *model != levels::STRONGEST)?;
     Some(format!(

@@ -9,7 +9,7 @@ use super::tokens::Tokens;
 use super::{counter, set};
 use crate::decode::{self, Decoded};
 use crate::history::OpId;
-use crate::history::lint::{Problem, ProblemKind};
+use crate::history::lint::Problem;
 use crate::linearizability::{Call, Decision, Part, decide_part};
 use crate::render::{answer, invocation, who};
 use crate::spec::SequentialSpec;
@@ -26,53 +26,27 @@ use crate::spec::strings::Strings;
 use crate::verdict::{AnomalyKind as Kind, CheckResult, Verdict, Why};
 use crate::witness::{Shrunk, when};
 
-/// The workloads that are checked here.
-pub(crate) const NAMES: [&str; 9] = [
-    "multi-register",
-    "fifo-queue",
-    "unordered-queue",
-    "stack",
-    "mutex",
-    "linearizable-counter",
-    "members",
-    "log",
-    "strings",
-];
-
-/// Runs the check of a workload of [`NAMES`].
-pub(super) fn check(context: Context<'_>, scenario: &str) -> Result<CheckResult, Vec<Problem>> {
+pub(super) fn members(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let history = context.history;
-    match scenario {
-        "multi-register" => multi_register(context),
-        "fifo-queue" => queue(context, Discipline::Fifo),
-        "unordered-queue" => queue(context, Discipline::Any),
-        "stack" => queue(context, Discipline::Lifo),
-        "mutex" => mutex(context),
-        "linearizable-counter" => linearizable_counter(context),
-        "members" if history.operations().iter().any(|operation| operation.f == "read") => {
-            let (decoded, state) = decode::whole_sets(history);
-            let result = judged(context, &StartsAt { spec: MultiRegister::default(), state }, decoded)?;
-            Ok(CheckResult { verdict: result.verdict.merge(set::duplicates(context)), ..result })
-        }
-        "members" => {
-            let decoded = decode::members(history);
-            let names = ElementNames { failed: decoded.failed.clone() };
-            named(context, &Members, decoded, &names)
-        }
-        "log" => {
-            let decoded = decode::log(history);
-            let names = ElementNames { failed: decoded.failed.clone() };
-            named(context, &Log, decoded, &names)
-        }
-        "strings" => {
-            let decoded = decode::strings(history);
-            judged(context, &Strings::of(decoded.calls.iter().map(|call| &call.op)), decoded)
-        }
-        _ => {
-            let kind = ProblemKind::UnknownScenario { scenario: scenario.to_owned() };
-            Err(vec![Problem { line: Some(1), kind }])
-        }
+    if history.operations().iter().any(|operation| operation.f == "read") {
+        let (decoded, state) = decode::whole_sets(history);
+        let result = judged(context, &StartsAt { spec: MultiRegister::default(), state }, decoded)?;
+        return Ok(CheckResult { verdict: result.verdict.merge(set::duplicates(context)), ..result });
     }
+    let decoded = decode::members(history);
+    let names = ElementNames { failed: decoded.failed.clone() };
+    named(context, &Members, decoded, &names)
+}
+
+pub(super) fn log(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
+    let decoded = decode::log(context.history);
+    let names = ElementNames { failed: decoded.failed.clone() };
+    named(context, &Log, decoded, &names)
+}
+
+pub(super) fn strings(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
+    let decoded = decode::strings(context.history);
+    judged(context, &Strings::of(decoded.calls.iter().map(|call| &call.op)), decoded)
 }
 
 fn judged<S: SequentialSpec>(
@@ -93,7 +67,7 @@ fn named<S: SequentialSpec>(
     Ok(exact_named(context, spec, decoded.calls, ResultBuilder::new("linearizable"), names))
 }
 
-fn multi_register(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
+pub(super) fn multi_register(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let history = context.history;
     let (decoded, start) = decode::multi_register_from(history);
     let steps = || decoded.calls.iter().flat_map(|call| &call.op.0);
@@ -123,7 +97,7 @@ impl AnomalyNames<StartsAt<MultiRegister>> for UnknownStart {
     }
 }
 
-fn linearizable_counter(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
+pub(super) fn linearizable_counter(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let decoded = sound(decode::additions(context.history))?;
     let sums = counter::check(context, &decoded)?;
     if !sums.verdict.anomalies().is_empty() {
@@ -161,7 +135,7 @@ impl AnomalyNames<StartsAt<TotalCounter>> for CounterNames {
     }
 }
 
-fn queue(context: Context<'_>, discipline: Discipline) -> Result<CheckResult, Vec<Problem>> {
+pub(super) fn queue(context: Context<'_>, discipline: Discipline) -> Result<CheckResult, Vec<Problem>> {
     let decoded: Decoded<QueueOp> = sound(decode::queue(context.history))?;
     let names = Elements::of(&decoded, Some(discipline));
     let unexplained = names.unexplained_failure(context, &decoded);
@@ -183,7 +157,7 @@ fn queue(context: Context<'_>, discipline: Discipline) -> Result<CheckResult, Ve
     Ok(result)
 }
 
-fn mutex(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
+pub(super) fn mutex(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let result = named(context, &Mutex, decode::mutex(context.history), &LockNames)?;
     if !result.verdict.is_valid() || !decode::lock::has_tokens(context.history) {
         return Ok(result);

@@ -5,6 +5,7 @@ use super::context::{Context, REPORTED_MAX, ResultBuilder};
 use crate::decode::is_serializable;
 use crate::history::{OpId, Operation, Outcome};
 use crate::render::{invocation, who};
+use crate::sort::SharedSort;
 use crate::spec::kv_types::Request;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 use crate::witness::{circumstances, witness};
@@ -27,7 +28,7 @@ struct Highest(Vec<(u64, i64)>);
 impl Highest {
     fn new(revisions: impl Iterator<Item = (u64, i64)>) -> Highest {
         let mut revisions: Vec<(u64, i64)> = revisions.collect();
-        revisions.sort_unstable();
+        revisions.shared_sort();
         let mut highest = 0;
         for (_, revision) in &mut revisions {
             highest = highest.max(*revision);

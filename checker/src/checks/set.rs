@@ -14,6 +14,7 @@ use crate::history::{OpId, Operation};
 use crate::linearizability::{Call, split};
 use crate::render::{invocation, moment, who};
 use crate::revision::{OrderViolation, Stamp, backwards};
+use crate::sort::SharedSort;
 use crate::spec::set::{Set, SetAction, SetOp};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 use crate::witness::{when, witness};
@@ -118,7 +119,7 @@ fn one_set(
         wrong.extend(phantoms(read, &adds, &failed));
     }
     // Reads of equal size need no ordering by real time: either they are equal or they are forked.
-    reads.sort_by_key(|read| (read.found.len(), read.call.invoked));
+    reads.shared_sort_by_key(|read| (read.found.len(), read.call.invoked));
     wrong.extend(reads.windows(2).filter_map(|pair| forked(&pair[0], &pair[1])));
     wrong.extend(out_of_order(calls, &reads, &adds));
 }

@@ -4,6 +4,7 @@ use super::context::Context;
 use super::linearizable::{AnomalyNames, NamedAnomaly};
 use super::queue::describe_takes;
 use crate::linearizability::{Call, Part};
+use crate::sort::SharedSort;
 use crate::spec::lock::{Lock, LockAction, LockOp};
 use crate::verdict::AnomalyKind;
 use crate::witness::Shrunk;
@@ -23,7 +24,7 @@ impl AnomalyNames<Lock> for Tokens {
         };
         let mut granted: Vec<&Call<LockOp>> =
             part.calls.iter().filter(|call| token(call).is_some()).collect();
-        granted.sort_by_key(|call| (token(call), std::cmp::Reverse(call.invoked)));
+        granted.shared_sort_by_key(|call| (token(call), std::cmp::Reverse(call.invoked)));
         let is_wrong = |pair: &&[&Call<LockOp>]| {
             token(pair[0]) == token(pair[1]) || pair[1].returned < Some(pair[0].invoked)
         };

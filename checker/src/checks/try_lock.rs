@@ -14,6 +14,7 @@ use super::tokens::Tokens;
 use crate::decode::{self, Refusal};
 use crate::history::lint::{Problem, ProblemKind};
 use crate::history::{OpId, Operation};
+use crate::sort::SharedSort;
 use crate::spec::lock::Lock;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult};
 use crate::witness::{aside, witness};
@@ -112,7 +113,7 @@ impl Holder<'_> {
 
 /// Finds two holders of which each had the lock before the other began to release it.
 fn two_holders(holders: &mut [Holder<'_>]) -> Option<Violation> {
-    holders.sort_by_key(|holder| ended(holder.acquire));
+    holders.shared_sort_by_key(|holder| ended(holder.acquire));
     let granted = || {
         holders
             .iter()
@@ -132,7 +133,7 @@ fn two_holders(holders: &mut [Holder<'_>]) -> Option<Violation> {
 
 fn refused_while_free(holders: &mut [Holder<'_>]) -> Option<Violation> {
     // Each refusal follows all holders that began before its end.
-    holders.sort_by_key(|holder| {
+    holders.shared_sort_by_key(|holder| {
         if holder.acquire.is_fail() { (ended(holder.acquire), 1) } else { (holder.acquire.invoked.i, 0) }
     });
     let mut longest: Option<&Holder<'_>> = None;

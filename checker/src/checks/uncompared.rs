@@ -4,6 +4,7 @@ use super::context::Context;
 use crate::decode;
 use crate::history::{Json, Operation};
 use crate::verdict::CheckResult;
+use crate::workloads::Spec;
 
 /// Functions whose answers some specs ignore, with the name of their count.
 const FUNCTIONS: [(&str, &str); 11] = [
@@ -25,21 +26,21 @@ type IsCompared = dyn Fn(&Operation, &Json) -> bool;
 /// Adds the number of such answers to the first result, for each function.
 pub(super) fn count(context: Context<'_>, results: &mut [CheckResult]) {
     let history = context.history;
-    let is_compared: Box<IsCompared> = match history.header().scenario.as_str() {
-        "register" => Box::new(|operation, answer| operation.f == "delete" && answer.as_bool().is_some()),
-        "members" => Box::new(|_, answer| answer.as_bool().is_some()),
-        counter if counter.ends_with("counter") => {
+    let is_compared: Box<IsCompared> = match history.spec() {
+        Spec::Register => Box::new(|operation, answer| operation.f == "delete" && answer.as_bool().is_some()),
+        Spec::Members => Box::new(|_, answer| answer.as_bool().is_some()),
+        counter if counter.is_counter() => {
             let totals = decode::totals(history);
             Box::new(move |operation, _| totals.after(operation).is_some())
         }
-        "mutex" | "try-lock" => {
+        Spec::Mutex | Spec::TryLock => {
             let has_tokens = decode::lock::has_tokens(history);
             Box::new(move |operation, _| has_tokens && decode::lock::token(operation).is_some())
         }
-        "set" | "comments" | "g-set" | "broadcast" | "strings" | "bank" | "g2" | "stack" => {
+        Spec::Set | Spec::GSet | Spec::Strings | Spec::Bank | Spec::G2 | Spec::Stack => {
             Box::new(|_, _| false)
         }
-        queue if queue.ends_with("queue") => Box::new(|_, _| false),
+        queue if queue.is_queue() => Box::new(|_, _| false),
         _ => return,
     };
     let Some(result) = results.first_mut() else { return };

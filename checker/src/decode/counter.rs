@@ -11,6 +11,7 @@ use crate::history::lint::ProblemKind;
 use crate::history::{History, Operation};
 use crate::linearizability::Call;
 use crate::spec::counter::{Addition, CounterAction, CounterOp};
+use crate::workloads::Spec;
 
 fn number(operation: &Operation, value: &Value) -> Result<i64, ProblemKind> {
     whole(value).ok_or_else(|| wrong(operation, format!("{value} is not a whole number of 64 bits")))
@@ -55,7 +56,7 @@ pub(crate) fn totals(history: &History) -> Totals {
     let tells_more =
         || history.operations().iter().filter_map(answered).any(|(amount, answer)| amount != answer);
     match history.conventions().totals {
-        Totals::OfSpec if history.header().scenario == "linearizable-counter" && tells_more() => Totals::New,
+        Totals::OfSpec if history.spec() == Spec::LinearizableCounter && tells_more() => Totals::New,
         totals => totals,
     }
 }

@@ -20,6 +20,7 @@ use super::json::Json;
 use super::lint::{Problem, ProblemKind};
 use super::operation::{Fault, Moment, OpId, Operation, Outcome};
 use super::origin::Origin;
+use crate::workloads::Spec;
 
 /// The state that a member reported to the runner.
 #[derive(Clone, Debug, PartialEq)]
@@ -113,9 +114,11 @@ impl History {
 
     /// Returns the consistency level that the header names for the history's transactions.
     pub fn level(&self) -> Option<&str> {
-        let has_levels =
-            matches!(self.header.scenario.as_str(), "append" | "list-append" | "txn" | "rw-register");
-        self.level.as_deref().filter(|_| has_levels)
+        self.level.as_deref().filter(|_| self.spec().has_levels())
+    }
+
+    pub(crate) fn spec(&self) -> Spec {
+        Spec::named(&self.header.scenario)
     }
 
     /// Returns where the history comes from and how its file was read.

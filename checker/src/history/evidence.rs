@@ -6,13 +6,15 @@ use rustc_hash::FxHashSet;
 use super::History;
 use super::lint::{Problem, ProblemKind};
 use super::operation::Operation;
+use crate::workloads::Spec;
 
 /// One in this many operations must succeed.
 const SHARE: u64 = 20;
 /// Required number of successful writes in a history of this project, or a third of `ok_min` if that is less.
 const WRITES_MIN: u64 = 10;
 /// Workloads whose operations take seconds, so that there are only few of them.
-const LASTING: [&str; 6] = ["api", "watch", "lease", "lock", "lock-unfenced", "election"];
+const LASTING: [Spec; 6] =
+    [Spec::Api, Spec::Watch, Spec::Lease, Spec::Lock, Spec::LockUnfenced, Spec::Election];
 /// Required number of successful operations, and of successful writes among them, for these workloads.
 const LASTING_MIN: (u64, u64) = (10, 5);
 
@@ -54,12 +56,12 @@ pub(super) fn missing(history: &History, ok_min: u64) -> Vec<Problem> {
     if ok_min == 0 {
         return Vec::new();
     }
-    let workload = history.header().scenario.as_str();
+    let spec = history.spec();
     let (mut all, mut writes, mut shows) = (Count::default(), Count::default(), Count::default());
     // The invocation of the first write that did not fail, and the latest return of the reads that began before it.
     let (mut first_write, mut early_read) = (None, 0);
     for operation in history.operations() {
-        let (ok, effect) = (operation.is_ok(), effect(workload, operation));
+        let (ok, effect) = (operation.is_ok(), effect(spec, operation));
         all.add(ok);
         if effect.writes && !refused(operation) {
             writes.add(ok);
@@ -78,13 +80,13 @@ pub(super) fn missing(history: &History, ok_min: u64) -> Vec<Problem> {
     if history.origin().is_foreign()
         && writes.ok > 0
         && shows.ok > 0
-        && !reads_what_was_written(history, workload)
+        && !reads_what_was_written(history, spec)
     {
         return Count::default().problem("reads of an object that was written", 1).into_iter().collect();
     }
     let share = |count: Count| (count.asked / SHARE).max(1);
     let third = ok_min / 3;
-    let (all_min, writes_min) = match workload {
+    let (all_min, writes_min) = match spec {
         _ if history.origin().is_foreign() => (1, 1),
         lasting if LASTING.contains(&lasting) => {
             (share(all).max(ok_min.min(LASTING_MIN.0)), third.min(LASTING_MIN.1))
@@ -97,9 +99,9 @@ pub(super) fn missing(history: &History, ok_min: u64) -> Vec<Problem> {
     if let Some(problem) = writes.problem("writes", share(writes).max(writes_min)) {
         return vec![problem];
     }
-    let reads = match workload {
-        queue if queue.contains("queue") => "dequeues after the first enqueue",
-        "stack" => "pops after the first push",
+    let reads = match spec {
+        queue if queue.is_queue() => "dequeues after the first enqueue",
+        Spec::Stack => "pops after the first push",
         _ => "reads after the first write",
     };
     // Elements that stay in a queue prove nothing about it.
@@ -108,21 +110,20 @@ pub(super) fn missing(history: &History, ok_min: u64) -> Vec<Problem> {
 }
 
 /// Returns whether a successful read concerned an object that was also written: a key, or an element of a set.
-fn reads_what_was_written(history: &History, workload: &str) -> bool {
-    const WITH_KEYS: [&str; 11] = [
-        "register",
-        "strings",
-        "log",
-        "members",
-        "append",
-        "list-append",
-        "txn",
-        "rw-register",
-        "multi-register",
-        "counter",
-        "linearizable-counter",
+fn reads_what_was_written(history: &History, spec: Spec) -> bool {
+    const WITH_KEYS: [Spec; 10] = [
+        Spec::Register,
+        Spec::Strings,
+        Spec::Log,
+        Spec::Members,
+        Spec::Append,
+        Spec::Txn,
+        Spec::RwRegister,
+        Spec::MultiRegister,
+        Spec::Counter,
+        Spec::LinearizableCounter,
     ];
-    if !WITH_KEYS.contains(&workload) {
+    if !WITH_KEYS.contains(&spec) {
         return true;
     }
     let (mut read, mut written) = (FxHashSet::<String>::default(), FxHashSet::<String>::default());
@@ -141,11 +142,11 @@ fn reads_what_was_written(history: &History, workload: &str) -> bool {
                 let shows = name == "\"r\"";
                 add(key, Effect { writes: !shows, shows })
             }),
-            None if workload == "members" && operation.f == "read" => {
+            None if spec == Spec::Members && operation.f == "read" => {
                 operation.is_ok() && !written.is_empty()
             }
-            None if workload == "members" => add(&operation.value.to_string(), effect(workload, operation)),
-            None => add(operation.key.as_deref().unwrap_or_default(), effect(workload, operation)),
+            None if spec == Spec::Members => add(&operation.value.to_string(), effect(spec, operation)),
+            None => add(operation.key.as_deref().unwrap_or_default(), effect(spec, operation)),
         };
         if found {
             return true;
@@ -168,30 +169,42 @@ fn refused(operation: &Operation) -> bool {
             }))
 }
 
-fn effect(workload: &str, operation: &Operation) -> Effect {
+fn effect(spec: Spec, operation: &Operation) -> Effect {
     let steps = |write: &str| Effect {
         writes: operation.value.mentions(write),
         shows: operation.value.mentions("[\"r\""),
     };
     let both = Effect { writes: true, shows: true };
-    match (workload, operation.f.as_str()) {
-        ("append" | "list-append", _) => steps("[\"append\""),
-        ("txn" | "rw-register" | "multi-register" | "long-fork", _) => steps("[\"w\""),
-        ("kafka", "txn") => {
+    match (spec, operation.f.as_str()) {
+        (Spec::Append, _) => steps("[\"append\""),
+        (Spec::Txn | Spec::RwRegister | Spec::MultiRegister | Spec::LongFork, _) => steps("[\"w\""),
+        (Spec::Kafka, "txn") => {
             let mentions = |step| operation.value.mentions(step);
             Effect { writes: mentions("[\"send\""), shows: mentions("[\"poll\"") }
         }
-        ("g2" | "api" | "echo", _) => both,
+        (Spec::G2 | Spec::Api | Spec::Echo, _) => both,
         (_, "txn") => Effect { writes: txn_writes(operation), shows: true },
         // The responses may also tell whether the operation changed something, or where.
-        ("members" | "log" | "counter" | "linearizable-counter", "add" | "remove" | "append") => {
+        (
+            Spec::Members | Spec::Log | Spec::Counter | Spec::LinearizableCounter,
+            "add" | "remove" | "append",
+        ) => {
             let told =
                 operation.answer().is_some_and(|answer| !answer.is_null() && *answer != operation.value);
             Effect { writes: true, shows: told }
         }
-        ("mutex" | "try-lock" | "unique-ids" | "lease" | "lock" | "lock-unfenced" | "election", _) => both,
-        ("kafka", "poll" | "poll_to_end") => Effect { writes: false, shows: true },
-        ("kafka", f) if f != "send" => Effect::default(),
+        (
+            Spec::Mutex
+            | Spec::TryLock
+            | Spec::UniqueIds
+            | Spec::Lease
+            | Spec::Lock
+            | Spec::LockUnfenced
+            | Spec::Election,
+            _,
+        ) => both,
+        (Spec::Kafka, "poll" | "poll_to_end") => Effect { writes: false, shows: true },
+        (Spec::Kafka, f) if f != "send" => Effect::default(),
         // A written null cannot be distinguished from an absent register.
         (_, "write" | "put" | "send" | "add" | "remove" | "append" | "enqueue" | "push" | "transfer") => {
             Effect { writes: !operation.is_ok() || !operation.value.is_null(), shows: false }

@@ -10,17 +10,17 @@ use super::event::ProcessId;
 use super::evidence;
 use super::json::Json;
 use super::operation::{OpId, Operation};
-use crate::workloads;
+use crate::workloads::{self, Spec};
 
 /// Checks that the history starts with an empty store: no response that arrived before the first write began may show
 /// content. If the store is `shared`, its revisions may come from other clients.
 pub fn check(history: &History, shared: bool) -> Vec<Problem> {
     // The check of registers infers their initial values.
-    if history.origin().is_foreign() && history.header().scenario == "register" {
+    if history.origin().is_foreign() && history.spec() == Spec::Register {
         return Vec::new();
     }
     // An empty counter shows 0, and the check finds every other early answer.
-    if history.header().scenario.ends_with("counter") {
+    if history.spec().is_counter() {
         return Vec::new();
     }
     let operations = history.operations();

@@ -12,6 +12,7 @@ use rustc_hash::FxHashSet;
 use super::registers::{Registers, Versions};
 use super::txns::{Key, Txn, number};
 use crate::budget::{Budget, Stop};
+use crate::sort::SharedSort;
 
 /// A transaction's use of a register.
 #[derive(Clone, Copy)]
@@ -87,7 +88,7 @@ impl<'a> Search<'a> {
                 None => readers[version.key as usize] = number(version.readers.len()),
             }
         }
-        uses.sort_unstable_by_key(|(txn, key, used)| (*txn, *key, matches!(used, Use::Write(_))));
+        uses.shared_sort_by_key(|(txn, key, used)| (*txn, *key, matches!(used, Use::Write(_))));
         let start = |txn| number(uses.partition_point(|(user, ..)| *user < txn));
         let starts = (0..=number(registers.txns.len())).map(start).collect();
         // A transaction without a response can be left out if no read shows it.
@@ -107,7 +108,7 @@ impl<'a> Search<'a> {
         let until = self.returns.first().map_or(0, |(returned, _)| *returned);
         let mut txns: Vec<Txn> =
             self.left.iter().copied().take_while(|txn| span(txn).invoked <= until).collect();
-        txns.sort_unstable_by_key(|txn| span(txn).returned);
+        txns.shared_sort_by_key(|txn| span(txn).returned);
         txns
     }
 

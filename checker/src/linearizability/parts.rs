@@ -11,6 +11,7 @@ use super::call::Call;
 use super::search::{DeadEnd, Decision, search};
 use super::unique;
 use crate::budget::Budget;
+use crate::sort::SharedSort;
 
 /// The calls on one part of the state.
 #[derive(Clone, Debug)]
@@ -140,7 +141,7 @@ impl<'a> Groups<'a> {
 /// Renumbers the groups in the order of their names.
 fn by_name(names: Vec<String>, of: Vec<usize>) -> (Vec<String>, Vec<usize>) {
     let mut order: Vec<usize> = (0..names.len()).collect();
-    order.sort_by(|a, b| names[*a].cmp(&names[*b]));
+    order.shared_sort_by(|a, b| names[*a].cmp(&names[*b]));
     let mut place = vec![0; names.len()];
     order.iter().enumerate().for_each(|(at, group)| place[*group] = at);
     (
@@ -151,7 +152,7 @@ fn by_name(names: Vec<String>, of: Vec<usize>) -> (Vec<String>, Vec<usize>) {
 
 fn named(mut parts: Vec<&str>) -> String {
     const TOLD: usize = 3;
-    parts.sort_unstable();
+    parts.shared_sort();
     let more = if parts.len() > TOLD { format!(" and {} more", parts.len() - TOLD) } else { String::new() };
     parts.truncate(TOLD);
     format!("{}{more}", parts.join(", "))

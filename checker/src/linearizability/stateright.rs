@@ -4,14 +4,16 @@
 //! shares no code with [`search`](super::search()), so it can be used to test the search.
 
 use std::cell::{Cell, RefCell};
-use std::collections::HashMap;
+
 use std::rc::Rc;
 
 use ::stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec as Reference};
+use rustc_hash::FxHashMap;
 
 use super::SequentialSpec;
 use super::call::Call;
 use crate::budget::{Budget, Stop};
+use crate::sort::SharedSort;
 
 /// Stack size: the tester's recursion is as deep as the history is long.
 const STACK_BYTES_PER_CALL: usize = 8 << 10;
@@ -31,12 +33,11 @@ pub fn decide<S: SequentialSpec>(spec: &S, calls: &[Call<S::Op>], budget: &Budge
         events.push((call.invoked, false, index));
         events.extend(call.returned.map(|returned| (returned, true, index)));
     }
-    let stack = STACK_BYTES_MIN + STACK_BYTES_PER_CALL * calls.len();
-    std::thread::scope(|scope| {
-        let tester = std::thread::Builder::new().stack_size(stack);
-        let ask = || {
+    with_stack_for(
+        calls.len(),
+        Box::new(|| {
             let init = Rc::new(spec.init());
-            let states = RefCell::new((vec![init.clone()], HashMap::from([(init, 0)])));
+            let states = RefCell::new((vec![init.clone()], FxHashMap::from_iter([(init, 0)])));
             ask(events, calls.len(), budget, &|state, call| {
                 let (states, numbers) = &mut *states.borrow_mut();
                 let next = Rc::new(spec.step(&states[state], &calls[call].op)?);
@@ -45,11 +46,18 @@ pub fn decide<S: SequentialSpec>(spec: &S, calls: &[Call<S::Op>], budget: &Budge
                     states.len() - 1
                 }))
             })
-        };
-        match tester.spawn_scoped(scope, ask) {
-            Ok(handle) => handle.join().unwrap_or(Err(Stop::States)),
-            Err(_) => Err(Stop::States),
-        }
+        }),
+    )
+}
+
+fn with_stack_for(
+    calls: usize,
+    ask: Box<dyn FnOnce() -> Result<bool, Stop> + Send + '_>,
+) -> Result<bool, Stop> {
+    let tester = std::thread::Builder::new().stack_size(STACK_BYTES_MIN + STACK_BYTES_PER_CALL * calls);
+    std::thread::scope(|scope| match tester.spawn_scoped(scope, ask) {
+        Ok(handle) => handle.join().unwrap_or(Err(Stop::States)),
+        Err(_) => Err(Stop::States),
     })
 }
 
@@ -63,7 +71,7 @@ type Step<'a> = &'a dyn Fn(usize, usize) -> Option<usize>;
 fn ask(mut events: Vec<Event>, calls: usize, budget: &Budget, step: Step<'_>) -> Result<bool, Stop> {
     let watch = Rc::new(BudgetGuard { budget, stop: Cell::new(None), steps: Cell::new(0) });
     let mut tester = LinearizabilityTester::new(Adapter { step, state: 0, watch: watch.clone() });
-    events.sort_unstable();
+    events.shared_sort();
     // A thread of the tester runs one call at a time, so each call takes the lowest idle thread.
     let mut busy: Vec<bool> = Vec::new();
     let mut thread_of = vec![0; calls];

@@ -7,6 +7,7 @@ use super::abridge::abridged;
 use super::canvas::{CHAR, Canvas, clipped, width};
 use super::describe::{answer, invocation, who};
 use crate::history::{Moment, Operation, Outcome};
+use crate::sort::SharedSort;
 use crate::verdict::Witness;
 
 const WIDTH: f64 = 900.0;
@@ -131,7 +132,7 @@ impl Scale {
     fn new(operations: &[Operation]) -> Scale {
         let mut moments: Vec<Moment> =
             operations.iter().flat_map(|one| [Some(one.invoked), one.ended()]).flatten().collect();
-        moments.sort_unstable();
+        moments.shared_sort();
         moments.dedup_by_key(|at| at.i);
         Scale { moments }
     }

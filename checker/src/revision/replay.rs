@@ -16,6 +16,7 @@ use super::keys::mentioned;
 use super::step::{Expectation, Step};
 use crate::budget::{Budget, Pace, Stop};
 use crate::history::OpId;
+use crate::sort::SharedSort;
 use crate::spec::kv::{Mark, Refused, Reply, Store, may_put_deleted};
 use crate::spec::kv_types::Request;
 
@@ -386,7 +387,7 @@ impl<'a> Replayer<'a> {
         }
         // The remaining candidates may also have failed because of the state before them.
         keys.extend(self.candidates.snapshots.after(revision).map(|snapshot| snapshot.keys().clone()));
-        keys.sort_unstable_by(|a, b| (&a.key, &a.end).cmp(&(&b.key, &b.end)));
+        keys.shared_sort_by(|a, b| (&a.key, &a.end).cmp(&(&b.key, &b.end)));
         keys.dedup();
         conflicts.extend(self.conflicts_of(&Difference::now(keys), position));
         conflicts

@@ -11,6 +11,7 @@ use super::SequentialSpec;
 use crate::budget::{Budget, Stop};
 use crate::linearizability::Call;
 use crate::linearizability::unique::{self, Access, RegisterEffect};
+use crate::sort::SharedSort;
 
 /// A separate register for each key.
 #[derive(Clone, Copy, Debug, Default)]
@@ -268,7 +269,7 @@ impl SequentialSpec for Register {
             seen.extend(more.iter().filter_map(compared));
             kept.extend(more);
         }
-        kept.sort_by_key(|call| call.invoked);
+        kept.shared_sort_by_key(|call| call.invoked);
         alike(kept, &seen)
     }
 

@@ -7,6 +7,7 @@ use crate::calls::{
     pattern::known,
     refusal::Refusal,
 };
+use crate::sort::SharedSort;
 use serde_json::{Value, json};
 
 /// etcd's default limits of the operations in a transaction, and of the size of a request in bytes.
@@ -99,7 +100,7 @@ impl State {
     /// Sorted by key.
     fn within(&self, span: &Span) -> Vec<Pair> {
         let mut pairs: Vec<Pair> = self.pairs.iter().filter(|it| span.contains(&it.key)).cloned().collect();
-        pairs.sort_by(|one, other| one.key.cmp(&other.key));
+        pairs.shared_sort_by(|one, other| one.key.cmp(&other.key));
         pairs
     }
 
@@ -122,7 +123,7 @@ impl State {
     /// Returns the deleted pairs, sorted by key.
     pub(super) fn delete(&mut self, revision: i64, selects: impl Fn(&Pair) -> bool) -> Vec<Pair> {
         let mut deleted: Vec<Pair> = self.pairs.extract_if(.., |pair| selects(pair)).collect();
-        deleted.sort_by(|one, other| one.key.cmp(&other.key));
+        deleted.shared_sort_by(|one, other| one.key.cmp(&other.key));
         for Pair { key, .. } in &deleted {
             let event = || json!({ "type": "DELETE", "kv": { "key": key, "mod_revision": known(revision) } });
             self.notify(key, "NODELETE", event);

@@ -9,6 +9,7 @@ use crate::decode;
 use crate::history::OpId;
 use crate::linearizability::Call;
 use crate::render::who;
+use crate::sort::SharedSort;
 use crate::spec::counter::Addition;
 use crate::verdict::{Anomaly, AnomalyKind};
 use crate::witness::{aside, witness};
@@ -40,7 +41,7 @@ struct Impossible {
 fn impossible(calls: &[Call<Addition>], first: i128) -> Vec<Impossible> {
     let mut answered: Vec<_> =
         calls.iter().filter_map(|call| Some((call.returned?, call.op.total?, call))).collect();
-    answered.sort_by_key(|(returned, ..)| *returned);
+    answered.shared_sort_by_key(|(returned, ..)| *returned);
     let (mut begun, mut sums) = (calls.iter().peekable(), BTreeMap::new());
     let mut wrong = Vec::new();
     for (returned, found, read) in answered {
@@ -67,7 +68,7 @@ impl Sums {
     fn add(&mut self, amount: i128) {
         let ranges = &mut self.0;
         ranges.extend(Vec::from_iter(ranges.iter().map(|(least, most)| (least + amount, most + amount))));
-        ranges.sort();
+        ranges.shared_sort();
         let gap_max = if ranges.len() > 2 * RANGES_MAX { i128::MAX } else { 1 };
         ranges.dedup_by(|next, range| {
             let joins = next.0 - range.1 <= gap_max;

@@ -11,6 +11,7 @@ use crate::checks::losses::Losses;
 use crate::decode;
 use crate::history::{Moment, OpId, Operation};
 use crate::render::{invocation, who};
+use crate::sort::SharedSort;
 use crate::spec::set::SetAction;
 use crate::verdict::{Anomaly, AnomalyKind, Progress, Verdict};
 use crate::witness::{aside, witness};
@@ -77,7 +78,7 @@ pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>) -> Checked {
     }
     builder.count("sets", sets.len());
     builder.count("reads", sets.values().map(|set| set.reads.len()).sum());
-    latencies.sort_unstable();
+    latencies.shared_sort();
     let is_timed = context.history.header().clock == "monotonic_ns";
     for (name, percent) in QUANTILES.into_iter().filter(|_| is_timed && !latencies.is_empty()) {
         let at = (latencies.len() * percent / 100).min(latencies.len() - 1);
@@ -158,7 +159,7 @@ impl<'a> Set<'a> {
         let due = self.elements.iter().filter(|(_, element)| is_due(element));
         let mut due: Vec<_> =
             due.filter_map(|(value, element)| Some((element.known()?, *value, element))).collect();
-        due.sort_unstable_by_key(|(known, value, _)| (*known, *value));
+        due.shared_sort_by_key(|(known, value, _)| (*known, *value));
         let mut lost = BTreeSet::new();
         for (read, found) in self.reads.iter().filter(|(read, _)| finals.contains(&read.id)) {
             let found: BTreeSet<i64> = found.iter().copied().collect();

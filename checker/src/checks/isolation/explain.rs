@@ -11,6 +11,7 @@ use crate::isolation::graph::{Mask, PR, RT, RW, WR, WW};
 use crate::isolation::txns::{Key, Txn};
 use crate::isolation::weak::{LevelResult, RequiredOrder, WeakLevel};
 use crate::render::{Dependency, Edge, answer, excerpt, who};
+use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind};
 use crate::witness::{aside, when, witness};
 
@@ -53,7 +54,7 @@ impl Explainer<'_> {
     /// another.
     pub(super) fn all_wrong(&self, wrong: &[VersionAnomaly]) -> Vec<Anomaly> {
         let mut wrong: Vec<&VersionAnomaly> = wrong.iter().collect();
-        wrong.sort_by_key(|wrong| wrong.kind());
+        wrong.shared_sort_by_key(|wrong| wrong.kind());
         let mut anomalies = Vec::new();
         let (mut last, mut same) = (None, 0);
         for wrong in wrong {
@@ -297,7 +298,7 @@ impl Explainer<'_> {
         let txns = judged.cycle.iter().map(|(txn, _)| txn).chain(known);
         let mut ids: Vec<OpId> =
             txns.filter_map(|txn| self.operation(*txn)).map(|operation| operation.id).collect();
-        ids.sort_unstable();
+        ids.shared_sort();
         ids.dedup();
         let history = self.context.history;
         let sentence = match judged.known.as_slice() {

@@ -4,6 +4,7 @@ use super::explain::Explainer;
 use crate::isolation::graph::{Graph, Node, PR};
 use crate::isolation::txns::{NEVER, Txn, number};
 use crate::revision::{Stamp, backwards, twice};
+use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind};
 use crate::witness::witness;
 
@@ -53,7 +54,7 @@ fn against_dependencies(graph: &Graph, stamp: impl Fn(Node) -> Option<Stamp>) ->
     let mut txns: Vec<((i64, bool), Txn)> =
         (0..number(graph.txns())).filter_map(|txn| Some((stamp(txn)?.place(), txn))).collect();
     // From the latest on, so that each node without a revision needs only one visit.
-    txns.sort_unstable_by(|one, other| other.cmp(one));
+    txns.shared_sort_by(|one, other| other.cmp(one));
     let mut visited = vec![false; if txns.is_empty() { 0 } else { graph.nodes() }];
     let mut pending = Vec::new();
     for (place, txn) in txns {

@@ -22,8 +22,9 @@ impl History {
         "it was asked for".clone_into(&mut self.origin_mut().workload_reason);
         if self.origin().is_foreign() {
             Hints { workload_given: true, ..Hints::of(&self).clone() }.attach(&mut self);
-            self.operations_mut().iter_mut().for_each(|operation| normalize(operation, scenario, false));
-            results::settle(self.operations_mut(), scenario);
+            let spec = self.spec();
+            self.operations_mut().iter_mut().for_each(|operation| normalize(operation, spec, false));
+            results::settle(self.operations_mut(), spec);
             self.conventions.totals = totals::infer(&self);
             maelstrom::mark_final_reads(&mut self);
         }

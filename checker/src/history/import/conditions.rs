@@ -2,6 +2,7 @@
 
 use super::super::{History, Json, OpId};
 use super::hints::{Condition, Hints};
+use crate::workloads::Spec;
 
 /// The anomalies that the checks found.
 pub(crate) struct Findings {
@@ -49,5 +50,5 @@ pub(crate) fn doubt(history: &History, findings: &Findings) -> Option<Doubt> {
 /// Returns whether a wrong answer is that there was nothing, or that a lock was free.
 fn found_nothing(history: &History, culprits: &[OpId]) -> bool {
     let mut answers = culprits.iter().filter_map(|id| history.operation(*id).answer());
-    history.header().scenario == "mutex" || answers.any(Json::is_null)
+    history.spec() == Spec::Mutex || answers.any(Json::is_null)
 }

@@ -36,6 +36,7 @@ use super::unnamed::AnonymousCalls;
 use super::words::{Kind, READS};
 use super::workload::Survey;
 use super::{function, maelstrom, objects, results, totals};
+use crate::workloads::Spec;
 
 /// Returns whether a function neither changes nor reads a store.
 fn is_idle(f: &str) -> bool {
@@ -295,10 +296,11 @@ impl JepsenReader {
         let (keyed, guess) = (self.seen.is_keyed() && !self.is_key_named, self.seen.guess());
         self.offsets.clear_answers(self.builder.operations_mut(), self.seen.knows("append"));
         answers::settle(self.builder.operations_mut(), &self.seen);
+        let spec = Spec::named(guess.workload);
         for operation in self.builder.operations_mut() {
-            normalize(operation, guess.workload, keyed);
+            normalize(operation, spec, keyed);
         }
-        results::settle(self.builder.operations_mut(), guess.workload);
+        results::settle(self.builder.operations_mut(), spec);
         self.builder.name_faults(nemesis::faults);
         let calls = self.builder.operations().len();
         if calls == 0 && !self.builder.is_sound() {
@@ -340,8 +342,8 @@ impl JepsenReader {
         history.count_rest();
         let totals = totals::infer(&history);
         history.conventions.totals = totals;
-        history.conventions.may_start_at_zero = guess.workload == "multi-register";
-        if history.header().scenario == "counter" && totals != Totals::Unknown {
+        history.conventions.may_start_at_zero = spec == Spec::MultiRegister;
+        if history.spec() == Spec::Counter && totals != Totals::Unknown {
             "linearizable-counter".clone_into(&mut history.header.scenario);
             history.origin_mut().workload_reason.push_str(", and additions return totals");
         }

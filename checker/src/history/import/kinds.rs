@@ -10,6 +10,7 @@ use super::super::codes::whole;
 use super::super::lint::{Problem, ProblemKind};
 use super::super::text::triple;
 use super::super::{History, Json, Operation};
+use crate::workloads::Spec;
 
 /// A kind of value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,9 +38,9 @@ pub(crate) fn mismatch(history: &History) -> Option<Problem> {
     if !history.origin().is_foreign() {
         return None;
     }
-    let workload = history.header().scenario.as_str();
+    let spec = history.spec();
     let operations = || history.operations().iter();
-    if matches!(workload, "register" | "strings") {
+    if matches!(spec, Spec::Register | Spec::Strings) {
         let mut writes =
             operations().filter(|operation| matches!(operation.f.as_str(), "write" | "put")).peekable();
         let is_blank = writes.peek().is_some() && writes.all(|write| write.value.is_null());
@@ -48,8 +49,8 @@ pub(crate) fn mismatch(history: &History) -> Option<Problem> {
         let kind = ProblemKind::OtherKind { written: "no values".to_owned(), found: found.to_string() };
         return Some(Problem { line: None, kind });
     }
-    let written = || operations().filter_map(|operation| kind(&written(workload, operation)?));
-    let found = || operations().filter_map(|operation| kind(&found(workload, operation)?));
+    let written = || operations().filter_map(|operation| kind(&written(spec, operation)?));
+    let found = || operations().filter_map(|operation| kind(&found(spec, operation)?));
     // Usually the first two values are of one kind.
     let first = written().next()?;
     if found().any(|kind| kind == first) {
@@ -76,25 +77,24 @@ fn kind(value: &Value) -> Option<Kind> {
 }
 
 /// Returns a value that the operation writes.
-fn written(workload: &str, operation: &Operation) -> Option<Value> {
-    match (workload, operation.f.as_str()) {
-        ("set" | "comments", "add" | "write")
-        | ("queue" | "total-queue" | "fifo-queue" | "unordered-queue", "enqueue")
-        | ("stack", "push") => Some(operation.value.read().into_owned()),
-        ("append" | "list-append", "txn") => argument(&operation.value, "\"append\""),
+fn written(spec: Spec, operation: &Operation) -> Option<Value> {
+    match (spec, operation.f.as_str()) {
+        (Spec::Set, "add" | "write")
+        | (Spec::Queue | Spec::TotalQueue | Spec::FifoQueue | Spec::UnorderedQueue, "enqueue")
+        | (Spec::Stack, "push") => Some(operation.value.read().into_owned()),
+        (Spec::Append, "txn") => argument(&operation.value, "\"append\""),
         _ => None,
     }
 }
 
 /// Returns a value that the operation found.
-fn found(workload: &str, operation: &Operation) -> Option<Value> {
+fn found(spec: Spec, operation: &Operation) -> Option<Value> {
     let answer = operation.answer()?;
-    match (workload, operation.f.as_str()) {
-        ("queue" | "total-queue" | "fifo-queue" | "unordered-queue", "dequeue") | ("stack", "pop") => {
-            Some(answer.read().into_owned())
-        }
-        ("set" | "comments", "read") => first(answer),
-        ("append" | "list-append", "txn") => first(&argument(answer, "\"r\"")?.into()),
+    match (spec, operation.f.as_str()) {
+        (Spec::Queue | Spec::TotalQueue | Spec::FifoQueue | Spec::UnorderedQueue, "dequeue")
+        | (Spec::Stack, "pop") => Some(answer.read().into_owned()),
+        (Spec::Set, "read") => first(answer),
+        (Spec::Append, "txn") => first(&argument(answer, "\"r\"")?.into()),
         _ => None,
     }
 }

@@ -4,6 +4,7 @@ use rustc_hash::FxHashSet;
 
 use super::super::{History, Operation};
 use super::time::NS_PER_S;
+use crate::workloads::Spec;
 
 /// Maelstrom's pause between the load and the final reads, with up to a second of delay, in ns.
 const RECOVERY_NS: std::ops::Range<u64> = 10 * NS_PER_S as u64..11 * NS_PER_S as u64;
@@ -14,10 +15,10 @@ pub(super) const MAY_LAG: &str = "earlier reads may lag";
 /// Replaces the workload `set` or `counter` by its eventually consistent one if the history has final reads.
 pub(super) fn recognise(history: &mut History) {
     let is_subtraction = |operation: &Operation| operation.value.as_i64().is_some_and(|amount| amount < 0);
-    let (workload, strict) = match history.header().scenario.as_str() {
-        "set" => ("g-set", "set"),
-        "counter" if history.operations().iter().any(is_subtraction) => ("pn-counter", "counter"),
-        "counter" => ("g-counter", "counter"),
+    let (workload, strict) = match history.spec() {
+        Spec::Set => ("g-set", "set"),
+        Spec::Counter if history.operations().iter().any(is_subtraction) => ("pn-counter", "counter"),
+        Spec::Counter => ("g-counter", "counter"),
         _ => return mark_final_reads(history),
     };
     let mut operations = history.operations().iter();
@@ -42,8 +43,7 @@ pub(super) fn recognise(history: &mut History) {
 
 /// Marks the reads after Maelstrom's pause as final if the workload needs such reads. Its `g-set` does not mark them.
 pub(super) fn mark_final_reads(history: &mut History) {
-    let is_eventual =
-        matches!(history.header().scenario.as_str(), "g-set" | "broadcast" | "g-counter" | "pn-counter");
+    let is_eventual = matches!(history.spec(), Spec::GSet | Spec::GCounter);
     if !is_eventual || !history.finals.is_empty() {
         return;
     }

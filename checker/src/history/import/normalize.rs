@@ -9,14 +9,15 @@ use super::super::json::JsonKind;
 use super::super::text::{NULL, fields, parts, plain, string, triple};
 use super::super::{Json, Operation, Outcome};
 use super::words::{Named, named};
+use crate::workloads::Spec;
 
 /// The key of the register in histories with only one.
 const ONLY_REGISTER: &str = "r";
 /// The key of the list in histories with only one.
 const ONLY_LIST: &str = "list";
 
-/// Converts an operation to the form of `workload`. In a `keyed` history, the first part of each value is its key.
-pub(super) fn normalize(operation: &mut Operation, workload: &str, keyed: bool) {
+/// Converts an operation to the form of `spec`. In a `keyed` history, the first part of each value is its key.
+pub(super) fn normalize(operation: &mut Operation, spec: Spec, keyed: bool) {
     if let Some(txn) = name_keys(&operation.value) {
         operation.value = txn;
         if let Outcome::Ok { value, .. } = &mut operation.outcome
@@ -30,25 +31,25 @@ pub(super) fn normalize(operation: &mut Operation, workload: &str, keyed: bool) 
     if keyed {
         take_key(operation);
     }
-    let name = match (workload, operation.f.as_str()) {
-        ("counter" | "linearizable-counter" | "set", "get") => "read",
-        ("register", "insert") => "write",
-        ("register", "remove") => "delete",
+    let name = match (spec, operation.f.as_str()) {
+        (Spec::Counter | Spec::LinearizableCounter | Spec::Set, "get") => "read",
+        (Spec::Register, "insert") => "write",
+        (Spec::Register, "remove") => "delete",
         (_, "insert" | "broadcast") => "add",
         (_, f) => f,
     };
     if name != operation.f {
         operation.f = name.to_owned();
     }
-    take_written(operation, workload);
-    name_queue_functions(operation, workload);
-    take_refusal(operation, workload);
-    match workload {
-        "register" => normalize_register(operation),
-        "echo" => take_echo(operation),
-        "bank" => name_accounts(operation),
-        "multi-register" => read_maps(operation),
-        "append" | "list-append" => make_txn(operation),
+    take_written(operation, spec);
+    name_queue_functions(operation, spec);
+    take_refusal(operation, spec);
+    match spec {
+        Spec::Register => normalize_register(operation),
+        Spec::Echo => take_echo(operation),
+        Spec::Bank => name_accounts(operation),
+        Spec::MultiRegister => read_maps(operation),
+        Spec::Append => make_txn(operation),
         _ => {}
     }
 }
@@ -124,12 +125,12 @@ fn take_key(operation: &mut Operation) {
 }
 
 /// Names the functions of queues and stacks as the checks do.
-fn name_queue_functions(operation: &mut Operation, workload: &str) {
+fn name_queue_functions(operation: &mut Operation, spec: Spec) {
     const PUTS: [&str; 8] = ["push", "put", "add", "offer", "send", "insert", "rpush", "lpush"];
     const TAKES: [&str; 8] = ["pop", "get", "remove", "poll", "receive", "take", "rpop", "lpop"];
-    let [put, take] = match workload {
-        "queue" | "total-queue" | "fifo-queue" | "unordered-queue" => ["enqueue", "dequeue"],
-        "stack" => ["push", "pop"],
+    let [put, take] = match spec {
+        Spec::Queue | Spec::TotalQueue | Spec::FifoQueue | Spec::UnorderedQueue => ["enqueue", "dequeue"],
+        Spec::Stack => ["push", "pop"],
         _ => return,
     };
     let f = operation.f.as_str();
@@ -142,7 +143,7 @@ fn name_queue_functions(operation: &mut Operation, workload: &str) {
 }
 
 /// A change that was answered `false` was refused. What that means for the store depends on the function.
-fn take_refusal(operation: &mut Operation, workload: &str) {
+fn take_refusal(operation: &mut Operation, spec: Spec) {
     /// Marks the converted answers, which may mean something else if the user names another workload.
     const ANSWERED: &str = "answered false";
     if let Outcome::Fail { at, error } | Outcome::Info { at: Some(at), error: Some(error) } =
@@ -157,13 +158,13 @@ fn take_refusal(operation: &mut Operation, workload: &str) {
     }
     let (at, error) = (*at, OpError { kind: "refused".to_owned(), text: ANSWERED.to_owned() });
     match operation.f.as_str() {
-        "acquire" | "release" if matches!(workload, "mutex" | "try-lock") => {
+        "acquire" | "release" if matches!(spec, Spec::Mutex | Spec::TryLock) => {
             operation.outcome = Outcome::Fail { at, error }
         }
         "enqueue" | "push" | "transfer" => operation.outcome = Outcome::Fail { at, error },
-        "delete" if workload == "register" => {}
+        "delete" if spec == Spec::Register => {}
         // `false` may also mean that the value was there before.
-        "write" | "put" | "delete" | "add" | "append" if !matches!(workload, "members" | "log") => {
+        "write" | "put" | "delete" | "add" | "append" if !matches!(spec, Spec::Members | Spec::Log) => {
             operation.outcome = Outcome::Info { at: Some(at), error: Some(error) };
         }
         _ => {}
@@ -171,11 +172,11 @@ fn take_refusal(operation: &mut Operation, workload: &str) {
 }
 
 /// Takes the argument of a write from its response if only that has it, as Knossos does.
-fn take_written(operation: &mut Operation, workload: &str) {
+fn take_written(operation: &mut Operation, spec: Spec) {
     if let Outcome::Ok { value, .. } = &operation.outcome
         && operation.value.is_null()
         // These answers tell an offset, or whether a set changed.
-        && !matches!(workload, "log" | "members")
+        && !matches!(spec, Spec::Log | Spec::Members)
         && matches!(operation.f.as_str(), "write" | "put" | "add" | "enqueue" | "push" | "append")
         && value.as_str().is_none_or(|word| named(word) != Some(Named::Ok))
     {

@@ -6,6 +6,7 @@ use super::super::clients::client;
 use super::super::{History, Operation};
 use super::hints::{Column, Hints};
 use super::words::tokens;
+use crate::workloads::Spec;
 
 /// Fields that usually name an object; the first one of a file does.
 const OBJECTS: [&str; 18] = [
@@ -66,25 +67,25 @@ const OTHERS: [&str; 47] = [
     "ttl",
 ];
 /// Workloads whose objects are independent.
-const WITH_OBJECTS: [&str; 13] = [
-    "register",
-    "strings",
-    "set",
-    "counter",
-    "linearizable-counter",
-    "queue",
-    "total-queue",
-    "fifo-queue",
-    "unordered-queue",
-    "stack",
-    "members",
-    "log",
-    "unique-ids",
+const WITH_OBJECTS: [Spec; 13] = [
+    Spec::Register,
+    Spec::Strings,
+    Spec::Set,
+    Spec::Counter,
+    Spec::LinearizableCounter,
+    Spec::Queue,
+    Spec::TotalQueue,
+    Spec::FifoQueue,
+    Spec::UnorderedQueue,
+    Spec::Stack,
+    Spec::Members,
+    Spec::Log,
+    Spec::UniqueIds,
 ];
 
 /// Takes the objects of the calls from the field that usually names them, if the file has one and no keys.
 pub(super) fn name(history: &mut History, hints: &mut Hints) {
-    if hints.has_keys || !WITH_OBJECTS.contains(&history.header().scenario.as_str()) {
+    if hints.has_keys || !WITH_OBJECTS.contains(&history.spec()) {
         return;
     }
     let known = |name: &&str| hints.columns.iter().position(|column| is_same(&column.name, name));

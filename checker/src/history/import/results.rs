@@ -5,12 +5,13 @@ use serde_json::Value;
 use super::super::{Json, OpId, Operation, Outcome};
 use super::line::tells_more;
 use super::words::{Named, named};
+use crate::workloads::Spec;
 
 /// Converts the answers of normalized operations to the form that the decoders of a workload expect.
-pub(super) fn settle(operations: &mut [Operation], workload: &str) {
-    match workload {
-        "log" if all_repeat(operations, "append") => change(operations, "append", |_| Json::default()),
-        "members" => {
+pub(super) fn settle(operations: &mut [Operation], spec: Spec) {
+    match spec {
+        Spec::Log if all_repeat(operations, "append") => change(operations, "append", |_| Json::default()),
+        Spec::Members => {
             for f in ["add", "remove", "contains"] {
                 // Beside `true` and `false`, a number repeats the argument.
                 let has_flags = answers(operations, f).any(|(_, answer)| answer.as_bool().is_some());
@@ -19,7 +20,7 @@ pub(super) fn settle(operations: &mut [Operation], workload: &str) {
                 }
             }
         }
-        "register" => {
+        Spec::Register => {
             if all_repeat(operations, "getset") && answers(operations, "getset").next().is_some() {
                 let writes = operations.iter_mut().filter(|operation| operation.f == "getset");
                 writes.for_each(|write| "write".clone_into(&mut write.f));

@@ -13,6 +13,7 @@ use crate::budget::{Budget, Stop};
 use crate::history::OpId;
 use crate::linearizability::Call;
 use crate::linearizability::unique::{Answer, Conflict};
+use crate::sort::SharedSort;
 use crate::spec::SequentialSpec;
 
 /// The credits of a drain without an answer, which are never used up.
@@ -97,7 +98,7 @@ impl SequentialSpec for Drains {
         if let Some((id, takes)) = *drain {
             next.drains.retain(|(other, _)| *other != id);
             next.drains.extend(matches!(op.action, QueueAction::Take(Some(_))).then_some((id, takes + 1)));
-            next.drains.sort_unstable();
+            next.drains.shared_sort();
         }
         Some(next)
     }

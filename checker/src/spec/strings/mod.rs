@@ -14,6 +14,7 @@ use crate::budget::{Budget, Stop};
 use crate::history::OpId;
 use crate::linearizability::Call;
 use crate::linearizability::unique;
+use crate::sort::SharedSort;
 use pieces::PieceMatch;
 
 pub use text::Text;
@@ -208,7 +209,7 @@ impl SequentialSpec for Strings {
         let last = calls.iter().filter(|call| ids.contains(&call.id)).max_by_key(|call| call.returned);
         let Some(culprit) = last.map(|call| call.id) else { return Ok(None) };
         let mut ids: Vec<OpId> = ids.into_iter().collect();
-        ids.sort_unstable();
+        ids.shared_sort();
         Ok(Some(unique::Answer::Illegal(unique::Conflict { ids, culprit })))
     }
 

@@ -12,6 +12,7 @@ use rustc_hash::FxHashMap;
 use super::{StringAction, StringOp, Strings};
 use crate::history::OpId;
 use crate::linearizability::Call;
+use crate::sort::SharedSort;
 
 /// Maximum number of pairs of reads and writes; larger histories are not checked.
 const PAIRS_MAX: usize = 10_000_000;
@@ -83,9 +84,9 @@ fn shrunk(reads: &mut [Read<'_>], writes: &[Write<'_>]) -> Option<Vec<OpId>> {
     for write in writes {
         begun.entry(write.piece).or_default().push(write.call.id);
     }
-    reads.sort_unstable_by_key(|read| read.returned);
+    reads.shared_sort_by_key(|read| read.returned);
     let mut later: Vec<&Read<'_>> = reads.iter().collect();
-    later.sort_unstable_by_key(|read| read.call.invoked);
+    later.shared_sort_by_key(|read| read.call.invoked);
     let mut longest: FxHashMap<&str, &Read<'_>> = FxHashMap::default();
     let mut earlier = reads.iter().peekable();
     for read in later {

@@ -14,6 +14,7 @@ use crate::history::clients::unnamed;
 use crate::history::event::{Event, Header, OpError, VERSION, What};
 use crate::history::file::{ReadError, ReadErrorKind};
 use crate::history::{Builder, History};
+use crate::sort::SharedSort;
 
 const OPERATIONS: &str = "operations.json";
 const COMPACTED: &str = "required revision has been compacted";
@@ -23,7 +24,7 @@ fn entries(folder: &Path, prefix: &str) -> Vec<PathBuf> {
     let all = fs::read_dir(folder).into_iter().flatten().flatten();
     let named = all.filter(|entry| entry.file_name().to_string_lossy().starts_with(prefix));
     let mut paths: Vec<PathBuf> = named.map(|entry| entry.path()).collect();
-    paths.sort();
+    paths.shared_sort();
     paths
 }
 
@@ -62,7 +63,7 @@ pub(in crate::history::import) fn read<R: Read>(
             })?);
         }
     }
-    calls.sort_by_key(|call| call.call);
+    calls.shared_sort_by_key(|call| call.call);
     let mut reader = Reader::new(&calls);
     for call in &calls {
         reader.add(call).map_err(|why| {
@@ -181,7 +182,7 @@ impl Reader {
             nodes: 0,
             clock: "monotonic_ns".to_owned(),
         });
-        self.events.sort_by_key(|(t, ends, _)| (*t, *ends));
+        self.events.shared_sort_by_key(|(t, ends, _)| (*t, *ends));
         for (i, (t, _, what)) in (0..).zip(self.events) {
             builder.push(0, Event { i, t, what });
         }

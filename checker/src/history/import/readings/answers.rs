@@ -9,6 +9,7 @@ use crate::history::conventions::Totals;
 use crate::history::event::OpError;
 use crate::history::json::JsonKind;
 use crate::history::{History, Json, Operation, Outcome};
+use crate::workloads::Spec;
 
 /// Maximum number of answers that are each taken for a refusal.
 const REFUSALS_MAX: usize = 8;
@@ -30,9 +31,9 @@ fn as_acknowledgements(history: &History) -> impl Iterator<Item = Reading> {
             history.operations().iter().filter(|call| call.f == f).filter_map(Operation::answer);
         answers.next().is_some_and(|first| answers.all(|answer| answer == first))
     };
-    let doubtful = match history.header().scenario.as_str() {
-        "register" => vec![("delete", is_uniform("delete")), ("getset", is_uniform("getset"))],
-        "mutex" | "try-lock" => vec![("acquire", !Hints::of(history).names_fences)],
+    let doubtful = match history.spec() {
+        Spec::Register => vec![("delete", is_uniform("delete")), ("getset", is_uniform("getset"))],
+        Spec::Mutex | Spec::TryLock => vec![("acquire", !Hints::of(history).names_fences)],
         _ => Vec::new(),
     };
     doubtful.into_iter().filter(|(_, is_doubtful)| *is_doubtful).map(|(f, _)| {
@@ -67,8 +68,14 @@ fn as_nothing(history: &History) -> impl Iterator<Item = Reading> {
     const NOTHINGS: [&str; 7] = ["\"\"", "-1", "0", "404", "false", "{}", "[]"];
     let reads = |operation: &Operation| matches!(operation.f.as_str(), "read" | "get" | "dequeue" | "pop");
     let has_objects = matches!(
-        history.header().scenario.as_str(),
-        "register" | "strings" | "queue" | "total-queue" | "fifo-queue" | "unordered-queue" | "stack"
+        history.spec(),
+        Spec::Register
+            | Spec::Strings
+            | Spec::Queue
+            | Spec::TotalQueue
+            | Spec::FifoQueue
+            | Spec::UnorderedQueue
+            | Spec::Stack
     );
     let candidates = NOTHINGS.into_iter().filter(move |_| has_objects);
     let found = candidates.filter(move |nothing| {
@@ -167,7 +174,7 @@ fn as_refusals(history: &History) -> impl Iterator<Item = Reading> {
 /// Reads returned what was written in another encoding: as JSON or Python's bytes in a text, with a line end, in an object,
 /// or as another notation of the same number.
 fn as_decoded(history: &History) -> impl Iterator<Item = Reading> {
-    let is_affected = matches!(history.header().scenario.as_str(), "register" | "strings");
+    let is_affected = matches!(history.spec(), Spec::Register | Spec::Strings);
     let mut other = history.clone();
     let mut is_encoded = false;
     let values =
@@ -210,8 +217,8 @@ fn decoded(value: &Json, has_fractions: bool) -> Option<Json> {
 
 /// The values of additions are the new totals, and not what was added.
 fn as_totals(history: &History) -> impl Iterator<Item = Reading> {
-    let is_affected = history.header().scenario == "counter"
-        && Hints::of(history).addition_answers == AdditionAnswers::MayReplace;
+    let is_affected =
+        history.spec() == Spec::Counter && Hints::of(history).addition_answers == AdditionAnswers::MayReplace;
     let reading = is_affected.then(|| {
         let mut other = history.clone();
         for operation in other.operations_mut().iter_mut().filter(|operation| operation.f == "add") {

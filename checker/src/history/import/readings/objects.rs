@@ -4,6 +4,7 @@ use super::super::hints::{Column, Hints};
 use super::super::objects;
 use super::reading::Reading;
 use crate::history::History;
+use crate::workloads::Spec;
 
 /// Other objects, or another workload.
 pub(super) fn all(history: &History) -> impl Iterator<Item = Reading> {
@@ -54,14 +55,14 @@ fn without_field(history: &History) -> impl Iterator<Item = Reading> {
 fn as_workload(history: &History) -> impl Iterator<Item = Reading> {
     let functions =
         |names: &[&str]| history.operations().iter().all(|operation| names.contains(&operation.f.as_str()));
-    let others: &[&str] = match history.header().scenario.as_str() {
+    let others: &[&str] = match history.spec() {
         _ if Hints::of(history).workload_given => &[],
-        "stack" => &["fifo-queue", "unordered-queue"],
-        "register" | "strings" if !Hints::of(history).has_keys && functions(&["put", "get"]) => {
+        Spec::Stack => &["fifo-queue", "unordered-queue"],
+        Spec::Register | Spec::Strings if !Hints::of(history).has_keys && functions(&["put", "get"]) => {
             &["fifo-queue", "unordered-queue", "stack"]
         }
         // Reads may find several registers.
-        "register" if functions(&["read", "write", "get", "put"]) => &["multi-register"],
+        Spec::Register if functions(&["read", "write", "get", "put"]) => &["multi-register"],
         _ => &[],
     };
     others.iter().map(|workload| Reading {
@@ -74,7 +75,7 @@ fn as_workload(history: &History) -> impl Iterator<Item = Reading> {
 /// The values of calls on locks name the locks, and not their holders.
 pub(super) fn as_lock_names(history: &History) -> Option<Reading> {
     let mut operations = history.operations().iter();
-    let first = history.operations().first().filter(|_| history.header().scenario == "mutex")?;
+    let first = history.operations().first().filter(|_| history.spec() == Spec::Mutex)?;
     if operations.clone().any(|operation| operation.key.as_ref().is_some_and(|key| !key.is_empty()))
         || operations.all(|operation| operation.value == first.value)
     {

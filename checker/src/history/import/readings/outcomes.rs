@@ -6,6 +6,7 @@ use super::super::hints::UNKNOWN_STATUS;
 use super::reading::Reading;
 use crate::history::event::OpError;
 use crate::history::{History, Json, Operation, Outcome};
+use crate::workloads::Spec;
 
 /// Other outcomes.
 pub(super) fn all(history: &History) -> impl Iterator<Item = Reading> {
@@ -45,7 +46,7 @@ fn as_failed_timeouts(history: &History) -> impl Iterator<Item = Reading> {
 
 /// A lock may be acquired again by its holder.
 fn as_reentrant(history: &History) -> impl Iterator<Item = Reading> {
-    if history.header().scenario != "mutex" {
+    if history.spec() != Spec::Mutex {
         return None.into_iter();
     }
     let mut other = history.clone();
