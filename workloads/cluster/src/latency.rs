@@ -3,7 +3,7 @@
 //! It has its own shaper, which gets the packets after the rules of faults. So it adds to packet faults, is not in their
 //! counters, and stays when they are healed.
 
-use crate::{ClusterError, Disturbance, Link, netns::Lab, testbed::Testbed};
+use crate::{ClusterError, Disturbance, Link, netns::Lab, task::erased, testbed::Testbed};
 use std::{
     collections::BTreeMap,
     io,
@@ -37,7 +37,7 @@ impl Testbed {
             let mut probes = JoinSet::new();
             for &link in &unproved {
                 let testbed = Arc::clone(self);
-                probes.spawn(async move { testbed.probe(link).await });
+                probes.spawn(erased(async move { testbed.probe(link).await }));
             }
             probes.join_all().await.into_iter().try_for_each(|probe| probe.map(drop))?;
             let counts = shaper.counts();

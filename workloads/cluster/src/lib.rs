@@ -38,6 +38,8 @@ pub mod remote;
 mod shape;
 mod spec;
 mod system;
+#[doc(hidden)]
+pub mod task;
 pub mod testbed;
 mod tool;
 

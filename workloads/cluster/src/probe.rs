@@ -1,6 +1,7 @@
 //! The receiver of probes: listeners that record which probes arrive.
 
 use super::Probe;
+use crate::task::erased;
 use std::{
     collections::BTreeMap,
     io,
@@ -43,7 +44,7 @@ impl Responder {
     /// Starts to accept probes on `listener`.
     pub(super) fn listen(&mut self, listener: TcpListener) {
         let awaited = Arc::clone(&self.awaited);
-        self.listeners.spawn(async move {
+        self.listeners.spawn(erased(async move {
             let mut connections = JoinSet::new();
             loop {
                 let Ok((stream, _)) = listener.accept().await else {
@@ -53,10 +54,10 @@ impl Responder {
                     continue;
                 };
                 let awaited = Arc::clone(&awaited);
-                connections.spawn(async move { take_in(stream, &awaited).await });
+                connections.spawn(erased(async move { take_in(stream, &awaited).await }));
                 while connections.try_join_next().is_some() {}
             }
-        });
+        }));
     }
 
     /// Connects `socket` to `address`, which must be a listener of this responder at the other end of the link, and

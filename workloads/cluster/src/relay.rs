@@ -3,7 +3,7 @@
 //! The client runs in a network namespace of its own, in which every remote IPv4 address leads to the relay. So the relay
 //! also carries connections to servers that the client discovers by itself.
 
-use crate::{ClusterError, place::Place, tool::run_in};
+use crate::{ClusterError, place::Place, task::erased, tool::run_in};
 use nix::{
     libc::linger,
     sched::{CloneFlags, setns},
@@ -144,7 +144,7 @@ impl Relay {
         self.release();
         if self.acceptor.is_empty() {
             let listener = self.listen().await.map_err(ClusterError::io("opening the port of the relay"))?;
-            self.acceptor.spawn(Arc::clone(&self.shared).accept(listener));
+            self.acceptor.spawn(erased(Arc::clone(&self.shared).accept(listener)));
         }
         Ok(())
     }
@@ -168,13 +168,13 @@ impl Shared {
         for id in 0.. {
             let Ok((client, _)) = listener.accept().await else { return };
             let shared = Arc::clone(&self);
-            connections.spawn(async move {
+            connections.spawn(erased(async move {
                 // An error closes both sockets, which tells the other side.
                 let _ = shared.carry(id, client).await;
                 if let Some(trap) = &mut *lock(&shared.trap) {
                     trap.waiting.remove(&id);
                 }
-            });
+            }));
             while connections.try_join_next().is_some() {}
         }
     }

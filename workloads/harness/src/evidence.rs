@@ -38,8 +38,10 @@ pub struct Gap {
     pub kind: GapKind,
     pub sentence: String,
     /// Whether the store or a node had its full time after healing, and did not serve or took no write.
+    #[doc(hidden)]
     pub is_outage: bool,
     /// For an outage: the end of the log of the node that the sentence names first.
+    #[doc(hidden)]
     pub log_tail: String,
 }
 

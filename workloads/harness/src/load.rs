@@ -35,6 +35,7 @@ pub trait Load: Send + Sync + Sized + 'static {
     /// Minimum timeout of an operation after the load.
     const FINAL_DEADLINE: Duration = Duration::ZERO;
     /// Maximum number of final reads that a node gets at a time.
+    #[doc(hidden)]
     const FINAL_READS_AT_ONCE: usize = 1;
 
     /// `deadline` is the timeout of each operation.

@@ -58,6 +58,7 @@ pub trait Driver: Send + Sync {
     }
 
     /// Whether the first crash of a server ends the load. Otherwise it goes on while any server runs.
+    #[doc(hidden)]
     fn ends_at_crash(&self) -> bool {
         false
     }
@@ -161,6 +162,7 @@ pub struct PhaseResult {
     /// A sentence for each fault from which the store had not recovered within [`Driver::recovery_limit`].
     pub slow_recoveries: Vec<String>,
     /// Servers that crashed where a fault allowed them to refuse their files. The testbed does not list them.
+    #[doc(hidden)]
     pub crashes_in_faults: Vec<Crash>,
 }
 

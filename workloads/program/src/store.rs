@@ -23,6 +23,7 @@ use cluster::{
     Ability, Crash, Kind, Node, NodeIndex,
     faults::{Fault, Target},
     remote::{self, Order, Site},
+    task::erased,
     testbed::{Database, Layout, Need, Process, Server, Testbed, last_lines},
 };
 use harness::{Clients, Driver, Job, Settings};
@@ -178,7 +179,7 @@ impl Store {
                 let ids = subject.ids.clone();
                 layout.hosts = Arc::new(Routed { hosts: layout.hosts, network: Arc::clone(&network), ids });
                 for node in layout.nodes.iter().filter(|_| program.logs_stderr) {
-                    carrier.spawn(console::follow(node.name.clone(), node.log.clone()));
+                    carrier.spawn(erased(console::follow(node.name.clone(), node.log.clone())));
                 }
                 (layout, Arc::new(Programs { program, connections: Arc::clone(&connections) }), Vec::new())
             }
@@ -216,9 +217,9 @@ impl Store {
                 let database = Arc::clone(&services);
                 let adapter = compose.adapter.clone();
                 let adapters = adapters_of(&layout, Arc::new(move |node| services.adapter(&adapter, node)));
-                carrier.spawn(
+                carrier.spawn(erased(
                     Arc::clone(&database).follow_addresses(adapters.clone(), Arc::clone(&connections)),
-                );
+                ));
                 (layout, database, adapters)
             }
             Form::Pods(pods) => {
@@ -230,11 +231,11 @@ impl Store {
                 (layout, database, adapters)
             }
         };
-        carrier.spawn(Arc::clone(&sdk_files).keep_bounded());
+        carrier.spawn(erased(Arc::clone(&sdk_files).keep_bounded()));
         if !adapters.is_empty() {
             network.calls.refuse_repeats();
         }
-        carrier.spawn(async move { network.carry().await });
+        carrier.spawn(erased(async move { network.carry().await }));
         let (subject, testbed) = (subject.clone(), Arc::new(Testbed::new(layout, database)));
         Ok(Store {
             subject,

@@ -1,9 +1,7 @@
 //! Items that clients leave for the world.
 
-use std::sync::{
-    Mutex, PoisonError,
-    atomic::{AtomicBool, Ordering::Relaxed},
-};
+use parking_lot::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// A list that is checked after every event and is nearly always empty, which takes no lock. A simulation has one thread;
 /// the lock exists because the driver's traits demand `Sync`.
@@ -20,7 +18,7 @@ impl<T> Default for Mailbox<T> {
 
 impl<T> Mailbox<T> {
     pub(super) fn push(&self, item: T) {
-        self.items.lock().unwrap_or_else(PoisonError::into_inner).push(item);
+        self.items.lock().push(item);
         self.has_items.store(true, Relaxed);
     }
 
@@ -33,6 +31,6 @@ impl<T> Mailbox<T> {
             return Vec::new();
         }
         self.has_items.store(false, Relaxed);
-        std::mem::take(&mut self.items.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut self.items.lock())
     }
 }

@@ -7,6 +7,7 @@ use crate::{
     load::{Endpoint, Security},
     runner::Member,
 };
+use cluster::task::WaitFor;
 use std::{path::PathBuf, time::Duration};
 
 /// Environment variable with the password of --user. On the command line, other users of the machine could see it.
@@ -78,16 +79,16 @@ impl AccessArgs {
         if credentials.is_none() && !urls.iter().any(|url| url.starts_with("https://")) {
             let members = Member::at(urls).map_err(usage)?;
             for member in &members {
-                runtime.block_on(greet(&member.url, &member.access)).map_err(usage)?;
+                runtime.wait_for(greet(&member.url, &member.access)).map_err(usage)?;
             }
             return Ok(members);
         }
         let mut reached = Vec::new();
         for url in urls {
             let mut endpoint = Endpoint::secure(url, &self.security()).map_err(usage)?;
-            runtime.block_on(greet(url, &access(&endpoint).map_err(usage)?)).map_err(usage)?;
+            runtime.wait_for(greet(url, &access(&endpoint).map_err(usage)?)).map_err(usage)?;
             if let Some((name, password)) = &credentials {
-                let logged_in = runtime.block_on(endpoint.log_in(name, password));
+                let logged_in = runtime.wait_for(endpoint.log_in(name, password));
                 logged_in.map_err(|error| Failure::Usage(format!("--user: {error}")))?;
             }
             let access = access(&endpoint).map_err(usage)?;
@@ -133,7 +134,7 @@ fn stay_logged_in(mut endpoint: Endpoint, (name, password): (String, String), to
         let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else { return };
         loop {
             std::thread::sleep(LOGIN_EVERY);
-            if runtime.block_on(endpoint.log_in(&name, &password)).is_ok()
+            if runtime.wait_for(endpoint.log_in(&name, &password)).is_ok()
                 && let Some(fresh) = &endpoint.peer.token
             {
                 let _ = token.renew(fresh);

@@ -7,6 +7,7 @@ use crate::{
     runner::Stop,
 };
 use checker::render::visible;
+use cluster::task::WaitFor;
 use program::{
     Mix, Store, Subject, WorkloadName,
     adapter_check::{self, Line, Outcome},
@@ -71,7 +72,7 @@ impl CheckAdapterArgs {
                 &adapter,
                 None,
             );
-            let subject = Builder::new_current_thread().enable_all().build()?.block_on(survey);
+            let subject = Builder::new_current_thread().enable_all().build()?.wait_for(survey);
             return subject.map_err(|error| Failure::Usage(error.to_string()));
         };
         let subject = run::system(file, name, &self.env, ClusterArg::Auto, self.nodes, &mut Vec::new())?;
@@ -119,7 +120,7 @@ pub(super) fn check_adapter(args: &CheckAdapterArgs) -> Result<u8, Failure> {
     let folder = out::make(args.out.as_deref(), "check-adapter")?;
     log();
     let mut tally = Tally::default();
-    Builder::new_current_thread().enable_all().build()?.block_on(async {
+    Builder::new_current_thread().enable_all().build()?.wait_for(async {
         let stop = Stop::default();
         stop.on_signals(|_| {})?;
         for (name, mix) in &workloads {

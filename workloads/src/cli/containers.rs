@@ -5,6 +5,7 @@ use crate::{
     cluster::{System, compose},
     report,
 };
+use cluster::task::WaitFor;
 use std::{
     fs,
     io::{self, Write},
@@ -23,7 +24,7 @@ pub(super) fn front(system: &System, nodes: usize, store: &Path, program: &str) 
         store: PathBuf::from(store),
         built: built.ok().map(crate::report::rfc3339),
     };
-    let status = runtime()?.block_on(front.run())?;
+    let status = runtime()?.wait_for(front.run())?;
     // The file for the CI job's summary is not visible in the harness's container.
     let summaries = [store.join(report::SUMMARY), store.join("latest").join(report::SUMMARY)];
     if let Some(summary) = summaries.iter().find_map(|path| fs::read_to_string(path).ok()) {
@@ -42,7 +43,7 @@ pub(super) fn program(own: &str) -> String {
 /// do not change the verdict.
 pub(super) fn leave() {
     let left = runtime().map_err(|error| error.to_string());
-    let left = left.and_then(|runtime| runtime.block_on(compose::leave()).map_err(|error| error.to_string()));
+    let left = left.and_then(|runtime| runtime.wait_for(compose::leave()).map_err(|error| error.to_string()));
     if let Err(error) = left {
         let _ = writeln!(io::stderr(), "assay: something may be left: {error}");
     }
@@ -50,13 +51,13 @@ pub(super) fn leave() {
 
 /// `assay machine`.
 pub(super) fn machine() -> Result<u8, Failure> {
-    runtime()?.block_on(compose::machine())?;
+    runtime()?.wait_for(compose::machine())?;
     Ok(0)
 }
 
 /// `assay compose-watchdog`.
 pub(super) fn watch(compose: &str, project: &str) -> Result<u8, Failure> {
-    runtime()?.block_on(compose::watch(compose, project))?;
+    runtime()?.wait_for(compose::watch(compose, project))?;
     Ok(0)
 }
 

@@ -2,6 +2,7 @@
 
 use super::UNKNOWN;
 use crate::runner::Stop;
+use cluster::task::WaitFor;
 use std::{
     io::{self, IsTerminal, Write},
     sync::{
@@ -18,10 +19,10 @@ static REACHED: Mutex<String> = Mutex::new(String::new());
 pub(super) fn catch(notice: impl Fn(u32) + Send + 'static) -> io::Result<Stop> {
     let (stop, runtime) =
         (Stop::default(), tokio::runtime::Builder::new_current_thread().enable_io().build()?);
-    runtime.block_on(async { stop.on_signals(notice) })?;
+    runtime.wait_for(async { stop.on_signals(notice) })?;
     thread::Builder::new()
         .name("signals".into())
-        .spawn(move || runtime.block_on(std::future::pending::<()>()))?;
+        .spawn(move || runtime.wait_for(std::future::pending::<()>()))?;
     Ok(stop)
 }
 

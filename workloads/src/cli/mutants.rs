@@ -2,6 +2,7 @@
 
 use super::{ANOMALY, Failure, print};
 use crate::mutants::{CI, Limits, Method, Mutant, Row, markdown, saved, search};
+use checker::sort::SharedSort;
 use harness::duration;
 use std::{io::ErrorKind, path::PathBuf, time::Duration};
 
@@ -75,7 +76,7 @@ fn matrix(args: &MutantsArgs) -> Result<u8, Failure> {
         print(&markdown::line(&row))?;
         rows.retain(|known| known.mutant != *mutant);
         rows.push(row);
-        rows.sort_by_key(|row| all.iter().position(|mutant| *mutant == row.mutant));
+        rows.shared_sort_by_key(|row| all.iter().position(|mutant| *mutant == row.mutant));
         if let Some(file) = &args.out {
             saved::write(file, &args.limits(), &rows)?;
         }

@@ -7,6 +7,7 @@ use crate::cluster::{
     remote::{Site, SshHosts, serve, wait_for_agent},
 };
 use checker::render::visible;
+use cluster::task::WaitFor;
 use std::{
     fmt::Display,
     io::{self, Write},
@@ -93,7 +94,7 @@ impl RemoteArgs {
 fn survey<S: Site + 'static>(
     site: impl Future<Output = Result<S, impl Display>>,
 ) -> Result<Option<Arc<dyn Site>>, Failure> {
-    let site = tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(site);
+    let site = tokio::runtime::Builder::new_current_thread().enable_all().build()?.wait_for(site);
     Ok(Some(Arc::new(site.map_err(|error| Failure::Usage(error.to_string()))?)))
 }
 

@@ -31,6 +31,7 @@ use crate::{
 };
 pub(super) use args::{Profile, RunArgs};
 pub(super) use bench::SharedFlags;
+use cluster::task::WaitFor;
 pub(super) use etcd::EtcdApi;
 use open::{fresh_number, open};
 pub(super) use open::{kind, own_prefix, system};
@@ -155,7 +156,7 @@ fn print_results(args: &RunArgs, results: &report::Results, dir: &Path) -> Resul
 /// Runs asynchronous work that Ctrl-C can stop.
 pub(super) fn with_runtime<T>(work: impl AsyncFnOnce(Stop) -> Result<T, Failure>) -> Result<T, Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    runtime.block_on(async {
+    runtime.wait_for(async {
         let stop = Stop::default();
         stop.on_signals(|times| {
             let text = if times == 1 {

@@ -2,6 +2,7 @@
 
 use super::{Failure, out::STORE};
 use crate::{runner::Stop, viewer};
+use cluster::task::WaitFor;
 use std::{
     io::{self, Write},
     net::SocketAddr,
@@ -22,7 +23,7 @@ pub(super) struct ServeArgs {
 pub(super) fn serve(args: &ServeArgs) -> Result<u8, Failure> {
     super::log();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    runtime.block_on(async {
+    runtime.wait_for(async {
         let served = viewer::serve(&args.store, args.listen).await.map_err(Failure::Usage)?;
         let stop = Stop::default();
         stop.on_signals(|_| {})?;

@@ -51,7 +51,7 @@ pub(super) fn shrink(args: &ShrinkArgs) -> Result<u8, Failure> {
         // An earlier version wrote no plan, so the run is repeated to get one.
         let (words, again) = (["--replay".to_owned(), args.dir.display().to_string()], folder.join("0"));
         let limit = Duration::from_secs_f64(results.run.time_limit_s) + trial::OVERHEAD;
-        trial::run(&words, &again, limit).map_err(Failure::Unknown)?;
+        trial::run(&words, &again, limit).map_err(|failure| Failure::Unknown(failure.to_string()))?;
         file = PlanFile::read(&again).map_err(Failure::Unknown)?;
     }
     let on_smaller =

@@ -3,6 +3,7 @@
 use super::case::Kind;
 use crate::report::Conclusion;
 use checker::render::visible;
+use checker::sort::SharedSort;
 use serde::Serialize;
 
 /// A row of the table.
@@ -31,7 +32,7 @@ pub(crate) struct Row {
 /// Formats times: a single one, or the median of several with their minimum and maximum.
 fn spread(times_s: &[f64]) -> String {
     let mut sorted = times_s.to_vec();
-    sorted.sort_by(f64::total_cmp);
+    sorted.shared_sort_by(f64::total_cmp);
     match sorted.as_slice() {
         [] => "-".into(),
         [one] => format!("{one:.0} s"),

@@ -5,6 +5,7 @@ use super::{
     row::Row,
 };
 use crate::{
+    failure::Failure,
     report::Conclusion,
     trial::{self, Trial},
 };
@@ -27,7 +28,7 @@ pub(crate) struct Effort {
 
 impl Variant {
     /// Executes the next run of a row. Also returns its folder.
-    fn run(&self, row: &mut Row, first_seed: u64, out: &Path) -> Result<(Trial, PathBuf), String> {
+    fn run(&self, row: &mut Row, first_seed: u64, out: &Path) -> Result<(Trial, PathBuf), Failure> {
         let seed = first_seed.wrapping_add(row.tries.into());
         row.tries += 1;
         let name = row.bug.trim_start_matches('#').replace('/', "-");
@@ -81,7 +82,7 @@ impl Case {
             let (Trial { results, took }, folder) = match variant.run(&mut row, effort.seed, out) {
                 Ok(trial) => trial,
                 Err(error) => {
-                    row.said = error;
+                    row.said = error.to_string();
                     continue;
                 }
             };
@@ -117,7 +118,7 @@ impl Case {
                     }
                     None => (results.verdict, results.reasons.first().cloned()),
                 },
-                Err(error) => (Conclusion::Unknown, Some(error)),
+                Err(error) => (Conclusion::Unknown, Some(error.to_string())),
             };
             match verdict {
                 Conclusion::Valid => valid += 1,

@@ -1,6 +1,7 @@
 //! The list of mutants, those that are equivalent to the original, and those that every change must still find.
 
 use super::searches::Method;
+use checker::sort::SharedSort;
 use raft::Mutation;
 use server::plant::{Area, Plant};
 use std::fmt;
@@ -106,7 +107,7 @@ impl Mutant {
             .filter(|plant| plant.area() != Area::Raft)
             .map(|plant| Mutant::Server(*plant))
             .collect();
-        server.sort_by_key(|mutant| mutant.area());
+        server.shared_sort_by_key(|mutant| mutant.area());
         let (members, others): (Vec<Mutant>, Vec<Mutant>) =
             server.into_iter().partition(|mutant| mutant.area() == "Membership");
         all.extend(members);

@@ -10,6 +10,7 @@ use crate::load::{Demand, Outage, Timeline};
 use checker::{
     History,
     history::{Operation, Outcome},
+    sort::SharedSort,
 };
 use harness::is_answer;
 use schemars::JsonSchema;
@@ -82,8 +83,8 @@ impl Service {
             answers.extend(served);
             *end_ns = served.unwrap_or(at_ns).max(*end_ns);
         }
-        demands.sort_by_key(|demand| demand.at_ns);
-        answers.sort_unstable();
+        demands.shared_sort_by_key(|demand| demand.at_ns);
+        answers.shared_sort();
         *end_ns = self.load.map_or(0, |(_, to)| to).min(*end_ns);
     }
 

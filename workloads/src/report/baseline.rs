@@ -9,6 +9,7 @@ use super::{
     results::{Anomaly, Check, Conclusion, Counts, Results},
     spread::{Finding, Level, chance_limit},
 };
+use checker::sort::SharedSort;
 use std::{collections::BTreeMap, slice};
 
 /// Name of the check.
@@ -326,7 +327,7 @@ fn by_kind(results: &Results) -> BTreeMap<&str, Vec<Impact>> {
 }
 
 fn median(mut values: Vec<f64>) -> Option<f64> {
-    values.sort_by(f64::total_cmp);
+    values.shared_sort_by(f64::total_cmp);
     values.get(values.len() / 2).copied()
 }
 

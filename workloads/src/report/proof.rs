@@ -1,6 +1,7 @@
 //! Proofs of faults in words. The program's own shape of a proof is JSON, which the reports' data keep.
 
 use super::{progress::plain, results::FaultResult};
+use checker::sort::SharedSort;
 use serde_json::{Map, Value};
 
 impl FaultResult {
@@ -66,7 +67,7 @@ fn probes(links: &Map<String, Value>) -> Vec<String> {
         links.iter().filter(|(_, outcome)| *outcome == wanted).map(|(link, _)| &link[..]).collect()
     };
     let mut outcomes: Vec<&str> = links.values().filter_map(Value::as_str).collect();
-    outcomes.sort_unstable();
+    outcomes.shared_sort();
     outcomes.dedup();
     let told = |outcome: &str| {
         let verb = match outcome {

@@ -9,6 +9,7 @@ use crate::generator::{Rate, due_ns};
 use checker::{
     History,
     history::{Operation, Outcome},
+    sort::SharedSort,
 };
 use std::collections::BTreeMap;
 
@@ -183,7 +184,7 @@ pub(super) fn series(histories: &[&History]) -> Series {
 
 /// Exact median, 99th percentile and maximum: a bucket has few values.
 fn quantiles(ns: &mut [u64]) -> Option<[f64; 3]> {
-    ns.sort_unstable();
+    ns.shared_sort();
     let last = ns.len().checked_sub(1)?;
     let at = |per_cent: usize| seconds(ns[(last * per_cent).div_ceil(100)]) * 1000.0;
     Some([at(50), at(99), at(100)])

@@ -12,6 +12,7 @@ use super::{
     served::during_faults,
     summary::percent,
 };
+use checker::sort::SharedSort;
 use std::{
     collections::BTreeMap,
     fmt::{self, Write as _},
@@ -110,7 +111,7 @@ pub(super) fn reasons(results: &Results) -> Vec<String> {
     let doubt_of = |reason: &String| results.doubts.iter().find(|doubt| doubt.sentence == *reason);
     let mut all: Vec<&String> = results.reasons.iter().collect();
     let is_unknown = results.verdict == Conclusion::Unknown;
-    all.sort_by_key(|reason| !is_unknown && doubt_of(reason).is_some());
+    all.shared_sort_by_key(|reason| !is_unknown && doubt_of(reason).is_some());
     let line = |(at, reason): (usize, &String)| {
         let also = if is_unknown && at > 0 { "also " } else { "" };
         let kind = doubt_of(reason).map(|doubt| format!("{}: ", doubt.kind)).unwrap_or_default();
@@ -208,7 +209,7 @@ fn write_anomaly(out: &mut String, workload: &str, check: &Check, anomaly: &Anom
 /// Formats the errors, the most frequent first.
 fn by_count(errors: &BTreeMap<String, u64>) -> String {
     let mut all: Vec<(&String, &u64)> = errors.iter().collect();
-    all.sort_by(|a, b| b.1.cmp(a.1).then(a.0.cmp(b.0)));
+    all.shared_sort_by(|a, b| b.1.cmp(a.1).then(a.0.cmp(b.0)));
     let all: Vec<String> = all.into_iter().map(|(kind, count)| format!("{count} {kind}")).collect();
     all.join(", ")
 }

@@ -9,6 +9,7 @@ use crate::{
     },
     report::{Anomaly, Check, Conclusion, Doubt, DoubtKind, cut},
 };
+use checker::sort::SharedSort;
 use harness::{Gap, GapKind};
 use std::time::Duration;
 
@@ -120,7 +121,7 @@ fn name_failed_restarts(check: &mut Check, collected: &Collected) {
             }
         }
     }
-    check.anomalies.sort_by_key(|anomaly| anomaly.kind == "crash");
+    check.anomalies.shared_sort_by_key(|anomaly| anomaly.kind == "crash");
     check.anomalies.dedup_by(|one, other| one.sentence == other.sentence);
 }
 

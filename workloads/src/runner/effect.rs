@@ -5,7 +5,7 @@ use crate::{
     cluster::faults::{self, DiskTrouble, Family, Fault, FaultSet, PowerLoss, Reach},
     report::{Conclusion, Doubt, DoubtKind, FaultResult, NodeResult, Results},
 };
-use checker::{History, history::Operation};
+use checker::{History, history::Operation, sort::SharedSort};
 
 /// This number of undisturbed requests shows that a fault has missed.
 const UNDISTURBED_MIN: usize = 5;
@@ -132,7 +132,7 @@ pub(super) fn report(spec: &RunSpec, collected: &Collected, results: &mut Result
     let mut missing = &planned - &proved.families();
     let is_required = |fault: Fault| is_strict && spec.required.contains(fault);
 
-    missed.sort_by_key(|(fault, _)| *fault);
+    missed.shared_sort_by_key(|(fault, _)| *fault);
     missed.dedup_by_key(|(fault, _)| *fault);
     for (fault, seen) in missed.iter().filter(|(fault, _)| !proved.contains(*fault)) {
         let is_doubt =

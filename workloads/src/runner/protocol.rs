@@ -17,7 +17,7 @@ use crate::{
     report::{Doubt, DoubtKind, FaultResult, NodeResult, Progress, Results, WorkloadResult, figures},
 };
 use async_trait::async_trait;
-use checker::{History, Options, history::Outcome as OpOutcome, online::Check};
+use checker::{History, Options, history::Outcome as OpOutcome, online::Check, sort::SharedSort};
 use harness::{Driver, Flag, Job, Settings, duration};
 use program::{AssertionFile, ComplaintKind, Mix, Remarks, Subject, WorkloadName};
 use serde_json::{Value, json};
@@ -277,7 +277,7 @@ impl Running for RunningProtocol {
         collected.is_foreign =
             complaints.iter().any(|complaint| complaint.kind == ComplaintKind::NotSupported);
         // The end of a process explains its silence, and the half of a line that it left.
-        complaints.sort_by_key(|complaint| complaint.kind != ComplaintKind::Ended);
+        complaints.shared_sort_by_key(|complaint| complaint.kind != ComplaintKind::Ended);
         for complaint in &complaints {
             let is_symptom = has_run && complaint.kind == ComplaintKind::Silent;
             let list = if is_symptom { &mut collected.symptoms } else { &mut collected.doubts };

@@ -16,6 +16,7 @@ use crate::{
     },
     report::{self, Conclusion, Doubt, DoubtKind, Progress, Results, Run},
 };
+use cluster::task::erased;
 use harness::duration;
 use std::{
     fmt, io,
@@ -57,14 +58,14 @@ pub(crate) async fn run_store(store: Arc<dyn Store>, spec: RunSpec, stop: Stop) 
     let progress = Arc::new(Progress::new(start, spec.quiet));
     progress.set_terse(spec.is_terse);
     let collected = SharedCollected::default();
-    let body = tokio::spawn(body(
+    let body = tokio::spawn(erased(body(
         Arc::clone(&store),
         (Arc::clone(&spec), plans),
         start,
         Arc::clone(&progress),
         Stop::of(&stop.flag().child_token()),
         Arc::clone(&collected),
-    ));
+    )));
     if let Err(error) = body.await {
         lock(&collected)
             .doubts

@@ -1,5 +1,6 @@
 //! Stopping a run by Ctrl-C, SIGTERM, or the end of its terminal.
 
+use cluster::task::erased;
 use harness::Flag;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -43,7 +44,7 @@ impl Stop {
         // `nohup` ignores this signal, so that a run outlives its terminal.
         let mut hangup = if ignores_hangup() { None } else { Some(signal(SignalKind::hangup())?) };
         let stop = self.clone();
-        tokio::spawn(async move {
+        tokio::spawn(erased(async move {
             for times in 1.. {
                 tokio::select! {
                     _ = interrupt.recv() => {}
@@ -53,7 +54,7 @@ impl Stop {
                 notice(times);
                 stop.stop();
             }
-        });
+        }));
         Ok(())
     }
 }

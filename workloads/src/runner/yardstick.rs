@@ -4,6 +4,7 @@
 //! resembles a write, but does not use the store: a message to another thread and back, some computation, and a flushed
 //! write to the run's disk. Comparisons of runs use it to tell a slow machine from a slow store.
 
+use checker::sort::SharedSort;
 use std::{
     fs::{self, File},
     hint::black_box,
@@ -58,7 +59,7 @@ impl Yardstick {
         // A write error only ends the measurements early.
         let _ = self.thread.join();
         let mut all = std::mem::take(&mut *self.measured.lock().unwrap_or_else(PoisonError::into_inner));
-        all.sort_unstable();
+        all.shared_sort();
         (all.len() >= MEASUREMENTS_MIN).then(|| all[all.len() / 2].as_secs_f64() * 1e3)
     }
 }

@@ -6,6 +6,7 @@ use crate::{
     words::quote,
 };
 use checker::render::visible;
+use checker::sort::SharedSort;
 use harness::duration;
 use std::{fs, io, path::Path, time::Duration};
 
@@ -183,7 +184,7 @@ impl Finding {
 /// Whole families come first.
 fn first_of(names: &[String]) -> String {
     let mut shown = names.to_vec();
-    shown.sort_by_key(|name| name.contains('-'));
+    shown.shared_sort_by_key(|name| name.contains('-'));
     shown.truncate(NAMES_MAX);
     match names.len() - shown.len() {
         0 => shown.join(", "),

@@ -13,6 +13,7 @@ use crate::{
     runner::Stop,
     trial::{self, Order, Pool, Width},
 };
+use checker::sort::SharedSort;
 use harness::duration;
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -133,7 +134,7 @@ impl Survey<'_> {
 
     fn accept(&mut self, mut served: Vec<(Order<usize>, Results)>) -> Result<(), Failure> {
         let space = &mut *self.space;
-        served.sort_by_key(|(order, _)| order.tag);
+        served.shared_sort_by_key(|(order, _)| order.tag);
         if space.guesses_workloads && !served.is_empty() {
             space.workloads = served.iter().map(|(order, _)| space.workloads[order.tag].clone()).collect();
             // Some workloads share their requests, and differ in their guarantees.

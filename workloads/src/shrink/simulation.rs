@@ -1,6 +1,7 @@
 //! Reduces a failing plan, because a smaller one is easier to understand.
 
 use crate::sim::{Plan, run};
+use checker::sort::SharedSort;
 use std::{fmt, str::FromStr};
 
 /// An option of a plan.
@@ -150,7 +151,7 @@ pub(crate) fn shrink(full: &Plan, less: Less, finder: &str) -> Less {
         }
         let mut tried = best.clone();
         tried.without.push(number);
-        tried.without.sort_unstable();
+        tried.without.shared_sort();
         if fails(&tried) {
             best = tried;
         }

@@ -10,6 +10,7 @@ use crate::{
     failure::Failure,
     load::{Bench, Client, Endpoint, Machine, Workload},
 };
+use cluster::task::WaitFor;
 use serde::Serialize;
 use std::{
     fmt::Write as _,
@@ -132,7 +133,7 @@ fn cell(
 ) -> Result<Cell, Failure> {
     let endpoints = bench::endpoints(cluster)?;
     let mut bench = spread(endpoints, what, clients)?;
-    bench.watched = runtime.block_on(bench::members(cluster, true));
+    bench.watched = runtime.wait_for(bench::members(cluster, true));
     let results = measure(&bench, stop)?;
     stopped(stop)?;
     Ok(Cell {

@@ -11,6 +11,7 @@ use crate::{
     failure::Failure,
     load::{Arrivals, Bench, Client, Distribution, Load, Machine, Quantiles, Shape, Size, Workload},
 };
+use cluster::task::WaitFor;
 use serde::Serialize;
 use std::{
     fmt::Write as _,
@@ -142,7 +143,7 @@ fn backup(
     };
     std::thread::scope(|scope| {
         let load = scope.spawn(|| measure(bench, &ended));
-        let seconds = runtime.block_on(read);
+        let seconds = runtime.wait_for(read);
         ended.store(true, Relaxed);
         let load = load.join().expect("the load does not panic")?;
         if load.all.failed > 0 {

@@ -7,6 +7,8 @@ use crate::{
     load::{Bench, BenchResults, Client, Endpoint, Load, Machine, Plan, Sampler, Workload},
     runner::{Evidence, Started},
 };
+use checker::sort::SharedSort;
+use cluster::task::WaitFor;
 use serde::Serialize;
 use std::{
     fs, io,
@@ -31,7 +33,7 @@ pub(super) fn cluster_of(started: &Started) -> &Cluster {
 
 /// Ends a cluster. Fails if a member has crashed.
 pub(super) fn end(runtime: &tokio::runtime::Runtime, started: Started) -> Result<(), Failure> {
-    let reasons = runtime.block_on(started.end(Evidence::default())).reasons;
+    let reasons = runtime.wait_for(started.end(Evidence::default())).reasons;
     if reasons.is_empty() { Ok(()) } else { Err(Failure::Unknown(reasons.join("; "))) }
 }
 
@@ -78,7 +80,7 @@ pub(super) fn footprint(
 ) -> Result<Footprint, Failure> {
     let (memory_mib, data_mib) = usage(runtime, cluster);
     let unknown = |error: crate::cluster::ClusterError| Failure::Unknown(error.to_string());
-    let restart_s = runtime.block_on(async {
+    let restart_s = runtime.wait_for(async {
         for index in cluster.indexes() {
             cluster.kill(index).await.map_err(unknown)?;
         }
@@ -94,7 +96,7 @@ pub(super) fn footprint(
 
 /// Returns the resident memory and the disk usage of all members, in MiB.
 pub(super) fn usage(runtime: &tokio::runtime::Runtime, cluster: &Cluster) -> (f64, f64) {
-    let seen = Sampler::start(runtime.block_on(bench::members(cluster, true))).stop();
+    let seen = Sampler::start(runtime.wait_for(bench::members(cluster, true))).stop();
     let last = || seen.values().filter_map(|usages| usages.last());
     (last().map(|usage| usage.memory_mib).sum(), last().map(|usage| usage.data_mib).sum())
 }
@@ -119,6 +121,6 @@ pub(super) fn bare_flush_ms(dir: &Path) -> io::Result<f64> {
         times.push(start.elapsed());
     }
     fs::remove_file(path)?;
-    times.sort_unstable();
+    times.shared_sort();
     Ok(times[times.len() / 2].as_secs_f64() * 1e3)
 }

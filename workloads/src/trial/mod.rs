@@ -122,10 +122,10 @@ impl<T> Drop for Pool<T> {
 /// Executes one run.
 ///
 /// # Errors
-/// A text, if the run leaves no results.
-pub(crate) fn run(words: &[String], out: &Path, limit: Duration) -> Result<Trial, String> {
+/// If the run leaves no results.
+pub(crate) fn run(words: &[String], out: &Path, limit: Duration) -> Result<Trial, Failure> {
     let mut order = Some(Order { words: words.to_vec(), out: out.to_owned(), limit, tag: () });
     let (_, trial) =
         Pool::new(Width::ONE, &Stop::default()).next(|| order.take()).expect("nothing stops this pool");
-    trial.map_err(|failure| failure.to_string())
+    trial
 }

@@ -1,6 +1,7 @@
 //! The list of runs, and the content of folders.
 
 use super::scan::{RUNS_MAX, RunSummary};
+use checker::sort::SharedSort;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use serde::Deserialize;
 use std::{fs, io, path::Path, sync::Arc};
@@ -144,7 +145,7 @@ pub(super) fn folder(path: &str, place: &Path) -> io::Result<String> {
         let metadata = entry.metadata()?;
         entries.push((!metadata.is_dir(), entry.file_name().to_string_lossy().into_owned(), metadata.len()));
     }
-    entries.sort();
+    entries.shared_sort();
     let up = path.rsplit_once('/').map_or("", |(up, _)| up);
     let body = html! {
         p { a href="/" { "all runs" } }

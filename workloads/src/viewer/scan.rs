@@ -1,6 +1,7 @@
 //! Finds the stored runs.
 
 use crate::report::{self, Conclusion, Results};
+use checker::sort::SharedSort;
 use serde::Serialize;
 use std::{
     collections::HashMap,
@@ -99,7 +100,7 @@ impl RunFolders {
     pub(super) fn runs(&self) -> Vec<Arc<RunSummary>> {
         let mut found = Vec::new();
         self.walk(&self.root, 0, &mut found);
-        found.sort_by(|a, b| (&b.started, &b.path).cmp(&(&a.started, &a.path)));
+        found.shared_sort_by(|a, b| (&b.started, &b.path).cmp(&(&a.started, &a.path)));
         found.truncate(RUNS_MAX);
         found
     }

@@ -9,6 +9,7 @@ use super::{
 };
 use crate::{cluster::kubernetes::Namespace, failure::Failure};
 use checker::render::visible;
+use cluster::task::WaitFor;
 use std::{
     collections::{BTreeMap, BTreeSet},
     io::{self, Write},
@@ -50,7 +51,7 @@ impl Crew {
                 tokio::time::sleep(POLL).await;
             }
         };
-        let (commands, namespace) = runtime.block_on(async {
+        let (commands, namespace) = runtime.wait_for(async {
             tokio::select! {
                 launched = site.launch() => launched,
                 () = stopped => Err(Failure::Unknown("interrupted before the workers had started".into())),
@@ -60,7 +61,7 @@ impl Crew {
         let mut crew = Crew { workers: Vec::new(), messages, namespace, runtime };
         for (index, (place, command)) in commands.into_iter().enumerate() {
             let name = format!("worker {} ({place})", index + 1);
-            let link = crew.runtime.block_on(async { Link::open(command, index, sender.clone()) });
+            let link = crew.runtime.wait_for(async { Link::open(command, index, sender.clone()) });
             let link = link.map_err(|error| Failure::Unknown(format!("{name} cannot start: {error}")))?;
             crew.workers.push(Worker { name, link, lost: None });
         }
@@ -164,7 +165,7 @@ impl Crew {
 
     /// The next report, if one comes soon.
     fn receive(&mut self) -> Option<(usize, Instant, Report)> {
-        let next = self.runtime.block_on(async { timeout(POLL, self.messages.recv()).await });
+        let next = self.runtime.wait_for(async { timeout(POLL, self.messages.recv()).await });
         let Message { worker, arrived, report } = next.ok()??;
         let report = report.unwrap_or_else(|why| {
             self.workers[worker].lost = Some(why.lines().map(visible).collect::<Vec<_>>().join(" "));
@@ -183,7 +184,7 @@ impl Drop for Crew {
     fn drop(&mut self) {
         self.messages.close();
         let readers: Vec<_> = self.workers.drain(..).map(|worker| worker.link.reader).collect();
-        self.runtime.block_on(async {
+        self.runtime.wait_for(async {
             let _ = timeout(GRACE, futures_util::future::join_all(readers)).await;
             if let Some(namespace) = &self.namespace
                 && let Some(remark) = namespace.remove().await

@@ -11,6 +11,7 @@ use crate::{
     recorder::Recorder,
 };
 use checker::history::event::What;
+use cluster::task::WaitFor;
 use std::{
     fs,
     path::Path,
@@ -46,7 +47,7 @@ impl Job {
     ) -> Result<Job, Failure> {
         let Assignment { part, deadline, interval, connections, in_flight_max, seed, .. } = given;
         let runtime = runtime()?;
-        let endpoints = runtime.block_on(reach(&given.store, folder))?;
+        let endpoints = runtime.wait_for(reach(&given.store, folder))?;
         let usual = Plan::new(endpoints, given.workload, given.load, given.duration);
         let plan =
             Plan { deadline, interval, connections, workers: given.threads, in_flight_max, seed, ..usual };
@@ -107,7 +108,7 @@ impl Job {
                 tokio::time::sleep(POLL).await;
             }
         };
-        self.runtime.block_on(async {
+        self.runtime.wait_for(async {
             tokio::select! {
                 outcome = work => outcome.map_err(Failure::Unknown),
                 () = stopped => Err(Failure::Unknown("interrupted".into())),
@@ -117,7 +118,7 @@ impl Job {
 }
 
 pub(super) fn remove_keys(store: &Store, prefix: &str, folder: &Path) -> Result<Report, Failure> {
-    runtime()?.block_on(async {
+    runtime()?.wait_for(async {
         bench::remove_keys(&reach(store, folder).await?, prefix).await.map_err(Failure::Unknown)?;
         Ok(Report::Done)
     })

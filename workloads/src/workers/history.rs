@@ -8,6 +8,7 @@ use checker::history::{
     event::{Event, What},
     recorder::ROLE,
 };
+use checker::sort::SharedSort;
 use std::{
     fs::{self, File},
     io::{self, BufRead, BufReader, BufWriter, Write},
@@ -56,7 +57,7 @@ pub(super) fn complete(path: &Path, seen: &Seen, clock: &Reading) -> io::Result<
     };
     let mut pending: Vec<(u64, What)> = seen.faults.iter().map(widest).collect();
     pending.extend(seen.before_final.iter().map(|what| (u64::MAX, what.clone())));
-    pending.sort_by_key(|(t, _)| *t);
+    pending.shared_sort_by_key(|(t, _)| *t);
     let mut pending = pending.into_iter().peekable();
 
     let mut lines = BufReader::new(File::open(path)?).lines();

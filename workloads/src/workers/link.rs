@@ -1,6 +1,7 @@
 //! The coordinator's end of the stream to one worker.
 
 use super::protocol::{GREETING_START, HEARTBEAT, Report, SILENCE_MAX, greeting};
+use cluster::task::erased;
 use std::{
     io,
     process::Stdio,
@@ -56,8 +57,8 @@ impl Link {
             .kill_on_drop(true);
         let mut child = command.spawn()?;
         let ((lines, unsent), received_bytes) = (mpsc::unbounded_channel(), Arc::default());
-        tokio::spawn(write(child.stdin.take().expect("it is a pipe"), unsent));
-        let reader = tokio::spawn(read(child, worker, messages, Arc::clone(&received_bytes)));
+        tokio::spawn(erased(write(child.stdin.take().expect("it is a pipe"), unsent)));
+        let reader = tokio::spawn(erased(read(child, worker, messages, Arc::clone(&received_bytes))));
         Ok(Link { lines, received_bytes, reader })
     }
 }
@@ -72,7 +73,7 @@ async fn write(mut input: ChildStdin, mut lines: mpsc::UnboundedReceiver<String>
 }
 
 async fn read(mut child: Child, worker: usize, messages: mpsc::Sender<Message>, bytes: Arc<AtomicU64>) {
-    let complaints = tokio::spawn(last_lines(child.stderr.take().expect("it is a pipe")));
+    let complaints = tokio::spawn(erased(last_lines(child.stderr.take().expect("it is a pipe"))));
     let mut output = BufReader::new(child.stdout.take().expect("it is a pipe"));
     let mut next = greet(&mut output).await.map(|()| Report::Done);
     let why = loop {

@@ -17,6 +17,7 @@ use crate::{
 };
 use checker::history::event::OpError;
 use checker::online;
+use checker::sort::SharedSort;
 use proto::etcdserverpb::{RequestOp, ResponseOp, TxnRequest, request_op::Request, response_op::Response};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -158,7 +159,7 @@ impl Append {
     async fn read(&self, op: &AppendOp, client: &mut Client) -> Result<(Lists, i64), DriverError> {
         let keys: Vec<&str> = {
             let mut keys: Vec<&str> = op.0.iter().map(Mop::key).collect();
-            keys.sort_unstable();
+            keys.shared_sort();
             keys.dedup();
             keys
         };

@@ -4,6 +4,7 @@
 //! U+FFFD, and therefore matches no written value.
 
 use crate::driver::DriverError;
+use checker::sort::SharedSort;
 use checker::spec::kv_types::{
     Compare, CompareOp, CompareTarget, DeleteRequest, KeyRange, KeyValue, PutRequest, RangeRequest, Request,
     Response, Selection, SortTarget, TxnRequest,
@@ -130,7 +131,7 @@ pub(super) fn range_response(range: &RangeRequest, answer: &pb::RangeResponse) -
     };
     if let Some(field) = field {
         kvs.chunk_by_mut(|a, b| field(a) == field(b))
-            .for_each(|equal| equal.sort_by(|a, b| a.key.cmp(&b.key)));
+            .for_each(|equal| equal.shared_sort_by(|a, b| a.key.cmp(&b.key)));
     }
     Response::Range { kvs, count: answer.count, more: answer.more }
 }

@@ -19,6 +19,8 @@ macro_rules! workloads {
             const EVERY: &[WorkloadName] = &[$(WorkloadName::$variant,)*];
 
             /// Description of the workload for the harness.
+            // Inlined, it would make each calling crate compile all workloads again.
+            #[inline(never)]
             pub const fn definition(self) -> &'static Definition {
                 match self {
                     $(WorkloadName::$variant => &$definition,)*

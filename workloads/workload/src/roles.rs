@@ -8,6 +8,7 @@ use crate::{
     driver::{Client, DriverError},
     generator::{KeyPool, Purpose, rng},
 };
+use checker::sort::SharedSort;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -121,7 +122,7 @@ impl Roles {
         });
         match permissions {
             Ok(mut permissions) => {
-                permissions.sort_unstable();
+                permissions.shared_sort();
                 Completion::Ok { value: json!(permissions), rev: None }
             }
             Err(error) => Completion::of_read_error(&error),

@@ -15,6 +15,7 @@ use crate::{
 };
 use checker::history::event::OpError;
 use checker::online::Sets;
+use checker::sort::SharedSort;
 use proto::etcdserverpb::TxnRequest;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -121,7 +122,7 @@ impl Set {
     async fn read(&self, key: &str, client: &mut Client) -> Completion {
         match client.range(list::read(&self.space, key)).await.and_then(|answer| List::of_range(&answer)) {
             Ok((List { mut items, .. }, rev)) => {
-                items.sort_unstable();
+                items.shared_sort();
                 Completion::Ok { value: json!(items), rev: Some(rev) }
             }
             Err(error) => Completion::of_read_error(&error),

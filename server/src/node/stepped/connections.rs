@@ -2,35 +2,49 @@
 
 use super::{Stepped, line::Line};
 use crate::{
-    client_port::front,
+    client_port::{App, front},
     disk::Files,
     net::{
         Party,
         handshake::{self, Call, HandshakeError, Purpose},
         introduce,
     },
+    node::Node,
 };
 use bytes::Bytes;
+use futures_util::{FutureExt as _, future::BoxFuture};
 use http::Request;
 use http_body_util::{BodyExt as _, Empty};
-use tokio::{io::DuplexStream, sync::oneshot};
+use std::sync::Arc;
+use tokio::{
+    io::DuplexStream,
+    sync::{oneshot, watch},
+};
+
+// These two are not generic, so that the simulator does not compile the whole API again.
+fn serve(socket: DuplexStream, app: Arc<App<Node>>, stopping: watch::Receiver<()>) -> BoxFuture<'static, ()> {
+    Box::pin(front::serve(Box::new(socket), None, app, stopping))
+}
+
+fn page(app: Arc<App<Node>>, path: &str) -> BoxFuture<'static, (u16, Bytes)> {
+    let request = Request::get(path).body(Empty::<Bytes>::new()).expect("it is a path");
+    Box::pin(async move {
+        let (head, body) = app.handle(request).await.into_parts();
+        (head.status.as_u16(), body.collect().await.expect("a page is whole").to_bytes())
+    })
+}
 
 impl<F: Files> Stepped<F> {
     /// Serves the connection of a client.
     pub fn accept(&self, socket: DuplexStream) {
-        self.spawn(front::serve(Box::new(socket), None, self.app.clone(), self.stopping.subscribe()));
+        self.spawn(serve(socket, self.app.clone(), self.stopping.subscribe()));
     }
 
     /// Requests a page; the answer is its status and its text. Metrics differ from machine to machine, so the time that
     /// they took on a connection would differ too.
     pub fn get(&self, path: &str) -> oneshot::Receiver<(u16, Bytes)> {
-        let request = Request::get(path).body(Empty::<Bytes>::new()).expect("it is a path");
-        let (app, (sender, answer)) = (self.app.clone(), oneshot::channel());
-        self.spawn(async move {
-            let (head, body) = app.handle(request).await.into_parts();
-            let text = body.collect().await.expect("a page is whole").to_bytes();
-            let _ = sender.send((head.status.as_u16(), text));
-        });
+        let (sender, answer) = oneshot::channel();
+        self.spawn(page(self.app.clone(), path).map(|page| drop(sender.send(page))));
         answer
     }
 

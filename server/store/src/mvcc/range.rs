@@ -202,22 +202,16 @@ fn matches_filters(request: &RangeRequest, version: &Version) -> bool {
 
 /// Sorts pairs that are in key order. Pairs that compare as equal stay in key order.
 fn sort(found: &mut [Pair<'_>], order: Order) {
-    fn sort_by_field<'a, T: Ord>(
-        found: &mut [Pair<'a>],
-        direction: Direction,
-        field: impl Fn(&Pair<'a>) -> T,
-    ) {
-        match direction {
-            Direction::Ascend => found.sort_by_key(|pair| field(pair)),
-            Direction::Descend => found.sort_by_key(|pair| std::cmp::Reverse(field(pair))),
-        }
-    }
-    match order {
-        Order::Key(Direction::Ascend) => {}
-        Order::Key(Direction::Descend) => found.reverse(),
-        Order::Version(direction) => sort_by_field(found, direction, |pair| pair.1.number()),
-        Order::Create(direction) => sort_by_field(found, direction, |pair| pair.1.created()),
-        Order::Mod(direction) => sort_by_field(found, direction, |pair| pair.1.main),
-        Order::Value(direction) => sort_by_field(found, direction, |pair| pair.1.value()),
-    }
+    let (direction, compare): (_, fn(&Version, &Version) -> std::cmp::Ordering) = match order {
+        Order::Key(Direction::Ascend) => return,
+        Order::Key(Direction::Descend) => return found.reverse(),
+        Order::Version(direction) => (direction, |one, other| one.number().cmp(&other.number())),
+        Order::Create(direction) => (direction, |one, other| one.created().cmp(&other.created())),
+        Order::Mod(direction) => (direction, |one, other| one.main.cmp(&other.main)),
+        Order::Value(direction) => (direction, |one, other| one.value().cmp(other.value())),
+    };
+    found.sort_by(|(_, one), (_, other)| match direction {
+        Direction::Ascend => compare(one, other),
+        Direction::Descend => compare(other, one),
+    });
 }

@@ -4,6 +4,7 @@
 //! 1.24. Source: Docker Engine API reference.
 
 use crate::ClusterError;
+use crate::task::erased;
 use http_body_util::{BodyExt, Full};
 use hyper::{Method, Request, Response, StatusCode, body::Bytes, body::Incoming, client::conn::http1};
 use hyper_util::rt::TokioIo;
@@ -411,7 +412,7 @@ impl Engine {
             .map_err(|e| EngineError::Unreachable(format!("{}: {e}", self.socket.display())))?;
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(lost)?;
         // The task ends with the response's body, where errors are reported.
-        tokio::spawn(connection);
+        tokio::spawn(erased(connection));
         let body = body.map(Value::to_string).unwrap_or_default();
         let request = Request::builder()
             .method(method)

@@ -11,6 +11,7 @@ use super::{
 use crate::{
     Block, ClusterError, Hindrance, Link, Node, NodeIndex, Probe, System,
     address::Address,
+    task::erased,
     testbed::{self, Hosts},
 };
 use async_trait::async_trait;
@@ -148,7 +149,7 @@ impl Hosts for Fleet {
                 rules.insert(self.own, Block::ClientPort);
             }
             let remote = Arc::clone(remote);
-            changes.spawn(async move { remote.block(&rules).await });
+            changes.spawn(erased(async move { remote.block(&rules).await }));
         }
         // All machines are changed, even if one fails.
         changes.join_all().await.into_iter().collect()

@@ -4,7 +4,7 @@ use super::{
     engine::{Engine, Inspection},
     frames::Frames,
 };
-use crate::{ClusterError, process::TimedLog};
+use crate::{ClusterError, process::TimedLog, task::erased};
 use http_body_util::BodyExt;
 use std::{path::Path, time::Duration};
 use tokio::{task::JoinHandle, time::timeout};
@@ -31,7 +31,7 @@ impl Follower {
         // The output of a terminal has no frames.
         let mut frames = (!container.config.tty).then(Frames::default);
         let (engine, container) = (engine.clone(), container.id.clone());
-        Ok(Follower(tokio::spawn(async move {
+        Ok(Follower(tokio::spawn(erased(async move {
             let mut body = match engine.logs(&container, since.as_secs_f64(), true).await {
                 Ok(body) => body,
                 Err(error) => {
@@ -48,7 +48,7 @@ impl Follower {
                     return;
                 }
             }
-        })))
+        }))))
     }
 
     /// Waits for the remaining output. The container must have ended.

@@ -8,6 +8,7 @@ use super::{
     rules::{Firewall, Iptables},
 };
 use crate::ClusterError;
+use crate::task::erased;
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs, io,
@@ -80,7 +81,7 @@ impl<F: Firewall> Machine<F> {
             match listener.accept().await {
                 Ok((stream, _)) => {
                     let machine = Arc::clone(&self);
-                    tokio::spawn(async move { machine.converse(stream, connection).await });
+                    tokio::spawn(erased(async move { machine.converse(stream, connection).await }));
                 }
                 // Too many open files, or a connection that is already closed. The next one may work.
                 Err(_) => sleep(Duration::from_millis(10)).await,
@@ -143,7 +144,7 @@ impl<F: Firewall> Machine<F> {
                 continue;
             };
             let machine = Arc::clone(&self);
-            tokio::spawn(async move {
+            tokio::spawn(erased(async move {
                 let mut number = [0; 8];
                 // An incomplete probe does not count.
                 let read = timeout(Duration::from_secs(60), stream.read_exact(&mut number)).await;
@@ -155,7 +156,7 @@ impl<F: Firewall> Machine<F> {
                         }
                     });
                 }
-            });
+            }));
         }
     }
 }
@@ -174,10 +175,10 @@ async fn send(to: Ipv4Addr, number: u64) -> io::Result<bool> {
     };
     stream.write_all(&number.to_be_bytes()).await?;
     // Closing the connection now would send another packet, whose retransmissions could continue after the probe.
-    tokio::spawn(async move {
+    tokio::spawn(erased(async move {
         sleep(2 * PROBE_TIMEOUT).await;
         drop(stream);
-    });
+    }));
     Ok(true)
 }
 

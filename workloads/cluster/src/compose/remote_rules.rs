@@ -1,7 +1,7 @@
 //! The harness's connection to a machine.
 
 use super::protocol::{ALIVE_EVERY, Ask, CONTROL_PORT, Line, Response};
-use crate::{Block, ClusterError};
+use crate::{Block, ClusterError, task::erased};
 use std::{collections::BTreeMap, io, net::Ipv4Addr, sync::Arc, time::Duration};
 use tokio::{
     net::TcpStream,
@@ -50,7 +50,7 @@ impl RemoteRules {
     pub(super) fn new(name: String, machine: Ipv4Addr) -> RemoteRules {
         let held = Held { name, machine, line: None, blocked: BTreeMap::new(), lost: None };
         let held = Arc::new(Mutex::new(held));
-        let keeper = tokio::spawn(keep(Arc::clone(&held))).abort_handle();
+        let keeper = tokio::spawn(erased(keep(Arc::clone(&held)))).abort_handle();
         RemoteRules { held, keeper }
     }
 

@@ -6,6 +6,7 @@ use super::{
 };
 use crate::{
     ClusterError, Node, NodeIndex, Spec, System,
+    task::erased,
     testbed::{Admin, Database, Launch, Layout, Members, SnapshotParts, View},
 };
 use async_trait::async_trait;
@@ -84,9 +85,9 @@ impl Etcd {
     pub(super) async fn statuses(&self) -> BTreeMap<NodeIndex, MemberStatus> {
         let mut answers = JoinSet::new();
         for (index, client) in self.clients.iter().cloned().enumerate() {
-            answers.spawn(async move {
+            answers.spawn(erased(async move {
                 Some((NodeIndex(index), timeout(LEADER_TIMEOUT, client.status()).await.ok()?.ok()?))
-            });
+            }));
         }
         answers.join_all().await.into_iter().flatten().collect()
     }

@@ -10,6 +10,7 @@ use super::{
     lag, member, memory, message, moment, packet, partition, pause, power, rolling, stop, syscall, vanish,
 };
 use crate::{Ability, testbed::Need};
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 use std::{fmt, str::FromStr};
 
@@ -70,9 +71,9 @@ macro_rules! faults {
             }
 
             /// Starts the fault. Returns `None` if no node is available, or if there was no suitable moment.
-            pub(super) async fn inject(self, scene: &mut Scene) -> Result<Option<Injection>, FaultError> {
+            pub(super) fn inject(self, scene: &mut Scene) -> BoxFuture<'_, Result<Option<Injection>, FaultError>> {
                 match self {
-                    $(Fault::$kind $(($detail))? => <$definition>::inject(scene, detail!($($detail)?)).await,)*
+                    $(Fault::$kind $(($detail))? => Box::pin(<$definition>::inject(scene, detail!($($detail)?))),)*
                 }
             }
         }

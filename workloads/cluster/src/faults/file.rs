@@ -19,6 +19,7 @@ use crate::{
     disk::work::{Harm, OnFiles, Stamp},
     testbed::{Need, Testbed},
 };
+use checker::sort::SharedSort;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -145,7 +146,7 @@ async fn apply(
     if !candidates.is_empty() && !is_whole_folder {
         // Files that changed last are likely to be read again, and logs hold what is nowhere else on this node.
         if rng.random() {
-            candidates.sort_by_key(|file| !testbed.database().is_log(file));
+            candidates.shared_sort_by_key(|file| !testbed.database().is_log(file));
         }
         let skipped = (0..).take_while(|_| rng.random()).count() % candidates.len();
         candidates.rotate_left(skipped);

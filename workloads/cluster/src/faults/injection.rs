@@ -7,6 +7,7 @@ use super::{
 };
 use crate::{
     ClusterError, NodeIndex,
+    task::erased,
     testbed::{Admin, Members, Need, Testbed},
 };
 use rand::{RngExt, seq::SliceRandom};
@@ -194,7 +195,7 @@ impl Scene {
     /// Asks for a defragmentation, at whose end etcd renames the new database. Whether it succeeds does not matter.
     pub(super) fn provoke_rename(&self, node: NodeIndex) {
         let testbed = Arc::clone(&self.testbed);
-        tokio::spawn(async move { Some(testbed.database().admin()?.defragment(node).await) });
+        tokio::spawn(erased(async move { Some(testbed.database().admin()?.defragment(node).await) }));
     }
 
     /// The node that leads now.

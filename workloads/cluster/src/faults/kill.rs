@@ -13,8 +13,10 @@ use super::{
 };
 use crate::{
     Ended, NodeIndex, ProcessState,
+    task::erased,
     testbed::{Port, Testbed, last_lines},
 };
+use checker::sort::SharedSort;
 use futures_util::future::join_all;
 use serde_json::{Map, Value, json};
 use std::{
@@ -106,7 +108,9 @@ pub(super) async fn revive_all(scene: &Scene, nodes: &[NodeIndex]) -> Result<Val
     for &node in nodes {
         let (testbed, others_active) = (Arc::clone(&scene.testbed), Arc::clone(&scene.others_active));
         let family = scene.family;
-        starts.spawn(async move { (node, revive_after(family, &testbed, node, &*others_active).await) });
+        starts.spawn(erased(
+            async move { (node, revive_after(family, &testbed, node, &*others_active).await) },
+        ));
     }
     let (mut proof, mut failures) = (Map::new(), Vec::new());
     for (node, outcome) in starts.join_all().await {
@@ -116,7 +120,7 @@ pub(super) async fn revive_all(scene: &Scene, nodes: &[NodeIndex]) -> Result<Val
             Err(error) => return Err(error),
         }
     }
-    failures.sort();
+    failures.shared_sort();
     if failures.is_empty() {
         Ok(Value::Object(proof))
     } else {

@@ -53,6 +53,7 @@ pub use crate::testbed::View;
 pub use admin::Task;
 pub use catalog::{Fault, UnknownFault};
 pub use clock::ClockTrouble;
+#[doc(hidden)]
 pub use crash_point::{CrashPoint, NetworkCall};
 pub use custom::CustomName;
 pub use disk::DiskTrouble;
@@ -60,6 +61,7 @@ pub use file::Damage;
 pub use kinds::{Family, Target};
 pub use lag::Laggard;
 pub use member::Change;
+#[doc(hidden)]
 pub use message::MessageTrouble;
 pub use moment::Moment;
 pub use packet::Effect;

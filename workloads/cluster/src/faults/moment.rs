@@ -15,7 +15,7 @@ use super::{
     kinds::words,
     repeat::Repeating,
 };
-use crate::{NodeIndex, testbed::Need};
+use crate::{NodeIndex, task::erased, testbed::Need};
 use rand::RngExt;
 use serde_json::{Value, json};
 use std::{
@@ -118,10 +118,10 @@ impl Definition for KillAt {
             Moment::Election => after_election(scene, node, &mut nodes).await,
             Moment::Lag => while_lagging(scene, node).await,
             Moment::Defrag => {
-                let busy = tokio::spawn({
+                let busy = tokio::spawn(erased({
                     let testbed = Arc::clone(&testbed);
                     async move { Some(testbed.database().admin()?.defragment(node).await) }
-                });
+                }));
                 sleep(delay).await;
                 let killed = kill::start(&testbed, &nodes).await;
                 killed.map(|proof| merged(proof, json!({"defrag": under_way(&busy, delay)})))
@@ -213,10 +213,10 @@ async fn in_compaction(scene: &Scene, node: NodeIndex, delay: Duration) -> Resul
     let newest =
         asked.map_err(|error| FaultError::NotProved(format!("{node} tells no revision: {error}")))?;
     let revision = (newest - KEPT).max(1);
-    let busy = tokio::spawn({
+    let busy = tokio::spawn(erased({
         let testbed = Arc::clone(testbed);
         async move { Some(testbed.database().admin()?.compact(node, revision).await) }
-    });
+    }));
     sleep(delay).await;
     let proof = kill::start(testbed, &[node]).await?;
     let compaction = merged(under_way(&busy, delay), json!({"revision": revision}));

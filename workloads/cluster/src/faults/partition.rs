@@ -18,6 +18,7 @@ use super::{
 };
 use crate::{
     Ability, Block, ClusterError, Link, Probe,
+    task::erased,
     testbed::{Need, Testbed},
 };
 use rand::RngExt;
@@ -291,7 +292,7 @@ pub(super) async fn probe_all(
     let mut probes = JoinSet::new();
     for link in links {
         let testbed = Arc::clone(testbed);
-        probes.spawn(async move { (link, testbed.probe(link).await) });
+        probes.spawn(erased(async move { (link, testbed.probe(link).await) }));
     }
     let mut all = BTreeMap::new();
     for (link, probe) in probes.join_all().await {

@@ -2,6 +2,7 @@
 
 use super::{Family, Fault, FaultSet, Trigger, View};
 use crate::NodeIndex;
+use checker::sort::SharedSort;
 use rand::{RngExt, SeedableRng, seq::SliceRandom};
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
@@ -148,7 +149,9 @@ impl Plan {
         let limit_ms = u64::try_from(options.time_limit.as_millis()).unwrap_or(u64::MAX);
         let mut turns = Rounds::new(&options.faults);
         turns.begin_round(&mut rng);
-        turns.round.sort_by_key(|family| earlier.iter().filter(|p| p.fault.family() == *family).count());
+        turns
+            .round
+            .shared_sort_by_key(|family| earlier.iter().filter(|p| p.fault.family() == *family).count());
         let mut plan = Plan {
             faults: Vec::new(),
             overlap: options.overlap.max(1),
@@ -183,7 +186,7 @@ impl Plan {
 
     /// Orders and numbers the faults. Drops all upgrades but the first of the run.
     pub(super) fn numbered(mut self, earlier: &[Planned]) -> Plan {
-        self.faults.sort_by_key(|planned| planned.start_ms);
+        self.faults.shared_sort_by_key(|planned| planned.start_ms);
         let mut is_upgraded = earlier.iter().any(|planned| planned.fault == Fault::Upgrade);
         self.faults
             .retain(|planned| planned.fault != Fault::Upgrade || !std::mem::replace(&mut is_upgraded, true));

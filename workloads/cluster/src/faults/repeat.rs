@@ -1,6 +1,7 @@
 //! Background tasks that run for the duration of a fault.
 
 use super::injection::FaultError;
+use crate::task::erased;
 use std::{fmt, time::Duration};
 use tokio::{sync::watch, task::JoinHandle};
 
@@ -39,7 +40,7 @@ impl<T: Send + 'static> Repeating<T> {
         F: Future<Output = T> + Send + 'static,
     {
         let (ended, receiver) = watch::channel(false);
-        Repeating { ended, task: Some(tokio::spawn(work(Until(receiver)))) }
+        Repeating { ended, task: Some(tokio::spawn(erased(work(Until(receiver))))) }
     }
 
     /// Ends the task, and returns its result.

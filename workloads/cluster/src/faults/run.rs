@@ -8,9 +8,11 @@ use super::{
 };
 use crate::{
     Link, Probe, ProcessState,
+    task::erased,
     testbed::{Need, Testbed, lock},
 };
 use checker::history::event::What;
+use checker::sort::SharedSort;
 use std::{
     collections::BTreeMap,
     sync::{
@@ -125,11 +127,11 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
             Some(lane) => {
                 previous = Some(planned.fault);
                 let (shared, stopped) = (Arc::clone(&shared), stopping.subscribe());
-                under_way.spawn(async move {
+                under_way.spawn(erased(async move {
                     let outcome = shared.carry_out(planned, stopped).await;
                     drop(lane);
                     outcome
-                });
+                }));
             }
             None => summary.outcomes.push(FaultRecord { planned, result: FaultResult::NotReached }),
         }
@@ -146,7 +148,7 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
             },
         }
     }
-    summary.outcomes.sort_by_key(|outcome| outcome.planned.number);
+    summary.outcomes.shared_sort_by_key(|outcome| outcome.planned.number);
     summary.reaches.append(&mut lock(&shared.reaches));
     let cuts = plan.faults.iter().any(|planned| planned.fault.needs().contains(&Need::Links));
     let errors = heal(&shared.testbed, cuts).await;
@@ -181,7 +183,7 @@ async fn heal(testbed: &Arc<Testbed>, cuts: bool) -> Vec<String> {
     for from in testbed.indexes().filter(|_| cuts) {
         for to in testbed.indexes().filter(|&to| to != from) {
             let (testbed, link) = (Arc::clone(testbed), Link::new(from, to));
-            probes.spawn(async move {
+            probes.spawn(erased(async move {
                 let mut outcome = testbed.probe(link).await;
                 // A probe may be late on a busy machine.
                 for _ in 0..10 {
@@ -191,7 +193,7 @@ async fn heal(testbed: &Arc<Testbed>, cuts: bool) -> Vec<String> {
                     }
                 }
                 Some(format!("{link} is not open after healing: {outcome:?}"))
-            });
+            }));
         }
     }
     errors.extend(probes.join_all().await.into_iter().flatten());

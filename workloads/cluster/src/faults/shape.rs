@@ -2,6 +2,7 @@
 
 use super::kinds::words;
 use crate::{Block, Link, NodeIndex};
+use checker::sort::SharedSort;
 use rand::{RngExt, seq::SliceRandom};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
@@ -90,7 +91,7 @@ pub(super) fn split(one: &[NodeIndex], other: &[NodeIndex]) -> Cut {
     let links = one.iter().flat_map(|&a| other.iter().flat_map(move |&b| both(a, b))).collect();
     let sorted = |nodes: &[NodeIndex]| {
         let mut nodes = nodes.to_vec();
-        nodes.sort();
+        nodes.shared_sort();
         nodes
     };
     Cut { links, groups: vec![sorted(one), sorted(other)] }
@@ -108,7 +109,7 @@ fn ring(order: &[NodeIndex]) -> Cut {
         links.extend((0..nodes).filter(|&b| distance(a, b) > reach).flat_map(|b| both(order[a], order[b])));
         let mut seen: Vec<NodeIndex> =
             (0..nodes).filter(|&b| distance(a, b) <= reach).map(|b| order[b]).collect();
-        seen.sort();
+        seen.shared_sort();
         groups.push(seen);
     }
     Cut { links, groups }
@@ -120,7 +121,7 @@ fn bridge(order: &[NodeIndex]) -> Cut {
     let mut cut = split(one, other);
     for group in &mut cut.groups {
         group.push(*bridge);
-        group.sort();
+        group.shared_sort();
     }
     cut
 }
@@ -131,7 +132,7 @@ fn one_way(order: &[NodeIndex], mute: bool, block: Block) -> Cut {
     let link = |&other: &NodeIndex| if mute { Link::new(victim, other) } else { Link::new(other, victim) };
     let links = others.iter().map(|other| (link(other), block)).collect();
     let mut others = others.to_vec();
-    others.sort();
+    others.shared_sort();
     Cut { links, groups: vec![vec![victim], others] }
 }
 

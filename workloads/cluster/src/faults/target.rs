@@ -5,6 +5,7 @@ use super::{
     shape::{majority, minority},
 };
 use crate::{NodeIndex, testbed::Testbed};
+use checker::sort::SharedSort;
 use rand::{RngExt, seq::SliceRandom};
 use rand_chacha::ChaCha8Rng;
 use std::{collections::BTreeSet, time::Duration};
@@ -66,7 +67,7 @@ pub(super) fn draw(
     let has_role = matches!(target, Target::Leader | Target::Follower | Target::Lagging);
     order.retain(|node| !held.contains(node) && (!has_role || node.0 < members));
     order.truncate(size);
-    order.sort();
+    order.shared_sort();
     order
 }
 

@@ -2,6 +2,7 @@
 
 use super::{Family, Fault, FaultSet, Plan, Planned, Shape, Target};
 use crate::NodeIndex;
+use checker::sort::SharedSort;
 use rand::{RngExt, SeedableRng, seq::SliceRandom};
 use rand_chacha::ChaCha8Rng;
 use std::{collections::BTreeMap, time::Duration};
@@ -97,7 +98,7 @@ impl Turns {
         let count = |chosen: &[Fault], family: Family| chosen.iter().filter(|f| f.family() == family).count();
         while let Some(at) = (0..rest.len()).min_by_key(|at| count(&chosen, rest[*at].family())) {
             let mut more = [&chosen[..], &[rest.remove(at)]].concat();
-            more.sort();
+            more.shared_sort();
             if self.share(more.clone()).len() <= room {
                 chosen = more;
             }
@@ -113,7 +114,8 @@ impl Turns {
         let mut dealt = faults.clone();
         if turns < faults.len() {
             // Neighbours get different turns, so a family must be in one piece.
-            dealt.sort_by_key(|fault| faults.iter().position(|other| other.family() == fault.family()));
+            dealt
+                .shared_sort_by_key(|fault| faults.iter().position(|other| other.family() == fault.family()));
         }
         (0..turns).map(|turn| dealt.iter().skip(turn).step_by(turns).copied().collect()).collect()
     }

@@ -2,6 +2,7 @@
 
 use super::{Kubectl, waiting::text};
 use crate::ClusterError;
+use checker::sort::SharedSort;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::process::Command;
@@ -32,7 +33,7 @@ impl Kubectl {
                 .parse::<usize>()
                 .ok()
         };
-        pods.sort_by_key(index);
+        pods.shared_sort_by_key(index);
         pods.dedup_by_key(|pod| index(pod));
         let attach = |pod: &Value| {
             let name = text(&pod["metadata"]["name"]);

@@ -2,6 +2,7 @@
 
 use super::{Kubectl, kubectl::explain};
 use crate::{ClusterError, Tool};
+use checker::sort::SharedSort;
 use serde_json::Value;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -46,7 +47,7 @@ impl Kubectl {
                     .try_for_each(|status| check_can_start(pod, status))?;
             }
             if pods.iter().filter(|pod| has_started(pod)).count() >= count {
-                pods.sort_by_key(|pod| text(&pod["metadata"]["name"]).to_owned());
+                pods.shared_sort_by_key(|pod| text(&pod["metadata"]["name"]).to_owned());
                 return Ok(pods);
             }
             let refusal = if pods.len() < count { self.refusal().await } else { None };

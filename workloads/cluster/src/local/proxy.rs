@@ -6,6 +6,7 @@ use crate::{
     address::Address,
     place::Place,
     probe::{ACCEPT_RETRY, Responder},
+    task::erased,
     testbed::Hosts,
 };
 use async_trait::async_trait;
@@ -85,7 +86,7 @@ impl Loopback {
             let (client, peer) = (HeldPort::any()?, HeldPort::any()?);
             let listener = TcpListener::bind(ANY_PORT).await?;
             let proxy = SocketAddrV4::new(Ipv4Addr::LOCALHOST, listener.local_addr()?.port());
-            tasks.spawn(serve(Arc::clone(&shared), listener, proxy, node, peer.address()));
+            tasks.spawn(erased(serve(Arc::clone(&shared), listener, proxy, node, peer.address())));
             addresses.push(Address {
                 index: node,
                 client_url: format!("http://{}", client.address()),
@@ -164,7 +165,7 @@ async fn serve(
         let SocketAddr::V4(from) = from else { continue };
         let probing = lock(&shared.probes).remove(&from.port());
         let shared = Arc::clone(&shared);
-        connections.spawn(async move {
+        connections.spawn(erased(async move {
             let (source, target) = match probing {
                 Some(source) => (source, shared.responder),
                 None => {
@@ -179,7 +180,7 @@ async fn serve(
             };
             // Broken connections are normal here, and both ends notice them.
             let _ = carry(&shared, Link::new(source, node), stream, target).await;
-        });
+        }));
         while connections.try_join_next().is_some() {}
     }
 }

@@ -17,7 +17,9 @@ mod shaper;
 pub use crate::netns_error::Why;
 pub(super) use addresses::address;
 pub(super) use enter::entered;
-pub use enter::{available, enter, set_apart};
+#[doc(hidden)]
+pub use enter::set_apart;
+pub use enter::{available, enter};
 pub(super) use lab::{Clients, Lab, raise_loopback};
 pub(super) use payload::available as payload_available;
 pub(super) use shaper::available as packets_available;

@@ -1,6 +1,7 @@
 //! When the output of a process arrived. The log stays as the process wrote it, so `NAME.log.times` beside it has the times:
 //! a line `OFFSET MICROSECONDS` says that the log from this byte on arrived so long after 1970.
 
+use checker::sort::SharedSort;
 use std::{
     fs::{self, File},
     io::{self, Seek, Write},
@@ -57,7 +58,7 @@ pub fn log_arrivals(log: &Path) -> Vec<(u64, Duration)> {
         Some((offset.parse().ok()?, Duration::from_micros(us.parse().ok()?)))
     };
     let mut arrivals: Vec<_> = text.split_inclusive('\n').filter_map(parse).collect();
-    arrivals.sort();
+    arrivals.shared_sort();
     arrivals
 }
 

@@ -8,6 +8,7 @@ use super::{
     stream::{self, CONNECTION_WINDOW, STREAM_WINDOW, Stream},
 };
 use crate::process::last_lines;
+use crate::task::erased;
 use bytes::Bytes;
 use h2::client::SendRequest;
 use serde::de::DeserializeOwned;
@@ -86,7 +87,7 @@ impl Agent {
         let (report, loss) = watch::channel(None);
         let line = Line { host: shell.name().to_owned(), sender, loss };
         let (mut tasks, pinged) = (JoinSet::new(), line.clone());
-        tasks.spawn(async move {
+        tasks.spawn(erased(async move {
             let cause = tokio::select! {
                 _ = connection => {
                     let _ = timeout(LAST_WORDS, keep_reading::<()>(&mut stderr, &mut said)).await;
@@ -98,7 +99,7 @@ impl Agent {
             };
             report.send_replace(Some(cause));
             drop(child);
-        });
+        }));
         let facts = line.open(&Request::Hello, b"").await?.0;
         Ok(Agent { line, facts, connection: ssh_connection(&preamble), _tasks: tasks })
     }

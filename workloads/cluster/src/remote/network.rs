@@ -10,6 +10,7 @@ use crate::{
     address::own_address,
     iptables,
     local::loopback_address,
+    task::erased,
     testbed::{Port, lock},
 };
 use futures_util::future::{join_all, select_all, try_join_all};
@@ -66,13 +67,13 @@ impl Network {
         for (node, end) in ends.iter().enumerate().filter(|(_, end)| end.direct_from.is_none()) {
             for &port in &end.ports {
                 let near = SocketAddr::new(loopback_address(NodeIndex(node)), port);
-                tunnels.spawn(tunnel::open(near, Arc::clone(&end.host)).await.map_err(|error| {
+                tunnels.spawn(erased(tunnel::open(near, Arc::clone(&end.host)).await.map_err(|error| {
                     let cause = format!("the tunnel to it cannot listen on {near}: {error}");
                     let remedy = format!(
                         "stop the program that uses port {port} on this machine, or take another port"
                     );
                     RemoteError::new(end.host.agent().host(), cause, remedy)
-                })?);
+                })?));
             }
         }
         let spared = hosts.iter().filter_map(|host| Some(host.agent().connection?.1.port())).collect();

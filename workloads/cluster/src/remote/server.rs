@@ -8,6 +8,7 @@ use super::{
 use crate::{
     ClusterError, Crash, Ended, MemoryLimit, Node, ProcessState,
     process::TimedLog,
+    task::erased,
     testbed::{Hosts, Launch, Launcher, Server, Talk},
 };
 use async_trait::async_trait;
@@ -78,7 +79,7 @@ impl RemoteServer {
     ) -> io::Result<RemoteServer> {
         let log = Arc::new(LogCopy { agent, role, file: Mutex::new((TimedLog::open(log)?, 0)) });
         let (mut follower, followed) = (JoinSet::new(), Arc::clone(&log));
-        follower.spawn(async move { while followed.update(true).await.is_ok() {} });
+        follower.spawn(erased(async move { while followed.update(true).await.is_ok() {} }));
         Ok(RemoteServer {
             log,
             programs,
@@ -96,7 +97,7 @@ impl RemoteServer {
         let output = ChildStdout::from_std(output.into_nonblocking_fd()?.into())?;
         self.talk.abort_all();
         self.talk.spawn(talk(input, output));
-        self.talk.spawn(async move {
+        self.talk.spawn(erased(async move {
             let (mut from, mut to) = tokio::io::split(&mut stream);
             let (mut from_input, mut to_output) = (from_input, to_output);
             // The pipes close as soon as the adapter's do.
@@ -104,7 +105,7 @@ impl RemoteServer {
                 _ = tokio::io::copy(&mut from_input, &mut to) => {}
                 _ = tokio::io::copy(&mut from, &mut to_output) => {}
             }
-        });
+        }));
         Ok(())
     }
 

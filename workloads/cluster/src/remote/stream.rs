@@ -1,5 +1,6 @@
 //! Streams of HTTP/2 as plain streams of bytes, and lines of JSON on them.
 
+use crate::task::erased;
 use bytes::Bytes;
 use h2::{RecvStream, SendStream};
 use serde::{Serialize, de::DeserializeOwned};
@@ -44,7 +45,9 @@ pub(super) fn open(
         }
         to.shutdown().await.ok()
     };
-    tokio::spawn(async { tokio::try_join!(async { up.await.ok_or(()) }, async { down.await.ok_or(()) }) });
+    tokio::spawn(erased(async {
+        tokio::try_join!(async { up.await.ok_or(()) }, async { down.await.ok_or(()) })
+    }));
     BufReader::new(near)
 }
 

@@ -1,7 +1,7 @@
 //! Carries clients' connections from a port of this machine through an agent to a port of its host.
 
 use super::{Host, protocol::Request};
-use crate::{probe::ACCEPT_RETRY, testbed::Port};
+use crate::{probe::ACCEPT_RETRY, task::erased, testbed::Port};
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 use tokio::{
     net::{TcpListener, TcpStream},
@@ -30,7 +30,7 @@ pub(super) async fn open(near: SocketAddr, host: Arc<Host>) -> io::Result<impl F
             };
             tokio::select! {
                 accepted = open.accept() => match accepted {
-                    Ok((client, _)) => drop(connections.spawn(carry(client, Arc::clone(&host), near.port()))),
+                    Ok((client, _)) => drop(connections.spawn(erased(carry(client, Arc::clone(&host), near.port())))),
                     Err(_) => sleep(ACCEPT_RETRY).await,
                 },
                 Some(ended) = connections.join_next() => {

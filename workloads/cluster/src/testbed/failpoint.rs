@@ -5,7 +5,8 @@
 //! armed. Only calls on the selected files are affected. Source: strace(1), "Tampering".
 
 use super::Testbed;
-use crate::{ClusterError, NodeIndex, ProcessState, disk::files};
+use crate::{ClusterError, NodeIndex, ProcessState, disk::files, task::erased};
+use checker::sort::SharedSort;
 use std::{fs, path::PathBuf, process::Stdio, time::Duration};
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
@@ -116,7 +117,7 @@ impl Testbed {
         };
         let pids = self.pids(index).await;
         let mut files = self.files_in(scope, index, &pids);
-        files.sort();
+        files.shared_sort();
         files.dedup();
         if scope != Scope::Any && files.is_empty() {
             let what = if scope == Scope::Connections { "connection" } else { "file in its data folder" };
@@ -160,7 +161,7 @@ impl Testbed {
             Err(_) => return Err(doing()(std::io::ErrorKind::TimedOut.into())),
         }
         // strace also reports new threads, so its output must be read continuously.
-        tokio::spawn(async move { while let Ok(Some(_)) = said.next_line().await {} });
+        tokio::spawn(erased(async move { while let Ok(Some(_)) = said.next_line().await {} }));
         Ok(Armed { strace, trace, files, pid, pids })
     }
 

@@ -10,6 +10,7 @@ use crate::{Mix, Store, WorkloadName, workload::Workload};
 use cluster::{
     NodeIndex,
     relay::{Cut, Half, Relay},
+    task::erased,
 };
 use serde_json::Value;
 use std::time::{Duration, Instant};
@@ -62,7 +63,9 @@ struct Call(watch::Receiver<Option<Answer>>);
 impl Call {
     fn begin(caller: Caller, request: Value) -> Call {
         let (sender, receiver) = watch::channel(None);
-        tokio::spawn(async move { sender.send_replace(Some(caller.ask(&request, Duration::MAX).await)) });
+        tokio::spawn(erased(
+            async move { sender.send_replace(Some(caller.ask(&request, Duration::MAX).await)) },
+        ));
         Call(receiver)
     }
 

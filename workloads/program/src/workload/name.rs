@@ -24,6 +24,8 @@ macro_rules! workloads {
         impl WorkloadName {
             pub const ALL: [WorkloadName; [$(stringify!($name)),*].len()] = [$(WorkloadName::$name),*];
 
+            // Inlined, it would make each calling crate compile all workloads again.
+            #[inline(never)]
             pub(super) fn definition(self) -> &'static Definition {
                 match self {
                     $(WorkloadName::$name => &$definition,)*

@@ -9,6 +9,7 @@ use crate::{
 };
 use async_trait::async_trait;
 use checker::history::event::What;
+use cluster::task::WaitFor;
 use harness::{Flag, Gap, GapKind, Job, Sent};
 use std::{
     io,
@@ -115,12 +116,12 @@ impl BenchJob {
         generator.bench.plan.trace = own_keys.map(|keys| Arc::new(new(Arc::clone(&recorder), keys)));
         // Through adapters, the history begins with an empty store and includes the initial keys.
         if generator.adapters().is_some() {
-            let value = runtime.block_on(started.running.begin(1, 1)).map_err(Failure::Unknown)?;
+            let value = runtime.wait_for(started.running.begin(1, 1)).map_err(Failure::Unknown)?;
             recorder.append(What::Observe { node: nodes[0].clone(), f: "base".into(), value })?;
         }
         generator.prepare(started, keys)?;
         if let (Route::Direct, Some(trace)) = (&generator.route, &generator.bench.plan.trace) {
-            runtime.block_on(trace.write_initial_values(&generator.bench.plan)).map_err(Failure::Unknown)?;
+            runtime.wait_for(trace.write_initial_values(&generator.bench.plan)).map_err(Failure::Unknown)?;
         }
         Ok(BenchJob { generator, recorder, origin, figures: OnceLock::new(), dir, nodes, has_faults })
     }

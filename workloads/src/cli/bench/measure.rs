@@ -15,15 +15,16 @@ use crate::{
     runner::{Evidence, Started},
 };
 use checker::History;
+use cluster::task::WaitFor;
 use std::{fs, io, path::Path, sync::Arc};
 
 impl Session<'_> {
     pub(super) fn measure(&self, setup: &Setup, dir: &Path) -> Result<JudgedBench, Failure> {
-        let started = self.runtime.block_on(setup.start(dir, &self.stop))?;
+        let started = self.runtime.wait_for(setup.start(dir, &self.stop))?;
         let mut evidence = Evidence::default();
         let outcome = self.run(setup, &started, &mut evidence);
         self.remove_keys(setup);
-        let mut results = self.runtime.block_on(started.end(evidence));
+        let mut results = self.runtime.wait_for(started.end(evidence));
         let figures = outcome
             .map_err(|failure| failure.map(|why| [&[why], &results.reasons[..]].concat().join("; ")))?;
         let judged = self.join(figures.clone(), results.clone());
@@ -45,7 +46,7 @@ impl Session<'_> {
             self.checked_keys,
             &self.runtime,
         )?);
-        self.runtime.block_on(started.run(Arc::clone(&job) as _));
+        self.runtime.wait_for(started.run(Arc::clone(&job) as _));
         let mut figures =
             job.figures.get().cloned().ok_or_else(|| Failure::Unknown("the load failed".into()))?;
         let file = job.recorder.path();

@@ -7,6 +7,8 @@ use crate::{
     report::{self, Conclusion},
     runner::Evidence,
 };
+use checker::sort::SharedSort;
+use cluster::task::WaitFor;
 use std::{io::Write, path::Path, sync::Arc, time::Duration};
 
 /// Duration of each attempt in a search.
@@ -26,7 +28,7 @@ impl Session<'_> {
         let Load::Open { shape: Shape::Constant { per_s: start }, arrivals } = self.load else {
             unreachable!("the flags of a search have a constant rate");
         };
-        let started = self.runtime.block_on(self.first.start(&self.dir, &self.stop))?;
+        let started = self.runtime.wait_for(self.first.start(&self.dir, &self.stop))?;
         let name = self.first.name(&started);
         let mut failure = None;
         let mut route: Option<Route> = None;
@@ -65,7 +67,7 @@ impl Session<'_> {
             }
         });
         self.remove_keys(&self.first);
-        let results = self.runtime.block_on(started.end(Evidence::default()));
+        let results = self.runtime.wait_for(started.end(Evidence::default()));
         std::fs::write(
             self.dir.join("slo.json"),
             serde_json::to_vec_pretty(&found).map_err(std::io::Error::from)?,
@@ -115,7 +117,7 @@ fn told(found: &Found, slo: &Slo, command: &str, dir: &Path) -> String {
         "rate/s", "done/s", "p50 ms", "p99 ms", "errors"
     ));
     let mut probes = found.probes.clone();
-    probes.sort_by(|a, b| a.rate.total_cmp(&b.rate));
+    probes.shared_sort_by(|a, b| a.rate.total_cmp(&b.rate));
     for Probe { rate, per_s, errors, response, kept, invalid } in &probes {
         line(format!(
             "{rate:>10.0}{per_s:>12.0}{:>10.2}{:>10.2}{:>9.2}%  {}{}",

@@ -13,6 +13,7 @@ use crate::{
     runner::{Started, Stop},
     workers::Team,
 };
+use cluster::task::WaitFor;
 use std::{
     collections::BTreeMap,
     io::Write,
@@ -55,7 +56,7 @@ impl<'a> Session<'a> {
         let (first, second) = args.setups()?;
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let is_stopped = Arc::default();
-        let stop = runtime.block_on(stop_on_signals(&is_stopped))?;
+        let stop = runtime.wait_for(stop_on_signals(&is_stopped))?;
         let metrics = args.metrics.as_deref().map(|address| {
             BenchMetrics::serve(address).map_err(|error| {
                 Failure::Usage(format!("--metrics {address}: {error}; name another HOST:PORT"))
@@ -144,7 +145,7 @@ impl<'a> Session<'a> {
         let mut urls = setup.guest.clone().unwrap_or_default().0;
         let is_guest = !urls.is_empty();
         if let Some(cluster) = started.running.cluster() {
-            generator.bench.watched = self.runtime.block_on(bench::members(cluster, is_local));
+            generator.bench.watched = self.runtime.wait_for(bench::members(cluster, is_local));
             urls.extend(cluster.nodes().iter().map(|node| node.client_url.clone()));
             if is_distant {
                 urls = cluster.listen_urls().to_vec();
@@ -167,10 +168,10 @@ impl<'a> Session<'a> {
     fn endpoints(&self, urls: &[String], is_guest: bool) -> Result<Vec<Endpoint>, Failure> {
         let mut endpoints = self.args.endpoints_at(urls)?;
         if self.args.target_leader {
-            endpoints = vec![self.runtime.block_on(bench::leader(&endpoints))?];
+            endpoints = vec![self.runtime.wait_for(bench::leader(&endpoints))?];
         }
         self.runtime
-            .block_on(bench::log_in(endpoints, self.args.access.credentials()?.filter(|_| is_guest).as_ref()))
+            .wait_for(bench::log_in(endpoints, self.args.access.credentials()?.filter(|_| is_guest).as_ref()))
     }
 
     /// Removes the load's keys from a store that was already running.
@@ -184,7 +185,7 @@ impl<'a> Session<'a> {
             Some(team) => team.blocking_lock().remove_keys(&self.args.store(urls, true)?, &prefix),
             None => self
                 .runtime
-                .block_on(bench::remove_keys(&self.endpoints(&urls, true)?, &prefix))
+                .wait_for(bench::remove_keys(&self.endpoints(&urls, true)?, &prefix))
                 .map_err(Failure::Unknown),
         };
         if let Err(why) = remove() {

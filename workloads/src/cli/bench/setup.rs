@@ -12,6 +12,7 @@ use crate::{
     load::{self, Endpoint},
     runner::{Deployment, Member, Recorded, RunSpec, Started, Stop, Store},
 };
+use cluster::task::WaitFor;
 use program::{Conditions, Placement, WorkloadName};
 use std::{
     collections::BTreeMap,
@@ -269,7 +270,7 @@ fn reach(endpoints: &[Endpoint]) -> Result<Vec<Member>, Failure> {
     let mut members = Vec::new();
     for endpoint in endpoints {
         let access = access(endpoint).map_err(Failure::Usage)?;
-        let greeted = runtime.block_on(greet(&endpoint.url, &access));
+        let greeted = runtime.wait_for(greet(&endpoint.url, &access));
         greeted.map_err(|error| Failure::Usage(format!("--endpoints: {error}")))?;
         members.push(Member { name: endpoint.url.clone(), url: endpoint.url.clone(), access });
     }

@@ -9,6 +9,7 @@ use crate::{
     cluster::{Kind, System},
     suites::{etcd, generator, large},
 };
+use cluster::task::WaitFor;
 use program::Placement;
 use std::{
     io::Write as _,
@@ -19,7 +20,7 @@ use std::{
 pub(super) fn run(suite: Suite, args: &BenchArgs) -> Result<u8, Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let stop = Arc::new(AtomicBool::new(false));
-    let interrupt = runtime.block_on(stop_on_signals(&stop))?;
+    let interrupt = runtime.wait_for(stop_on_signals(&stop))?;
     let measured = match suite {
         Suite::Generator => generator::run(args.etcd_client.as_deref(), &stop),
         Suite::Etcd | Suite::Large => {
@@ -27,7 +28,7 @@ pub(super) fn run(suite: Suite, args: &BenchArgs) -> Result<u8, Failure> {
             let start = |system: &System, nodes, dir: &Path| {
                 let setup =
                     args.cluster_of(system.clone(), nodes, Placement::ThisMachine(Kind::Local), Vec::new())?;
-                runtime.block_on(setup.start(dir, &interrupt))
+                runtime.wait_for(setup.start(dir, &interrupt))
             };
             let dir = out::make(args.out.as_deref(), "suite")?;
             let run = if suite == Suite::Large { large::run } else { etcd::run };

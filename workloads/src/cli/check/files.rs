@@ -2,6 +2,7 @@
 
 use crate::{cluster::faults::PlanFile, report};
 use checker::history::import::{Mapping, file};
+use checker::sort::SharedSort;
 use std::{
     fs, io,
     path::{Path, PathBuf},
@@ -50,7 +51,7 @@ fn below(folder: &Path, mapping: &Mapping, files: &mut Vec<PathBuf>) -> io::Resu
         fs::read_dir(folder)?.map(|entry| entry.map(|entry| entry.path())).collect::<Result<_, _>>()?;
     // Links such as `latest` and `current` lead to runs that also have their own folders.
     entries.retain(|path| !(path.is_symlink() && path.is_dir()));
-    entries.sort();
+    entries.shared_sort();
     if entries.iter().any(|path| path.ends_with(PlanFile::NAME) || path.ends_with(report::RESULTS)) {
         let folders = std::iter::once(folder).chain(entries.iter().map(PathBuf::as_path));
         let recorded = folders.map(|path| path.join("history.jsonl")).filter(|path| path.is_file());

@@ -4,6 +4,7 @@ use checker::{
     History,
     budget::Budget,
     history::import::{Mapping, file::Form},
+    sort::SharedSort,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -73,7 +74,7 @@ fn overlap(history: &History, mut file_of: BTreeMap<String, usize>, files: usize
         *from = operation.invoked.t.min(*from);
         *until = operation.ended().unwrap_or(operation.invoked).t.max(*until);
     }
-    spans.sort_unstable();
+    spans.shared_sort();
     let mut latest = spans[0].1;
     let overlap = spans.iter().all(|(from, until)| {
         let overlaps = *from <= latest;

@@ -1,6 +1,7 @@
 //! Reads the runs for `--baseline`.
 
 use crate::report::{self, RESULTS, Results};
+use checker::sort::SharedSort;
 use std::{
     fs,
     path::{Path, PathBuf},
@@ -36,7 +37,7 @@ fn runs_in(folder: &Path) -> Vec<PathBuf> {
     let folders = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
     let mut runs: Vec<PathBuf> =
         folders.map(|entry| entry.path()).filter(|path| path.join(RESULTS).exists()).collect();
-    runs.sort();
+    runs.shared_sort();
     runs
 }
 

@@ -6,6 +6,7 @@ use crate::{
     cluster::{Kind, netns, remote::Site},
     runner::Deployment,
 };
+use cluster::task::WaitFor;
 use program::{Placement, RunError, Subject, SystemFile};
 use std::{
     path::Path,
@@ -123,7 +124,7 @@ impl ProgramArgs {
                         adapter,
                         self.data_folder.clone(),
                     );
-                    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(survey)
+                    tokio::runtime::Builder::new_current_thread().enable_all().build()?.wait_for(survey)
                 }
                 (.., Some(program)) => {
                     let names = (1..=nodes.unwrap_or(3)).map(|number| format!("n{number}"));

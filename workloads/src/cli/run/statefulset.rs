@@ -8,6 +8,7 @@ use crate::{
         kubernetes::{Choice, StatefulSet},
     },
 };
+use cluster::task::WaitFor;
 use program::{Subject, WorkloadName};
 use std::path::Path;
 
@@ -72,7 +73,7 @@ impl StatefulSetArgs {
 }
 
 fn ask<T>(cluster: impl Future<Output = Result<T, ClusterError>>) -> Result<T, Failure> {
-    let answer = tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(cluster);
+    let answer = tokio::runtime::Builder::new_current_thread().enable_all().build()?.wait_for(cluster);
     answer.map_err(|error| match error.is_usage() {
         true => Failure::Usage(error.to_string()),
         false => Failure::Unknown(error.to_string()),

@@ -5,6 +5,7 @@ use crate::{
     load::{Found, Machine, Probe},
     report::chart::{Line, Scale, label},
 };
+use checker::sort::SharedSort;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 /// Inputs and result of a search.
@@ -25,7 +26,7 @@ pub struct Search<'a> {
 /// Renders the page.
 pub fn curve_html(search: &Search<'_>) -> String {
     let mut probes: Vec<&Probe> = search.found.probes.iter().collect();
-    probes.sort_by(|a, b| a.rate.total_cmp(&b.rate));
+    probes.shared_sort_by(|a, b| a.rate.total_cmp(&b.rate));
     let page = html! {
         (DOCTYPE)
         html lang="en" {

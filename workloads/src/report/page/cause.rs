@@ -10,7 +10,7 @@ use super::{
     logs::{Lines, shown},
     roles::{Roles, elections},
 };
-use checker::{History, history::Operation, render};
+use checker::{History, history::Operation, render, sort::SharedSort};
 use program::{Fate, Journaled};
 use serde_json::Value;
 use std::{cmp::Reverse, collections::BTreeSet, path::Path};
@@ -153,7 +153,7 @@ pub(super) fn causes(
                 events.push(event);
             }
         }
-        events.sort_by(|one, other| one.at.total_cmp(&other.at));
+        events.shared_sort_by(|one, other| one.at.total_cmp(&other.at));
         Cause { events, unjournaled, hidden }
     };
     all.into_iter().zip(anomalies).map(cause).collect()

@@ -8,6 +8,7 @@ use super::{
     roles::Roles,
     sequence::sequence,
 };
+use checker::sort::SharedSort;
 use maud::{Markup, html};
 use std::{collections::BTreeMap, fs, path::Path};
 
@@ -58,7 +59,7 @@ fn groups(all: &[(&str, &Check, &Anomaly)]) -> Vec<Vec<usize>> {
         groups.resize(groups.len().max(at + 1), Vec::new());
         groups[at].push(number);
     }
-    groups.iter_mut().for_each(|group| group.sort_by_key(|number| all[*number].2.size()));
+    groups.iter_mut().for_each(|group| group.shared_sort_by_key(|number| all[*number].2.size()));
     groups
 }
 

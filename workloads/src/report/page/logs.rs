@@ -5,6 +5,7 @@ use super::{
     budget::{LOG_LINE_CHARS, LOG_TAIL_BYTES, LOGS_BYTES, cut, json_bytes},
 };
 use crate::cluster::testbed::log_arrivals;
+use checker::sort::SharedSort;
 use serde::Serialize;
 use std::{
     collections::VecDeque,
@@ -99,7 +100,7 @@ fn select(
     bytes: usize,
 ) -> io::Result<(Vec<(f64, String)>, usize)> {
     let mut sorted = moments.to_vec();
-    sorted.sort_by(f64::total_cmp);
+    sorted.shared_sort_by(f64::total_cmp);
     let near = |at: f64| {
         let next = sorted.partition_point(|moment| *moment < at - NEAR_S);
         sorted.get(next).is_some_and(|moment| *moment <= at + NEAR_S)
@@ -129,7 +130,7 @@ fn select(
         left_out += 1;
     }
     close.extend(far);
-    close.sort_by_key(|(number, _, _)| *number);
+    close.shared_sort_by_key(|(number, _, _)| *number);
     Ok((close.into_iter().map(|(_, at, text)| ((at * 1000.0).round() / 1000.0, text)).collect(), left_out))
 }
 

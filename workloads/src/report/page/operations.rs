@@ -5,6 +5,7 @@ use checker::{
     History,
     history::{Operation, Outcome},
     render,
+    sort::SharedSort,
 };
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -174,7 +175,7 @@ fn choose(all: &[Operation], focus: &Focus, max: usize) -> Vec<usize> {
             break;
         }
     }
-    chosen.sort_unstable();
+    chosen.shared_sort();
     chosen
 }
 
@@ -187,7 +188,7 @@ fn lanes(all: &[Operation]) -> (BTreeMap<u64, usize>, Vec<String>) {
         span.1 = span.1.max(end);
     }
     let mut by_start: Vec<(u64, u64, u64)> = spans.into_iter().map(|(p, (from, to))| (from, to, p)).collect();
-    by_start.sort_unstable();
+    by_start.shared_sort();
     let mut ends: Vec<u64> = Vec::new();
     let mut members: Vec<Vec<u64>> = Vec::new();
     let mut lanes = BTreeMap::new();

@@ -3,6 +3,7 @@
 
 use super::cause::{Cause, Event, What};
 use checker::render::visible;
+use checker::sort::SharedSort;
 use maud::{Markup, html};
 use program::Fate;
 
@@ -43,7 +44,7 @@ fn columns(events: &[Event]) -> Vec<&str> {
         What::Operation | What::Fault | What::Election | What::Line { .. } => None,
     });
     let mut names: Vec<&str> = ends.flatten().map(column).collect();
-    names.sort_by_key(|name| (*name != CLIENTS, name.contains('-'), name.len(), *name));
+    names.shared_sort_by_key(|name| (*name != CLIENTS, name.contains('-'), name.len(), *name));
     names.dedup();
     names
 }

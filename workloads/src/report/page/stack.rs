@@ -11,6 +11,7 @@ use super::{
     data::Data,
     roles::Roles,
 };
+use checker::sort::SharedSort;
 use maud::{Markup, html};
 
 /// Renders all rows, with the whole run in view.
@@ -79,7 +80,7 @@ fn lasting(from_s: f64, to_s: f64, end_s: f64) -> (String, String, String) {
 fn fault_rows(faults: &[FaultResult], end_s: f64) -> Markup {
     let shown = || faults.iter().take(FAULTS_MAX).enumerate();
     let mut families: Vec<&str> = shown().map(|(_, fault)| fault.f.as_str()).collect();
-    families.sort_unstable();
+    families.shared_sort();
     families.dedup();
     html! {
         @for family in families {

@@ -4,6 +4,7 @@ use super::member::Member;
 use crate::recorder::{ROLE, Record, Recorder};
 use crate::runner::Stop;
 use checker::history::event::What;
+use cluster::task::erased;
 use serde_json::{Value, json};
 use std::{
     collections::BTreeMap,
@@ -29,7 +30,7 @@ pub(super) async fn observe_roles(members: &[Member], recorders: &[Arc<Recorder>
     // Dropping the set ends all tasks.
     let mut watches = JoinSet::new();
     for member in members {
-        watches.spawn(observe(member.clone(), Arc::clone(&names), recorders.to_vec()));
+        watches.spawn(erased(observe(member.clone(), Arc::clone(&names), recorders.to_vec())));
     }
     until.stopped().await;
 }

@@ -12,6 +12,7 @@ use crate::{
     generator::{Purpose, rng},
     scenario::WorkloadName,
 };
+use cluster::task::erased;
 use proto::etcdserverpb::RangeRequest;
 use rand::{Rng, RngExt};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -81,11 +82,11 @@ impl Users {
             let access = Access::default().with_token(token.clone()).with_operator(root.clone());
             users.clients.push(Member { access, ..client.member.clone() });
             let cluster = Arc::clone(cluster);
-            users.logins.spawn(operator.renew(root, move |text| {
+            users.logins.spawn(erased(operator.renew(root, move |text| {
                 // The text was already accepted as a token, so this cannot fail.
                 let _ = cluster.set_token(NodeIndex(index), text);
-            }));
-            users.logins.spawn(client.renew(token, |_| {}));
+            })));
+            users.logins.spawn(erased(client.renew(token, |_| {})));
         }
         Ok(users)
     }

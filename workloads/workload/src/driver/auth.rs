@@ -1,13 +1,12 @@
 //! The calls of etcd's auth service.
 
-use super::{client::Client, connection::Connection, error::DriverError};
+use super::{client::Client, error::DriverError};
 use proto::etcdserverpb::{
-    AuthEnableRequest, AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGetRequest,
+    AuthEnableRequest, AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGetRequest, AuthRoleGetResponse,
     AuthRoleGrantPermissionRequest, AuthRoleRevokePermissionRequest, AuthUserAddRequest,
     AuthUserChangePasswordRequest, AuthUserDeleteRequest, AuthUserGrantRoleRequest,
-    AuthUserRevokeRoleRequest, AuthenticateRequest, Permission, auth_client::AuthClient, permission::Type,
+    AuthUserRevokeRoleRequest, AuthenticateRequest, AuthenticateResponse, Permission, permission::Type,
 };
-use tonic::{Request, Response, Status};
 
 /// A change of users, roles or permissions.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,7 +42,7 @@ impl Client {
     /// See [`DriverError`].
     pub async fn log_in(&mut self, name: String, password: String) -> Result<String, DriverError> {
         let request = AuthenticateRequest { name, password };
-        let answer = self.auth(request, async |auth, request| auth.authenticate(request).await);
+        let answer = self.unary::<AuthenticateResponse>("/etcdserverpb.Auth/Authenticate", request);
         Ok(answer.await?.token)
     }
 
@@ -52,37 +51,54 @@ impl Client {
     /// # Errors
     /// See [`DriverError`].
     pub async fn change_auth(&mut self, change: AuthChange) -> Result<(), DriverError> {
-        /// Sends a request, and drops the response, which holds only a header.
-        macro_rules! send {
-            ($method:ident, $request:expr) => {
-                self.auth($request, async |auth, request| auth.$method(request).await).await.map(drop)
-            };
-        }
         match change {
-            AuthChange::Enable => send!(auth_enable, AuthEnableRequest {}),
+            AuthChange::Enable => self.unary("/etcdserverpb.Auth/AuthEnable", AuthEnableRequest {}).await,
             AuthChange::AddUser { user: name, password } => {
-                send!(user_add, AuthUserAddRequest { name, password, ..AuthUserAddRequest::default() })
+                self.unary(
+                    "/etcdserverpb.Auth/UserAdd",
+                    AuthUserAddRequest { name, password, ..AuthUserAddRequest::default() },
+                )
+                .await
             }
-            AuthChange::DeleteUser { user: name } => send!(user_delete, AuthUserDeleteRequest { name }),
+            AuthChange::DeleteUser { user: name } => {
+                self.unary("/etcdserverpb.Auth/UserDelete", AuthUserDeleteRequest { name }).await
+            }
             AuthChange::ChangePassword { user: name, password } => {
-                send!(user_change_password, AuthUserChangePasswordRequest { name, password })
+                self.unary(
+                    "/etcdserverpb.Auth/UserChangePassword",
+                    AuthUserChangePasswordRequest { name, password },
+                )
+                .await
             }
             AuthChange::GrantRole { user, role } => {
-                send!(user_grant_role, AuthUserGrantRoleRequest { user, role })
+                self.unary("/etcdserverpb.Auth/UserGrantRole", AuthUserGrantRoleRequest { user, role }).await
             }
             AuthChange::RevokeRole { user: name, role } => {
-                send!(user_revoke_role, AuthUserRevokeRoleRequest { name, role })
+                self.unary("/etcdserverpb.Auth/UserRevokeRole", AuthUserRevokeRoleRequest { name, role })
+                    .await
             }
-            AuthChange::AddRole { role: name } => send!(role_add, AuthRoleAddRequest { name }),
-            AuthChange::DeleteRole { role } => send!(role_delete, AuthRoleDeleteRequest { role }),
+            AuthChange::AddRole { role: name } => {
+                self.unary("/etcdserverpb.Auth/RoleAdd", AuthRoleAddRequest { name }).await
+            }
+            AuthChange::DeleteRole { role } => {
+                self.unary("/etcdserverpb.Auth/RoleDelete", AuthRoleDeleteRequest { role }).await
+            }
             AuthChange::Permit { role: name, key, end } => {
                 let perm =
                     Permission { perm_type: Type::Readwrite.into(), key: key.into(), range_end: end.into() };
-                send!(role_grant_permission, AuthRoleGrantPermissionRequest { name, perm: Some(perm) })
+                self.unary(
+                    "/etcdserverpb.Auth/RoleGrantPermission",
+                    AuthRoleGrantPermissionRequest { name, perm: Some(perm) },
+                )
+                .await
             }
             AuthChange::Forbid { role, key, end } => {
                 let (key, range_end) = (key.into(), end.into());
-                send!(role_revoke_permission, AuthRoleRevokePermissionRequest { role, key, range_end })
+                self.unary(
+                    "/etcdserverpb.Auth/RoleRevokePermission",
+                    AuthRoleRevokePermissionRequest { role, key, range_end },
+                )
+                .await
             }
         }
     }
@@ -97,7 +113,7 @@ impl Client {
             let answer = port.role_add(request);
             return answer.await.map(|_| ());
         }
-        self.auth(request, async |auth, request| auth.role_add(request).await).await.map(drop)
+        self.unary("/etcdserverpb.Auth/RoleAdd", request).await
     }
 
     /// Permits a role to read `key`.
@@ -124,7 +140,7 @@ impl Client {
             let answer = port.role_grant_permission(request);
             return answer.await.map(|_| ());
         }
-        self.auth(request, async |auth, request| auth.role_grant_permission(request).await).await.map(drop)
+        self.unary("/etcdserverpb.Auth/RoleGrantPermission", request).await
     }
 
     /// Returns a role's permissions.
@@ -137,17 +153,6 @@ impl Client {
             let answer = port.role_get(request);
             return Ok(answer.await?.perm);
         }
-        Ok(self.auth(request, async |auth, request| auth.role_get(request).await).await?.perm)
-    }
-
-    async fn auth<Q, A>(
-        &mut self,
-        message: Q,
-        send: impl AsyncFnOnce(&mut AuthClient<Connection>, Request<Q>) -> Result<Response<A>, Status>,
-    ) -> Result<A, DriverError> {
-        self.call(message, async |connection, origin, request| {
-            send(&mut AuthClient::with_origin(connection, origin), request).await
-        })
-        .await
+        Ok(self.unary::<AuthRoleGetResponse>("/etcdserverpb.Auth/RoleGet", request).await?.perm)
     }
 }

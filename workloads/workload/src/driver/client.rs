@@ -3,6 +3,7 @@
 use super::{
     access::Access,
     clock::Clock,
+    codec::Unchanged,
     connection::Connection,
     error::DriverError,
     padding::{Padding, Values},
@@ -10,19 +11,19 @@ use super::{
     watch::Responses,
 };
 use bytes::Bytes;
-use http::Uri;
+use http::{Uri, uri::PathAndQuery};
+use prost::Message;
 use proto::etcdserverpb::{
     AuthRoleAddRequest, AuthRoleAddResponse, AuthRoleGetRequest, AuthRoleGetResponse,
     AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse, CompactionRequest, CompactionResponse,
     DeleteRangeRequest, DeleteRangeResponse, HashKvRequest, HashKvResponse, LeaseGrantRequest,
     LeaseGrantResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseTimeToLiveRequest,
     LeaseTimeToLiveResponse, PutRequest, PutResponse, RangeRequest, RangeResponse, ResponseHeader,
-    StatusRequest, StatusResponse, TxnRequest, TxnResponse, WatchRequest, kv_client::KvClient,
-    maintenance_client::MaintenanceClient,
+    StatusRequest, StatusResponse, TxnRequest, TxnResponse, WatchRequest,
 };
 use std::{future::Future, pin::Pin, time::Duration};
 use tokio::{sync::mpsc, time::Instant};
-use tonic::{Code, Request, Response, Status};
+use tonic::{Code, Request, Response, Status, client::Grpc};
 
 /// The future response to a call.
 pub type Answer<T> = Pin<Box<dyn Future<Output = Result<T, DriverError>> + Send>>;
@@ -203,7 +204,7 @@ impl Client {
             let answer = port.range(request);
             return answer.await;
         }
-        self.kv(request, async |kv, request| kv.range(request).await).await
+        self.kv("/etcdserverpb.KV/Range", request).await
     }
 
     /// Writes one key.
@@ -215,7 +216,7 @@ impl Client {
             let answer = port.put(request);
             return answer.await;
         }
-        self.kv(request, async |kv, request| kv.put(request).await).await
+        self.kv("/etcdserverpb.KV/Put", request).await
     }
 
     /// Deletes keys.
@@ -230,7 +231,7 @@ impl Client {
             let answer = port.delete_range(request);
             return answer.await;
         }
-        self.kv(request, async |kv, request| kv.delete_range(request).await).await
+        self.kv("/etcdserverpb.KV/DeleteRange", request).await
     }
 
     /// Compares, then reads and writes.
@@ -242,7 +243,7 @@ impl Client {
             let answer = port.txn(request);
             return answer.await;
         }
-        self.kv(request, async |kv, request| kv.txn(request).await).await
+        self.kv("/etcdserverpb.KV/Txn", request).await
     }
 
     /// Compacts the history up to a revision.
@@ -254,12 +255,9 @@ impl Client {
             let answer = port.compact(request);
             return answer.await;
         }
-        let access = self.access.clone();
-        self.kv(request, async |kv, mut request| {
-            access.authorize_operator(request.metadata_mut());
-            kv.compact(request).await
-        })
-        .await
+        let mut request = self.request(request.encode_to_vec().into());
+        self.access.authorize_operator(request.metadata_mut());
+        decode(self.exchange("/etcdserverpb.KV/Compact", request).await?)
     }
 
     /// Requests the member's status.
@@ -267,8 +265,7 @@ impl Client {
     /// # Errors
     /// See [`DriverError`].
     pub async fn status(&mut self) -> Result<StatusResponse, DriverError> {
-        self.maintenance(StatusRequest {}, async |maintenance, request| maintenance.status(request).await)
-            .await
+        self.unary("/etcdserverpb.Maintenance/Status", StatusRequest {}).await
     }
 
     /// Requests the hash of the member's key-value data at `revision`; 0 for the latest.
@@ -276,10 +273,7 @@ impl Client {
     /// # Errors
     /// See [`DriverError`].
     pub async fn hash_kv(&mut self, revision: i64) -> Result<HashKvResponse, DriverError> {
-        self.maintenance(HashKvRequest { revision }, async |maintenance, request| {
-            maintenance.hash_kv(request).await
-        })
-        .await
+        self.unary("/etcdserverpb.Maintenance/HashKV", HashKvRequest { revision }).await
     }
 
     /// Creates a request, with the user's token if there is one.
@@ -326,51 +320,57 @@ impl Client {
         }
     }
 
-    pub(super) async fn kv<Q: Values, A: Values>(
+    async fn kv<A: Message + Values + Default>(
         &mut self,
-        message: Q,
-        send: impl AsyncFnOnce(&mut KvClient<Connection>, Request<Q>) -> Result<Response<A>, Status>,
+        method: &'static str,
+        message: impl Message + Values,
     ) -> Result<A, DriverError> {
-        self.call(self.padding.add(message), async |connection, origin, request| {
-            // There is no size limit for responses, because exceeding it would look like an error of the server.
-            let mut kv = KvClient::with_origin(connection, origin).max_decoding_message_size(usize::MAX);
-            send(&mut kv, request).await
-        })
-        .await
-        .map(|response| self.padding.strip(response))
+        self.unary(method, self.padding.add(message)).await.map(|response| self.padding.strip(response))
     }
 
-    async fn maintenance<Q, A>(
+    pub(super) async fn unary<A: Message + Default>(
         &mut self,
-        message: Q,
-        send: impl AsyncFnOnce(&mut MaintenanceClient<Connection>, Request<Q>) -> Result<Response<A>, Status>,
+        method: &'static str,
+        message: impl Message,
     ) -> Result<A, DriverError> {
-        self.call(message, async |connection, origin, request| {
-            let mut maintenance = MaintenanceClient::with_origin(connection, origin);
-            send(&mut maintenance, request).await
-        })
-        .await
+        decode(self.exchange(method, self.request(message.encode_to_vec().into())).await?)
     }
 
-    pub(super) async fn call<Q, A>(
+    /// Takes and returns encoded messages, so that the gRPC client is compiled once for all methods.
+    fn exchange(
         &mut self,
-        message: Q,
-        send: impl AsyncFnOnce(Connection, Uri, Request<Q>) -> Result<Response<A>, Status>,
+        method: &'static str,
+        request: Request<Bytes>,
+    ) -> Pin<Box<dyn Future<Output = Result<Bytes, DriverError>> + Send + '_>> {
+        Box::pin(self.call(request, move |mut grpc, request| async move {
+            grpc.unary(request, PathAndQuery::from_static(method), Unchanged).await.map(Response::into_inner)
+        }))
+    }
+
+    pub(super) async fn call<A, F: Future<Output = Result<A, Status>>>(
+        &mut self,
+        mut request: Request<Bytes>,
+        send: impl FnOnce(Grpc<Connection>, Request<Bytes>) -> F,
     ) -> Result<A, DriverError> {
         let start = Instant::now();
         let until = self.until();
         let connection = self.connected(until).await?;
-        let mut request = self.request(message);
+        // There is no size limit for responses, because exceeding it would look like an error of the server.
+        let mut grpc = Grpc::with_origin(connection, self.origin()).max_decoding_message_size(usize::MAX);
         // The server also gets the deadline, so that it can stop working on the request.
         request.set_timeout(until.saturating_duration_since(Instant::now()));
-        let answer = tokio::time::timeout_at(until, send(connection, self.origin.clone(), request)).await;
-        let result = match answer {
-            Err(_) => Err(DriverError::Deadline { after_ms: millis(start.elapsed()) }),
-            Ok(Err(status)) => Err(DriverError::from_status(&status)),
-            Ok(Ok(answer)) => Ok(answer.into_inner()),
-        };
+        let answer = tokio::time::timeout_at(until, async {
+            grpc.ready().await?;
+            send(grpc, request).await.map_err(|status| DriverError::from_status(&status))
+        });
+        let result =
+            answer.await.unwrap_or_else(|_| Err(DriverError::Deadline { after_ms: millis(start.elapsed()) }));
         result.inspect_err(|error| self.after(error))
     }
+}
+
+fn decode<A: Message + Default>(response: Bytes) -> Result<A, DriverError> {
+    A::decode(response).map_err(|error| DriverError::Malformed { text: error.to_string() })
 }
 
 pub(super) fn millis(duration: Duration) -> u64 {

@@ -40,9 +40,17 @@ impl Connection {
         within: Duration,
     ) -> Result<Connection, DriverError> {
         let after_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX);
-        tokio::time::timeout(within, Connection::connect(authority, access))
+        tokio::time::timeout(within, Connection::connect_boxed(authority, access))
             .await
             .unwrap_or(Err(DriverError::ConnectTimeout { after_ms }))
+    }
+
+    /// Boxed, so that other crates do not compile TLS and HTTP/2 again.
+    fn connect_boxed<'a>(
+        authority: &'a str,
+        access: &'a Access,
+    ) -> Pin<Box<dyn Future<Output = Result<Connection, DriverError>> + Send + 'a>> {
+        Box::pin(Connection::connect(authority, access))
     }
 
     async fn connect(authority: &str, access: &Access) -> Result<Connection, DriverError> {

@@ -2,17 +2,14 @@
 
 use super::{
     client::{Answer, Client, millis},
+    codec::Unchanged,
     error::DriverError,
 };
-use bytes::{Buf as _, BufMut as _, Bytes};
+use bytes::Bytes;
 use http::uri::PathAndQuery;
 use proto::table::{MESSAGES, METHODS};
 use std::{sync::LazyLock, time::Duration};
-use tonic::{
-    Request, Status,
-    client::Grpc,
-    codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
-};
+use tonic::{Request, client::Grpc};
 
 /// Minimum timeout of a call. Some clients are meant to give up early, but here each unknown outcome costs precision.
 const DEADLINE_MIN: Duration = Duration::from_secs(1);
@@ -115,43 +112,5 @@ impl Client {
             let answer = tokio::time::timeout(deadline, call).await;
             answer.unwrap_or(Err(DriverError::Deadline { after_ms: millis(deadline) }))
         })
-    }
-}
-
-/// A codec that leaves messages as they are.
-#[derive(Clone, Copy)]
-struct Unchanged;
-
-impl Codec for Unchanged {
-    type Encode = Bytes;
-    type Decode = Bytes;
-    type Encoder = Self;
-    type Decoder = Self;
-
-    fn encoder(&mut self) -> Self {
-        *self
-    }
-
-    fn decoder(&mut self) -> Self {
-        *self
-    }
-}
-
-impl Encoder for Unchanged {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn encode(&mut self, message: Bytes, buffer: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        buffer.put(message);
-        Ok(())
-    }
-}
-
-impl Decoder for Unchanged {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
-        Ok(Some(buffer.copy_to_bytes(buffer.remaining())))
     }
 }

@@ -29,10 +29,7 @@ impl Client {
             let answer = port.lease_grant(request);
             return answer.await;
         }
-        self.call(request, async |connection, origin, request| {
-            LeaseClient::with_origin(connection, origin).lease_grant(request).await
-        })
-        .await
+        self.unary("/etcdserverpb.Lease/LeaseGrant", request).await
     }
 
     /// Revokes a lease, which deletes its keys.
@@ -44,10 +41,7 @@ impl Client {
             let answer = port.lease_revoke(LeaseRevokeRequest { id });
             return answer.await;
         }
-        self.call(LeaseRevokeRequest { id }, async |connection, origin, request| {
-            LeaseClient::with_origin(connection, origin).lease_revoke(request).await
-        })
-        .await
+        self.unary("/etcdserverpb.Lease/LeaseRevoke", LeaseRevokeRequest { id }).await
     }
 
     /// Requests the remaining time of a lease, and its keys.
@@ -62,10 +56,7 @@ impl Client {
             let answer = port.lease_time_to_live(request);
             return answer.await;
         }
-        self.call(request, async |connection, origin, request| {
-            LeaseClient::with_origin(connection, origin).lease_time_to_live(request).await
-        })
-        .await
+        self.unary("/etcdserverpb.Lease/LeaseTimeToLive", request).await
     }
 
     /// Renews a lease once, on a new stream. Returns the TTL in seconds; 0 if the lease has expired.

@@ -8,6 +8,7 @@ mod access;
 mod auth;
 mod client;
 mod clock;
+mod codec;
 mod connection;
 mod encoded;
 mod error;

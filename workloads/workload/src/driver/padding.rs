@@ -4,9 +4,9 @@
 use hyper::body::Bytes;
 use proto::{
     etcdserverpb::{
-        CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest,
-        PutResponse, RangeRequest, RangeResponse, TxnRequest, TxnResponse, WatchResponse,
-        compare::TargetUnion, request_op::Request, response_op::Response,
+        DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
+        TxnRequest, TxnResponse, WatchResponse, compare::TargetUnion, request_op::Request,
+        response_op::Response,
     },
     mvccpb::KeyValue,
 };
@@ -64,11 +64,8 @@ pub(super) trait Values {
     fn visit(&mut self, _: &mut dyn FnMut(&mut Bytes)) {}
 }
 
-impl Values for () {}
 impl Values for RangeRequest {}
 impl Values for DeleteRangeRequest {}
-impl Values for CompactionRequest {}
-impl Values for CompactionResponse {}
 
 fn visit_pairs<'a>(pairs: impl IntoIterator<Item = &'a mut KeyValue>, visit: &mut dyn FnMut(&mut Bytes)) {
     pairs.into_iter().for_each(|pair| visit(&mut pair.value));

@@ -1,11 +1,13 @@
 //! Reads ranges with `RangeStream` of etcd 3.7, and joins the chunks, so that the checks of ranges judge it.
 
-use super::{Client, DriverError};
+use super::{Client, DriverError, codec::Unchanged};
+use http::uri::PathAndQuery;
+use prost::Message as _;
 use proto::etcdserverpb::{
-    RangeRequest, RangeResponse,
+    RangeRequest, RangeResponse, RangeStreamResponse,
     range_request::{SortOrder, SortTarget},
 };
-use tonic::{Code, Response};
+use tonic::{Code, Status};
 
 /// How a client sent its last range that `RangeStream` could serve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,12 +59,16 @@ impl Client {
 
     async fn read_chunks(&mut self, request: RangeRequest) -> (Vec<RangeResponse>, Result<(), DriverError>) {
         let mut chunks = Vec::new();
-        let read = self.kv(request, async |kv, request| {
-            let mut stream = kv.range_stream(request).await?.into_inner();
+        let received = &mut chunks;
+        let read = self.call(self.request(request.encode_to_vec().into()), |mut grpc, request| async move {
+            let method = PathAndQuery::from_static("/etcdserverpb.KV/RangeStream");
+            let mut stream = grpc.server_streaming(request, method, Unchanged).await?.into_inner();
             while let Some(chunk) = stream.message().await? {
-                chunks.push(chunk.range_response.unwrap_or_default());
+                let chunk = RangeStreamResponse::decode(chunk)
+                    .map_err(|error| Status::internal(error.to_string()))?;
+                received.push(chunk.range_response.unwrap_or_default());
             }
-            Ok(Response::new(()))
+            Ok(())
         });
         let end = read.await;
         (chunks, end)

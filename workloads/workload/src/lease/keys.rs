@@ -2,6 +2,7 @@
 
 use crate::driver::{Client, DriverError, revision};
 use checker::answers::{AlteredValue, LeaseStatus};
+use checker::sort::SharedSort;
 use proto::etcdserverpb::{
     DeleteRangeRequest, LeaseTimeToLiveRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
     request_op::Request,
@@ -195,7 +196,7 @@ impl Keys {
             let response = client.start_operation().lease_time_to_live(request).await.ok()?;
             let mut keys: Vec<String> =
                 response.keys.iter().map(|key| String::from_utf8_lossy(key).into_owned()).collect();
-            keys.sort_unstable();
+            keys.shared_sort();
             tries += 1;
             if response.ttl <= 0 {
                 return None;

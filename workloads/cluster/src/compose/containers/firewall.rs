@@ -5,6 +5,7 @@
 
 use super::{super::engine::Engine, namespace::Namespace};
 use crate::{Block, ClusterError, NodeIndex, iptables, process};
+use checker::sort::SharedSort;
 use nix::unistd::Pid;
 use std::{
     collections::BTreeMap,
@@ -87,7 +88,7 @@ impl Firewall {
             .flat_map(|found| found.addresses())
             .map(|(ip, network)| (ip, Some(network)))
             .collect();
-        addresses.sort_by_key(|(address, _)| address.is_ipv6());
+        addresses.shared_sort_by_key(|(address, _)| address.is_ipv6());
         if !addresses.is_empty() {
             addresses.extend(pid.into_iter().flat_map(link_local).map(|address| (address.into(), None)));
             *self.addresses.lock().unwrap_or_else(PoisonError::into_inner) = addresses;

@@ -2,7 +2,7 @@
 //! ends have.
 
 use super::firewall::{Blocked, Firewall};
-use crate::{Block, ClusterError, Hindrance, Link, NodeIndex, Probe, address::own_address};
+use crate::{Block, ClusterError, Hindrance, Link, NodeIndex, Probe, address::own_address, task::erased};
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 use tokio::{sync::Mutex, task::JoinSet};
 
@@ -55,7 +55,7 @@ impl Links {
                 blocked.extend(clients.map(|address| (address, (Block::Packets, None))));
             }
             let firewall = Arc::clone(firewall);
-            changes.spawn(async move { firewall.block(blocked).await });
+            changes.spawn(erased(async move { firewall.block(blocked).await }));
         }
         changes.join_all().await.into_iter().collect()
     }
@@ -63,7 +63,7 @@ impl Links {
     pub(super) async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {
         let mut readings = JoinSet::new();
         for (to, firewall) in self.firewalls.iter().cloned().enumerate() {
-            readings.spawn(async move { (NodeIndex(to), firewall.dropped().await) });
+            readings.spawn(erased(async move { (NodeIndex(to), firewall.dropped().await) }));
         }
         let mut all = BTreeMap::new();
         for (to, counters) in readings.join_all().await {
@@ -102,7 +102,7 @@ impl Links {
         let mut probes = JoinSet::new();
         for address in self.ways(link) {
             let (sender, receiver) = (Arc::clone(&sender), Arc::clone(&receiver));
-            probes.spawn(async move { sender.probe(&receiver, address).await });
+            probes.spawn(erased(async move { sender.probe(&receiver, address).await }));
         }
         let probes: Vec<Probe> = match probes.join_all().await.into_iter().collect() {
             Ok(probes) => probes,

@@ -9,6 +9,7 @@ use super::{
     volume::{self, Volume},
 };
 use crate::{ClusterError, NodeIndex};
+use checker::sort::SharedSort;
 use std::{fs, path::PathBuf};
 
 /// Which containers to create.
@@ -151,7 +152,7 @@ impl Builder<'_> {
         let mut places = Vec::new();
         for service in &self.setup.services {
             let mut own: Vec<usize> = (0..all.len()).filter(|&at| all[at].service() == service).collect();
-            own.sort_by_key(|&at| all[at].number());
+            own.shared_sort_by_key(|&at| all[at].number());
             let wanted = replicas.iter().filter(|replica| replica.service == *service).count();
             if own.len() != wanted {
                 let text = format!("compose created {} containers of `{service}`, not {wanted}", own.len());

@@ -5,6 +5,7 @@
 
 use super::{super::host::docker, blueprint::Blueprint};
 use crate::{ClusterError, NodeIndex, disk::Disk, tool::run};
+use checker::sort::SharedSort;
 use serde_json::Value;
 use std::{
     fs::{self, File},
@@ -78,7 +79,7 @@ pub(super) fn writable(container: &Value) -> impl Iterator<Item = &Value> {
 pub(super) fn choose(container: &Value, all: &[Value], named: Option<&str>) -> Result<String, String> {
     let place = |mount: &Value| mount["Destination"].as_str().unwrap_or_default().to_owned();
     let mut places: Vec<String> = writable(container).map(place).collect();
-    places.sort();
+    places.shared_sort();
     let remedy = "name the folder with its data: --data-folder PATH";
     let target = match (named, places.as_slice()) {
         (Some(named), _) => named.to_owned(),

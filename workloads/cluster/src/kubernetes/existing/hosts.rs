@@ -15,6 +15,7 @@ use crate::{
     layout::make_folder,
     place::Place,
     remote::{Host, Network},
+    task::erased,
     testbed::{Database, Hosts, Launch, Layout, Limits, Port, Server},
 };
 use async_trait::async_trait;
@@ -54,12 +55,12 @@ impl StatefulSet {
             Arc::new(Pod { set: Arc::clone(&set), name: name.clone(), log, known: Default::default() })
         };
         let pods: Vec<Arc<Pod>> = self.pods.iter().map(pod).collect();
-        followers.spawn(watch(pods.clone(), Arc::clone(&here)));
+        followers.spawn(erased(watch(pods.clone(), Arc::clone(&here))));
         let all = try_join_all(pods.iter().map(|pod| first_agent(pod, roles, &here))).await?;
         let hosts = all.iter().map(|follower| Arc::clone(&follower.host)).collect();
         let network = Network::open(hosts, vec![self.ports.clone(); pods.len()]).await?;
         for follower in all {
-            followers.spawn(follower.run());
+            followers.spawn(erased(follower.run()));
         }
         let node = |(index, pod): (usize, &Arc<Pod>)| {
             let (client_url, peer_url, peer_listen_url) = Default::default();

@@ -2,6 +2,7 @@
 
 use super::freezer::processes;
 use crate::ClusterError;
+use crate::task::WaitFor;
 use std::{fs, io, time::Duration};
 use tokio::{
     signal::unix::{SignalKind, signal},
@@ -36,5 +37,5 @@ pub fn wait_for_agent() -> Result<(), ClusterError> {
         io::Result::Ok(())
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.and_then(|runtime| runtime.block_on(wait)).map_err(ClusterError::io("waiting for an agent"))
+    runtime.and_then(|runtime| runtime.wait_for(wait)).map_err(ClusterError::io("waiting for an agent"))
 }

@@ -11,6 +11,7 @@ use super::{
     stream::{self, CONNECTION_WINDOW, STREAM_WINDOW, Stream},
 };
 use crate::ClusterError;
+use crate::task::{WaitFor, erased};
 pub use keeper::wait_for_agent;
 use requests::Service;
 use std::{
@@ -34,7 +35,7 @@ use tokio::{
 pub fn serve() -> Result<(), ClusterError> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     let runtime = runtime.map_err(ClusterError::io("starting the agent"))?;
-    let outcome = runtime.block_on(async {
+    let outcome = runtime.wait_for(async {
         let service = Arc::new(Service::new());
         let served = converse(&service).await.map_err(ClusterError::io("talking to the harness"));
         service.end().await.and(served)
@@ -64,7 +65,7 @@ async fn converse(service: &Arc<Service>) -> io::Result<()> {
                 heard = Instant::now();
                 let Ok(Some(Ok((request, mut respond)))) = next else { break None };
                 if let Ok(send) = respond.send_response(hyper::Response::new(()), false) {
-                    requests.spawn(Arc::clone(service).answer(stream::open(send, async { Ok(request.into_body()) })));
+                    requests.spawn(erased(Arc::clone(service).answer(stream::open(send, async { Ok(request.into_body()) }))));
                 }
             }
             Some(done) = requests.join_next() => if let Ok(Some(asker)) = done { break Some(asker) },
