@@ -103,7 +103,7 @@ pub fn root() -> PathBuf {
 }
 
 /// All Rust sources at `path`, which names a folder or a module file without its extension.
-fn sources(path: &Path) -> Vec<PathBuf> {
+pub fn sources(path: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let file = path.with_extension("rs");
     if file.is_file() {
@@ -112,7 +112,7 @@ fn sources(path: &Path) -> Vec<PathBuf> {
     if path.is_dir() {
         for entry in fs::read_dir(path).expect("a readable folder") {
             let entry = entry.expect("a readable entry").path();
-            if entry.is_dir() {
+            if entry.is_dir() && !entry.ends_with("target") {
                 found.extend(sources(&entry));
             } else if entry.extension().is_some_and(|ending| ending == "rs") {
                 found.push(entry);
@@ -136,7 +136,7 @@ fn names(line: &str, path: &str) -> bool {
     line.match_indices(path).any(|(at, _)| !path.starts_with(inside) || !line[..at].ends_with(inside))
 }
 
-fn metadata() -> cargo_metadata::Metadata {
+pub fn metadata() -> cargo_metadata::Metadata {
     let mut command = cargo_metadata::MetadataCommand::new();
     command.manifest_path(root().join("Cargo.toml")).no_deps();
     command.exec().expect("cargo metadata answers")

@@ -11,6 +11,8 @@ mod layering;
 mod manual;
 mod nightly;
 mod pair;
+mod public_items;
 mod random;
 mod semantics;
+mod style;
 mod transcript;

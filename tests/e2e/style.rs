@@ -1,0 +1,30 @@
+//! Keeps four habits from spreading. Lower a limit when its count has fallen.
+
+use std::fs;
+
+use crate::layering::{root, sources};
+
+/// The parts that a line with the habit has in this order, the most such lines, and the better way.
+const HABITS: [(&[&str], usize, &str); 4] = [
+    (&["Result<", ", String>"], 348, "give the error a type"),
+    (&["let (", ") = ("], 1112, "write one `let` for each variable"),
+    (&["PoisonError::into_inner"], 93, "use the locks of `parking_lot`"),
+    (&["  true =>"], 89, "write `if`"),
+];
+
+#[test]
+fn poor_habits_do_not_spread() {
+    let files = ["checker", "server", "workloads"].map(|folder| sources(&root().join(folder))).concat();
+    let text: String =
+        files.iter().map(|file| fs::read_to_string(file).expect("a readable source")).collect();
+    for (parts, limit, remedy) in HABITS {
+        let has_habit =
+            |line: &&str| parts.iter().try_fold(*line, |rest, part| Some(rest.split_once(part)?.1)).is_some();
+        let count = text.lines().filter(has_habit).count();
+        assert!(
+            count <= limit,
+            "{count} lines have `{}`, and the limit is {limit}: {remedy}",
+            parts.join("...")
+        );
+    }
+}
