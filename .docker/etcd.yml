@@ -6,4 +6,4 @@
 # makes of Debian's package. It is run as it is, without any capability.
 services:
   harness:
-    command: "${ASSAY_COMMAND:-run --cluster compose --system etcd} ${ASSAY_ARGS:---time-limit 90s}"
+    command: "${ASSAY_COMMAND:-run --cluster compose --store etcd} ${ASSAY_ARGS:---time-limit 90s}"

@@ -7,7 +7,7 @@
 #   verify:
 #     extends: .assay
 #     variables:
-#       ASSAY_ARGUMENTS: --profile smoke --system etcd --etcd-bin /usr/bin
+#       ASSAY_ARGUMENTS: --profile smoke --store etcd --etcd-bin /usr/bin
 #
 # The job fails on an anomaly (exit 1) and on wrong usage (exit 2). A verdict that could not be reached (exit 3) is a
 # failure too, unless the job says `allow_failure: { exit_codes: 3 }`. Checks and faults are shown as tests, and the
