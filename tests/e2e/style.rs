@@ -1,6 +1,6 @@
 //! Keeps four habits from spreading. Lower a limit when its count has fallen.
 
-use std::fs;
+use std::{collections::BTreeSet, fs};
 
 use crate::layering::{root, sources};
 
@@ -15,6 +15,8 @@ const HABITS: [(&[&str], usize, &str); 4] = [
 #[test]
 fn poor_habits_do_not_spread() {
     let files = ["checker", "server", "workloads"].map(|folder| sources(&root().join(folder))).concat();
+    // Some files are reached on two paths.
+    let files: BTreeSet<_> = files.iter().map(|file| file.canonicalize().expect("it exists")).collect();
     let text: String =
         files.iter().map(|file| fs::read_to_string(file).expect("a readable source")).collect();
     for (parts, limit, remedy) in HABITS {
