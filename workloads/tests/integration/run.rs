@@ -207,10 +207,14 @@ fn a_baseline_is_a_gate_for_runs_that_are_like_it() {
     let (code, text) = run("other", &["--rate", "50", "--baseline", "first"]);
     assert_eq!(code, Some(3), "{text}");
     assert!(text.contains("cannot be compared: rate: `50` here, `100` there"), "{text}");
-    // No run is worse than a baseline that served almost nothing.
+    // No run is worse than a baseline that served almost nothing, and took an hour for each operation.
     let path = dir.path().join("first/results.json");
     let mut poor = results(&dir.path().join("first"));
     poor["availability"]["served"] = 1.into();
+    for table in ["service", "punctual"] {
+        let functions = poor["workloads"][0].get_mut(table).and_then(Value::as_object_mut);
+        functions.into_iter().flatten().for_each(|(_, times)| times["p50_ms"] = 3.6e6.into());
+    }
     fs::write(&path, poor.to_string()).unwrap();
     let (code, text) = run("second", &["--rate", "100", "--baseline", "first"]);
     // On a busy machine, a single baseline may not be enough for a decision.
