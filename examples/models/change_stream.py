@@ -55,9 +55,9 @@ def check_order(document: list[Op]) -> Anomaly | None:
                 return Anomaly(f"{subject} changed to {value}, which no update had written.", op)
             if value is not None and updates[value].outcome == "fail":
                 return Anomaly(f"{subject} changed to {value}, although that update failed.", updates[value], op)
-        for old, new in zip(values, values[1:]):
-            link = (op, old, new)
-            for other in by_old.setdefault(old, link), by_new.setdefault(new, link):
+        for at, new in enumerate(values[1:]):
+            link = (op, values[at], new)
+            for other in by_old.setdefault(values[at], link), by_new.setdefault(new, link):
                 if other[1:] != link[1:]:
                     text = f"{subject} has a lost, repeated or misplaced change: {claim(*other)}, but {claim(*link)}."
                     return Anomaly(text, *dict.fromkeys([other[0], op]))

@@ -30,14 +30,15 @@ def answered(op: Op) -> bool:
 def check_grants(lease: list[Op], seen: set[str]) -> Anomaly | None:
     grants = sorted((op for op in lease if op.f == "take_lease" and op.outcome == "ok"), key=lambda op: integer(op, "token"))
     drops = {op.input["holder"]: op for op in reversed(lease) if op.f == "drop_lease" and op.outcome != "fail"}
+    handovers = [grants[at : at + 2] for at in range(len(grants) - 1)]
     newest = None
-    for old, new in zip(grants, grants[1:]):
+    for old, new in handovers:
         token, newest = new.output["token"], newest if newest and newest.invoked > old.invoked else old
         if token == old.output["token"]:
             return Anomaly(f"Lease {new.key} gave the token {token} to two holders.", old, new)
         if new.precedes(newest):
             return Anomaly(f"The token of lease {new.key} went back from {token} to {newest.output['token']}.", new, newest)
-    for old, new in zip(grants, grants[1:]):
+    for old, new in handovers:
         drop, ttl_ms = drops.get(old.input["holder"]), old.input["ttl_ms"]
         if drop is None or new.precedes(drop):
             seen.add("expiry")
@@ -50,11 +51,11 @@ def check_grants(lease: list[Op], seen: set[str]) -> Anomaly | None:
 
 def check_writes(lease: list[Op], seen: set[str]) -> Anomaly | None:
     writes = {op.input["value"]: op for op in lease if op.f == "fenced_write"}
-    uses = [op for op in lease if op.f in ("fenced_write", "fenced_read") and op.completed is not None]
+    events = [(at, op) for op in lease if op.f.startswith("fenced_") and op.completed for at in (op.invoked, op.completed)]
     # The newest write that has taken effect, and the operation that proves it: now, and at each invocation.
     newest: tuple[Op, Op] | None = None
     fences: dict[Op, tuple[Op, Op] | None] = {}
-    for _, op in sorted(((at or 0, op) for op in uses for at in (op.invoked, op.completed)), key=lambda event: event[0]):
+    for _, op in sorted(events, key=lambda event: event[0]):
         if op not in fences:
             fences[op] = newest
             if newest and op.f == "fenced_write" and op.error == "precondition_failed" and op.input["token"] < newest[0].input["token"]:
