@@ -10,7 +10,7 @@ use crate::history::lint::{self, Problem, ProblemKind};
 use crate::imported;
 use crate::isolation::levels;
 use crate::options::Options;
-use crate::verdict::{CheckReport, Verdict, Why};
+use crate::verdict::{CheckReport, CheckResult, Verdict, Why};
 #[cfg(doc)]
 use crate::workloads;
 
@@ -48,8 +48,18 @@ pub fn check(history: &History, options: &Options) -> CheckReport {
     // An anomaly counts even in a small history; the absence of anomalies does not.
     if problems.is_empty() {
         problems = lint::too_few(history, options.ok_min);
-        problems.extend(history.torn().map(torn));
     }
+    conclude(history, problems, results, started)
+}
+
+/// Combines the results of all checks.
+pub(crate) fn conclude(
+    history: &History,
+    mut problems: Vec<Problem>,
+    mut results: Vec<CheckResult>,
+    started: Instant,
+) -> CheckReport {
+    problems.extend(history.torn().filter(|_| !results.is_empty()).map(torn));
     let doubts = problems.iter().take(PROBLEMS_TOLD).cloned().map(Why::Assumption).collect();
     let mut verdict = if problems.is_empty() { Verdict::Valid } else { Verdict::Unknown(doubts) };
     results.iter_mut().for_each(|result| result.verdict.each_text(|text| history.codes().spell_out(text)));

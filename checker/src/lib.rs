@@ -66,6 +66,8 @@ pub mod session;
 pub mod sort;
 pub mod spec;
 pub mod text_file;
+#[doc(hidden)]
+pub mod user_model;
 pub mod verdict;
 pub mod watch;
 pub mod witness;

@@ -35,7 +35,7 @@ mod uncompared;
 mod unique_ids;
 mod watch;
 
-pub(crate) use context::{Context, ResultBuilder};
+pub(crate) use context::{Context, REPORTED_MAX, ResultBuilder};
 use context::{not_observed, sound};
 use rustc_hash::FxHashMap;
 
@@ -105,12 +105,16 @@ pub(crate) fn all(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>
     };
     losses::count(context, &mut results);
     uncompared::count(context, &mut results);
-    // Imported histories have no observations of the members.
-    if history.header().nodes > 0 {
-        results.extend(convergence::check(context));
-        results.extend(liveness::check(context));
-    }
+    results.extend(of_members(context));
     Ok(results)
+}
+
+/// The checks of convergence and liveness. Imported histories have no observations of the members.
+pub(crate) fn of_members(context: Context<'_>) -> Vec<CheckResult> {
+    if context.history.header().nodes == 0 {
+        return Vec::new();
+    }
+    convergence::check(context).into_iter().chain(liveness::check(context)).collect()
 }
 
 /// Returns an explanation if the options or the clock do not suit the workload.

@@ -230,6 +230,9 @@ impl fmt::Display for ProblemKind {
                     workloads::names()
                 )
             }
+            Self::UnknownScenario { scenario } if scenario == "model" => {
+                f.write_str("a model judges this history; name it with --model")
+            }
             Self::UnknownScenario { scenario } => {
                 write!(f, "no check knows the workload `{scenario}`; there are {}", workloads::names())
             }

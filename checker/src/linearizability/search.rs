@@ -16,14 +16,16 @@ use super::SequentialSpec;
 use super::backtrack::{Backtrack, Moment};
 use super::call::Call;
 use super::frontier::{Bit, Frontier, Layout};
-use super::table::{Class, Problem, StateId, Table, Transitions};
+use super::table::{Class, Problem, SEVERAL, StateId, Table, Transitions};
 use crate::budget::{Budget, Stop};
 use crate::history::OpId;
 
 /// Width of the frontier where nothing has failed.
-const WIDTH_FIRST: usize = 8;
+pub(crate) const WIDTH_FIRST: usize = 8;
 /// Number of interned states at which unreferenced ones are dropped.
 const STATES_KEPT: usize = 1 << 16;
+/// Number of events whose calls are announced ahead.
+const EVENTS_AHEAD: usize = 16;
 /// Steps between two checks of the budget.
 const STEPS_PER_LOOK: u32 = 512;
 
@@ -50,7 +52,7 @@ pub struct DeadEnd<State> {
     pub id: OpId,
     /// The possible states just before that return.
     pub states: Vec<State>,
-    /// Operations that prove the failure on their own, if known; otherwise empty.
+    /// Operations that prove the end on their own, if known; otherwise empty.
     pub shown_by: Vec<OpId>,
 }
 
@@ -70,7 +72,7 @@ pub fn search_from_width<S: SequentialSpec>(
     let start = Configuration { state: table.number(spec.init()), used: Vec::new() };
     match explore(&mut table, &[start], budget, width.max(1)) {
         Ok(_) => Decision::Legal,
-        Err(failure) => failure.decision(&table, calls),
+        Err(end) => end.decision(&table, calls),
     }
 }
 
@@ -112,43 +114,43 @@ pub fn search_between<S: SequentialSpec>(
                 QuiescentState { state: table.state(state).clone(), used }
             })
             .collect()),
-        Err(failure) => Err(failure.decision(&table, calls)),
+        Err(end) => Err(end.decision(&table, calls)),
     }
 }
 
 /// A [`QuiescentState`] in numbers.
-struct Configuration {
-    state: StateId,
-    used: Vec<usize>,
+pub(crate) struct Configuration {
+    pub(crate) state: StateId,
+    pub(crate) used: Vec<usize>,
 }
 
 /// Why a search ended early.
-enum Failure {
+pub(crate) enum End {
     /// The response of a call is impossible in all these states.
     DeadEnd { call: usize, states: Vec<StateId> },
     /// The budget ran out. `done` is the number of returns that were explained.
     Stopped { stop: Stop, done: u64 },
 }
 
-impl Failure {
+impl End {
     fn decision<S: SequentialSpec>(self, table: &Table<'_, S>, calls: &[Call<S::Op>]) -> Decision<S::State> {
         match self {
-            Failure::DeadEnd { call, states } => {
+            End::DeadEnd { call, states } => {
                 let states = states.into_iter().map(|id| table.state(id).clone()).collect();
                 Decision::Illegal(DeadEnd { id: calls[call].id, states, shown_by: Vec::new() })
             }
-            Failure::Stopped { stop, done } => Decision::Undecided { stop, done },
+            End::Stopped { stop, done } => Decision::Undecided { stop, done },
         }
     }
 }
 
 /// Searches from one of the configurations in `start` to the end of the calls. Returns the configurations there.
-fn explore(
+pub(crate) fn explore(
     problem: &mut dyn Problem,
     start: &[Configuration],
     budget: &Budget,
     width: usize,
-) -> Result<Vec<Configuration>, Failure> {
+) -> Result<Vec<Configuration>, End> {
     let mut search = Search::new(problem, budget, width);
     let start = search.start_at(start);
     let end = search.run(start);
@@ -264,7 +266,7 @@ impl<'a> Search<'a> {
     ///
     /// # Errors
     /// If the configurations come to a dead end, or the budget ends.
-    fn run(&mut self, mut frontier: Frontier) -> Result<Frontier, Failure> {
+    fn run(&mut self, mut frontier: Frontier) -> Result<Frontier, End> {
         let (mut open, mut spare) = (Frontier::new(self.layout), Frontier::new(self.layout));
         let mut window = Window::default();
         let (mut event, mut done) = (0, 0);
@@ -278,10 +280,11 @@ impl<'a> Search<'a> {
                 Event::Return(call) => call,
             };
             self.forget_states(&mut frontier);
+            self.announce(&window, event, done);
             self.width = self.backtrack.width_at(done);
             let complete = match self.advance(&window, &frontier, returns, &mut open, &mut spare) {
                 Ok(complete) => complete,
-                Err(stop) => return Err(Failure::Stopped { stop, done }),
+                Err(stop) => return Err(End::Stopped { stop, done }),
             };
             if !complete && self.backtrack.wants(done) {
                 let (window, frontier) = (window.clone(), frontier.clone());
@@ -296,11 +299,21 @@ impl<'a> Search<'a> {
             }
             // The frontier died. If nothing was dropped, there is no order.
             let Some(back) = self.backtrack.back_from(done) else {
-                return Err(Failure::DeadEnd { call: returns, states: states_of(&frontier) });
+                return Err(End::DeadEnd { call: returns, states: states_of(&frontier) });
             };
             (event, done, window, frontier) = (back.event, back.done, back.window, back.frontier);
         }
         Ok(frontier)
+    }
+
+    fn announce(&mut self, window: &Window, event: usize, done: u64) {
+        let answered = window.writes.iter().chain(&window.reads).map(|open| open.class);
+        let mut open = answered.chain(window.infos.iter().map(|infos| infos.class));
+        let mut next = self.events[event..].iter().take(EVENTS_AHEAD).filter_map(|event| match event {
+            Event::Invoke(call) => Some(*call),
+            Event::Return(_) => None,
+        });
+        self.transitions.problem_mut().expect(done, &mut open, &mut next);
     }
 
     fn open(&mut self, window: &mut Window, call: usize) {
@@ -411,7 +424,7 @@ impl<'a> Search<'a> {
             }
             let Some(next) = self.transitions.step(state, write.class) else { continue };
             self.load(row);
-            if write.call == returns {
+            if write.call == returns && next & SEVERAL == 0 {
                 self.apply_reads(next, window);
                 self.add_after(after, next, write.bit);
             } else {
@@ -448,7 +461,8 @@ impl<'a> Search<'a> {
             let state = open.state(index);
             let next =
                 if bit.is_set(open.row(index)) { Some(state) } else { self.transitions.step(state, class) };
-            if let Some(next) = next {
+            // The frontier is incomplete here anyway.
+            if let Some(next) = next.filter(|next| next & SEVERAL == 0) {
                 self.load(open.row(index));
                 self.add_after(after, next, bit);
             }
@@ -465,8 +479,21 @@ impl<'a> Search<'a> {
 
     /// Adds the loaded row to the configurations before the return.
     fn add_open(&mut self, open: &mut Frontier, state: StateId, window: &Window) {
+        if state & SEVERAL != 0 {
+            return self.add_each_open(open, state, window);
+        }
         self.apply_reads(state, window);
         open.insert(&self.row, state);
+    }
+
+    #[cold]
+    fn add_each_open(&mut self, open: &mut Frontier, several: StateId, window: &Window) {
+        let row = self.row.clone();
+        let states = self.transitions.problem().choices(several).to_vec();
+        for state in states {
+            self.load(&row);
+            self.add_open(open, state, window);
+        }
     }
 
     /// Adds the loaded row to the configurations after the return, and frees the returned call's bit for reuse.

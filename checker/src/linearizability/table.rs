@@ -8,17 +8,19 @@ use super::SequentialSpec;
 use super::call::Call;
 
 /// Number of a state.
-pub(super) type StateId = u32;
+pub(crate) type StateId = u32;
 /// Number of an operation's content. Operations with the same number are interchangeable.
-pub(super) type Class = u32;
+pub(crate) type Class = u32;
 
+/// This bit marks the result of a step with several next states.
+pub(crate) const SEVERAL: StateId = 1 << 31;
 const ILLEGAL: u32 = u32::MAX;
 /// Number of cached transitions at which the cache is cleared.
 const STEPS_MAX: usize = 1 << 20;
 
 /// Assigns numbers to values in the order of their first appearance.
 #[derive(Debug)]
-pub(super) struct Interner<T> {
+pub(crate) struct Interner<T> {
     values: Vec<T>,
     /// For each hash the newest value, and for each value the previous one with the same hash.
     heads: FxHashMap<u64, u32>,
@@ -28,11 +30,11 @@ pub(super) struct Interner<T> {
 const NONE: u32 = u32::MAX;
 
 impl<T: Eq + Hash> Interner<T> {
-    pub(super) fn new() -> Interner<T> {
+    pub(crate) fn new() -> Interner<T> {
         Interner { values: Vec::new(), heads: FxHashMap::default(), before: Vec::new() }
     }
 
-    pub(super) fn number(&mut self, value: T) -> u32 {
+    pub(crate) fn number(&mut self, value: T) -> u32 {
         let mut hasher = FxHasher::default();
         value.hash(&mut hasher);
         let hash = hasher.finish();
@@ -51,17 +53,30 @@ impl<T: Eq + Hash> Interner<T> {
         number
     }
 
-    pub(super) fn get(&self, number: u32) -> &T {
+    pub(crate) fn get(&self, number: u32) -> &T {
         &self.values[number as usize]
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn values(&self) -> &[T] {
+        &self.values
+    }
+
+    /// Drops all values except the given ones, which get new numbers.
+    pub(crate) fn keep_only(&mut self, kept: &mut [u32])
+    where
+        T: Clone,
+    {
+        let old = std::mem::replace(self, Interner::new());
+        kept.iter_mut().for_each(|number| *number = self.number(old.get(*number).clone()));
+    }
+
+    pub(crate) fn len(&self) -> usize {
         self.values.len()
     }
 }
 
 /// The calls on one part as the search sees them: all are numbers, so one search serves every spec.
-pub(super) trait Problem {
+pub(crate) trait Problem {
     /// Number of calls.
     fn calls(&self) -> usize;
     fn invoked(&self, call: usize) -> u64;
@@ -72,6 +87,18 @@ pub(super) trait Problem {
     fn place(&self, call: usize) -> Option<i64>;
     /// The state after an operation; `None` if its response is impossible.
     fn step(&mut self, state: StateId, class: Class) -> Option<StateId>;
+    /// The states for which a result with [`SEVERAL`] stands.
+    fn choices(&self, _several: StateId) -> &[StateId] {
+        &[]
+    }
+    /// Announces the open operations and the next calls after `done` returns, so that their steps can be fetched together.
+    fn expect(
+        &mut self,
+        _done: u64,
+        _open: &mut dyn Iterator<Item = Class>,
+        _next: &mut dyn Iterator<Item = usize>,
+    ) {
+    }
     /// Number of states.
     fn states(&self) -> usize;
     /// Drops all states except the given ones, which get new numbers.
@@ -147,11 +174,7 @@ impl<S: SequentialSpec> Problem for Table<'_, S> {
     }
 
     fn keep_only(&mut self, kept: &mut [StateId]) {
-        let mut states = Interner::new();
-        for id in kept {
-            *id = states.number(self.states.get(*id).clone());
-        }
-        self.states = states;
+        self.states.keep_only(kept);
     }
 }
 
@@ -167,6 +190,10 @@ impl<'p> Transitions<'p> {
     }
 
     pub(super) fn problem(&self) -> &dyn Problem {
+        self.problem
+    }
+
+    pub(super) fn problem_mut(&mut self) -> &mut dyn Problem {
         self.problem
     }
 

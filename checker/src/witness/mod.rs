@@ -3,6 +3,7 @@ mod shrink;
 
 use std::collections::BTreeSet;
 
+pub(crate) use shrink::cut;
 pub use shrink::{Shrunk, shrink};
 
 use crate::history::clients::client;

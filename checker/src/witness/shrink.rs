@@ -78,10 +78,10 @@ impl<S: SequentialSpec> Shrunk<S> {
 }
 
 /// Keeps the operations that had begun when the failing one returned, and drops later returns.
-fn cut<Op: Clone>(calls: &[Call<Op>], failing: OpId) -> Vec<Call<Op>> {
+pub(crate) fn cut<Op: Clone>(calls: &[Call<Op>], failing: OpId) -> Vec<Call<Op>> {
     let end = calls.iter().find(|call| call.id == failing).and_then(|call| call.returned);
     let Some(end) = end else { return calls.to_vec() };
-    let begun = calls.iter().filter(|call| call.invoked < end);
+    let begun = calls.iter().filter(|call| call.invoked <= end);
     begun
         .map(|call| Call { returned: call.returned.filter(|returned| *returned <= end), ..call.clone() })
         .collect()

@@ -48,4 +48,5 @@ mod stores;
 mod synthetic;
 mod transactions;
 mod try_lock;
+mod user_models;
 mod workload_guarantees;

@@ -133,12 +133,7 @@ impl<L: Load> Clients<L> {
         if is_service(&completion) {
             self.served[process.node].fetch_add(1, Relaxed);
         }
-        let (p, f) = (process.id, f.to_owned());
-        self.record(match completion {
-            Completion::Ok(value, rev) => What::Ok { p, f, key, value: value.into(), rev },
-            Completion::Fail(error) => What::Fail { p, f, key, error },
-            Completion::Info(error) => What::Info { p, f, key, error },
-        })
+        self.record(completion.into_event(process.id, f, key))
     }
 
     fn record(&self, what: What) -> io::Result<()> {
@@ -157,5 +152,17 @@ pub(crate) fn is_service(completion: &Completion) -> bool {
         Completion::Ok(..) => true,
         Completion::Fail(error) => is_answer(&error.kind),
         Completion::Info(_) => false,
+    }
+}
+
+impl Completion {
+    #[doc(hidden)]
+    pub fn into_event(self, p: ProcessId, f: &str, key: Option<String>) -> What {
+        let f = f.to_owned();
+        match self {
+            Completion::Ok(value, rev) => What::Ok { p, f, key, value: value.into(), rev },
+            Completion::Fail(error) => What::Fail { p, f, key, error },
+            Completion::Info(error) => What::Info { p, f, key, error },
+        }
     }
 }

@@ -98,6 +98,9 @@ impl<L: Load> Clients<L> {
             for (read, completion) in batch.iter().zip(try_join_all(calls).await?) {
                 match completion {
                     Completion::Ok(..) => (answered, progress) = (answered + 1, Instant::now()),
+                    Completion::Fail(error) if L::is_absence(read, &error) => {
+                        (answered, progress) = (answered + 1, Instant::now())
+                    }
                     Completion::Fail(error) | Completion::Info(error) => {
                         waiting.push_back((read, Some(error)))
                     }

@@ -66,6 +66,12 @@ pub trait Load: Send + Sync + Sized + 'static {
     /// Reads that together cover everything that was written.
     fn final_reads(&self) -> Vec<Self::Op>;
 
+    /// Whether the error answers a final read: the object does not exist.
+    #[doc(hidden)]
+    fn is_absence(_op: &Self::Op, _error: &OpError) -> bool {
+        false
+    }
+
     /// A new write that a healthy store accepts; `None` if [`Driver::settle`](crate::Driver::settle) writes.
     fn last_write(&self) -> Option<Self::Op>;
 }

@@ -111,6 +111,7 @@ impl Calls {
     /// Registers a request, and formats its message.
     pub(crate) fn begin(&self, client: u64, node: &str, request: &Body) -> Sent {
         let (sender, response) = oneshot::channel();
+        let client = if self.lock().is_benchmarked { HARNESS } else { client };
         let id = self.lock().begin(client, node, Progress::Open(sender));
         let mut request = request.clone();
         request.insert("msg_id".to_owned(), id.into());

@@ -4,7 +4,7 @@ use crate::{
     error_code::{PRECONDITION_FAILED, name},
     requests::Requests,
 };
-use harness::{Clients, Completion};
+use harness::{Clients, Completion, is_answer};
 use serde_json::Value;
 use std::{
     collections::BTreeSet,
@@ -21,6 +21,35 @@ const REPEAT_PAUSE: Duration = Duration::from_millis(2);
 
 pub(crate) const NOT_DRAINED: &str =
     "a queue could not be drained after the faults: `dequeue` kept failing, or never found it empty";
+
+/// Sends the closing requests of a model one by one, to the next node after an error. Returns why they did not end.
+pub(crate) async fn close(clients: &Clients<Requests>, limit: Duration) -> io::Result<Option<&'static str>> {
+    let begun = Instant::now();
+    let mut node = 0;
+    let mut process = None;
+    loop {
+        let requests = clients.load.with_workload(|workload| workload.closing_requests());
+        if requests.is_empty() {
+            return Ok(None);
+        }
+        for request in &requests {
+            match clients.call(process.get_or_insert_with(|| clients.late_process(node)), request).await? {
+                Completion::Ok(..) => {}
+                Completion::Fail(error) if is_answer(&error.kind) => {}
+                Completion::Fail(_) | Completion::Info(_) => {
+                    node = (node + 1) % clients.settings.nodes.len();
+                    process = None;
+                    sleep(TRY_EVERY).await;
+                }
+            }
+            if begun.elapsed() >= 3 * limit || clients.settings.stop.is_cancelled() {
+                return Ok(Some(
+                    "the model's `drain` did not end; `final-reads` in [time-limits] gives it more time",
+                ));
+            }
+        }
+    }
+}
 
 /// Takes elements until all have come out, or no new one has for `limit`. The requests go to one node, and to the next one
 /// after an error. `sent` is the number of requests of the load. Returns why a queue ended neither complete nor empty.

@@ -1,23 +1,31 @@
-//! The requests of a workload for a benchmark, which sends them itself and records no history.
+//! The requests of a workload for a benchmark, which sends them itself.
 
 use crate::{
-    Mix, WorkloadName,
+    Chosen, Mix, WorkloadName,
     calls::Response,
+    message::parse,
+    model::failure_of,
     requests::{STREAM, judge},
     workload::{Request, Workload},
 };
+use checker::history::{event::What, recorder::Recorder};
 use harness::Completion;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
-use std::{collections::BTreeMap, fmt};
+use std::{collections::BTreeMap, fmt, sync::Arc};
+
+/// The kinds of a model's requests, whose types are not known before the load.
+const OF_MODEL: [&str; 2] = ["write", "read"];
 
 /// Draws requests, and learns from their answers.
 pub struct Generator {
-    workload: Box<dyn Workload>,
+    pub(crate) workload: Box<dyn Workload>,
     rng: ChaCha8Rng,
     names: Vec<&'static str>,
     /// The in-flight request of each client.
     in_flight: BTreeMap<usize, Request>,
+    recorder: Option<Arc<Recorder>>,
+    failure: Option<String>,
 }
 
 impl fmt::Debug for Generator {
@@ -28,18 +36,35 @@ impl fmt::Debug for Generator {
 
 impl Generator {
     pub fn new(workload: WorkloadName, mix: &Mix, seed: u64) -> Generator {
+        Generator::of(&Chosen::new(workload, mix.clone()), seed, &[])
+    }
+
+    pub(crate) fn of(chosen: &Chosen, seed: u64, nodes: &[String]) -> Generator {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(STREAM);
-        let mut names = workload.request_types();
+        let mut names = chosen.built_in().map_or(OF_MODEL.to_vec(), WorkloadName::request_types);
         if names.is_empty() {
-            names.push(workload.create(mix).next(&mut rng.clone()).f);
+            names.push(chosen.create(seed, nodes).next(&mut rng.clone()).f);
         }
-        Generator { workload: workload.create(mix), rng, names, in_flight: BTreeMap::new() }
+        let workload = chosen.create(seed, nodes);
+        Generator { workload, rng, names, in_flight: BTreeMap::new(), recorder: None, failure: None }
     }
 
     /// Names of the kinds of requests.
     pub fn names(&self) -> &[&'static str] {
         &self.names
+    }
+
+    /// Records all further operations.
+    #[doc(hidden)]
+    pub fn record(&mut self, recorder: Arc<Recorder>) {
+        self.recorder = Some(recorder);
+    }
+
+    /// The first failure of the model or the recorder.
+    #[doc(hidden)]
+    pub fn failure(&self) -> Option<&str> {
+        self.failure.as_deref()
     }
 
     /// Appends the fields of a client's next request, without braces and `msg_id`. Returns its index in the names.
@@ -48,19 +73,47 @@ impl Generator {
         let body = serde_json::to_vec(&request.body).expect("JSON values can be written");
         fields.extend_from_slice(&body[1..body.len() - 1]);
         let kind = self.names.iter().position(|name| request.body["type"] == *name);
+        let kind = if request.is_verbatim { usize::from(request.read_only) } else { kind.unwrap_or(0) };
+        self.append(|| {
+            let Request { f, key, value, .. } = request.clone();
+            What::Invoke { p: client as u64, node: None, f: f.to_owned(), key, value: value.into() }
+        });
         self.in_flight.insert(client, request);
-        kind.unwrap_or(0)
+        kind
     }
 
     /// Takes the body of the answer to a client, or `None` if there is none. Returns whether the request succeeded.
     pub fn complete(&mut self, client: usize, body: Option<&[u8]>) -> bool {
         let Some(request) = self.in_flight.remove(&client) else { return false };
-        let response = body.and_then(|body| serde_json::from_slice(body).ok()).map(Response::Body);
-        let (completion, _) = judge(&request, response.as_ref());
+        let response = body.and_then(|body| parse(str::from_utf8(body).ok()?)).map(Response::Body);
+        let (mut completion, _) = judge(&request, response.as_ref());
+        if let Some(error) = failure_of(&request) {
+            self.failure.get_or_insert_with(|| error.text.clone());
+            completion = Completion::Fail(error);
+        }
         // The other workloads keep outcomes only for their final reads, in memory that grows.
-        if self.names.len() > 1 {
+        if self.names.len() > 1 || self.recorder.is_some() {
             self.workload.learn(&request, &completion);
         }
-        matches!(completion, Completion::Ok(..))
+        let is_ok = matches!(completion, Completion::Ok(..));
+        self.append(|| completion.into_event(client as u64, request.f, request.key));
+        is_ok
+    }
+
+    /// Draws a request that is not sent, and returns its kind. A model is not asked, since it may be the bottleneck.
+    #[doc(hidden)]
+    pub fn skip(&mut self, client: usize) -> usize {
+        if self.recorder.is_some() || self.names == OF_MODEL {
+            return 0;
+        }
+        let kind = self.next(client, &mut Vec::new());
+        self.complete(client, None);
+        kind
+    }
+
+    fn append(&mut self, event: impl FnOnce() -> What) {
+        if let Some(Err(error)) = self.recorder.as_ref().map(|recorder| recorder.append(event())) {
+            self.failure.get_or_insert_with(|| format!("the history cannot be written: {error}"));
+        }
     }
 }

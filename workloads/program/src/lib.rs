@@ -33,6 +33,7 @@ mod journal;
 mod links;
 mod loan;
 mod message;
+mod model;
 mod named_files;
 mod network;
 mod output;
@@ -71,6 +72,8 @@ pub use identity::Identity;
 pub use journal::{Fate, Journaled, read_journal};
 pub use loan::Loan;
 #[doc(hidden)]
+pub use model::{MODEL_LIBRARY, Model, ready_models};
+#[doc(hidden)]
 pub use placement::Placement;
 pub use program::Program;
 #[doc(hidden)]
@@ -81,4 +84,6 @@ pub use system_file::SystemFile;
 pub use system_keys::Level;
 pub use template::{TEMPLATE, TEMPLATE_ASSAY, TEMPLATE_ETCD, TEMPLATE_PROGRAMS};
 pub use toml_file::SystemError;
+#[doc(hidden)]
+pub use workload::{Chosen, Source, Tables};
 pub use workload::{Mix, Overrides, Topology, WorkloadName, Workloads};

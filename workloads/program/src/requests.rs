@@ -5,9 +5,10 @@ use crate::{
     complaint::ComplaintKind,
     connections::Connections,
     converge::{SETTLE_LIMIT, converge},
-    drain::drain,
+    drain::{close, drain},
     error_code::{KEY_DOES_NOT_EXIST, NOT_SUPPORTED, is_definite, name},
     message::Body,
+    model::failure_of,
     support::Support,
     workload::{Request, Workload, abridge},
 };
@@ -79,6 +80,9 @@ impl Requests {
 
     /// Sends a request, and the further ones that a long read needs. The workload does not learn of it.
     pub(crate) async fn ask(&self, request: &Request, client: &Client) -> Completion {
+        if let Some(error) = failure_of(request) {
+            return Completion::Fail(error);
+        }
         let (network, node) = (&self.connections.network, &self.connections.ids[client.node]);
         let (mut request, mut all) = (request.clone(), Vec::new());
         for _ in 0..PARTS_MAX {
@@ -158,13 +162,17 @@ impl Load for Requests {
 
     async fn conclude(clients: &Clients<Requests>, limit: Duration) -> io::Result<Option<String>> {
         let (drawn, limit) = (clients.load.lock().drawn, limit.max(SETTLE_LIMIT));
-        let undrained = drain(clients, drawn, limit).await?;
+        let undrained = close(clients, limit).await?.or(drain(clients, drawn, limit).await?);
         converge(clients, limit, clients.load.connections.network.is_maelstrom).await;
         Ok(undrained.map(str::to_owned))
     }
 
     fn final_reads(&self) -> Vec<Request> {
         self.lock().workload.final_reads()
+    }
+
+    fn is_absence(request: &Request, error: &OpError) -> bool {
+        request.is_verbatim && error.kind == name(KEY_DOES_NOT_EXIST)
     }
 
     fn last_write(&self) -> Option<Request> {
@@ -208,7 +216,7 @@ fn refused(
         return (open(OpError { kind: "malformed".to_owned(), text }), Some(ComplaintKind::WrongAnswer));
     };
     // A store that says that a key does not exist has read it.
-    if code == KEY_DOES_NOT_EXIST && request.read_only && request.key.is_some() {
+    if code == KEY_DOES_NOT_EXIST && request.read_only && request.key.is_some() && !request.is_verbatim {
         return (Completion::Ok(Value::Null, None), None);
     }
     let error = OpError { kind: name(code), text };

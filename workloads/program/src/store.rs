@@ -1,7 +1,8 @@
 //! A subject that runs: its testbed, and the processes that speak the protocol.
 
 use crate::{
-    Complaint, ComplaintKind, Loan, Mix, Placement, Program, RunError, Subject, SystemFile, WorkloadName,
+    Chosen, Complaint, ComplaintKind, Generator, Loan, Mix, Placement, Program, RunError, Subject,
+    SystemFile, WorkloadName,
     connections::Connections,
     console,
     containers::{self, Services},
@@ -17,6 +18,7 @@ use crate::{
     subject::Form,
     support::Support,
     system_file,
+    workload::Workload,
 };
 use async_trait::async_trait;
 use cluster::{
@@ -57,8 +59,7 @@ pub struct Store {
     pub(crate) adapters: Vec<Adapter>,
     /// Why they do not run beside their nodes.
     pub(crate) adapters_note: OnceLock<String>,
-    workload: WorkloadName,
-    mix: Mix,
+    workload: Chosen,
     seed: u64,
     /// Holds the logs and the journal.
     folder: PathBuf,
@@ -125,6 +126,17 @@ impl Store {
         folder: &Path,
         seed: u64,
     ) -> Result<Store, RunError> {
+        Store::create_for(subject, &Chosen::new(workload, mix.clone()), faults, folder, seed).await
+    }
+
+    #[doc(hidden)]
+    pub async fn create_for(
+        subject: &Subject,
+        workload: &Chosen,
+        faults: &[Fault],
+        folder: &Path,
+        seed: u64,
+    ) -> Result<Store, RunError> {
         let (folder, members) = (&std::path::absolute(folder)?, subject.members);
         let subject = &mut subject.clone();
         if let Form::System(file, _) = &mut subject.form
@@ -141,7 +153,7 @@ impl Store {
         };
         let ids = subject.ids[..members].to_vec();
         let (network, setup) =
-            (Arc::new(Network::new(&ids, &program, seed)), workload.create(mix).setup(&ids));
+            (Arc::new(Network::new(&ids, &program, seed)), workload.create(seed, &ids).setup(&ids));
         let sdk_files = Arc::new(SdkFiles::new(folder, &subject.ids));
         let connections = Connections::new(Arc::clone(&network), ids, setup, limit);
         let connections =
@@ -245,9 +257,12 @@ impl Store {
             containers,
             adapters,
             adapters_note: OnceLock::new(),
-            workload,
             // The pods hold the data of earlier runs.
-            mix: if has_data { mix.with_fresh_keys() } else { mix.clone() },
+            workload: if has_data {
+                Chosen { mix: workload.mix.with_fresh_keys(), ..workload.clone() }
+            } else {
+                workload.clone()
+            },
             seed,
             folder: folder.clone(),
             sdk_files,
@@ -257,7 +272,7 @@ impl Store {
 
     /// Whether the store is empty, as far as some reads show. Complains if it is not.
     pub async fn is_empty(&self, limit: Duration) -> bool {
-        let reads = self.workload.create(&self.mix).first_reads();
+        let reads = self.new_workload().first_reads();
         first_reads::find_nothing(&self.connections.network, &self.connections.ids[0], reads, limit).await
     }
 
@@ -266,10 +281,29 @@ impl Store {
         // A program answers so quickly that evenly spaced requests would never overlap.
         settings.has_bursts = self.subject.is_program();
         self.connections.network.replace_journal(self.subject.is_program().then(Journal::new));
-        let write = self.workload.create(&self.mix).last_write();
+        self.job_of(self.new_workload(), settings)
+    }
+
+    /// The requests of the workload, for a benchmark.
+    #[doc(hidden)]
+    pub fn generator(&self) -> Generator {
+        Generator::of(&self.workload, self.seed, &self.connections.ids)
+    }
+
+    /// The clients that do the final reads after the load of a benchmark.
+    #[doc(hidden)]
+    pub fn job_after(&self, generator: &mut Generator, settings: Settings) -> Arc<dyn Job> {
+        self.job_of(std::mem::replace(&mut generator.workload, self.new_workload()), settings)
+    }
+
+    fn new_workload(&self) -> Box<dyn Workload> {
+        self.workload.create(self.seed, &self.connections.ids)
+    }
+
+    fn job_of(&self, workload: Box<dyn Workload>, settings: Settings) -> Arc<dyn Job> {
+        let write = self.new_workload().last_write();
         let support = Support::new(write, self.connections.ids.len(), settings.stop.clone());
-        let requests =
-            Requests::new(Arc::clone(&self.connections), self.workload.create(&self.mix), support, self.seed);
+        let requests = Requests::new(Arc::clone(&self.connections), workload, support, self.seed);
         Arc::new(Clients::new(requests, settings))
     }
 

@@ -2,6 +2,7 @@
 
 use crate::{
     error_code::{NOT_SUPPORTED, name},
+    model::failure_of,
     workload::Request,
 };
 use harness::{Completion, Flag};
@@ -21,6 +22,9 @@ impl Support {
     }
 
     pub(crate) fn observe(&mut self, node: usize, request: &Request, completion: &Completion) {
+        if failure_of(request).is_some() {
+            self.stop.cancel();
+        }
         if self.has_succeeded || request.f != self.write.f || request.read_only != self.write.read_only {
             return;
         }

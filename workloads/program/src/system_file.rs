@@ -7,7 +7,7 @@ use crate::{
         list, vary,
     },
     toml_file::{self, SystemError, suggestion, unknown},
-    workload::{WorkloadName, Workloads},
+    workload::{Tables, WorkloadName, Workloads},
 };
 use cluster::{
     Ability, Lack, NodeIndex,
@@ -82,6 +82,8 @@ pub struct SystemFile {
     /// The workloads of a run that names none, and their settings.
     #[serde(default)]
     pub workloads: Workloads,
+    #[serde(skip)]
+    pub(crate) tables: Tables,
     #[serde(default)]
     pub(crate) groups: BTreeMap<GroupName, Group>,
     #[serde(default)]
@@ -97,6 +99,14 @@ pub struct SystemFile {
     pub(crate) memory: Option<Size>,
     #[serde(default)]
     pub(crate) requires: Vec<Requirement>,
+}
+
+/// What the released fields of [`SystemFile`] cannot hold.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct SecondPass {
+    nodes: Option<usize>,
+    workloads: Tables,
 }
 
 pub(crate) fn three() -> usize {
@@ -185,8 +195,9 @@ impl SystemFile {
     pub fn read(path: &Path) -> Result<SystemFile, SystemError> {
         let error = |why: &dyn std::fmt::Display| SystemError(format!("{}: {why}", path.display()));
         let mut file: SystemFile = toml_file::read(path, "`assay init FILE` writes a system file")?;
-        let keys: BTreeMap<String, serde::de::IgnoredAny> = toml_file::read(path, "")?;
-        file.is_size_open = !keys.contains_key("nodes");
+        let SecondPass { nodes, workloads } = toml_file::read(path, "")?;
+        file.is_size_open = nodes.is_none();
+        file.tables = workloads;
         file.path = fs::canonicalize(path).map_err(|why| error(&why))?;
         file.contradiction().map_or(Ok(file), |why| Err(error(&why)))
     }
@@ -199,7 +210,8 @@ impl SystemFile {
     pub fn built_in(files: &'static [(&'static str, &'static str)]) -> Result<SystemFile, SystemError> {
         let (name, text) = files.first().copied().unwrap_or_default();
         let file: SystemFile = toml::from_str(text).map_err(|why| SystemError(format!("{name}: {why}")))?;
-        let file = SystemFile { path: Path::new(".").join(name), built_in: files, ..file };
+        let tables = toml::from_str::<SecondPass>(text).unwrap_or_default().workloads;
+        let file = SystemFile { path: Path::new(".").join(name), built_in: files, tables, ..file };
         file.contradiction().map_or(Ok(file), |why| Err(SystemError(format!("{name}: {why}"))))
     }
 
@@ -250,6 +262,16 @@ impl SystemFile {
     #[doc(hidden)]
     pub fn varied(&self) -> &BTreeMap<String, Vec<String>> {
         &self.vary
+    }
+
+    /// [`SystemFile::workloads`] with those of models.
+    #[doc(hidden)]
+    pub fn tables(&self) -> Tables {
+        Tables {
+            built_in: self.workloads.clone(),
+            folder: self.path.with_file_name(""),
+            ..self.tables.clone()
+        }
     }
 
     /// Whether the file names a workload with the same requests, or lists none.

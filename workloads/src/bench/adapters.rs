@@ -10,7 +10,7 @@ use std::{
     collections::BTreeMap,
     os::fd::BorrowedFd,
     path::Path,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 use tokio::runtime::Handle;
 
@@ -18,11 +18,11 @@ use tokio::runtime::Handle;
 pub(crate) fn adapters(
     store: &Arc<Store>,
     names: Vec<String>,
-    requests: Option<Generator>,
+    requests: Option<SharedRequests>,
     runtime: Handle,
 ) -> Adapters {
     let nodes = Nodes { store: Arc::clone(store), names, runtime, pids: Mutex::default() };
-    Adapters::new(Arc::new(nodes), requests.map(|requests| Box::new(Requests(requests)) as _))
+    Adapters::new(Arc::new(nodes), requests.map(|requests| Box::new(requests) as _))
 }
 
 fn testbed(store: &Store) -> &Arc<Testbed> {
@@ -90,18 +90,41 @@ impl load::Pipes for Pipes {
     }
 }
 
-struct Requests(Generator);
+/// The workload of a store. The load draws from it, and its final reads follow.
+#[derive(Clone)]
+pub(crate) struct SharedRequests {
+    pub store: Arc<Store>,
+    generator: Arc<Mutex<Generator>>,
+}
 
-impl load::Requests for Requests {
+impl SharedRequests {
+    pub(crate) fn new(store: &Arc<Store>) -> SharedRequests {
+        SharedRequests { store: Arc::clone(store), generator: Arc::new(store.generator().into()) }
+    }
+
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Generator> {
+        self.generator.lock().expect("a panic of the load ends the benchmark")
+    }
+}
+
+impl load::Requests for SharedRequests {
     fn names(&self) -> Vec<&'static str> {
-        self.0.names().to_vec()
+        self.lock().names().to_vec()
     }
 
     fn next(&mut self, client: usize, fields: &mut Vec<u8>) -> u8 {
-        u8::try_from(self.0.next(client, fields)).expect("a workload has few kinds of requests")
+        kind(self.lock().next(client, fields))
+    }
+
+    fn skip(&mut self, client: usize) -> u8 {
+        kind(self.lock().skip(client))
     }
 
     fn complete(&mut self, client: usize, body: Option<&[u8]>) -> bool {
-        self.0.complete(client, body)
+        self.lock().complete(client, body)
     }
+}
+
+fn kind(index: usize) -> u8 {
+    u8::try_from(index).expect("a workload has few kinds of requests")
 }

@@ -5,7 +5,7 @@ mod joined;
 mod maelstrom;
 mod map;
 
-use super::{Failure, colour, interrupt, level, levels, print, print_json};
+use super::{Failure, colour, interrupt, level, levels, print, print_json, user_model};
 use crate::{
     report::{self, Conclusion, Results, WorkloadResult},
     runner,
@@ -20,6 +20,7 @@ use checker::{
     workloads,
 };
 use harness::duration;
+use program::Model;
 use std::{
     fmt::Write as _,
     io::{self, IsTerminal, Write as _},
@@ -57,8 +58,11 @@ pub(super) struct CheckArgs {
     initial: Option<serde_json::Value>,
     /// Consistency level to check transactions against, such as serializable or causal. --explain describes the levels
     /// [default: the level of the run that recorded the history, or else strict-serializable].
-    #[arg(long, value_name = "LEVEL", alias = "model", value_parser = level)]
+    #[arg(long, value_name = "LEVEL",  value_parser = level)]
     level: Option<&'static str>,
+    /// Your own guarantee: a program or command that judges the histories.
+    #[arg(long, value_name = "PROGRAM", value_parser = user_model::model, conflicts_with_all = ["spec", "level", "initial", "engine"])]
+    model: Option<Model>,
     /// Time limit for all checks of a history; undecided checks are then unknown.
     #[arg(long, alias = "time-limit", value_name = "DURATION", default_value = "60s", value_parser = duration::parse)]
     time: Duration,
@@ -136,6 +140,7 @@ pub(super) fn check(args: CheckArgs) -> Result<u8, Failure> {
         return Ok(0);
     }
     let mapping = map::mapping(&args.map).map_err(Failure::Usage)?;
+    args.model.as_ref().map(user_model::tried).transpose()?;
     let mut files = files::histories(&args.files, &mapping).map_err(Failure::Usage)?;
     let started = Instant::now();
     let mut results = Vec::new();
@@ -268,7 +273,12 @@ fn judge(
     mut history: History,
     drawings: Option<&Path>,
 ) -> (WorkloadResult, History) {
+    // A history never names a program to run.
+    let ready =
+        Model::ready(&history.header().scenario).filter(|_| form == Form::Assay && args.spec.is_none());
+    let model = args.model.clone().or(ready);
     let run = maelstrom::run_of(path)
+        .filter(|_| model.is_none())
         .filter(|run| form != Form::Assay && args.spec.as_ref().is_none_or(|spec| spec == run.workload));
     if let Some(spec) = args.spec.as_deref().or(run.as_ref().map(|run| run.workload)) {
         history = history.with_scenario(spec);
@@ -292,16 +302,17 @@ fn judge(
         ..defaults
     };
     let mut result = WorkloadResult {
-        name: history.header().scenario.clone(),
+        name: model.as_ref().map_or(&*history.header().scenario, |model| model.judged_as()).to_owned(),
         history: path.to_owned(),
         verdict: Conclusion::Unknown,
         ..WorkloadResult::default()
     };
     report::measure(&history, &mut result);
     let alive = Alive::new(format!("checking {}, {} operations", path.display(), history.operations().len()));
-    let report = match &run {
-        Some(run) => run.check(&history, &options),
-        None => checker::check(&history, &options),
+    let report = match (&model, &run) {
+        (Some(model), _) => model.check(&history, &options),
+        (None, Some(run)) => run.check(&history, &options),
+        (None, None) => checker::check(&history, &options),
     };
     runner::conclude(&report, &mut result, None);
     if let Some(folder) = drawings.and_then(|all| tempfile::tempdir_in(all).ok()) {
@@ -310,6 +321,11 @@ fn judge(
     drop(alive);
     let reason = run.as_ref().map(|run| format!("its folder is a run of Maelstrom's {}", run.workload));
     result.checks.insert(0, judged_as(path, mapping, form, &history, reason));
+    if let Some(model) = model {
+        result.checks[0].reasons[0] = format!("{form}, judged by the model {}", model.text());
+        result.checks[0].decided_by.clone_from(&result.name);
+        return (result, history);
+    }
     let models = run.map(|run| run.models.join(" and ")).filter(|models| !models.is_empty());
     let level = models.as_deref().or(history.level()).filter(|_| args.level.is_none());
     result.checks[0]

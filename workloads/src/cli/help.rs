@@ -28,7 +28,7 @@ const SUMMARIES: &[(&str, &str, &str)] = &[
     ("bench", "store etcd-bin endpoints workload rate clients time-limit require slo vs faults",
      "--workload ycsb-a --rate 5000; --store etcd --etcd-bin /usr/bin --slo 'p99<10ms'"),
     ("compare", "", "before after --fail-on-regression 5%"),
-    ("check", "files spec map initial level time explain format", "history.edn; --level snapshot-isolation store/latest"),
+    ("check", "files spec map initial level model time explain format", "history.edn; --level snapshot-isolation store/latest"),
     ("check-adapter", "", "--system-file store.toml"),
     ("gallery", "", "--store redis; --etcd-root releases --bug 14370"),
     ("shrink", "", "store/latest"),
@@ -53,12 +53,12 @@ const RUN: Groups = &[
     ),
     (
         "Load",
-        "workload workload-file load time-limit rate concurrency deadline impatient seed profile scenario replay",
+        "workload workload-file generator load time-limit rate concurrency deadline impatient seed profile scenario replay",
     ),
     ("Faults", "faults fault-time overlap rough fault-at upgrade-from latency loss duplication"),
     ("Other machines", "on hosts ssh-config context image storage-class"),
     ("Pods that exist in Kubernetes", "statefulset namespace container ports dry-run"),
-    ("Checks", "level availability must-recover no-online baseline baseline-tolerance"),
+    ("Checks", "level model availability must-recover no-online baseline baseline-tolerance"),
     ("Output", "out format verbose"),
     (
         "A running store with etcd's API",
@@ -77,7 +77,7 @@ const BENCH: Groups = &[
     ),
     (
         "Load",
-        "workload workload-file mix rate arrivals clients threads time-limit warmup deadline seed suite",
+        "workload workload-file model generator mix rate arrivals clients threads time-limit warmup deadline seed suite",
     ),
     ("Keys and values", "keys key-distribution key-size prefix value-size compressible preload"),
     ("Objectives and comparisons", "require slo vs rounds fail-on-regression fail-on-undecided"),

@@ -33,6 +33,7 @@ mod settings;
 mod shrink;
 mod sim;
 mod stores;
+mod user_model;
 mod validate;
 mod workers;
 
@@ -191,7 +192,8 @@ pub fn parse_arguments<T: Into<OsString> + Clone>(args: &[T]) -> Result<(), Stri
     }
 }
 
-fn parse(args: Vec<OsString>) -> Result<Cli, clap::Error> {
+fn parse(mut args: Vec<OsString>) -> Result<Cli, clap::Error> {
+    user_model::rename_levels(&mut args);
     let mut command = definition();
     let matches = command.try_get_matches_from_mut(args)?;
     Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
@@ -262,7 +264,8 @@ mod tests {
             let parsed =
                 |flag| parse(format!("assay {command} {flag} {rest}").split(' ').map(Into::into).collect());
             assert_eq!(format!("{:?}", parsed(old).unwrap()), format!("{:?}", parsed(new).unwrap()));
-            assert!(!parsed("--help").unwrap_err().to_string().contains(&format!("{old} ")), "{command}");
+            let shown = if old == "--model" { "--model <LEVEL>".to_owned() } else { format!("{old} ") };
+            assert!(!parsed("--help").unwrap_err().to_string().contains(&shown), "{command}");
         }
     }
 

@@ -128,6 +128,7 @@ pub async fn run(config: Config, stop: Stop) -> Result<Results, RunError> {
         baseline: config.baseline,
         availability: None,
         may_be_brief: false,
+        model: None,
         is_terse: false,
         online: config.online,
         quiet: config.quiet,
@@ -189,12 +190,17 @@ pub async fn run_program(run: ProgramRun, stop: Stop) -> Result<Results, RunErro
         baseline: None,
         availability: None,
         may_be_brief: false,
+        model: None,
         is_terse: false,
         online: false,
         quiet,
     };
     let levels = level.into_iter().collect();
-    let store =
-        ProtocolStore { subject, workload: config.workload, mix: config.mix, levels, fault_interval: None };
+    let store = ProtocolStore {
+        subject,
+        workload: program::Chosen::new(config.workload, config.mix),
+        levels,
+        fault_interval: None,
+    };
     run_store(Arc::new(store), spec, stop).await
 }

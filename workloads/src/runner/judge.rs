@@ -6,6 +6,7 @@ use crate::{
     scenario::WorkloadName,
 };
 use checker::{CheckReport, History, Options, Verdict, history::Operation, render};
+use program::Model;
 use std::{
     fs,
     path::{Path, PathBuf},
@@ -28,11 +29,16 @@ const OK_SHARE: u64 = 20;
 /// Checks a history, and stores the verdict and its evidence in `result`. If the run's folder `out` is given, witnesses
 /// are drawn into files next to the history.
 pub fn judge(history: &History, options: &Options, result: &mut WorkloadResult, out: Option<&Path>) {
-    conclude(&report(history, options, false), result, out);
+    conclude(&report(history, options, None, false), result, out);
 }
 
 /// See [`RunSpec::may_be_brief`].
-fn report(history: &History, options: &Options, may_be_brief: bool) -> CheckReport {
+pub(super) fn report(
+    history: &History,
+    options: &Options,
+    model: Option<&Model>,
+    may_be_brief: bool,
+) -> CheckReport {
     let least = match lasts(history) {
         _ if may_be_brief => 1,
         true => LASTING_OK_MIN,
@@ -43,7 +49,7 @@ fn report(history: &History, options: &Options, may_be_brief: bool) -> CheckRepo
         shared_store: !is_alone(history),
         ..options.clone()
     };
-    checker::check(history, &options)
+    model.map_or_else(|| checker::check(history, &options), |model| model.check(history, &options))
 }
 
 /// Checks a history, also against `further` levels than its own. A panic of the checker gives no verdict.
@@ -57,9 +63,10 @@ pub(super) fn judge_guarded(
 ) {
     let judged = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
         let mut judged = workload.clone();
-        let mut all = report(history, options, spec.may_be_brief);
+        let mut all = report(history, options, spec.model.as_ref(), spec.may_be_brief);
         for level in further {
-            let one = report(history, &Options { model: Some(level), ..options.clone() }, spec.may_be_brief);
+            let one =
+                report(history, &Options { model: Some(level), ..options.clone() }, None, spec.may_be_brief);
             all.verdict = all.verdict.merge(one.verdict);
             all.results.extend(one.results);
         }

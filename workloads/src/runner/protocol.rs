@@ -19,7 +19,7 @@ use crate::{
 use async_trait::async_trait;
 use checker::{History, Options, history::Outcome as OpOutcome, online::Check, sort::SharedSort};
 use harness::{Driver, Flag, Job, Settings, duration};
-use program::{AssertionFile, ComplaintKind, Mix, Remarks, Subject, WorkloadName};
+use program::{AssertionFile, Chosen, ComplaintKind, Remarks, Subject, WorkloadName};
 use serde_json::{Value, json};
 use std::{
     sync::{Arc, OnceLock},
@@ -36,8 +36,7 @@ const ROUGH_FINAL_LIMIT: Duration = Duration::from_secs(30);
 #[derive(Clone, Debug)]
 pub(crate) struct ProtocolStore {
     pub subject: Subject,
-    pub workload: WorkloadName,
-    pub mix: Mix,
+    pub workload: Chosen,
     /// Consistency levels to check transactions against; empty for the strongest.
     pub levels: Vec<&'static str>,
     /// Mean time between the starts and ends of faults, if it is not the usual one.
@@ -98,7 +97,7 @@ impl Store for ProtocolStore {
         lock(collected).system = Some(subject.name().to_owned());
         lock(collected).nodes = names.iter().map(node).collect();
         let refuse = |error: program::RunError| lock(collected).usage = Some(error.to_string());
-        let create = program::Store::create(subject, (self.workload, &self.mix), &faults, &folder, spec.seed);
+        let create = program::Store::create_for(subject, &self.workload, &faults, &folder, spec.seed);
         let store = stop.run_until_cancelled(create).await?.map_err(refuse).ok()?;
         let is_up = stop.run_until_cancelled(store.start()).await.transpose().map_err(refuse);
         let may_have_data = spec.recorded == Recorded::Nothing || spec.rate.per_s() == 0;
@@ -119,7 +118,7 @@ impl Store for ProtocolStore {
             store: Arc::new(store),
             is_program,
             names_faults: subject.system_file().is_some_and(|(file, _)| file.default_faults().is_some()),
-            workload: self.workload,
+            workload: self.workload.built_in(),
             names,
             spec,
             stop,
@@ -162,7 +161,7 @@ struct RunningProtocol {
     is_program: bool,
     /// Whether the system file lists its faults. It promises to survive them only one at a time.
     names_faults: bool,
-    workload: WorkloadName,
+    workload: Option<WorkloadName>,
     names: Vec<String>,
     spec: Arc<RunSpec>,
     stop: Flag,
@@ -245,7 +244,7 @@ impl Running for RunningProtocol {
         options: &Options,
     ) -> Option<(&'static str, Box<dyn Check>)> {
         // With hundreds of unknown outcomes it takes seconds of CPU, and the check after the load only milliseconds.
-        self.workload
+        self.workload?
             .online(&Options { model: workload.level, ..options.clone() })
             .filter(|_| !self.is_rough())
     }

@@ -72,6 +72,8 @@ pub(crate) struct RunSpec {
     pub availability: Option<f64>,
     /// Whether a single write and a single read are enough for a verdict, as in Maelstrom.
     pub may_be_brief: bool,
+    /// Judges the histories in place of the built-in checks.
+    pub model: Option<program::Model>,
     /// Whether workloads that support it are checked during the load. The load then ends at the first anomaly.
     pub online: bool,
     /// Whether progress is hidden.

@@ -3,7 +3,7 @@
 use super::{
     collected::{Collected, SharedCollected, lock},
     effect,
-    judge::judge,
+    judge::{self, conclude},
     phase::header,
     run::{fault_names, plans, skeleton, start_store, while_hosts_last},
     spec::RunSpec,
@@ -21,7 +21,7 @@ use crate::{
     },
 };
 use checker::{History, history::event::Header};
-use harness::{Job, Phase};
+use harness::{Flag, Job, Phase};
 use std::{
     path::PathBuf,
     sync::Arc,
@@ -101,6 +101,15 @@ impl Started {
         }
     }
 
+    /// The workload for that header: the usual one, unless a model judges.
+    pub(crate) fn judged_as(&self, usual: &'static str) -> &'static str {
+        self.spec.model.as_ref().map_or(usual, program::Model::judged_as)
+    }
+
+    pub(crate) fn flag(&self) -> &Flag {
+        self.stop.flag()
+    }
+
     /// Runs the only phase.
     pub(crate) async fn run(&self, job: Arc<dyn Job>) {
         let phase = Phase {
@@ -159,7 +168,7 @@ fn verdict(
     let mut results =
         Results { faults, availability, ..skeleton(store, spec, &collected, SystemTime::now()) };
     results.workloads.push(load);
-    results.workloads.extend(histories.into_iter().map(|(name, file)| check(name, file)));
+    results.workloads.extend(histories.into_iter().map(|(name, file)| check(spec, name, file)));
     results.verdict = results.workloads.iter().map(|workload| workload.verdict).max().unwrap_or_default();
     let mut doubts: Vec<Doubt> =
         flaws.into_iter().map(|flaw| Doubt::new(DoubtKind::HarnessError, flaw)).collect();
@@ -198,15 +207,19 @@ fn faults_without_time(spec: &RunSpec, collected: &Collected, notes: &mut Vec<St
 }
 
 /// Checks a history, and draws its witnesses next to it.
-fn check(name: String, file: Result<PathBuf, Failure>) -> WorkloadResult {
+fn check(spec: &RunSpec, name: String, file: Result<PathBuf, Failure>) -> WorkloadResult {
     let mut result = WorkloadResult::default();
     let lack = match file.map(|file| (History::load(&file), file)) {
         Ok((Ok(history), file)) => {
             let options = checker::Options { time_limit: CHECK_LIMIT, ..checker::Options::default() };
             report::measure(&history, &mut result);
-            judge(&history, &options, &mut result, file.parent());
+            conclude(
+                &judge::report(&history, &options, spec.model.as_ref(), false),
+                &mut result,
+                file.parent(),
+            );
             // A load of reads writes each key only once.
-            writes::missing(&history, true)
+            writes::missing(&history, true).filter(|_| spec.model.is_none())
         }
         Ok((Err(error), file)) => Some(format!("{}: {error}", file.display())),
         Err(failure) => Some(format!("keys are unchecked: {failure}")),

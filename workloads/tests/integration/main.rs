@@ -19,5 +19,6 @@ mod search;
 mod statefulset;
 mod store;
 mod system_file;
+mod user_models;
 mod verdict;
 mod workers;

@@ -108,8 +108,7 @@ impl Transport for Lines<'_> {
             Generator::LinKv(lin_kv) => lin_kv.draw(0, 0).0.op,
             Generator::Own(requests) => {
                 let client = self.ongoing.calls.client();
-                let op = requests.next(client, &mut Vec::new());
-                requests.complete(client, None);
+                let op = requests.skip(client);
                 self.ongoing.calls.release(client);
                 op
             }

@@ -47,6 +47,14 @@ pub trait Requests: Send {
     /// Appends the fields of a client's next request, without braces and `msg_id`. Returns its index in the names.
     fn next(&mut self, client: usize, fields: &mut Vec<u8>) -> u8;
 
+    /// Returns the kind of a request that is due but not sent.
+    #[doc(hidden)]
+    fn skip(&mut self, client: usize) -> u8 {
+        let kind = self.next(client, &mut Vec::new());
+        self.complete(client, None);
+        kind
+    }
+
     /// Takes the body of the answer, or `None` if there is none. Returns false if the answer does not fit the request.
     fn complete(&mut self, client: usize, body: Option<&[u8]>) -> bool;
 }

@@ -37,6 +37,8 @@ pub(crate) struct Request {
     pub(crate) body: Body,
     /// Whether the request changes nothing, so that it has no effect without an answer.
     pub(crate) read_only: bool,
+    /// Whether a model judges it, and so gets every error as it is.
+    pub(crate) is_verbatim: bool,
     /// Converts the answer to the result in the history; `None` if the answer does not fit the request.
     pub(crate) result: fn(&Request, &Body) -> Option<Value>,
     /// Returns the next request of a read that needs several; its results are arrays, which are joined.
@@ -45,13 +47,14 @@ pub(crate) struct Request {
 
 impl Request {
     /// Creates a write whose answer has no result.
-    pub(super) fn new(f: &'static str, key: Option<String>, value: Value, message: Value) -> Request {
+    pub(crate) fn new(f: &'static str, key: Option<String>, value: Value, message: Value) -> Request {
         Request {
             f,
             key,
             value,
             body: body(message),
             read_only: false,
+            is_verbatim: false,
             result: |_, _| Some(Value::Null),
             more: |_, _| None,
         }
@@ -130,6 +133,11 @@ pub(crate) trait Workload: Send {
     /// Whether Maelstrom gives each node only one final read.
     fn is_read_once(&self) -> bool {
         false
+    }
+
+    /// The next requests between healing and the final reads, which may depend on all earlier answers; empty at their end.
+    fn closing_requests(&self) -> Vec<Request> {
+        Vec::new()
     }
 
     /// For objects that cannot be read: requests that take out what must still be there. A request for a queue takes one

@@ -1,12 +1,19 @@
 //! Workloads with their settings, as tables of a workload file or a system file.
 
-use super::{Mix, WorkloadName};
-use crate::toml_file::{self, SystemError};
+use super::{Chosen, Mix, Source, WorkloadName};
+use crate::{
+    model::{Model, ready_models},
+    toml_file::{self, SystemError, unknown},
+};
 use serde::{
     Deserialize, Deserializer,
     de::{DeserializeSeed, Error as _, MapAccess, Visitor},
 };
-use std::{collections::BTreeMap, fmt, path::Path};
+use std::{
+    collections::BTreeMap,
+    fmt,
+    path::{Path, PathBuf},
+};
 
 /// Workloads with settings that apply to them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -18,49 +25,123 @@ impl Workloads {
     /// # Errors
     /// If the file cannot be read, or has a mistake. The text names the line.
     pub fn read(path: &Path) -> Result<Workloads, SystemError> {
-        const REMEDY: &str = "write a table for each workload, such as [lin-kv]";
-        let all: Workloads = toml_file::read(path, REMEDY)?;
-        if all.0.is_empty() {
-            return Err(SystemError(format!("{}: the file names no workload; {REMEDY}", path.display())));
-        }
-        Ok(all)
+        Ok(Tables::read(path)?.built_in)
     }
 }
 
 impl<'de> Deserialize<'de> for Workloads {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Workloads, D::Error> {
-        deserializer.deserialize_map(Tables)
+        Ok(Tables::deserialize(deserializer)?.built_in)
     }
 }
 
-struct Tables;
+/// The same with the workloads of models.
+#[derive(Clone, Debug, Default)]
+pub struct Tables {
+    pub built_in: Workloads,
+    pub(crate) of_models: BTreeMap<&'static str, Mix>,
+    /// The folder of the file, in which its models run.
+    pub(crate) folder: PathBuf,
+}
+
+impl Tables {
+    pub fn read(path: &Path) -> Result<Tables, SystemError> {
+        const REMEDY: &str = "write a table for each workload, such as [lin-kv]";
+        let all: Tables = toml_file::read(path, REMEDY)?;
+        if all.names().is_empty() {
+            return Err(SystemError(format!("{}: the file names no workload; {REMEDY}", path.display())));
+        }
+        Ok(Tables { folder: path.with_file_name(""), ..all })
+    }
+
+    pub fn names(&self) -> Vec<&'static str> {
+        self.built_in.0.keys().map(|name| name.name()).chain(self.of_models.keys().copied()).collect()
+    }
+
+    /// A workload with the settings of its table. Built-in workloads and ready models need no table.
+    pub fn choose(&self, name: &str) -> Option<Chosen> {
+        let model = |text: &Option<String>| text.as_ref().map(|text| Model::new(text, &self.folder));
+        if let Ok(name) = name.parse() {
+            let mix = self.built_in.0.get(&name).cloned().unwrap_or_default();
+            return Some(Chosen { model: model(&mix.model), ..Chosen::new(name, mix) });
+        }
+        let name = self
+            .of_models
+            .keys()
+            .copied()
+            .chain(ready_models().map(|(name, _)| name))
+            .find(|known| *known == name)?;
+        let mix = self.of_models.get(name).cloned().unwrap_or_default();
+        let judge = model(&mix.model).or_else(|| Model::ready(name))?;
+        let generator = model(&mix.generator).unwrap_or_else(|| judge.clone());
+        Some(Chosen { source: Source::Model(name, generator), mix, model: Some(judge) })
+    }
+}
+
+impl<'de> Deserialize<'de> for Tables {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Tables, D::Error> {
+        deserializer.deserialize_map(Tables::default())
+    }
+}
 
 impl<'de> Visitor<'de> for Tables {
-    type Value = Workloads;
+    type Value = Tables;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a table for each workload, such as [workloads.lin-kv]")
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut tables: A) -> Result<Workloads, A::Error> {
-        let mut all = BTreeMap::new();
-        while let Some(workload) = tables.next_key()? {
-            all.insert(workload, tables.next_value_seed(Table(workload))?);
+    fn visit_map<A: MapAccess<'de>>(mut self, mut tables: A) -> Result<Tables, A::Error> {
+        while let Some(name) = tables.next_key::<String>()? {
+            let mix = tables.next_value_seed(Table(&name))?;
+            match name.parse() {
+                Ok(name) => self.built_in.0.insert(name, mix),
+                Err(_) => self.of_models.insert(name.leak(), mix),
+            };
         }
-        Ok(Workloads(all))
+        Ok(self)
     }
 }
 
 /// Checks the settings while they are parsed, so that an error has the line of its table.
-struct Table(WorkloadName);
+struct Table<'a>(&'a str);
 
-impl<'de> DeserializeSeed<'de> for Table {
+impl Table<'_> {
+    fn mistake(&self, mix: &Mix) -> Option<String> {
+        let Table(name) = *self;
+        if let Ok(definition) = name.parse().map(WorkloadName::definition) {
+            if mix.generator.is_some() || !mix.settings.is_empty() {
+                return Some(format!(
+                    "{name} is built in, and has no `generator` or `settings`; give the table another name"
+                ));
+            }
+            return mix.check(definition.settings, definition.weights).err();
+        }
+        if mix.model.is_none() && Model::ready(name).is_none() {
+            let known = WorkloadName::ALL
+                .map(WorkloadName::name)
+                .into_iter()
+                .chain(ready_models().map(|(name, _)| name));
+            return Some(unknown("workload", name, known) + ", or a table with the key model");
+        }
+        // It becomes a word of `--workload`, and a folder beside that of the nodes.
+        let is_word = name.starts_with(char::is_alphanumeric)
+            && name.chars().all(|c| c.is_alphanumeric() || "-_".contains(c));
+        if !is_word || name.len() > 64 || ["all", "nodes", "latest"].contains(&name) {
+            return Some(format!(
+                "a workload cannot have the name `{name}`; choose another one of letters, digits and dashes"
+            ));
+        }
+        mix.check(&["model", "generator", "settings"], &[]).err()
+    }
+}
+
+impl<'de> DeserializeSeed<'de> for Table<'_> {
     type Value = Mix;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Mix, D::Error> {
-        let (mix, definition) = (Mix::deserialize(deserializer)?, self.0.definition());
-        mix.check(definition.settings, definition.weights).map_err(D::Error::custom)?;
-        Ok(mix)
+        let mix = Mix::deserialize(deserializer)?;
+        self.mistake(&mix).map_or(Ok(mix), |why| Err(D::Error::custom(why)))
     }
 }
 
@@ -94,6 +175,9 @@ mod tests {
         for (text, line, remedy) in [
             ("[lin-vk]", 2, "did you mean `lin-kv`?"),
             ("[lin-kv]\nkyes = 1", 3, "did you mean `keys`?"),
+            ("['../x']\nmodel = 'm'", 2, "cannot have the name"),
+            ("[bank]\ngenerator = 'm'", 2, "another name"),
+            ("[objects]\nkeys = 1", 2, "generator, settings"),
             ("[lin-kv]\nkeys = 0", 2, "choose 1 to 1000"),
             ("[lin-kv]\nsteps = 3", 2, "`steps` does not apply"),
             ("[lin-kv]\nmix = { raed = 1 }", 2, "did you mean `read`?"),

@@ -42,6 +42,11 @@ pub struct Mix {
     pub(super) steps: Option<u32>,
     value_bytes: Option<u32>,
     amount: Option<u32>,
+    pub(super) model: Option<String>,
+    pub(super) generator: Option<String>,
+    /// For the generator of a model.
+    #[serde(default)]
+    pub(super) settings: serde_json::Map<String, Value>,
     /// Number of writes after which a key is replaced. If it is set, uses do not count.
     #[serde(skip)]
     pub(super) writes_per_key: Option<u32>,

@@ -2,6 +2,7 @@
 //! judges the history.
 
 mod bank;
+mod chosen;
 mod counter;
 mod definition;
 mod echo;
@@ -21,9 +22,10 @@ mod topology;
 mod txn;
 mod unique_ids;
 
+pub use chosen::{Chosen, Source};
 use definition::{Definition, field_or};
 pub(crate) use definition::{Request, Workload};
-pub use file::Workloads;
+pub use file::{Tables, Workloads};
 pub use mix::Mix;
 pub(crate) use mix::abridge;
 pub use name::WorkloadName;

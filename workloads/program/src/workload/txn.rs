@@ -74,6 +74,7 @@ impl Workload for Txn {
 
 fn request(steps: Vec<Value>) -> Request {
     Request {
+        is_verbatim: false,
         f: "txn",
         key: None,
         read_only: steps.iter().all(|step| step[0] == "r"),

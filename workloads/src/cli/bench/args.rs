@@ -171,8 +171,9 @@ pub(in crate::cli) struct BenchArgs {
     /// Duration of each fault [default: as in `assay run`].
     #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
     pub(super) fault_time: Option<Duration>,
-    /// Record the operations on this number of keys, or `all`, and check them like `assay run`.
-    #[arg(long, value_name = "KEYS", num_args = 0..=1, default_missing_value = "100",
+    /// Record the operations on this number of keys, or `all`, and check them like `assay run`. The workload of a --model is
+    /// recorded whole.
+    #[arg(long, value_name = "KEYS", num_args = 0..=1, default_missing_value = CHECKED_KEYS,
         conflicts_with_all = ["endpoints", "slo", "suite", "vs"])]
     pub(super) check: Option<String>,
     /// Show live charts; needs a terminal.
@@ -212,6 +213,8 @@ pub(super) enum ClientArg {
 const CONNECTIONS_MAX: usize = 10_000;
 const THREADS_MAX: usize = 64;
 const CLIENTS_MAX: usize = 1_000_000;
+/// The value of a bare `--check`.
+const CHECKED_KEYS: &str = "100";
 
 impl BenchArgs {
     pub(super) fn nodes(&self) -> usize {
@@ -291,6 +294,12 @@ impl BenchArgs {
     /// Number of keys to record, if any.
     pub(super) fn check_keys(&self, workload: &Workload) -> Result<Option<u64>, Failure> {
         let Some(text) = &self.check else { return Ok(None) };
+        if self.own_workload().is_some() {
+            let refusal =
+                || Failure::Usage("--check: a model needs every operation; write --check all".into());
+            // Its keys are not counted.
+            return ["all", CHECKED_KEYS].contains(&&**text).then_some(Some(0)).ok_or_else(refusal);
+        }
         let keys = match text.as_str() {
             "all" => workload.key_count,
             number => number.parse().ok().filter(|keys| *keys > 0).ok_or_else(|| {

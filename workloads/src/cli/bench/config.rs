@@ -73,7 +73,10 @@ impl BenchArgs {
         if let Some(cluster) = self.cluster.to_possible_value().filter(|_| self.cluster != ClusterArg::Auto) {
             set("cluster", cluster.get_name().to_owned());
         }
-        self.remote.words().for_each(|(name, value)| set(name, value));
+        self.remote
+            .words()
+            .chain(self.of_program.words_of_model())
+            .for_each(|(name, value)| set(name, value));
         self.access.flags().into_iter().for_each(|(name, value)| set(name, value));
         set("seed", self.seed.to_string());
         if self.own_workload().is_some() {

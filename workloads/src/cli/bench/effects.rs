@@ -136,12 +136,23 @@ impl BenchArgs {
                 "it belongs to --rate, and --clients is a closed loop",
             ),
             (self.connections < self.threads, "connections", "each of --threads needs one; raise it"),
-            (!is_own, "workload-file", "it is for the workloads of adapters; name one with --workload"),
+            (
+                self.check.is_none() && self.own_workload().is_none_or(|own| own.built_in().is_some()),
+                "model",
+                "it belongs to --check",
+            ),
+            (
+                !is_own,
+                "workload-file generator",
+                "it is for the workloads of adapters; name one with --workload",
+            ),
             (is_own, "keys key-distribution value-size compressible preload", "set it in a --workload-file"),
             (
-                is_own || workload.kind != Kind::Calls || any(is_unchecked),
+                self.own_workload().is_some_and(|own| own.model.is_none())
+                    || workload.kind != Kind::Calls
+                    || any(is_unchecked),
                 "check",
-                "only loads of put, get, get-serializable and rmw are recorded, such as ycsb-a; check others with `assay run`",
+                "only loads of put, get, get-serializable and rmw are recorded, such as ycsb-a, and those with a --model; check others with `assay run`",
             ),
             (
                 workload.kind == Kind::Store,

@@ -1,6 +1,7 @@
 //! The load generator as the job of a phase.
 
 use crate::{
+    bench::SharedRequests,
     cli::Failure,
     load::{Adapters, Bench, BenchResults, Load, Row, Trace},
     recorder::Recorder,
@@ -10,7 +11,7 @@ use crate::{
 use async_trait::async_trait;
 use checker::history::event::What;
 use cluster::task::WaitFor;
-use harness::{Flag, Gap, GapKind, Job, Sent};
+use harness::{Flag, Gap, GapKind, Job, Sent, Settings};
 use std::{
     io,
     path::{Path, PathBuf},
@@ -39,6 +40,8 @@ pub(super) enum Route {
 pub(super) struct Generator {
     pub bench: Bench,
     pub route: Route,
+    /// Set for a workload that draws its own requests.
+    pub requests: Option<SharedRequests>,
     /// The results that are known before the load.
     pub base: BenchResults,
     pub stop: Arc<AtomicBool>,
@@ -66,7 +69,7 @@ impl Generator {
     }
 
     pub(super) fn generate(&self, dir: Option<&Path>) -> Result<BenchResults, Failure> {
-        let Generator { bench, route, base, stop, show } = self;
+        let Generator { bench, route, base, stop, show, .. } = self;
         if let Route::Workers(team, _) = route {
             return team.blocking_lock().measure(bench, dir, base.clone(), stop, &**show);
         }
@@ -80,6 +83,10 @@ impl Generator {
         let doubts = self.adapters().map(|adapters| adapters.doubts(figures));
         figures.invalid.splice(..0, doubts.unwrap_or_default());
         figures.invalid.extend_from_slice(&self.base.invalid);
+        figures.invalid.splice(
+            ..0,
+            self.requests.as_ref().and_then(|requests| Some(requests.lock().failure()?.to_owned())),
+        );
     }
 }
 
@@ -92,6 +99,9 @@ pub(super) struct BenchJob {
     dir: PathBuf,
     nodes: Vec<String>,
     has_faults: bool,
+    /// The workload, if the history has all its operations.
+    recorded: Option<SharedRequests>,
+    stop: Flag,
 }
 
 impl BenchJob {
@@ -110,7 +120,11 @@ impl BenchJob {
         let dir = started.spec.out.clone();
         let file = dir.join(if own_keys.is_some() { "history.jsonl" } else { "events.jsonl" });
         let origin = Instant::now();
-        let recorder = Arc::new(Recorder::create_at(&file, &started.header(JUDGED_AS), origin)?);
+        let recorder =
+            Arc::new(Recorder::create_at(&file, &started.header(started.judged_as(JUDGED_AS)), origin)?);
+        let recorded = generator.requests.clone().filter(|_| keys.is_some());
+        recorded.iter().for_each(|requests| requests.lock().record(Arc::clone(&recorder)));
+        let own_keys = own_keys.filter(|_| recorded.is_none());
         let nodes = started.running.nodes();
         let new = if generator.adapters().is_some() { Trace::without_revisions } else { Trace::new };
         generator.bench.plan.trace = own_keys.map(|keys| Arc::new(new(Arc::clone(&recorder), keys)));
@@ -123,7 +137,17 @@ impl BenchJob {
         if let (Route::Direct, Some(trace)) = (&generator.route, &generator.bench.plan.trace) {
             runtime.wait_for(trace.write_initial_values(&generator.bench.plan)).map_err(Failure::Unknown)?;
         }
-        Ok(BenchJob { generator, recorder, origin, figures: OnceLock::new(), dir, nodes, has_faults })
+        Ok(BenchJob {
+            generator,
+            recorder,
+            origin,
+            figures: OnceLock::new(),
+            dir,
+            nodes,
+            has_faults,
+            recorded,
+            stop: started.flag().child_token(),
+        })
     }
 
     fn read_back(&self, limit: Duration) -> io::Result<Vec<Gap>> {
@@ -194,6 +218,16 @@ impl Job for BenchJob {
     }
 
     async fn finish(self: Arc<Self>, limit: Duration) -> io::Result<Vec<Gap>> {
+        if let Some(requests) = &self.recorded {
+            let settings = Settings::new(
+                self.nodes.clone(),
+                Arc::clone(&self.recorder),
+                Arc::new(|_| {}),
+                self.stop.clone(),
+            );
+            let job = requests.store.job_after(&mut requests.lock(), settings);
+            return job.finish(limit).await;
+        }
         spawn_blocking(move || self.read_back(limit)).await?
     }
 }

@@ -85,7 +85,9 @@ impl Session<'_> {
                 Route::Workers(team, _) => {
                     team.blocking_lock().histories(&started.spec.out, file, job.origin)
                 }
-                Route::Direct | Route::Adapters(_) => vec![(JUDGED_AS.to_owned(), Ok(file.to_owned()))],
+                Route::Direct | Route::Adapters(_) => {
+                    vec![(started.judged_as(JUDGED_AS).to_owned(), Ok(file.to_owned()))]
+                }
             };
         }
         Ok(figures)

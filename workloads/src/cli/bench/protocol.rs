@@ -6,7 +6,7 @@ use crate::{
     cli::{Failure, run::ProgramArgs, stores::StoreArg},
     load::{Adapters, Size, Workload},
 };
-use program::{SystemFile, WorkloadName};
+use program::{Chosen, SystemFile, WorkloadName};
 use std::path::PathBuf;
 
 impl BenchArgs {
@@ -44,8 +44,12 @@ impl BenchArgs {
     }
 
     /// The workload of the protocol that `--workload` names, if it applies.
-    pub(super) fn own_workload(&self) -> Option<WorkloadName> {
-        self.workload_name().parse().ok().filter(|_| self.has_adapters())
+    pub(super) fn own_workload(&self) -> Option<Chosen> {
+        // A mistake in a file is reported when the store is set up.
+        let tables = system_file(&self.of_program).and_then(|file| self.of_program.tables(file.as_ref()));
+        self.of_program
+            .choose(&tables.unwrap_or_default(), self.workload_name())
+            .filter(|_| self.has_adapters())
     }
 
     /// Without `--workload`, chooses the first workload of a file that has none for `lin-kv`.
@@ -53,10 +57,10 @@ impl BenchArgs {
         let mut args = self.clone();
         if args.workload.is_none() && args.of_program.subject().is_some() {
             let file = system_file(&args.of_program)?;
-            let mut names: Vec<WorkloadName> = args.of_program.tables(file.as_ref())?.0.into_keys().collect();
-            names.extend(file.iter().flat_map(|file| file.promises.keys()));
-            args.workload =
-                names.first().filter(|_| !names.contains(&WorkloadName::LinKv)).map(ToString::to_string);
+            let mut names = args.of_program.tables(file.as_ref())?.names();
+            names.extend(file.iter().flat_map(|file| file.promises.keys()).map(|name| name.name()));
+            let of_file = names.first().copied().filter(|_| !names.contains(&WorkloadName::LinKv.name()));
+            args.workload = args.of_program.workload_of_model()?.or(of_file).map(str::to_owned);
         }
         Ok(args)
     }

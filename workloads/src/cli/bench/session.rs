@@ -104,8 +104,14 @@ impl<'a> Session<'a> {
         let as_guest = setup.guest.as_ref().map(|(_, prefix)| self.args.as_guest(&self.workload, prefix));
         let bench = self.args.bench(as_guest.unwrap_or_else(|| self.workload.clone()), self.load.clone());
         let stop = Arc::clone(&self.is_stopped);
-        let mut generator =
-            Generator { bench, route: Route::Direct, base, stop, show: Box::new(self.show()) };
+        let mut generator = Generator {
+            bench,
+            route: Route::Direct,
+            requests: None,
+            base,
+            stop,
+            show: Box::new(self.show()),
+        };
         match started.running.behind_protocol() {
             Some(store) => self.through_adapters(&mut generator, setup, started, store)?,
             None => self.through_grpc(&mut generator, setup, started)?,
@@ -123,10 +129,8 @@ impl<'a> Session<'a> {
         let running = &started.running;
         let testbed = running.testbed().expect("the store has started");
         let properties = setup.tested.properties();
-        let mut tables = setup.flags.tables(properties.file)?.0;
-        let requests =
-            |name| program::Generator::new(name, &tables.remove(&name).unwrap_or_default(), self.args.seed);
-        let requests = self.args.own_workload().map(requests);
+        generator.requests = self.args.own_workload().map(|_| bench::SharedRequests::new(store));
+        let requests = generator.requests.clone();
         let adapters = bench::adapters(store, running.nodes(), requests, self.runtime.handle().clone());
         generator.route = Route::Adapters(Arc::new(adapters));
         generator.bench.watched =

@@ -26,7 +26,6 @@ const ONE_PHASE: &str = "register,set";
 /// A store with its faults, checked but not started.
 pub(super) struct Setup {
     pub tested: Arc<dyn StoreUnderTest>,
-    pub flags: ProgramArgs,
     /// The endpoints of a store that was already running, and the prefix of the load's keys in it.
     pub guest: Option<(Vec<String>, String)>,
     /// Follows the name of a store that the benchmark starts.
@@ -129,7 +128,7 @@ impl BenchArgs {
         flags: ProgramArgs,
         notes: Vec<String>,
     ) -> Result<Setup, Failure> {
-        let mut of_program = flags.clone();
+        let mut of_program = flags;
         let is_program = tested.properties().is_program;
         if !is_program && !self.delays_servers() {
             of_program.latency = Conditions::default().latency.into();
@@ -153,7 +152,7 @@ impl BenchArgs {
                 "--faults: disks need namespaces, which would hide --metrics; leave one out".into(),
             ));
         }
-        Ok(Setup { tested, flags, guest: None, details: None, selection: Vec::new(), store, spec })
+        Ok(Setup { tested, guest: None, details: None, selection: Vec::new(), store, spec })
     }
 
     fn behind_protocol(&self, flags: ProgramArgs) -> Result<Setup, Failure> {
@@ -165,7 +164,7 @@ impl BenchArgs {
         let variables: String = flags.env.iter().map(|(name, value)| format!(" {name}={value}")).collect();
         let details = Some(format!("{variables}, {} node(s), {}", subject.members(), subject.hosts_name()));
         let selection = flags.words(&subject);
-        let workload = self.own_workload().unwrap_or(WorkloadName::LinKv).name();
+        let workload = self.own_workload().map_or(WorkloadName::LinKv.name(), |own| own.name());
         Ok(Setup { details, selection, ..self.setup(Arc::new(subject), workload, flags, notes)? })
     }
 

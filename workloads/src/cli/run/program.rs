@@ -3,31 +3,39 @@
 use super::args::RunArgs;
 use crate::cli::Failure;
 use checker::isolation::levels::{STRONGEST, implies};
-use program::{Mix, Subject, WorkloadName, Workloads};
-use std::collections::BTreeSet;
+use program::{Chosen, Model, Subject, WorkloadName, ready_models};
+use std::collections::BTreeMap;
 
 impl RunArgs {
     /// The workloads to run, with their settings: those of --workload, or else all that the files have.
-    pub(super) fn protocol_workloads(&self, subject: &Subject) -> Result<Vec<(WorkloadName, Mix)>, Failure> {
-        let Workloads(tables) = self.of_program.tables(subject.system_file().map(|(file, _)| file))?;
-        let names: Result<BTreeSet<WorkloadName>, String> = match self.workload.as_str() {
-            "all" if tables.is_empty() => {
-                let names = WorkloadName::ALL.map(WorkloadName::name).join(", ");
-                Err(format!("{} needs --workload, one of {names}", self.of_program.flag()))
-            }
-            "all" => Ok(tables.keys().copied().collect()),
-            names => names
-                .split(',')
-                .map(|name| name.trim().parse().map_err(|error| format!("--workload: {error}")))
-                .collect(),
-        };
-        let names = names.map_err(Failure::Usage)?;
-        for name in &names {
-            self.check_served(subject, *name)?;
+    pub(super) fn protocol_workloads(&self, subject: &Subject) -> Result<Vec<Chosen>, Failure> {
+        let flags = &self.of_program;
+        let tables = flags.tables(subject.system_file().map(|(file, _)| file))?;
+        let mut known = WorkloadName::ALL.map(WorkloadName::name).to_vec();
+        for name in ready_models().map(|(name, _)| name).chain(tables.names()) {
+            known.extend((!known.contains(&name)).then_some(name));
         }
-        let mix =
-            |name| tables.get(&name).cloned().unwrap_or_default().with(name, &self.maelstrom.overrides());
-        Ok(names.into_iter().map(|name| (name, mix(name))).collect())
+        let known = known.join(", ");
+        let names = match self.workload.as_str() {
+            "all" => flags.workload_of_model()?.map_or_else(|| tables.names(), |name| vec![name]),
+            names => names.split(',').map(str::trim).collect(),
+        };
+        if names.is_empty() {
+            return Err(Failure::Usage(format!("{} needs --workload, one of {known}", flags.flag())));
+        }
+        let mut all = BTreeMap::new();
+        for name in names {
+            let unknown = || {
+                Failure::Usage(format!("--workload: programs have no workload `{name}`; there are {known}"))
+            };
+            let mut chosen = flags.choose(&tables, name).ok_or_else(unknown)?;
+            self.check_served(subject, &chosen)?;
+            if let Some(name) = chosen.built_in() {
+                chosen.mix = chosen.mix.with(name, &self.maelstrom.overrides());
+            }
+            all.insert((chosen.built_in().is_none(), chosen.built_in(), chosen.name()), chosen);
+        }
+        Ok(all.into_values().collect())
     }
 
     /// The levels to check the transactions of a workload against, of which none implies another; empty for the strongest.
@@ -64,12 +72,17 @@ impl RunArgs {
     }
 
     /// Refuses a workload that a ready store does not list. The user's own adapter may answer more than its file lists.
-    fn check_served(&self, subject: &Subject, workload: WorkloadName) -> Result<(), Failure> {
+    fn check_served(&self, subject: &Subject, chosen: &Chosen) -> Result<(), Failure> {
         let Some((file, _)) = subject.system_file() else { return Ok(()) };
-        if self.of_program.ready_store().is_none() || file.serves(workload) || self.replay.is_some() {
+        let names = file.tables().names();
+        let workload = chosen.name();
+        let is_served = chosen
+            .built_in()
+            .map_or(names.contains(&workload) || Model::ready(workload).is_none(), |name| file.serves(name));
+        if self.of_program.ready_store().is_none() || is_served || self.replay.is_some() {
             return Ok(());
         }
-        let names: Vec<&str> = file.workloads.0.keys().map(|name| name.name()).collect();
+
         Err(Failure::Usage(format!(
             "--workload: {} has no workload `{workload}`; choose from {}",
             subject.name(),

@@ -7,10 +7,11 @@ use crate::{
     cli::{
         Failure, level,
         stores::{self, StoreArg},
+        user_model::{self, model, refused},
     },
 };
 use latency::Latencies;
-use program::{Conditions, Program, Subject, SystemFile, Workloads};
+use program::{Chosen, Conditions, Mix, Model, Program, Source, Subject, SystemFile, Tables};
 use std::path::{Path, PathBuf};
 
 /// Arguments for programs and system files only.
@@ -57,8 +58,15 @@ pub(in crate::cli) struct ProgramArgs {
     pub(in crate::cli) env: Vec<(String, String)>,
     /// Consistency level to check the transactions of a --program or a --system-file against; `assay check --explain`
     /// describes the levels [default: what the system file promises, or strict-serializable].
-    #[arg(long, value_name = "LEVEL", alias = "model", value_parser = level)]
+    #[arg(long, value_name = "LEVEL",  value_parser = level)]
     pub(in crate::cli) level: Option<&'static str>,
+    /// Your own guarantee: a program or command that judges the history, such as `assay init --model` writes. If it has a
+    /// workload, that is the default.
+    #[arg(long, value_name = "PROGRAM", value_parser = model, conflicts_with = "level")]
+    pub(in crate::cli) model: Option<Model>,
+    /// Another program that generates the requests for the --model.
+    #[arg(long, value_name = "PROGRAM", value_parser = model, requires = "model")]
+    pub(in crate::cli) generator: Option<Model>,
     /// One-way delay between nodes: 10ms, or a distribution with its mean, as uniform:10ms or, for a --program,
     /// exponential:10ms. Servers need --cluster netns, and also take delays between groups: 2ms,n1+n2/n3=40ms.
     #[arg(long, value_name = "LATENCY", default_value = "0ms", conflicts_with_all = ["endpoints", "compose_file"])]
@@ -139,13 +147,39 @@ impl ProgramArgs {
     }
 
     /// The settings of the workloads: those of the workload file, or else those of the system file.
-    pub(in crate::cli) fn tables(&self, system: Option<&SystemFile>) -> Result<Workloads, Failure> {
+    pub(in crate::cli) fn tables(&self, system: Option<&SystemFile>) -> Result<Tables, Failure> {
         match &self.workload_file {
             Some(file) => {
-                Workloads::read(file).map_err(|error| Failure::Usage(format!("--workload-file: {error}")))
+                Tables::read(file).map_err(|error| Failure::Usage(format!("--workload-file: {error}")))
             }
-            None => Ok(system.map(|file| file.workloads.clone()).unwrap_or_default()),
+            None => Ok(system.map(SystemFile::tables).unwrap_or_default()),
         }
+    }
+
+    /// The name of the workload that --model or --generator brings.
+    pub(in crate::cli) fn workload_of_model(&self) -> Result<Option<&'static str>, Failure> {
+        let Some(model) = self.model.as_ref().map(user_model::tried).transpose()? else { return Ok(None) };
+        Ok((self.generator.is_some() || model.generates().map_err(refused)?).then(|| model.judged_as()))
+    }
+
+    /// A workload of the tables, with the programs of --model and --generator.
+    pub(in crate::cli) fn choose(&self, tables: &Tables, name: &str) -> Option<Chosen> {
+        let Some(model) = &self.model else { return tables.choose(name) };
+        let own =
+            Chosen { source: Source::Model(Model::NAME, model.clone()), mix: Mix::default(), model: None };
+        let mut chosen = tables.choose(name).or((name == Model::NAME).then_some(own))?;
+        if let Source::Model(_, generator) = &mut chosen.source
+            && let Some(given) = self.generator.as_ref().or((model.generates() == Ok(true)).then_some(model))
+        {
+            generator.clone_from(given);
+        }
+        Some(Chosen { model: Some(model.clone()), ..chosen })
+    }
+
+    /// --model and --generator, each with its value.
+    pub(in crate::cli) fn words_of_model(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let flags = [("model", &self.model), ("generator", &self.generator)];
+        flags.into_iter().filter_map(|(flag, model)| Some((flag, model.as_ref()?.text().to_owned())))
     }
 
     /// The flags that name the subject again, each with its value.

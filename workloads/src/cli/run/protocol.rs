@@ -7,7 +7,7 @@ use super::{
     store::{Draft, Properties, Scope, StoreUnderTest},
 };
 use crate::{
-    cli::Failure,
+    cli::{Failure, user_model::refused},
     cluster::{
         Delays, Kind, Lack,
         faults::{Fault, FaultSet, UnknownFault},
@@ -19,7 +19,7 @@ use crate::{
     search::{Space, Workload, promise},
 };
 use harness::duration;
-use program::{Mix, Subject, WorkloadName};
+use program::{Chosen, Mix, Source, Subject, WorkloadName};
 use std::{sync::Arc, time::Duration};
 
 /// Minimum load of each workload of a smoke test.
@@ -54,8 +54,8 @@ impl StoreUnderTest for Subject {
     }
 
     fn scope(&self, args: &RunArgs) -> Result<Scope, Failure> {
-        let of_protocol: Vec<_> = args.protocol_workloads(self)?.into_iter().map(|(name, _)| name).collect();
-        let unused_keys = self.unused_keys(&of_protocol);
+        let of_protocol = args.protocol_workloads(self)?;
+        let unused_keys = self.unused_keys(&Vec::from_iter(of_protocol.iter().filter_map(Chosen::built_in)));
         Ok(Scope { nodes: self.nodes().len(), of_protocol, unused_keys, ..Scope::default() })
     }
 
@@ -85,7 +85,7 @@ impl StoreUnderTest for Subject {
 
     fn enter(&self, args: &RunArgs, faults: &FaultSet, _: &str) -> Result<Option<u8>, Failure> {
         if args.pods.dry_run {
-            return statefulset::dry_run(self, self.scope(args)?.of_protocol.into_iter(), faults).map(Some);
+            return statefulset::dry_run(self, &self.scope(args)?.of_protocol, faults).map(Some);
         }
         // The mounts of disks must disappear with the run.
         if self.is_program() && faults.iter().any(Fault::needs_disks) {
@@ -105,9 +105,9 @@ impl StoreUnderTest for Subject {
             );
         }
         lengthen_faults(&mut shared, self)?;
-        let one = |(name, mix): &(WorkloadName, Mix)| RunArgs {
-            workload: name.to_string(),
-            rate: args.rate.or(mix.rate_per_s().and_then(Rate::new)),
+        let one = |chosen: &Chosen| RunArgs {
+            workload: chosen.name().to_owned(),
+            rate: args.rate.or(chosen.mix.rate_per_s().and_then(Rate::new)),
             ..shared.clone()
         };
         Ok(workloads.iter().map(one).collect())
@@ -118,16 +118,29 @@ impl StoreUnderTest for Subject {
     }
 
     fn prepare(&self, draft: &mut Draft, seed: u64) -> Result<Arc<dyn Store>, Failure> {
-        let Draft { args, notes, baseline, .. } = draft;
+        let Draft { args, notes, baseline, model, .. } = draft;
         fit_faults(args, self, seed, notes)?;
-        let (workload, mix) = args.protocol_workloads(self)?.swap_remove(0);
-        mix.check_load(workload).map_err(Failure::Usage)?;
+        let workload = args.protocol_workloads(self)?.swap_remove(0);
+        match &workload.source {
+            Source::BuiltIn(name) => workload.mix.check_load(*name).map_err(Failure::Usage)?,
+            Source::Model(_, generator) if generator.generates().map_err(refused)? => {}
+            Source::Model(_, generator) => {
+                return Err(Failure::Usage(format!(
+                    "{} has no `generate`; define it, or name a built-in --workload",
+                    generator.text()
+                )));
+            }
+        }
+        model.clone_from(&workload.model);
         // The folder of an earlier command holds a run for each workload.
         let is_like = |run: &Results| run.workloads.iter().any(|other| other.name == workload.name());
         if let Some((runs, _)) = baseline.as_mut().filter(|(runs, _)| runs.iter().any(is_like)) {
             runs.retain(is_like);
         }
-        let levels = args.levels(self, workload)?;
+        let levels = match workload.built_in() {
+            Some(name) if model.is_none() => args.levels(self, name)?,
+            Some(_) | None => Vec::new(),
+        };
         let has_fault_time = self.system_file().is_some_and(|(file, _)| file.default_fault_time().is_some());
         let draws_times = args.fault_time.is_none() && args.rough.is_none() && args.replay.is_none();
         if has_fault_time && draws_times && !args.faults(self, &mut Vec::new())?.0.is_empty() {
@@ -135,21 +148,32 @@ impl StoreUnderTest for Subject {
             notes.push(format!("`fault-time` of {} has no effect: {why}", self.name()));
         }
         let fault_interval = args.maelstrom.nemesis_interval;
-        Ok(Arc::new(ProtocolStore { subject: self.clone(), workload, mix, levels, fault_interval }))
+        Ok(Arc::new(ProtocolStore { subject: self.clone(), workload, levels, fault_interval }))
     }
 
     fn add_choices(&self, args: &RunArgs, space: &mut Space) -> Result<&'static str, Failure> {
-        space.guesses_workloads =
-            self.is_program() && args.workload == "all" && args.of_program.workload_file.is_none();
+        space.guesses_workloads = self.is_program()
+            && args.workload == "all"
+            && args.of_program.workload_file.is_none()
+            && args.of_program.model.is_none();
         let workloads = if space.guesses_workloads {
-            WorkloadName::ALL.map(|name| (name, Mix::default())).to_vec()
+            WorkloadName::ALL.map(|name| Chosen::new(name, Mix::default())).to_vec()
         } else {
             args.protocol_workloads(self)?
         };
-        for (name, mix) in workloads {
-            let settings = name.settings().iter().copied().chain(args.rate.is_none().then_some("rate"));
-            let open = settings.filter(|setting| !mix.is_set(setting)).collect();
-            space.workloads.push(Workload { name: name.to_string(), open, forbids_compaction: false });
+        for chosen in workloads {
+            let settings = chosen
+                .built_in()
+                .into_iter()
+                .flat_map(WorkloadName::settings)
+                .copied()
+                .chain(args.rate.is_none().then_some("rate"));
+            let open = settings.filter(|setting| !chosen.mix.is_set(setting)).collect();
+            space.workloads.push(Workload {
+                name: chosen.name().to_owned(),
+                open,
+                forbids_compaction: false,
+            });
         }
         space.load = args.maelstrom.load.map(|load| load.load_text());
         if self.is_program() {

@@ -49,7 +49,7 @@ pub(super) fn words(args: &RunArgs, tested: &dyn StoreUnderTest, seed: u64) -> V
     let pair = |(flag, value): (&str, String)| [format!("--{flag}"), value];
     let of_store = tested.words(args).into_iter().chain(args.remote.words()).chain(args.pods.words());
     let mut words = vec!["run".to_owned()];
-    words.extend(of_store.flat_map(pair));
+    words.extend(of_store.chain(args.of_program.words_of_model()).flat_map(pair));
     words.extend(switches.into_iter().filter(|(is_given, _)| *is_given).map(|(_, flag)| flag.to_owned()));
     words.extend(flags.into_iter().filter_map(|(flag, value)| Some((flag, value?))).flat_map(pair));
     words.extend(args.maelstrom.words());

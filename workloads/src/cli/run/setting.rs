@@ -8,7 +8,7 @@ use super::{
     typed::without,
 };
 use crate::{
-    cli::{Failure, replay::plan_file},
+    cli::{Failure, replay::plan_file, user_model},
     cluster::faults::{Family, PlanFile},
     report::{Results, Tolerance},
     runner::{self, RunSpec, Store},
@@ -68,10 +68,11 @@ impl Setting {
             args: args.clone(),
             notes: self.notes.clone(),
             left_out: Vec::new(),
+            model: args.of_program.model.clone(),
             baseline: self.baseline.clone(),
         };
         let store = tested.prepare(&mut draft, seed)?;
-        let Draft { ref args, mut notes, left_out, baseline } = draft;
+        let Draft { ref args, mut notes, left_out, baseline, model } = draft;
         let (faults, required) = args.faults(tested, &mut notes)?;
         let unrepeatable = Resolved::of_run(args, tested, faults.clone())?.unrepeatable();
         let repeat = |args: &RunArgs| without(&words(args, tested, seed), &unrepeatable);
@@ -103,7 +104,8 @@ impl Setting {
             baseline,
             availability: args.maelstrom.availability,
             may_be_brief: args.maelstrom.is_strict,
-            online: !args.no_online,
+            online: !args.no_online && model.is_none(),
+            model: model.as_ref().map(user_model::tried).transpose()?,
             quiet: false,
             is_terse: args.is_terse(),
         };

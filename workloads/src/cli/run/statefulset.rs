@@ -9,7 +9,7 @@ use crate::{
     },
 };
 use cluster::task::WaitFor;
-use program::{Subject, WorkloadName};
+use program::{Chosen, Subject};
 use std::path::Path;
 
 #[derive(Clone, Debug, Default, PartialEq, clap::Args)]
@@ -81,13 +81,9 @@ fn ask<T>(cluster: impl Future<Output = Result<T, ClusterError>>) -> Result<T, F
 }
 
 /// `--dry-run`.
-pub(super) fn dry_run(
-    subject: &Subject,
-    workloads: impl Iterator<Item = WorkloadName>,
-    faults: &FaultSet,
-) -> Result<u8, Failure> {
+pub(super) fn dry_run(subject: &Subject, workloads: &[Chosen], faults: &FaultSet) -> Result<u8, Failure> {
     let Some(set) = subject.stateful_set() else { return Ok(0) };
-    let workloads: Vec<&str> = workloads.map(WorkloadName::name).collect();
+    let workloads: Vec<&str> = workloads.iter().map(Chosen::name).collect();
     let faults: Vec<Fault> = faults.iter().collect();
     let mut lines = set.describe(&faults);
     lines.push(format!("write to the store through the adapter, with the workload {}", workloads.join(", ")));

@@ -75,7 +75,7 @@ pub(in crate::cli) struct Scope {
     /// With those that serve no clients.
     pub nodes: usize,
     pub of_etcd: BTreeSet<WorkloadName>,
-    pub of_protocol: Vec<program::WorkloadName>,
+    pub of_protocol: Vec<program::Chosen>,
     /// Notes on the keys of a system file.
     pub unused_keys: Vec<String>,
 }
@@ -85,5 +85,6 @@ pub(in crate::cli) struct Draft {
     pub args: RunArgs,
     pub notes: Vec<String>,
     pub left_out: Vec<String>,
+    pub model: Option<program::Model>,
     pub baseline: Option<(Vec<Results>, Tolerance)>,
 }

@@ -103,7 +103,7 @@ fn check_and_faults(results: &BenchResults) -> Markup {
     html! {
         @if let Some(check) = &results.check {
             h2 { "Check: " (check.verdict) }
-            p { (check.operations) " operations on " (check.keys) " keys were recorded." }
+            p { (check.operations) " operations on " @if check.keys > 0 { (check.keys) } @else { "all" } " keys were recorded." }
             @for reason in &check.reasons { p.bad { (reason) } }
         }
         @if !results.faults.is_empty() {

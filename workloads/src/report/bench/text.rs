@@ -106,7 +106,9 @@ fn write(
         writeln!(
             out,
             "\ncheck      {bold}{}{plain}  {} operations on {} keys",
-            check.verdict, check.operations, check.keys
+            check.verdict,
+            check.operations,
+            if check.keys > 0 { check.keys.to_string() } else { "all".to_owned() }
         )?;
         for reason in &check.reasons {
             writeln!(out, "  {red}{reason}{plain}")?;

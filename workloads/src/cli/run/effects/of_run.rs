@@ -2,7 +2,7 @@
 
 use super::rule::{
     Rule,
-    Severity::{Harmless, Misleading},
+    Severity::{Harmless, Impossible, Misleading},
     check,
 };
 use crate::{
@@ -18,7 +18,7 @@ use crate::{
     search::Space,
 };
 use checker::Options;
-use program::{WorkloadName, Workloads};
+use program::{Chosen, Tables, WorkloadName};
 
 /// The facts that flags, files and defaults give a command.
 pub(in crate::cli::run) struct Resolved {
@@ -29,7 +29,7 @@ pub(in crate::cli::run) struct Resolved {
     faults: FaultSet,
     is_rough: bool,
     /// Those of `--workload-file`.
-    tables: Workloads,
+    tables: Tables,
 }
 
 impl Resolved {
@@ -72,14 +72,20 @@ impl Resolved {
 
     /// Whether the store speaks the protocol, and gets no such workload.
     fn lacks(&self, is_wanted: impl Fn(WorkloadName) -> bool) -> bool {
-        self.scope.of_etcd.is_empty() && !self.scope.of_protocol.iter().copied().any(is_wanted)
+        self.scope.of_etcd.is_empty()
+            && !self.scope.of_protocol.iter().filter_map(Chosen::built_in).any(is_wanted)
     }
 
     fn has_online_check(&self) -> bool {
         let options = Options { model: self.args.of_program.level, ..Options::default() };
         self.scope.of_etcd.iter().any(|name| name.definition().online.is_some())
             || self.args.rough.is_none()
-                && self.scope.of_protocol.iter().any(|name| name.online(&options).is_some())
+                && self
+                    .scope
+                    .of_protocol
+                    .iter()
+                    .filter_map(Chosen::built_in)
+                    .any(|name| name.online(&options).is_some())
     }
 
     /// The inherited flags that would be refused if the user typed them. Each takes a value.
@@ -165,6 +171,24 @@ const RULES: &[Rule<Resolved>] = &[
         text: "only the workloads `watch` and `api` compact",
     },
     Rule {
+        flags: "--model",
+        severity: Impossible,
+        when: |run| run.scope.of_etcd.len() + run.scope.of_protocol.len() > 1,
+        text: "a model judges one workload; name it with --workload. A model's own requests need a program or an adapter",
+    },
+    Rule {
+        flags: "--generator",
+        severity: Impossible,
+        when: |run| !run.lacks(|_| true),
+        text: "a built-in workload has its own requests",
+    },
+    Rule {
+        flags: "--level --load",
+        severity: Misleading,
+        when: |run| run.lacks(|_| true),
+        text: "a model has its own guarantee, and takes `settings` from its table",
+    },
+    Rule {
         flags: "--no-online",
         severity: Harmless,
         when: |run| !run.has_online_check(),
@@ -197,7 +221,10 @@ const RULES: &[Rule<Resolved>] = &[
     Rule {
         flags: "--workload-file",
         severity: Harmless,
-        when: |run| run.lacks(|name| run.tables.0.contains_key(&name)),
+        when: |run| {
+            run.scope.of_etcd.is_empty()
+                && !run.scope.of_protocol.iter().any(|one| run.tables.names().contains(&one.name()))
+        },
         text: "the file has no table for the chosen workloads, so they have their defaults",
     },
 ];

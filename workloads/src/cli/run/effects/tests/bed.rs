@@ -229,7 +229,13 @@ impl Outcome {
     }
 
     fn add_etcd(&mut self, args: &RunArgs, etcd: &EtcdApi, spec: &RunSpec) -> Result<(), Failure> {
-        let mut draft = Draft { args: args.clone(), notes: Vec::new(), left_out: Vec::new(), baseline: None };
+        let mut draft = Draft {
+            args: args.clone(),
+            notes: Vec::new(),
+            left_out: Vec::new(),
+            baseline: None,
+            model: None,
+        };
         let store = etcd.configure(&mut draft, spec.seed)?;
         let names = &store.workloads;
         self.add(names.contains(&Kv).then_some((store.txn_revisions, store.txn_rewrites)));
@@ -266,7 +272,12 @@ impl Outcome {
     }
 
     fn add_protocol(&mut self, args: &RunArgs, subject: &Subject, spec: &RunSpec) -> Result<(), Failure> {
-        let (workload, mix) = args.protocol_workloads(subject)?.swap_remove(0);
+        let chosen = args.protocol_workloads(subject)?.swap_remove(0);
+        let Some(workload) = chosen.built_in() else {
+            self.add(chosen);
+            return Ok(());
+        };
+        let mix = chosen.mix;
         let mut generator = Generator::new(workload, &mix, 1);
         let mut requests = Vec::new();
         for _ in 0..40 {

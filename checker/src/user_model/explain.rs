@@ -1,0 +1,200 @@
+//! Reduces a part without a valid order to a witness.
+//!
+//! A model does not tell which answers depend on a write, so no write can be removed. Instead the early operations are replaced
+//! by the states that they may leave, and reads are removed. Both only add orders, so the rest is still a proof.
+
+use std::time::Duration;
+
+use super::session::Failure;
+use super::shown::{describe_operations, describe_states};
+use super::steps::{Found, Start, State, Steps};
+use crate::budget::Budget;
+use crate::checks::Context;
+use crate::history::OpId;
+use crate::linearizability::{Call, Class, WIDTH_FIRST};
+use crate::render::{answer, invocation, who};
+use crate::sort::SharedSort;
+use crate::verdict::{Anomaly, AnomalyKind};
+use crate::witness::{cut, when, witness};
+
+/// For the age of a stale answer, and again for the reduction.
+const TIME: Duration = Duration::from_secs(3);
+/// Number of finished writes that a witness has before its culprit: at least, and to reach the source of a stale answer.
+const WRITES: [usize; 2] = [2, 6];
+/// Up to so many writes that need not have taken effect are all shown.
+const OPEN_SHOWN: usize = 2;
+const SHOWN_MAX: usize = 20;
+
+type Calls = Vec<Call<Class>>;
+
+struct Reduction<'s, 'a> {
+    steps: &'s mut Steps<'a>,
+    budget: Budget,
+    culprit: Call<Class>,
+    starts: Vec<Start>,
+    calls: Calls,
+}
+
+pub(super) fn explain(
+    context: Context<'_>,
+    steps: &mut Steps<'_>,
+    part: &str,
+    all: &[Call<Class>],
+    id: OpId,
+    states: Vec<State>,
+) -> Result<Anomaly, Failure> {
+    let culprit = all.iter().find(|call| call.id == id).expect("the search names one of its calls").clone();
+    let mut calls = cut(all, id);
+    calls.retain(|call| call.returned.is_some() || !steps.is_read_only(call.op));
+    let mut writes = calls.clone();
+    writes
+        .retain(|call| !steps.is_read_only(call.op) && call.returned.is_some_and(|at| at < culprit.invoked));
+    writes.shared_sort_by_key(|call| u64::MAX - call.returned.unwrap_or(0));
+    let starts = steps.initial.clone();
+    let mut reduction = Reduction { steps, budget: context.budget.part(TIME), culprit, starts, calls };
+    let age = reduction.age(&writes)?;
+    reduction.budget = context.budget.part(TIME);
+    let kept = age.map(|age| age + 2).filter(|kept| *kept <= WRITES[1]).unwrap_or(WRITES[0]);
+    let earlier = reduction.drop_early_calls(&writes, kept)?;
+    let mut shown = reduction.needed_calls()?;
+    let open = reduction.calls.len() - shown.len();
+    let unlisted = shown.drain(..shown.len().saturating_sub(SHOWN_MAX)).count();
+    shown.extend(age.map(|age| writes[age].clone()).into_iter().chain([reduction.culprit.clone()]));
+    shown.shared_sort_by_key(|call| call.id);
+    shown.dedup_by_key(|call| call.id);
+
+    let session = &mut *reduction.steps.session;
+    let starts: Vec<State> = reduction.starts.iter().map(|(state, _)| state.clone()).collect();
+    let starts = describe_states(session, starts)?.join(" or ");
+    let mut because = vec![match earlier {
+        0 => format!("the initial state is {starts}"),
+        _ => format!("the {earlier} earlier operations leave the state {starts}"),
+    }];
+    because.extend((unlisted > 0).then(|| format!("{unlisted} operations after that are not listed")));
+    because.extend(
+        (open > 0)
+            .then(|| format!("{open} more writes may have taken effect, but do not explain the answer")),
+    );
+    because.push(format!("{} of {} operations are listed; {id} fits no valid order", shown.len(), all.len()));
+    let mut witness =
+        witness(context.history, &Vec::from_iter(shown.iter().map(|call| call.id)), &[id], because);
+    witness.states = describe_states(session, states)?;
+    describe_operations(session, &mut witness.operations, &Vec::from_iter(shown.iter().map(|call| call.op)))?;
+
+    let described = |id| witness.operations.iter().find(|one| one.id == id).expect("the witness has it");
+    let culprit = described(id);
+    let part = if part.is_empty() { String::new() } else { format!(" of {part}") };
+    let seen = format!(
+        "`{}` of {} returned `{}`{}",
+        invocation(culprit),
+        who(culprit),
+        answer(culprit),
+        when(context.history, culprit)
+    );
+    let sentence = match age.map(|age| described(writes[age].id)) {
+        Some(write) => format!(
+            "stale answer or lost write{part}: {seen}, which was possible only until `{}` returned",
+            invocation(write)
+        ),
+        None => format!("no valid order{part}: {seen}, which the model allows in no possible state"),
+    };
+    Ok(Anomaly { kind: AnomalyKind::NotLinearizable, sentence, witness })
+}
+
+impl Reduction<'_, '_> {
+    /// `None` if the time is over.
+    fn has_order(&mut self, calls: &[Call<Class>]) -> Result<Option<bool>, Failure> {
+        Ok(match self.steps.search(&self.starts, calls, WIDTH_FIRST, &self.budget)? {
+            Found::Order(_) => Some(true),
+            Found::DeadEnd(..) => Some(false),
+            Found::Stopped(..) => None,
+        })
+    }
+
+    /// For a read, finds the latest of the writes before whose return its answer was possible. They are sorted from new to old.
+    fn age(&mut self, writes: &[Call<Class>]) -> Result<Option<usize>, Failure> {
+        if !self.steps.is_read_only(self.culprit.op) {
+            return Ok(None);
+        }
+        let mut calls = self.calls.clone();
+        let at = calls.partition_point(|call| call.id < self.culprit.id);
+        let mut range = 0..writes.len();
+        while !range.is_empty() {
+            // Most stale answers are only a little old.
+            let middle = range.start + range.start.min(range.len() / 2);
+            calls[at].invoked = writes[middle].returned.unwrap_or(0);
+            match self.has_order(&calls)? {
+                Some(true) => range.end = middle,
+                Some(false) => range.start = middle + 1,
+                None => return Ok(None),
+            }
+        }
+        Ok((range.start < writes.len()).then_some(range.start))
+    }
+
+    /// Replaces the calls before the last `kept` writes, or before more if the proof needs them. Returns their number.
+    fn drop_early_calls(&mut self, writes: &[Call<Class>], mut kept: usize) -> Result<usize, Failure> {
+        while kept < writes.len() {
+            let border = writes[..kept].iter().map(|write| write.invoked).min().unwrap_or(0);
+            let (mut early, late): (Calls, Calls) =
+                self.calls.iter().cloned().partition(|call| call.invoked < border);
+            // A call across the border may take effect on either side, or never.
+            early.iter_mut().for_each(|call| call.returned = call.returned.filter(|at| *at < border));
+            let Found::Order(starts) = self.steps.search(&self.starts, &early, usize::MAX, &self.budget)?
+            else {
+                break;
+            };
+            let count = early.len();
+            let is_used = |call: &Call<Class>| starts.iter().all(|(_, used)| used.contains(&call.id));
+            early.retain(|call| {
+                call.returned.is_none() && !self.steps.is_read_only(call.op) && !is_used(call)
+            });
+            let calls = [&early[..], &late].concat();
+            if let Found::DeadEnd(..) = self.steps.search(&starts, &calls, WIDTH_FIRST, &self.budget)? {
+                (self.starts, self.calls) = (starts, calls);
+                return Ok(count - early.len());
+            }
+            kept += kept / 2;
+        }
+        Ok(0)
+    }
+
+    /// Removes needless reads. Returns the other calls, without the open writes that no answer needs.
+    fn needed_calls(&mut self) -> Result<Calls, Failure> {
+        let mut others = self.calls.clone();
+        others.retain(|call| call.id != self.culprit.id);
+        let reads = others
+            .iter()
+            .filter(|call| self.steps.is_read_only(call.op))
+            .map(|call| call.id)
+            .collect::<Vec<_>>();
+        self.calls = self.without(self.calls.clone(), &reads, false)?;
+        let open: Vec<OpId> =
+            others.iter().filter(|call| call.returned.is_none()).map(|call| call.id).collect();
+        if open.len() <= OPEN_SHOWN {
+            return Ok(self.calls.clone());
+        }
+        let others = self.calls.iter().filter(|call| call.id != self.culprit.id).cloned().collect();
+        let mut needed = self.without(others, &open, true)?;
+        needed.push(self.culprit.clone());
+        Ok(needed)
+    }
+
+    /// Removes as many of the sorted `ids` as it can without changing whether there is an order.
+    fn without(&mut self, calls: Calls, ids: &[OpId], has_order: bool) -> Result<Calls, Failure> {
+        if ids.is_empty() || self.budget.go_on().is_err() {
+            return Ok(calls);
+        }
+        let fewer: Calls =
+            calls.iter().filter(|call| ids.binary_search(&call.id).is_err()).cloned().collect();
+        if self.has_order(&fewer)? == Some(has_order) {
+            return Ok(fewer);
+        }
+        if ids.len() == 1 {
+            return Ok(calls);
+        }
+        let (first, second) = ids.split_at(ids.len() / 2);
+        let calls = self.without(calls, first, has_order)?;
+        self.without(calls, second, has_order)
+    }
+}

@@ -1,0 +1,71 @@
+//! Lets a model judge a whole history.
+
+use serde::Deserialize;
+use serde_json::json;
+
+use super::session::{Failure, Session, encode, quoted};
+use super::shown::describe_operations;
+use crate::checks::{Context, REPORTED_MAX, ResultBuilder};
+use crate::history::{OpId, Operation};
+use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict, Why};
+use crate::witness::{aside, witness};
+
+const REQUEST: &str = r#"{"type":"judge"}"#;
+const WITNESS_MAX: usize = 20;
+
+#[derive(Deserialize)]
+struct Judgement {
+    /// May be null, as Go writes an empty list, but not missing: any other object would then mean `valid`.
+    #[serde(deserialize_with = "Option::deserialize")]
+    anomalies: Option<Vec<Finding>>,
+    unknown: Option<Vec<String>>,
+}
+
+#[derive(Deserialize)]
+struct Finding {
+    text: String,
+    operations: Option<Vec<u32>>,
+}
+
+pub(super) fn check(context: Context<'_>, session: &mut Session) -> Result<CheckResult, Failure> {
+    let mut builder = ResultBuilder::new("model");
+    let operations = context.history.operations();
+    session.load(&Vec::from_iter(operations.iter().map(|operation| with_times(context, operation))))?;
+    let usual = std::mem::replace(&mut session.limit, context.options.time_limit);
+    let Judgement { anomalies, unknown } = session.ask(REQUEST)?;
+    session.limit = usual;
+    let doubt = |text: &String| Verdict::unknown(Why::EngineCannot { what: quoted(text) });
+    let mut verdict =
+        unknown.iter().flatten().take(REPORTED_MAX).map(doubt).fold(Verdict::Valid, Verdict::merge);
+    for finding in anomalies.iter().flatten().take(REPORTED_MAX) {
+        let ids: Vec<OpId> =
+            finding.operations.iter().flatten().rev().take(WITNESS_MAX).map(|id| OpId(*id)).collect();
+        if let Some(id) = ids.iter().find(|id| id.index() >= operations.len()) {
+            return Err(session
+                .failure(&format!("the model names the operation {id}, which does not exist"), REQUEST));
+        }
+        let mut witness = witness(context.history, &ids, &ids[..ids.len().min(1)], Vec::new());
+        let numbers: Vec<u32> = witness.operations.iter().map(|operation| operation.id.0).collect();
+        describe_operations(session, &mut witness.operations, &numbers)?;
+        let when = ids.first().map(|id| aside(context.history, context.operation(*id))).unwrap_or_default();
+        let sentence = quoted(&finding.text) + &when;
+        verdict =
+            verdict.merge(Verdict::of(vec![Anomaly { kind: AnomalyKind::WrongAnswer, sentence, witness }]));
+    }
+    builder.count("operations", operations.len());
+    Ok(builder.end("the model's judge", verdict))
+}
+
+fn with_times(context: Context<'_>, operation: &Operation) -> String {
+    let more = json!({
+        "id": operation.id,
+        "node": operation.node,
+        "invoked": operation.invoked.i,
+        "invoked_ns": operation.invoked.t,
+        "completed": operation.returned().map(|at| at.i),
+        "completed_ns": operation.returned().map(|at| at.t),
+        "final": context.history.is_final(operation),
+    });
+    let fields = encode(operation, true);
+    format!("{},{}", &fields[..fields.len() - 1], &more.to_string()[1..])
+}

@@ -1,0 +1,12 @@
+//! Judges a history with a user's model, by the protocol in `docs/model-protocol.md`. The caller does the IO.
+
+mod check;
+mod explain;
+mod judge;
+mod order;
+mod session;
+mod shown;
+mod steps;
+
+pub use check::{GENERATOR_FAILED, check};
+pub use session::{Channel, Failure, Session};

@@ -1,0 +1,104 @@
+//! Decides with the steps of a model whether each part of a history is linearizable.
+
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::thread;
+
+use serde_json::Value;
+
+use super::explain::explain;
+use super::session::{Failure, Session};
+use super::shown::plain;
+use super::steps::{Found, Steps};
+use crate::checks::{Context, REPORTED_MAX, ResultBuilder};
+use crate::history::OpId;
+use crate::history::event::CLOCK_SESSIONS;
+use crate::linearizability::WIDTH_FIRST;
+use crate::sort::SharedSort;
+use crate::verdict::{CheckResult, Progress, Verdict, Why};
+
+/// Number of operations that pay for the start of another process.
+const OPERATIONS_PER_PROCESS: usize = 2000;
+/// Among so many operations, a model must find some answer impossible in some state.
+const REFUSAL_WITHIN: usize = 100;
+
+pub(super) type Connect<'a> = dyn Fn() -> Result<Session, Failure> + Sync + 'a;
+
+pub(super) struct Part {
+    pub(super) name: Value,
+    /// Each with whether it is a read.
+    pub(super) operations: Vec<(OpId, bool)>,
+}
+
+pub(super) fn check(
+    context: Context<'_>,
+    parts: &[Part],
+    session: Session,
+    connect: &Connect<'_>,
+) -> Result<CheckResult, Failure> {
+    if context.history.header().clock == CLOCK_SESSIONS {
+        return Err(Failure(
+            "`step` needs real time, and the history has only sessions; use `judge`".to_owned(),
+        ));
+    }
+    let mut builder = ResultBuilder::new("linearizable");
+    let operations: usize = parts.iter().map(|part| part.operations.len()).sum();
+    let has_judge = session.can("judge");
+    let [next, anomalies, steps, refused] = [0; 4].map(AtomicUsize::new);
+    let work = |mut session: Session| {
+        let mut verdicts = Vec::new();
+        while anomalies.load(Relaxed) < REPORTED_MAX {
+            let number = next.fetch_add(1, Relaxed);
+            let Some(part) = parts.get(number) else { break };
+            let verdict =
+                decide(context, part, &mut session).inspect_err(|_| next.store(parts.len(), Relaxed))?;
+            anomalies.fetch_add(verdict.anomalies().len(), Relaxed);
+            let is_last = matches!(verdict, Verdict::Unknown(_)) && context.budget.go_on().is_err();
+            verdicts.push((number, verdict));
+            if is_last {
+                break;
+            }
+        }
+        steps.fetch_add(session.steps, Relaxed);
+        refused.fetch_add(session.refused, Relaxed);
+        Ok::<_, Failure>(verdicts)
+    };
+    let processes = context.options.threads.min(parts.len()).min(operations / OPERATIONS_PER_PROCESS);
+    let mut verdicts = thread::scope(|scope| {
+        let others: Vec<_> = (1..processes).map(|_| scope.spawn(|| work(connect()?))).collect();
+        let mut verdicts = work(session)?;
+        for other in others {
+            verdicts.extend(other.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?);
+        }
+        Ok::<_, Failure>(verdicts)
+    })?;
+    verdicts.shared_sort_by_key(|(number, _)| *number);
+    let mut verdict = verdicts.into_iter().fold(Verdict::Valid, |all, (_, verdict)| all.merge(verdict));
+    if let Verdict::Anomaly(anomalies) = &mut verdict {
+        anomalies.truncate(REPORTED_MAX);
+    }
+    if verdict.is_valid() && refused.into_inner() == 0 && operations >= REFUSAL_WITHIN && !has_judge {
+        let what =
+            "a state in which the model refuses an answer; `step` must give no next state for a wrong one";
+        verdict = Verdict::unknown(Why::NotObserved { what: what.to_owned() });
+    }
+    builder.count("operations", operations);
+    builder.count("parts", parts.len());
+    builder.count("steps", steps.into_inner());
+    Ok(builder.end("exact search with the model", verdict))
+}
+
+fn decide(context: Context<'_>, part: &Part, session: &mut Session) -> Result<Verdict, Failure> {
+    let (mut steps, calls) = Steps::load(session, context.history, &part.name.to_string(), &part.operations)?;
+    let found = steps.search(&steps.initial.clone(), &calls, WIDTH_FIRST, context.budget)?;
+    steps.repeat(matches!(found, Found::DeadEnd(..)), context.budget)?;
+    let name = if part.name.is_null() { String::new() } else { plain(&part.name) };
+    Ok(match found {
+        Found::Order(_) => Verdict::Valid,
+        Found::DeadEnd(id, states) => {
+            Verdict::of(vec![explain(context, &mut steps, &name, &calls, id, states)?])
+        }
+        Found::Stopped(stop, done) => {
+            Verdict::unknown(context.budget.why(stop, Progress { part: name, done, of: calls.len() as u64 }))
+        }
+    })
+}

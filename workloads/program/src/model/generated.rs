@@ -1,0 +1,167 @@
+//! A workload whose requests come from a model.
+
+use super::Model;
+use crate::{
+    message::Body,
+    workload::{Request, Workload},
+};
+use checker::{
+    Options,
+    history::event::OpError,
+    user_model::{Failure, GENERATOR_FAILED, Session},
+};
+use harness::Completion;
+use rand_chacha::ChaCha8Rng;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::cell::RefCell;
+
+const TYPES_MAX: usize = 64;
+/// The fields that belong to the protocol.
+const ENVELOPE: [&str; 3] = ["type", "msg_id", "in_reply_to"];
+
+pub(crate) struct Generated(RefCell<State>);
+
+struct State {
+    model: Model,
+    /// The message `start`.
+    start: String,
+    /// Opened for the first request. A failure stays.
+    session: Option<Result<Session, Failure>>,
+    types: Vec<&'static str>,
+    /// The operations that the model has not learned of yet.
+    completed: Vec<Value>,
+    has_drained: bool,
+}
+
+#[derive(Deserialize)]
+struct Answer {
+    /// Go writes an empty list as null.
+    requests: Option<Vec<Body>>,
+    reads: Option<Vec<bool>>,
+}
+
+impl Generated {
+    pub(crate) fn new(model: Model, start: &Value) -> Generated {
+        let start = start.to_string();
+        Generated(RefCell::new(State {
+            model,
+            start,
+            session: None,
+            types: Vec::new(),
+            completed: Vec::new(),
+            has_drained: false,
+        }))
+    }
+
+    /// After a failure, the only request is one that carries it into the history.
+    fn generate(&self, stage: &str) -> Vec<Request> {
+        let state = &mut *self.0.borrow_mut();
+        state.generate(stage).unwrap_or_else(|failure| {
+            let body = json!({ "type": GENERATOR_FAILED, "text": failure.0 });
+            state.session = Some(Err(failure));
+            vec![Request::new(GENERATOR_FAILED, None, Value::Null, body)]
+        })
+    }
+}
+
+impl State {
+    fn generate(&mut self, stage: &str) -> Result<Vec<Request>, Failure> {
+        let completed = Value::from(std::mem::take(&mut self.completed));
+        let message = format!(r#"{{"type":"generate","stage":"{stage}","completed":{completed}}}"#);
+        let session = self.session.get_or_insert_with(|| {
+            let mut session = self.model.connect(&Options::default())?;
+            session.ask::<Body>(&self.start).map(|_| session)
+        });
+        let session = session.as_mut().map_err(|failure| failure.clone())?;
+        let Answer { requests, reads } = session.ask(&message)?;
+        let bodies = requests.unwrap_or_default();
+        let mut wrong = |what: &str| session.failure(&format!("the model {what}"), &message);
+        match (stage, bodies.len()) {
+            ("load" | "write", 0 | 2..) => return Err(wrong("must generate exactly one request")),
+            ("final", 0) if !self.has_drained => {
+                return Err(wrong(
+                    "names no final reads, so lost data would go unnoticed; define `final_reads`",
+                ));
+            }
+            (_, count) => self.has_drained |= stage == "drain" && count > 0,
+        }
+        let mut reads = reads.into_iter().flatten();
+        let mut requests = Vec::new();
+        for body in bodies {
+            let name =
+                body.get("type").and_then(Value::as_str).filter(|name| (1..=100).contains(&name.len()));
+            let Some(name) = name.filter(|_| !body.contains_key("msg_id")) else {
+                return Err(wrong(&format!(
+                    "generated {:.200}; a request has a short `type` and no `msg_id`",
+                    json!(body).to_string()
+                )));
+            };
+            let f = match self.types.iter().find(|known| **known == name) {
+                Some(known) => *known,
+                None if self.types.len() == TYPES_MAX => {
+                    return Err(wrong(&format!("has more than {TYPES_MAX} types of requests")));
+                }
+                None => {
+                    let name: &'static str = name.to_owned().leak();
+                    self.types.push(name);
+                    name
+                }
+            };
+            let key = body.get("key").map(|key| key.as_str().map_or_else(|| key.to_string(), str::to_owned));
+            requests.push(Request {
+                read_only: reads.next().unwrap_or(false),
+                is_verbatim: true,
+                result: |_, answer| Some(content(answer)),
+                ..Request::new(f, key, content(&body), body.into())
+            });
+        }
+        Ok(requests)
+    }
+}
+
+fn content(body: &Body) -> Value {
+    let mut fields = body.clone();
+    fields.retain(|name, _| !ENVELOPE.contains(&&**name));
+    fields.into()
+}
+
+/// The outcome of a request that only carries the failure of its generator. Its kind is never retried.
+pub(crate) fn failure_of(request: &Request) -> Option<OpError> {
+    let text = (request.f == GENERATOR_FAILED).then(|| request.body.get("text")?.as_str())??;
+    Some(OpError { kind: "malformed_request".to_owned(), text: text.to_owned() })
+}
+
+impl Workload for Generated {
+    fn next(&mut self, _: &mut ChaCha8Rng) -> Request {
+        self.generate("load").remove(0)
+    }
+
+    fn last_write(&mut self) -> Request {
+        self.generate("write").remove(0)
+    }
+
+    fn learn(&mut self, request: &Request, completion: &Completion) {
+        let (outcome, output, error) = match completion {
+            Completion::Ok(output, _) => ("ok", Some(output), None),
+            Completion::Fail(error) => ("fail", None, Some(&error.kind)),
+            Completion::Info(_) => ("info", None, None),
+        };
+        let Request { f, key, value, .. } = request;
+        let operation = json!({ "f": f, "key": key, "input": value, "output": output, "outcome": outcome, "error": error });
+        self.0.get_mut().completed.push(operation);
+    }
+
+    /// Only the model knows the answers of an empty store.
+    fn first_reads(&self) -> Vec<Request> {
+        Vec::new()
+    }
+
+    fn final_reads(&self) -> Vec<Request> {
+        self.generate("final")
+    }
+
+    fn closing_requests(&self) -> Vec<Request> {
+        self.generate("drain")
+    }
+}
