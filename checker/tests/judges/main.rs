@@ -26,6 +26,7 @@ mod imported_mappings;
 mod imported_names;
 mod imported_objects;
 mod imported_recorders;
+mod imported_verbatim;
 mod imported_words;
 mod losses;
 mod malformed;

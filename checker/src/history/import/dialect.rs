@@ -16,6 +16,7 @@ pub(super) struct Dialect {
     pub(super) names: FieldNames,
     pub(super) timeline: Timeline,
     pub(super) notes: Notes,
+    pub(super) is_verbatim: bool,
 }
 
 /// What the output says about a file.
@@ -54,7 +55,11 @@ impl Notes {
 
 impl Dialect {
     pub(super) fn new(mapping: &Mapping) -> Dialect {
-        Dialect { timeline: Timeline::new(mapping.times.clone()), ..Dialect::default() }
+        Dialect {
+            timeline: Timeline::new(mapping.times.clone()),
+            is_verbatim: mapping.is_verbatim,
+            ..Dialect::default()
+        }
     }
 
     /// Returns an error if the mapping names a field that no event has. Errors and outcomes may well be missing.

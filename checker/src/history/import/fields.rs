@@ -4,14 +4,14 @@ use std::borrow::Cow;
 
 use super::super::Json;
 use super::super::text::{NULL, fields, plain, short};
-use super::dialect::Dialect;
+use super::dialect::{Dialect, Notes};
 use super::duration::unit_in_name;
 use super::elements::Element;
 use super::field_names::{
     Field, Meaning, NAMES, RESPONSE_TIME, VAGUE_NAMES, VALUE_NAMES, field, fits, is_same, is_time,
 };
 use super::function;
-use super::mapping::{Mapping, Stated, meaning};
+use super::mapping::{Mapping, Stated, below, meaning};
 use super::picked::Picked;
 use super::time::Time;
 use super::words::{Kind, READS, is_no_error, is_type};
@@ -28,6 +28,7 @@ pub(super) struct Fields<'a> {
     mapping: Option<&'a Mapping>,
     /// How the call ended, if a word of the mapping says it.
     pub(super) stated: Option<Kind>,
+    pub(super) is_verbatim: bool,
 }
 
 impl<'a> Fields<'a> {
@@ -61,6 +62,16 @@ impl<'a> Fields<'a> {
         }
         let mut found = found.guess(picked.rest.iter().copied(), dialect);
         found.translate(mapping);
+        // A model gets an outcome that no setting explains. One within the answer is already there.
+        if found.is_verbatim
+            && found.stated.is_none()
+            && found.get(Field::Status).is_some_and(|word| !is_type(word))
+        {
+            let is_in_answer = |path| picked.rest.iter().any(|(name, _)| below(path, name).is_some());
+            let outcome =
+                picked.named.iter().find(|(field, path, _)| *field == Field::Status && !is_in_answer(path));
+            found.others.extend(outcome.map(|(_, path, word)| ((*path).to_owned(), word.clone())));
+        }
         found
     }
 
@@ -127,12 +138,14 @@ impl<'a> Fields<'a> {
         dialect: &mut Dialect,
     ) -> Fields<'a> {
         let mut found = self;
+        found.is_verbatim = dialect.is_verbatim;
         all.for_each(|(name, value)| found.add(name, value, dialect));
         found.note_uses(dialect);
         // The argument may name key and value in its own way.
         let is_by_log =
             |f: &str| matches!(f, "\"poll\"" | "\"commit_offsets\"" | "\"list_committed_offsets\"");
         if !found.has(Field::Key)
+            && !found.is_verbatim
             && !found.get(Field::Function).is_some_and(is_by_log)
             && !found.is_named(Field::Key)
             && !found.is_named(Field::Value)
@@ -164,6 +177,7 @@ impl<'a> Fields<'a> {
         }
         // The function, key and value may all be in the argument.
         if found.get(Field::Function).is_none()
+            && !found.is_verbatim
             && !found.is_named(Field::Value)
             && let Some(inner) = found.get(Field::Value).and_then(fields)
         {
@@ -184,12 +198,13 @@ impl<'a> Fields<'a> {
 
     fn add(&mut self, name: &str, value: &'a str, dialect: &mut Dialect) {
         let (field, place) = match dialect.names.meaning(name) {
-            Meaning::Field(field, _) if self.is_named(field) => {
+            Meaning::Field(field, _) if self.is_named(field) || self.is_for_model(field, value) => {
                 return self.others.push((name.to_owned(), value.to_owned()));
             }
             Meaning::Field(field, place) => (field, place),
             Meaning::Aside if name == "node" => return,
-            Meaning::Aside => return dialect.notes.unread(name),
+            Meaning::Aside if name == "debug" => return dialect.notes.unread(name),
+            Meaning::Aside => return self.add_unread(name, value, &mut dialect.notes),
             Meaning::Wrapper if value.starts_with('{') => {
                 let inner = fields(value).into_iter().flatten();
                 return inner.for_each(|(name, value)| self.add(&plain(name), value, dialect));
@@ -208,9 +223,9 @@ impl<'a> Fields<'a> {
                 Field::End => self.add_unless_known(Field::Answer, value),
                 Field::Duration if is_time(value) => self.add_unless_known(Field::End, value),
                 Field::Function => self.add_call(value, dialect),
-                Field::Error => {}
+                Field::Error if !self.is_verbatim || is_no_error(value) => {}
                 _ if value == NULL => {}
-                _ => dialect.notes.unread(name),
+                _ => self.add_unread(name, value, &mut dialect.notes),
             }
             return;
         }
@@ -225,6 +240,10 @@ impl<'a> Fields<'a> {
         match unused {
             Some((_, value)) if field == Field::End => self.add_unless_known(Field::Answer, value),
             Some((_, value)) if field == Field::Type && is_type(value) => self.other_type = Some(value),
+            Some((place, value)) if self.is_verbatim && !matches!(field, Field::Error | Field::Time) => {
+                let name = dialect.names.spelled(field, 1 << place).next().unwrap_or(name);
+                self.others.push((name.to_owned(), value.to_owned()));
+            }
             Some((place, value)) if field == Field::Value && NAMES[field as usize][place] == "item" => {
                 self.add_unless_known(Field::Key, value);
             }
@@ -237,6 +256,22 @@ impl<'a> Fields<'a> {
             }
             Some(_) | None => {}
         }
+    }
+
+    /// Adds a field that only a model may need.
+    fn add_unread(&mut self, name: &str, value: &str, notes: &mut Notes) {
+        if self.is_verbatim {
+            self.others.push((name.to_owned(), value.to_owned()));
+        } else {
+            notes.unread(name);
+        }
+    }
+
+    /// Returns whether a field is a flag or status whose meaning only the model knows.
+    fn is_for_model(&self, field: Field, value: &str) -> bool {
+        let is_stated =
+            || self.mapping.is_some_and(|mapping| meaning(&mapping.outcomes, &plain(value)).is_some());
+        self.is_verbatim && matches!(field, Field::Status | Field::Success) && !is_type(value) && !is_stated()
     }
 
     /// Finds out whether a `response_time` is the time of the end or the duration.

@@ -15,7 +15,7 @@ use super::line::Line;
 use super::mapping::Mapping;
 use super::sessions::{self, Style};
 use super::table::{self, json_rows};
-use super::{etcd, jepsen, log, porcupine, printed, proposal};
+use super::{etcd, jepsen, log, porcupine, printed, proposal, verbatim};
 use crate::budget::{Budget, Stop};
 use crate::text_file::plain_text;
 
@@ -352,8 +352,11 @@ fn read_text(
                 .map(|history| jepsen::with_notes(history, &events.into_dialect(), path, mapping))
                 .transpose()?
         }
-        Form::JepsenLog if is_of_2014(&mut input, path)? => Some(porcupine::read(input, path)?),
-        Form::JepsenLog => Some(printed::read(input, path)?),
+        Form::JepsenLog if is_of_2014(&mut input, path)? => {
+            let history = porcupine::read(input, path)?;
+            Some(if mapping.is_verbatim { verbatim::restore_log(history) } else { history })
+        }
+        Form::JepsenLog => Some(printed::read(input, path, mapping)?),
         Form::Sessions(style) => Some(sessions::read(input, path, style)?),
     };
     Ok(history.map(|history| (form, history)))

@@ -35,12 +35,12 @@ use super::time::{Clock, NS_PER_S};
 use super::unnamed::AnonymousCalls;
 use super::words::{Kind, READS};
 use super::workload::Survey;
-use super::{function, maelstrom, objects, results, totals};
+use super::{function, maelstrom, objects, results, totals, verbatim};
 use crate::workloads::Spec;
 
 /// Returns whether a function neither changes nor reads a store.
 fn is_idle(f: &str) -> bool {
-    matches!(f, "connect" | "disconnect" | "ping" | "health" | "heartbeat" | "ignore")
+    matches!(f, "connect" | "disconnect" | "ping" | "health" | "heartbeat")
 }
 
 /// Reads a history, one element at a time.
@@ -134,6 +134,7 @@ struct JepsenReader {
     hints: Hints,
     /// Whether a mapping says which field is the key, or that there is none.
     is_key_named: bool,
+    mapping: Mapping,
     /// The operations with the mark `final?`.
     finals: Vec<OpId>,
     offsets: results::Offsets,
@@ -163,6 +164,7 @@ impl JepsenReader {
             together: false,
             hints: Hints::default(),
             is_key_named: mapping.names(Field::Key),
+            mapping: mapping.clone(),
             finals: Vec::new(),
             offsets: results::Offsets::default(),
             columns: Columns::default(),
@@ -195,6 +197,7 @@ impl JepsenReader {
         let f = match (line.f.as_deref(), open) {
             (Some(f), _) => f,
             (None, Some(open)) => &open.f,
+            (None, None) if self.mapping.is_verbatim => "",
             // Elle omits the function if all operations are transactions.
             (None, None) if line.value.parts().is_some() => "txn",
             (None, None) => return Err("the event has no `f`, which names what was called".to_owned()),
@@ -216,6 +219,10 @@ impl JepsenReader {
             self.offsets.note(open, &value, answer.as_deref());
         }
         let mut value = match answer {
+            _ if self.mapping.is_verbatim => {
+                others.retain(|_| matches!(kind, Kind::Invoke | Kind::Ok));
+                verbatim::content(value, answer, &mut others, open)
+            }
             // These functions may find nothing, so their result counts even then.
             Some(answer) if matches!(f, "getset" | "echo") && answer.is_null() && is_repeated() => *answer,
             Some(answer) if value.is_null() && !writes() => *answer,
@@ -232,6 +239,7 @@ impl JepsenReader {
         };
         if kind == Kind::Ok
             && f == "acquire"
+            && !self.mapping.is_verbatim
             && (value.is_null() || open.is_some_and(|open| open.value == value))
             && let Some((token, fences)) = function::take_token(&mut others)
         {
@@ -273,7 +281,8 @@ impl JepsenReader {
             return Some(name.clone());
         }
         // Calls that no workload needs.
-        let is_idle = line.f.as_deref().is_some_and(is_idle);
+        let is_idle =
+            line.f.as_deref().is_some_and(|f| f == "ignore" || is_idle(f) && !self.mapping.is_verbatim);
         // A client may also log information, for example about its connection. An `info` with a function that other
         // calls use is the end of a call.
         let informs = line.kind == Kind::Info && line.f.as_ref().is_some_and(|f| !self.seen.knows(f));
@@ -293,14 +302,6 @@ impl JepsenReader {
         if self.at.is_none() {
             return Err(foreign(path, 0, "the history has no operations".to_owned()));
         }
-        let (keyed, guess) = (self.seen.is_keyed() && !self.is_key_named, self.seen.guess());
-        self.offsets.clear_answers(self.builder.operations_mut(), self.seen.knows("append"));
-        answers::settle(self.builder.operations_mut(), &self.seen);
-        let spec = Spec::named(guess.workload);
-        for operation in self.builder.operations_mut() {
-            normalize(operation, spec, keyed);
-        }
-        results::settle(self.builder.operations_mut(), spec);
         self.builder.name_faults(nemesis::faults);
         let calls = self.builder.operations().len();
         if calls == 0 && !self.builder.is_sound() {
@@ -311,29 +312,49 @@ impl JepsenReader {
         if calls == 0 && !self.has_events {
             return Err(foreign(path, 0, "no element of the file has the fields of an event".to_owned()));
         }
-        let header = self.builder.header_mut();
-        guess.workload.clone_into(&mut header.scenario);
         if !self.clock.is_known() {
-            CLOCK_POSITION.clone_into(&mut header.clock);
+            CLOCK_POSITION.clone_into(&mut self.builder.header_mut().clock);
             self.builder.change_times(|_| 0);
         } else if let Some(first) = self.clock.unix_seconds() {
             self.builder.change_times(|seconds| seconds.saturating_sub(first) * NS_PER_S.unsigned_abs());
         }
+        let origin = self.builder.origin_mut();
+        origin.clients = std::mem::take(&mut self.names).renamed();
+        origin.has_dates = self.clock.has_dates();
+        if !self.mapping.is_verbatim {
+            return Ok(self.interpret());
+        }
+        let mut history = self.builder.finish();
+        history.finals.extend(self.finals);
+        history.count_rest();
+        verbatim::describe(&mut history, &self.columns);
+        Ok(history)
+    }
+
+    /// Infers the workload, and converts the operations to its form.
+    fn interpret(mut self) -> History {
+        let (keyed, guess) = (self.seen.is_keyed() && !self.is_key_named, self.seen.guess());
+        self.offsets.clear_answers(self.builder.operations_mut(), self.seen.knows("append"));
+        answers::settle(self.builder.operations_mut(), &self.seen);
+        let spec = Spec::named(guess.workload);
+        for operation in self.builder.operations_mut() {
+            normalize(operation, spec, keyed);
+        }
+        results::settle(self.builder.operations_mut(), spec);
+        guess.workload.clone_into(&mut self.builder.header_mut().scenario);
         let is_read = |operation: &&Operation| READS.contains(&operation.f.as_str());
         let mut found =
             self.builder.operations().iter().filter(is_read).filter_map(Operation::answer).peekable();
         let is_unanswered = found.peek().is_some() && found.all(Json::is_null);
         let origin = self.builder.origin_mut();
         origin.workload_reason = guess.reason;
-        origin.clients = self.names.renamed();
-        origin.has_dates = self.clock.has_dates();
         origin.assumptions.extend(keyed.then(|| "each value begins with its key".to_owned()));
         let mut hints = self.hints;
         hints.has_keys |= keyed;
         let of_answers = || self.columns.of_answers().filter(|_| is_unanswered);
         hints.condition = self.columns.condition().or_else(of_answers);
         if !self.is_key_named {
-            hints.columns = self.columns.complete(calls);
+            hints.columns = self.columns.complete(self.builder.operations().len());
         }
         let mut history = self.builder.finish();
         history.finals.extend(self.finals);
@@ -352,7 +373,7 @@ impl JepsenReader {
         for (name, count) in self.columns.counts().filter(|(name, _)| objects.as_deref() != Some(name)) {
             history.count_others(&format!("fields `{name}` without a known meaning"), count);
         }
-        Ok(history)
+        history
     }
 }
 

@@ -103,7 +103,9 @@ impl Parsed {
         if fields.has(Field::Client) {
             request = fields.get(Field::Call).map(str::to_owned);
             // It may name the object.
-            if !fields.is_named(Field::Call) {
+            if fields.is_verbatim && !fields.has(Field::Start) {
+                fields.named(Field::Call).into_iter().for_each(|(name, _)| dialect.notes.unread(name));
+            } else if !fields.is_named(Field::Call) {
                 fields.set_aside(&[Field::Call]);
             }
         }
@@ -169,7 +171,7 @@ impl Fields<'_> {
         let kind = kind.unwrap_or_else(|| returned(&self));
         let mut answer = self.line(kind, Field::End, dialect)?;
         // Other fields count once, with the invocation. The token of a lock is a part of the answer.
-        let is_acquire = answer.f.as_deref() == Some("acquire");
+        let is_acquire = answer.f.as_deref() == Some("acquire") && !self.is_verbatim;
         answer.others = others.extract_if(.., |(name, _)| is_acquire && function::is_token(name)).collect();
         self.others = others;
         self.take(Field::Answer);
@@ -200,14 +202,18 @@ impl Fields<'_> {
     /// Returns the event of this kind whose time is in the field `time`.
     #[inline]
     fn line(&mut self, kind: Kind, time: Field, dialect: &mut Dialect) -> Result<Line, String> {
-        let name = self.get(Field::Function).map(function::name).transpose()?;
+        let name = match self.get(Field::Function) {
+            name if self.is_verbatim => name.map(plain),
+            name => name.map(function::name).transpose()?,
+        };
         let plain_name = name.as_deref().and_then(function::plain_name);
-        let is_plain = plain_name.is_some();
+        let is_plain = plain_name.is_some() || self.is_verbatim;
         let f = name.as_deref().map(|name| match plain_name.or_else(|| self.queue_function(name)) {
+            _ if self.is_verbatim => Cow::Owned(name.to_owned()),
             Some(f) => Cow::Borrowed(f),
             None => Cow::Owned(function::of(name, &self.others)),
         });
-        self.name_item(f.as_deref().unwrap_or_default());
+        self.name_item(f.as_deref().filter(|_| !self.is_verbatim).unwrap_or_default());
         let (kind, refusal) = match kind {
             Kind::Ok => ended(self, f.as_deref().unwrap_or_default()),
             Kind::Invoke => (kind, None),
@@ -227,7 +233,7 @@ impl Fields<'_> {
         let index = index.filter(|index| *index >= 0);
         let (value, answer) = self.value_and_answer(kind, &mut dialect.notes);
         let value = match &f {
-            Some(f) if self.has_argument_list() => function::only_argument(f, value),
+            Some(f) if self.has_argument_list() && !self.is_verbatim => function::only_argument(f, value),
             _ => value,
         };
         let name = if is_plain { Cow::Borrowed("") } else { name.unwrap_or_default() };
@@ -259,6 +265,7 @@ impl Fields<'_> {
             error: match kind {
                 Kind::Fail | Kind::Info => Some(Box::new(match (self.error(), refusal) {
                     (None, Some(refusal)) => OpError { kind: refusal, text: String::new() },
+                    (None, None) if self.is_verbatim => error(self.get(Field::Status).unwrap_or(NULL)),
                     (found, _) => error(found.unwrap_or(NULL)),
                 })),
                 Kind::Invoke | Kind::Ok => None,
@@ -326,6 +333,12 @@ impl Fields<'_> {
 
     /// Returns the value of an event, and the answer if it is uncertain which of the two the value is.
     fn value_and_answer(&self, kind: Kind, notes: &mut Notes) -> (Json, Option<Json>) {
+        if self.is_verbatim {
+            let json = |field| self.get(field).map(Json::from_text).unwrap_or_default();
+            let is_whole = self.has(Field::Start) || self.has(Field::End);
+            let has_answer = self.has(Field::Answer) || is_whole && self.has_only_argument();
+            return (json(Field::Value), (kind == Kind::Ok && has_answer).then(|| json(Field::Answer)));
+        }
         let is_named = self.is_named(Field::Answer);
         let mut unwrapped = |text| if is_named { Json::from_text(text) } else { unwrapped(text, notes) };
         let argument =

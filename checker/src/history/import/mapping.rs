@@ -113,9 +113,17 @@ pub struct Mapping {
     pub(super) times: TimeFormat,
     /// Whether any names may be those of events, for a look into a file that was refused.
     pub(super) takes_any_names: bool,
+    pub(super) is_verbatim: bool,
 }
 
 impl Mapping {
+    /// Keeps functions, arguments and answers as they are in the file, for a user's model.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn verbatim(self) -> Mapping {
+        Mapping { is_verbatim: true, ..self }
+    }
+
     /// Adds a setting `NAME=VALUE`, as `assay check --map` takes it. A later setting overrides an earlier one.
     ///
     /// # Errors
@@ -185,8 +193,9 @@ impl Mapping {
         Ok(())
     }
 
+    /// Returns whether the user gave no setting.
     pub(super) fn is_empty(&self) -> bool {
-        *self == Mapping::default()
+        *self == Mapping { is_verbatim: self.is_verbatim, ..Mapping::default() }
     }
 
     /// Returns whether the mapping says which field this is, or that there is none.

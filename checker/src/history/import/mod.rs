@@ -50,6 +50,7 @@ mod time;
 mod timeline;
 mod totals;
 mod unnamed;
+mod verbatim;
 mod words;
 mod workload;
 

@@ -47,6 +47,10 @@ pub(super) fn ended(fields: &Fields<'_>, f: &str) -> (Kind, Option<String>) {
     if let Some(stated) = fields.stated {
         return (stated, None);
     }
+    if fields.is_verbatim {
+        let kind = fields.get(Field::Status).and_then(|word| named_type(&plain(word)));
+        return (kind.filter(|kind| *kind != Kind::Invoke).unwrap_or(Kind::Ok), None);
+    }
     if ![Field::Answer, Field::Success, Field::Status].into_iter().any(|field| fields.has(field)) {
         return (Kind::Ok, None);
     }

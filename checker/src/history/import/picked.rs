@@ -17,11 +17,19 @@ pub(super) struct Picked<'a> {
     pub(super) found: Vec<(&'a str, &'a str)>,
 }
 
+/// Returns whether a field remains the argument or the answer, although the mapping names parts of it.
+fn stays_whole(name: &str, mapping: &Mapping) -> bool {
+    mapping.is_verbatim
+        && matches!(mapping.column(name), Some((field @ (Field::Value | Field::Answer), _)) if !mapping.names(field))
+}
+
 impl<'a> Picked<'a> {
     pub(super) fn new(event: Vec<(&'a str, &'a str)>, mapping: &'a Mapping) -> Picked<'a> {
         let mut picked = Picked::default();
         for (name, value) in event {
-            if !picked.take(name, value, mapping) {
+            let others = picked.others.len();
+            if !picked.take(name, value, mapping) || stays_whole(name, mapping) {
+                picked.others.truncate(others);
                 picked.rest.push((name, value));
             }
         }

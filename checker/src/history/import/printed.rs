@@ -46,7 +46,7 @@ pub(super) fn is_printed(start: &str) -> bool {
 }
 
 /// Reads the events. Other lines are only counted.
-pub(super) fn read(input: impl BufRead, path: &Path) -> Result<History, ReadError> {
+pub(super) fn read(input: impl BufRead, path: &Path, mapping: &Mapping) -> Result<History, ReadError> {
     let refusal = |line, why: &str| ReadError::new(path, line, ReadErrorKind::Foreign(why.to_owned()));
     let mut lines = (1..).zip(input.split(b'\n'));
     let mut others = 0;
@@ -67,11 +67,11 @@ pub(super) fn read(input: impl BufRead, path: &Path) -> Result<History, ReadErro
                 return Err(refusal(number, "the text is not UTF-8; save the file as UTF-8 or UTF-16"));
             }
             has_operations |= !is_nemesis(&columns[0]);
-            return Ok(Some((number, event(&columns).map_err(|why| refusal(number, &why))?)));
+            return Ok(Some((number, event(&columns, mapping).map_err(|why| refusal(number, &why))?)));
         }
         if has_operations { Ok(None) } else { Err(refusal(0, NO_OPERATIONS)) }
     };
-    let mut history = jepsen::in_order(next, path, &Mapping::default())?;
+    let mut history = jepsen::in_order(next, path, mapping)?;
     history.count_others("log lines without an event", others);
     Ok(history)
 }
@@ -178,7 +178,7 @@ fn form_length(text: &str) -> usize {
     text.len()
 }
 
-fn event(columns: &[String]) -> Result<Line, String> {
+fn event(columns: &[String], mapping: &Mapping) -> Result<Line, String> {
     let mut fields = Map::new();
     for (name, text) in ["process", "type", "f", "value"].into_iter().zip(columns) {
         let value = Elements::new(text.as_bytes(), Notation::Edn).next_value();
@@ -191,7 +191,7 @@ fn event(columns: &[String]) -> Result<Line, String> {
     let text = Value::from(fields).to_string();
     let mut elements = Elements::new(text.as_bytes(), Notation::Json);
     let event = elements.next_text().map_err(|broken| broken.to_string())?;
-    let parsed = Parsed::new(event.ok_or("the event is empty")?, None, &mut Dialect::default())?;
+    let parsed = Parsed::new(event.ok_or("the event is empty")?, None, &mut Dialect::new(mapping))?;
     parsed.map(|parsed| parsed.line).ok_or_else(|| NO_TYPE.to_owned())
 }
 
@@ -201,7 +201,7 @@ mod tests {
 
     fn read(text: &str) -> History {
         assert!(is_printed(text));
-        super::read(text.as_bytes(), Path::new("history.txt")).expect("reads")
+        super::read(text.as_bytes(), Path::new("history.txt"), &Mapping::default()).expect("reads")
     }
 
     #[test]

@@ -40,13 +40,17 @@ impl Column {
         let field = mapping.column(name);
         Column {
             name: name.to_owned(),
-            tells_nothing: matches!(field, Some((Field::End | Field::Duration | Field::Answer, _))),
+            tells_nothing: matches!(field, Some((Field::End | Field::Duration | Field::Answer, _)))
+                || mapping.is_verbatim && field.is_none(),
             // `returned` may also hold the answer.
             holds_time: matches!(
                 field,
                 Some((Field::Time | Field::Start | Field::Duration, _) | (Field::End, 0))
             ),
-            holds_data: matches!(field, Some((Field::Key | Field::Value | Field::Answer, _))),
+            holds_data: match field {
+                Some((Field::Value | Field::Answer, _)) => !mapping.is_verbatim,
+                field => matches!(field, Some((Field::Key, _))),
+            },
         }
     }
 
