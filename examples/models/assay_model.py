@@ -154,6 +154,10 @@ def _sorted_repr(value: Any) -> str:
     return repr(value)
 
 
+def _is_constant(value: Any) -> bool:
+    return value is None or type(value) in (bool, int, float, str) or (type(value) is tuple and all(map(_is_constant, value)))
+
+
 class _Session:
     """Has a method for each type of message."""
 
@@ -195,13 +199,18 @@ class _Session:
         return {"states": [self.remember(self.model.init())]}
 
     def step(self, request: Request) -> Request:
-        state, step, answers = self.states[request["state"]], self.model.step, []
+        text, step, operations = request["state"], self.model.step, self.operations
+        state = pickle.loads(self.states[text])
+        is_constant = _is_constant(state)
+        answers: list[list[str]] = []
         for number in request["operations"]:
-            self.op = self.operations[number]
-            states = step(pickle.loads(state), self.op)
+            self.op = op = operations[number]
+            states = step(state if is_constant else pickle.loads(self.states[text]), op)
             if type(states) is not list and not hasattr(states, "__next__"):
                 raise TypeError(f"`step` must return a list of states, not {states!r}")
-            answers.append(list(map(self.remember, states)) if states else [])
+            answers.append([])
+            for one in states:
+                answers[-1].append(text if one is state and is_constant else self.remember(one))
         return {"next": answers}
 
     def describe(self, request: Request) -> Request:

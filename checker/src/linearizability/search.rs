@@ -24,8 +24,8 @@ use crate::history::OpId;
 pub(crate) const WIDTH_FIRST: usize = 8;
 /// Number of interned states at which unreferenced ones are dropped.
 const STATES_KEPT: usize = 1 << 16;
-/// Number of events whose calls are announced ahead.
-const EVENTS_AHEAD: usize = 16;
+/// Number of calls that are announced before their invocation.
+const CALLS_AHEAD: usize = 8;
 /// Steps between two checks of the budget.
 const STEPS_PER_LOOK: u32 = 512;
 
@@ -282,6 +282,10 @@ impl<'a> Search<'a> {
             self.forget_states(&mut frontier);
             self.announce(&window, event, done);
             self.width = self.backtrack.width_at(done);
+            open.clear();
+            if self.width > WIDTH_FIRST && self.width < usize::MAX && self.transitions.problem().is_opaque() {
+                self.add_eager(&window, &frontier, event, &mut open);
+            }
             let complete = match self.advance(&window, &frontier, returns, &mut open, &mut spare) {
                 Ok(complete) => complete,
                 Err(stop) => return Err(End::Stopped { stop, done }),
@@ -309,10 +313,7 @@ impl<'a> Search<'a> {
     fn announce(&mut self, window: &Window, event: usize, done: u64) {
         let answered = window.writes.iter().chain(&window.reads).map(|open| open.class);
         let mut open = answered.chain(window.infos.iter().map(|infos| infos.class));
-        let mut next = self.events[event..].iter().take(EVENTS_AHEAD).filter_map(|event| match event {
-            Event::Invoke(call) => Some(*call),
-            Event::Return(_) => None,
-        });
+        let mut next = invoked(&self.events[event..]).take(CALLS_AHEAD);
         self.transitions.problem_mut().expect(done, &mut open, &mut next);
     }
 
@@ -336,6 +337,37 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Puts a guess before all other configurations: each open write whose result no later read fits takes effect now. Among
+    /// dozens of open writes, the search would try too many subsets before this one.
+    fn add_eager(&mut self, window: &Window, before: &Frontier, event: usize, open: &mut Frontier) {
+        let problem = self.transitions.problem();
+        let later = invoked(&self.events[event..]).take(2 * (window.writes.len() + window.reads.len()));
+        let reads: Vec<Class> =
+            later.map(|call| problem.class(call)).filter(|class| problem.is_read_only(*class)).collect();
+        let is_wanted = |transitions: &mut Transitions<'_>, state| {
+            reads.iter().any(|read| transitions.step(state, *read).is_some())
+        };
+        for index in (0..before.len()).filter(|index| before.is_alive(*index)).take(WIDTH_FIRST) {
+            let mut state = before.state(index);
+            if is_wanted(&mut self.transitions, state) {
+                continue;
+            }
+            self.load(before.row(index));
+            for write in &window.writes {
+                self.apply_reads(state, window);
+                if !write.bit.is_set(&self.row)
+                    && let Some(next) = self.transitions.step(state, write.class)
+                    && next & SEVERAL == 0
+                    && !is_wanted(&mut self.transitions, next)
+                {
+                    write.bit.set(&mut self.row);
+                    state = next;
+                }
+            }
+            self.add_open(open, state, window);
+        }
+    }
+
     /// Collects in `after` the configurations after the return of a call. Returns whether they are complete.
     fn advance(
         &mut self,
@@ -345,7 +377,6 @@ impl<'a> Search<'a> {
         open: &mut Frontier,
         after: &mut Frontier,
     ) -> Result<bool, Stop> {
-        open.clear();
         after.clear();
         let bit = self.bits[returns];
         for index in (0..before.len()).filter(|index| before.is_alive(*index)) {
@@ -544,6 +575,13 @@ impl<'a> Search<'a> {
             rest = others;
         }
     }
+}
+
+fn invoked(events: &[Event]) -> impl Iterator<Item = usize> {
+    events.iter().filter_map(|event| match event {
+        Event::Invoke(call) => Some(*call),
+        Event::Return(_) => None,
+    })
 }
 
 fn states_of(frontier: &Frontier) -> Vec<StateId> {

@@ -91,6 +91,10 @@ pub(crate) trait Problem {
     fn choices(&self, _several: StateId) -> &[StateId] {
         &[]
     }
+    /// Whether only steps tell about the operations, so that no shortcut has come before the search.
+    fn is_opaque(&self) -> bool {
+        false
+    }
     /// Announces the open operations and the next calls after `done` returns, so that their steps can be fetched together.
     fn expect(
         &mut self,

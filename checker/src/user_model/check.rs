@@ -35,7 +35,7 @@ pub fn check(history: &History, options: &Options, connect: &Connect<'_>) -> Che
     let mut problems = history.problems().to_vec();
     let mut results = Vec::new();
     if problems.is_empty() {
-        let builder = ResultBuilder::new("model");
+        let builder = ResultBuilder::new("protocol");
         results = all(context, connect, &mut problems).unwrap_or_else(|Failure(what)| {
             problems.clear();
             vec![builder.end("nothing", Verdict::unknown(Why::EngineCannot { what }))]

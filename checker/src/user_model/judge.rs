@@ -28,7 +28,7 @@ struct Finding {
 }
 
 pub(super) fn check(context: Context<'_>, session: &mut Session) -> Result<CheckResult, Failure> {
-    let mut builder = ResultBuilder::new("model");
+    let mut builder = ResultBuilder::new("judge");
     let operations = context.history.operations();
     session.load(&Vec::from_iter(operations.iter().map(|operation| with_times(context, operation))))?;
     let usual = std::mem::replace(&mut session.limit, context.options.time_limit);
@@ -53,7 +53,7 @@ pub(super) fn check(context: Context<'_>, session: &mut Session) -> Result<Check
             verdict.merge(Verdict::of(vec![Anomaly { kind: AnomalyKind::WrongAnswer, sentence, witness }]));
     }
     builder.count("operations", operations.len());
-    Ok(builder.end("the model's judge", verdict))
+    Ok(builder.end("the model", verdict))
 }
 
 fn with_times(context: Context<'_>, operation: &Operation) -> String {

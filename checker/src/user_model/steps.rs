@@ -293,6 +293,10 @@ impl Problem for Searched<'_, '_> {
         *self.steps.known.get(&(state, class)).filter(|_| self.end.is_none())?
     }
 
+    fn is_opaque(&self) -> bool {
+        true
+    }
+
     fn choices(&self, several: StateId) -> &[StateId] {
         self.steps.choices.get(several & !SEVERAL)
     }

@@ -140,6 +140,7 @@ pub(super) fn check(args: CheckArgs) -> Result<u8, Failure> {
         return Ok(0);
     }
     let mapping = map::mapping(&args.map).map_err(Failure::Usage)?;
+    let mapping = if args.model.is_some() { mapping.verbatim() } else { mapping };
     args.model.as_ref().map(user_model::tried).transpose()?;
     let mut files = files::histories(&args.files, &mapping).map_err(Failure::Usage)?;
     let started = Instant::now();

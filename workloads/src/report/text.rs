@@ -122,18 +122,19 @@ pub(super) fn reasons(results: &Results) -> Vec<String> {
 
 fn write_workload(out: &mut String, workload: &WorkloadResult, colour: bool) -> fmt::Result {
     writeln!(out, "\n{}  {}", workload.name, paint(workload.verdict, colour))?;
+    let width = workload.counts.keys().map(String::len).fold(10, usize::max).min(30);
     writeln!(
         out,
-        "  {:<10}{:>8}{:>8}{:>8}   {:>9}{:>9}{:>9}{:>9} ms",
+        "  {:<width$}{:>8}{:>8}{:>8}   {:>9}{:>9}{:>9}{:>9} ms",
         "", "ok", "fail", "info", "p50", "p90", "p99", "max"
     )?;
     for (f, counts) in &workload.counts {
         let latency = workload.service.get(f).copied().unwrap_or_default();
-        write!(out, "  {f:<10}{:>8}{:>8}{:>8}", counts.ok, counts.fail, counts.info)?;
+        write!(out, "  {f:<width$}{:>8}{:>8}{:>8}", counts.ok, counts.fail, counts.info)?;
         write_percentiles(out, latency)?;
     }
     if workload.response.count > 0 {
-        write!(out, "  {:<34}", "response, from when due")?;
+        write!(out, "  {:<1$}", "response, from when due", width + 24)?;
         write_percentiles(out, workload.response)?;
     }
     if !workload.errors.is_empty() {

@@ -23,11 +23,8 @@ const ENVELOPE: [&str; 3] = ["type", "msg_id", "in_reply_to"];
 pub(crate) struct Generated(RefCell<State>);
 
 struct State {
-    model: Model,
-    /// The message `start`.
-    start: String,
-    /// Opened for the first request. A failure stays.
-    session: Option<Result<Session, Failure>>,
+    /// A failure stays.
+    session: Result<Session, Failure>,
     types: Vec<&'static str>,
     /// The operations that the model has not learned of yet.
     completed: Vec<Value>,
@@ -42,12 +39,12 @@ struct Answer {
 }
 
 impl Generated {
-    pub(crate) fn new(model: Model, start: &Value) -> Generated {
-        let start = start.to_string();
+    pub(crate) fn new(model: &Model, start: &Value) -> Generated {
+        let session = model
+            .connect(&Options::default())
+            .and_then(|mut session| session.ask::<Body>(&start.to_string()).map(|_| session));
         Generated(RefCell::new(State {
-            model,
-            start,
-            session: None,
+            session,
             types: Vec::new(),
             completed: Vec::new(),
             has_drained: false,
@@ -59,7 +56,7 @@ impl Generated {
         let state = &mut *self.0.borrow_mut();
         state.generate(stage).unwrap_or_else(|failure| {
             let body = json!({ "type": GENERATOR_FAILED, "text": failure.0 });
-            state.session = Some(Err(failure));
+            state.session = Err(failure);
             vec![Request::new(GENERATOR_FAILED, None, Value::Null, body)]
         })
     }
@@ -69,11 +66,7 @@ impl State {
     fn generate(&mut self, stage: &str) -> Result<Vec<Request>, Failure> {
         let completed = Value::from(std::mem::take(&mut self.completed));
         let message = format!(r#"{{"type":"generate","stage":"{stage}","completed":{completed}}}"#);
-        let session = self.session.get_or_insert_with(|| {
-            let mut session = self.model.connect(&Options::default())?;
-            session.ask::<Body>(&self.start).map(|_| session)
-        });
-        let session = session.as_mut().map_err(|failure| failure.clone())?;
+        let session = self.session.as_mut().map_err(|failure| failure.clone())?;
         let Answer { requests, reads } = session.ask(&message)?;
         let bodies = requests.unwrap_or_default();
         let mut wrong = |what: &str| session.failure(&format!("the model {what}"), &message);

@@ -48,7 +48,7 @@ impl Chosen {
             Source::Model(_, model) => {
                 let Mix { first_key, settings, .. } = &self.mix;
                 let start = json!({ "type": "start", "seed": seed, "nodes": nodes, "first_key": first_key, "settings": settings });
-                Box::new(Generated::new(model.clone(), &start))
+                Box::new(Generated::new(model, &start))
             }
         }
     }
