@@ -49,4 +49,30 @@ def cas(request: Json) -> None:
     node.reply(request, {"type": "cas_ok"})
 
 
+@node.on("put_object")
+@node.on("delete_object")
+def change_object(request: Json) -> None:
+    body = request["body"]
+    path = f"{body['key']}/{body['name']}"
+    if not (own.kv.put(path, str(body["value"])) if "value" in body else own.kv.delete(path)):
+        return node.error(request, 13, "the server did not confirm the write")
+    node.reply(request, {"type": body["type"] + "_ok"})
+
+
+@node.on("get_object")
+def get_object(request: Json) -> None:
+    _, entry = own.kv.get(f"{request['body']['key']}/{request['body']['name']}")
+    if entry is None:
+        return node.error(request, 20, "the object does not exist")
+    node.reply(request, {"type": "get_object_ok", "value": int(entry["Value"])})
+
+
+@node.on("list_objects")
+def list_objects(request: Json) -> None:
+    prefix = f"{request['body']['key']}/"
+    _, entries = own.kv.get(prefix, recurse=True)
+    objects = {entry["Key"].removeprefix(prefix): int(entry["Value"]) for entry in entries or []}
+    node.reply(request, {"type": "list_objects_ok", "objects": objects})
+
+
 node.run(threads=40)

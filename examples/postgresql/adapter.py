@@ -97,6 +97,30 @@ def read(request: Json) -> None:
     node.reply(request, {"type": "read_ok", "value": elements})
 
 
+def select_rows(cursor: extensions.cursor, body: Json) -> list[int]:
+    cursor.execute("SELECT number FROM numbers WHERE key = %(key)s AND number BETWEEN %(low)s AND %(high)s", body)
+    return [number for (number,) in cursor]
+
+
+@node.on("select")
+@node.on("select_insert")
+def select_insert(request: Json) -> None:
+    body = request["body"]
+    try:
+        connection = connect()
+    except psycopg2.OperationalError as error:
+        return node.error(request, 11, f"no connection, so nothing happened: {error}")
+    try:
+        with connection, connection.cursor() as cursor:
+            answer = {"type": body["type"] + "_ok", "rows": select_rows(cursor, body)}
+            if "row" in body:
+                cursor.execute("INSERT INTO numbers VALUES (%(key)s, %(row)s)", body)
+                answer["again"] = select_rows(cursor, body)
+    except errors.SerializationFailure as error:
+        return node.error(request, 30, f"rolled back: {error}")
+    node.reply(request, answer)
+
+
 if len(HOSTS) > 1:
     extensions.set_wait_callback(wait)
 node.run(threads=20)
