@@ -126,6 +126,8 @@ class ChangeStream(Model):
                 while self.missing[key] and position != self.positions[key][-1]:
                     position = self.positions[key][-1]
                     yield [{**self.read(key, position), "tries_left": left}]
+                if left and self.missing[key]:
+                    break
             if not left or not any(self.missing.values()):
                 return
             time.sleep(1)

@@ -123,8 +123,10 @@ class Predicates(Model):
     def read_all(self) -> Iterator[list[Request]]:
         """Serializability allows old snapshots, so a table that lacks rows is read again each second."""
         for left in range(self.settings.get("patience", 10), -1, -1):
-            keys = [key for key, missing in self.missing.items() if missing]
-            yield [{"type": "select", "key": key, "low": 0, "high": ROWS, "tries_left": left} for key in keys]
+            for key in [key for key, missing in self.missing.items() if missing]:
+                yield [{"type": "select", "key": key, "low": 0, "high": ROWS, "tries_left": left}]
+                if left and self.missing[key]:
+                    break
             if not left or not any(self.missing.values()):
                 return
             time.sleep(1)
