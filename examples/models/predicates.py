@@ -141,7 +141,7 @@ class Predicates(Model):
                 yield finding
             raced = raced or any(race(a, b) for a, b in combinations([op for op in table if op.f == "select_insert"], 2))
         if not raced:
-            yield Unknown("no two concurrent transactions inserted into each other's range; raise --rate")
+            yield Unknown("no two concurrent transactions inserted into each other's range; raise --rate, or pause before the insert")
 
 
 if __name__ == "__main__":

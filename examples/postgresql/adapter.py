@@ -3,6 +3,7 @@
 import os
 import select
 import threading
+import time
 
 import psycopg2
 from maelstrom import Json, Node
@@ -114,6 +115,8 @@ def select_insert(request: Json) -> None:
         with connection, connection.cursor() as cursor:
             answer = {"type": body["type"] + "_ok", "rows": select_rows(cursor, body)}
             if "row" in body:
+                # Lets transactions overlap on a fast machine.
+                time.sleep(0.02)
                 cursor.execute("INSERT INTO numbers VALUES (%(key)s, %(row)s)", body)
                 answer["again"] = select_rows(cursor, body)
     except errors.SerializationFailure as error:

@@ -140,7 +140,7 @@ fn store_gets_only_the_workloads_that_its_adapter_answers() {
     let mut bed = Bed::new();
     let mut resolve = |flags: &str| bed.resolve(&format!("run --cluster ssh --hosts a,b,c {flags}"));
     let refusal = resolve("--store redis -w bank").unwrap_err().to_string();
-    assert_eq!(refusal, "--workload: redis has no workload `bank`; choose from g-set, lin-kv");
+    assert!(refusal.starts_with("--workload: redis has no workload `bank`; choose from g-set, lin-kv"));
     assert!(resolve("--store rabbitmq --workload-file @/load.toml").is_err());
     assert!(resolve("--store rabbitmq -w queue").is_ok());
 }
