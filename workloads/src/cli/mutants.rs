@@ -4,7 +4,7 @@ use super::{ANOMALY, Failure, print};
 use crate::mutants::{CI, Limits, Method, Mutant, Row, markdown, saved, search};
 use checker::sort::SharedSort;
 use harness::duration;
-use std::{io::ErrorKind, path::PathBuf, time::Duration};
+use std::{path::PathBuf, time::Duration};
 
 /// Arguments of `assay mutants`.
 #[derive(Debug, clap::Args)]
@@ -92,16 +92,11 @@ fn matrix(args: &MutantsArgs) -> Result<u8, Failure> {
 fn kept(args: &MutantsArgs) -> Result<Vec<Row>, Failure> {
     let has_content = |file: &&PathBuf| file.metadata().is_ok_and(|file| file.len() > 0);
     let Some(file) = args.out.as_ref().filter(has_content) else { return Ok(Vec::new()) };
-    match saved::read(file) {
-        Ok(rows) => Ok(rows),
-        // All mutants are searched again, so the page loses no row.
-        Err(error) if error.kind() == ErrorKind::NotFound && args.only.is_empty() => Ok(Vec::new()),
-        Err(error) => Err(Failure::Usage(format!(
-            "--out: cannot read the earlier rows from {}: {error}. Name another file, or delete {} to start again",
+    saved::read(file).map_err(|error| {Failure::Usage(format!(
+            "--out: cannot read the earlier rows from {} or its page: {error}. Name another file, or delete {} to start again",
             saved::rows_path(file).display(),
             file.display()
-        ))),
-    }
+))})
 }
 
 /// Runs the quick subset: every bug must be found, and nothing in a server without bugs. The first entry is the canary.

@@ -35,6 +35,13 @@ pub(crate) fn line(row: &Row) -> String {
     format!("| `{}` | {cells} | {remark}|\n", row.mutant)
 }
 
+/// The inverse of [`line()`]; `None` for any other line.
+pub(super) fn parse_line(line: &str) -> Option<Row> {
+    let (name, cells) = line.strip_prefix("| `")?.split_once("` | ")?;
+    let mut cells = cells.split(" | ").map(Cell::parse);
+    Some(Row { mutant: Mutant::named(name)?, cells: [cells.next()??, cells.next()??, cells.next()??] })
+}
+
 fn remark(mutant: Mutant) -> Option<String> {
     if let Some(why) = equivalent(mutant.name()) {
         return Some(format!("equivalent: {why}"));

@@ -34,6 +34,10 @@ pub(crate) fn write(page: &Path, limits: &Limits, rows: &[Row]) -> io::Result<()
 
 /// Reads the rows of a page. Skips mutants that no longer exist.
 pub(crate) fn read(page: &Path) -> io::Result<Vec<Row>> {
+    // Earlier releases wrote only the page.
+    if !rows_path(page).try_exists()? {
+        return Ok(fs::read_to_string(page)?.lines().filter_map(markdown::parse_line).collect());
+    }
     let text = fs::read_to_string(rows_path(page))?;
     let mut rows = Vec::new();
     for line in serde_json::Deserializer::from_str(&text).into_iter() {
@@ -55,6 +59,25 @@ mod tests {
         let page = fs::read_to_string(PUBLISHED).unwrap();
         let rows = read(PUBLISHED.as_ref()).unwrap();
         assert_eq!(page[page.find("\n## ").unwrap()..], markdown::tables(&rows));
+    }
+
+    #[test]
+    fn page_of_an_earlier_release_keeps_its_rows() {
+        // Written by release 2c59f09.
+        const TABLE: &str = "
+## Raft
+
+| mutant | breadth first | walks | simulation | |
+|---|---|---|---|---|
+| `ack-before-commit` | 0.02 s: state machine safety, depth 8 | 10/10, 0.01 s, 0.02 s: state machine safety | 10/10, 0.00 s, 0.04 s: invariants | |
+| `read-without-quorum` | not found | 8/10, 18.24 s, 22.60 s: linearizability | 10/10, 0.04 s, 0.35 s: liveness, invariants | |
+";
+        let folder = tempfile::tempdir().unwrap();
+        let page = folder.path().join("matrix.md");
+        for text in [TABLE, &fs::read_to_string(PUBLISHED).unwrap()] {
+            fs::write(&page, text).unwrap();
+            assert_eq!(text[text.find("\n## ").unwrap()..], markdown::tables(&read(&page).unwrap()));
+        }
     }
 
     #[test]

@@ -99,6 +99,26 @@ impl Cell {
         self.found.as_ref().map(|found| found.median_s)
     }
 
+    /// The inverse of [`Cell::text`], with rounded times.
+    pub(super) fn parse(text: &str) -> Option<Cell> {
+        let Some((numbers, by)) = text.split_once(" s: ") else {
+            return [0, 1]
+                .map(|tried| Cell { tried, found: None })
+                .into_iter()
+                .find(|cell| cell.text() == text);
+        };
+        let (counts, times) = numbers.split_once(", ").unwrap_or(("1/1", numbers));
+        let (count, tried) = counts.split_once('/')?;
+        let (median, worst) = times.split_once(" s, ").unwrap_or((times, times));
+        let finds = Finds {
+            count: count.parse().ok()?,
+            median_s: median.parse().ok()?,
+            worst_s: worst.parse().ok()?,
+            by: by.into(),
+        };
+        Some(Cell { tried: tried.parse().ok()?, found: Some(finds) })
+    }
+
     /// Formats the cell for a table.
     pub(crate) fn text(&self) -> String {
         match (self.tried, &self.found) {
