@@ -68,6 +68,9 @@ impl Spec {
     }
 }
 
+#[doc(hidden)]
+pub const BANK_WITH_DEBT: &str = "bank-with-debt";
+
 /// Name, spec and meaning.
 #[rustfmt::skip]
 const SPECS: &[(&str, Spec, &str)] = &[
@@ -108,9 +111,10 @@ const SPECS: &[(&str, Spec, &str)] = &[
     ("g-counter", Spec::GCounter, "add and read: reads may lag, and the final ones are the sum"),
     ("pn-counter", Spec::GCounter, "the same as g-counter"),
     ("echo", Spec::Echo, "echo: each answer repeats its request"),
+    (BANK_WITH_DEBT, Spec::Bank, "as bank, and a balance may be negative"),
 ];
 
-/// All workloads, those of other tools first.
+/// The first 37 workloads, those of other tools first. [`names`] also has the later ones.
 pub const ALL: [Workload; 37] = {
     let mut all = [Workload { name: "", meaning: "" }; 37];
     let mut at = 0;
@@ -129,9 +133,15 @@ pub(crate) const ALIASES: [(&str, &str); 4] = [
     ("roles", "set"),
 ];
 
+/// Returns [`ALL`] and the workloads that its fixed length leaves out.
+#[doc(hidden)]
+pub fn all() -> impl Iterator<Item = Workload> {
+    SPECS.iter().map(|&(name, _, meaning)| Workload { name, meaning })
+}
+
 /// Returns the names of all workloads, for a message.
 pub fn names() -> String {
-    ALL.map(|workload| workload.name).join(", ")
+    Vec::from_iter(all().map(|workload| workload.name)).join(", ")
 }
 
 /// Returns whether there is a workload with this name, here or in `assay run`.

@@ -1,5 +1,5 @@
-//! Transfers between accounts: every read of all accounts must find the same total, no negative balance, and the balances
-//! that the transfers leave.
+//! Transfers between accounts: every read of all accounts must find the same total, and the balances that the transfers
+//! leave. Only a bank with debt may have a negative balance.
 
 use super::balances::{Found, Ledger, Unexplained};
 use super::context::{Context, REPORTED_MAX, ResultBuilder, not_observed};
@@ -13,6 +13,7 @@ use crate::linearizability::Call;
 use crate::render::{invocation, who};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Progress, Verdict};
 use crate::witness::{aside, witness};
+use crate::workloads::BANK_WITH_DEBT;
 
 /// The level that allows old reads.
 pub(super) const SERIALIZABLE: &str = "serializable";
@@ -78,10 +79,11 @@ fn wrong_totals(context: Context<'_>, banks: &[Bank]) -> Vec<Anomaly> {
         );
         anomaly(AnomalyKind::WrongTotal, sentence, &[first.id, read.id])
     });
-    let overdrawn = reads().filter_map(|(bank, read)| {
+    let allows_debt = context.history.header().scenario == BANK_WITH_DEBT;
+    let overdrawn = reads().filter(|_| !allows_debt).filter_map(|(bank, read)| {
         let (account, balance) = read.op.balances.iter().enumerate().find(|(_, balance)| **balance < 0)?;
         let sentence = format!(
-            "overdrawn account: {} read {balance} in account {}",
+            "overdrawn account: {} read {balance} in account {}; if the bank allows that, use `assay check --spec {BANK_WITH_DEBT}`",
             caller(context, read.id),
             bank.name(account)
         );

@@ -116,8 +116,8 @@ fn workload(text: &str) -> Result<String, String> {
 }
 
 fn workloads_help() -> String {
-    let line = |workload: workloads::Workload| format!("\n  {:<21}{}", workload.name, workload.meaning);
-    let lines = workloads::ALL.map(line).concat();
+    let line = |workload: workloads::Workload| format!("\n  {:<20} {}", workload.name, workload.meaning);
+    let lines = String::from_iter(workloads::all().map(line));
     format!(
         "Workload to judge them as, if the file does not name it or names the wrong one:\n{lines}\n\nThe names of all workloads of `assay run`, such as lin-kv, are accepted too."
     )
@@ -284,6 +284,10 @@ fn judge(
     if let Some(spec) = args.spec.as_deref().or(run.as_ref().map(|run| run.workload)) {
         history = history.with_scenario(spec);
     }
+    let has_debt = args.spec.is_none() && history.header().scenario == "bank" && maelstrom::allows_debt(path);
+    if has_debt {
+        history = history.with_scenario(workloads::BANK_WITH_DEBT);
+    }
     if let Some(initial) = &args.initial {
         history = history.with_initial(initial.clone());
     }
@@ -321,6 +325,7 @@ fn judge(
     }
     drop(alive);
     let reason = run.as_ref().map(|run| format!("its folder is a run of Maelstrom's {}", run.workload));
+    let reason = reason.or(has_debt.then(|| "its run has `:negative-balances? true`".to_owned()));
     result.checks.insert(0, judged_as(path, mapping, form, &history, reason));
     if let Some(model) = model {
         result.checks[0].reasons[0] = format!("{form}, judged by the model {}", model.text());

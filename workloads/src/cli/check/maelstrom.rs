@@ -1,4 +1,4 @@
-//! Reads the workload, levels and results from the folder of a run of Maelstrom.
+//! Reads the workload, levels and results from the folder of a run of Maelstrom or Jepsen.
 
 use crate::cli::levels::level;
 use checker::{
@@ -95,8 +95,8 @@ fn with_doubt(mut report: CheckReport, what: String) -> CheckReport {
     report
 }
 
-/// Returns the run to which a history belongs: `store/WORKLOAD/TIME/history.edn`, or a copy of that folder.
-pub(super) fn run_of(history: &Path) -> Option<Run> {
+/// Returns the text with the options of the run to which a history belongs.
+fn options_of(history: &Path) -> Option<String> {
     let history = history.canonicalize().ok()?;
     let name = history.file_name()?.to_str()?;
     let folder = history.parent().filter(|_| name.starts_with("history.") || name == "jepsen.log")?;
@@ -104,14 +104,27 @@ pub(super) fn run_of(history: &Path) -> Option<Run> {
     for file in WITH_OPTIONS.iter().filter_map(|name| File::open(folder.join(name)).ok()) {
         file.take(HEAD_BYTES).read_to_end(&mut options).ok()?;
     }
-    let options = String::from_utf8_lossy(&options);
+    Some(String::from_utf8_lossy(&options).into_owned())
+}
+
+/// Returns whether the history belongs to a run of Jepsen's bank test that allows negative balances.
+pub(super) fn allows_debt(history: &Path) -> bool {
+    let options = options_of(history).unwrap_or_default();
+    values(&options, "negative-balances?").next().is_some_and(|words| words == ["true"])
+}
+
+/// Returns the run to which a history belongs: `store/WORKLOAD/TIME/history.edn`, or a copy of that folder.
+pub(super) fn run_of(history: &Path) -> Option<Run> {
+    let options = options_of(history)?;
+    let history = history.canonicalize().ok()?;
+    let folder = history.parent()?;
     let known = |name: &str| WORKLOADS.into_iter().find(|known| *known == name);
     let of_folder = |folder: &Path| known(folder.file_name()?.to_str()?);
     let of_store = folder.parent().and_then(of_folder);
     // Jepsen names its folders after the store, which may be Kafka.
     let is_maelstrom = folder.join("node-logs").is_dir()
         || options.contains("maelstrom")
-        || name == "history.edn" && of_store.is_some_and(|workload| workload != "kafka");
+        || history.ends_with("history.edn") && of_store.is_some_and(|workload| workload != "kafka");
     let named = values(&options, "workload").find_map(|values| known(values.first()?));
     let workload = named.or(of_store).or_else(|| of_folder(folder)).filter(|_| is_maelstrom)?;
     let models = values(&options, "consistency-models").next().filter(|_| workload.starts_with("txn-"));
@@ -160,6 +173,16 @@ mod tests {
         assert_eq!(verdict(&["serializable", "eventual"]), "unknown");
         fs::write(dir.path().join("results.edn"), "{:availability {:valid? false} :valid? false}").unwrap();
         assert_eq!(verdict(&["serializable"]), "unknown");
+    }
+
+    #[test]
+    fn log_tells_whether_a_bank_allows_debt() {
+        let dir = tempfile::tempdir().unwrap();
+        let log = dir.path().join("jepsen.log");
+        for (rest, allows) in [(" true}", true), ("\n true,\n :a 1}", true), (" false, :a true}", false)] {
+            fs::write(&log, format!("{{:negative-balances?{rest}")).unwrap();
+            assert_eq!(allows_debt(&log), allows, "{rest}");
+        }
     }
 
     #[test]

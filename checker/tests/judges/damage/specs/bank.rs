@@ -15,6 +15,7 @@ type Amounts = [i128; ACCOUNTS];
 
 pub struct Bank {
     level: Option<&'static str>,
+    allows_debt: bool,
     initial: i128,
     accounts: [Value; ACCOUNTS],
 }
@@ -60,7 +61,8 @@ impl Bank {
 
     /// Returns the initial balances that would explain a read.
     fn starts(&self, ops: &[Op], read: &Op) -> Vec<Amounts> {
-        let Some(found) = self.balances(read).filter(|found| found.iter().all(|balance| *balance >= 0))
+        let Some(found) =
+            self.balances(read).filter(|found| self.allows_debt || found.iter().all(|balance| *balance >= 0))
         else {
             return Vec::new();
         };
@@ -75,11 +77,17 @@ impl Reference for Bank {
     /// The change of each balance.
     type State = Amounts;
 
-    fn new(_: &str, draw: &mut Draw) -> Bank {
+    fn new(spec: &str, draw: &mut Draw) -> Bank {
         let strict = Some("strict-serializable");
         let level = draw.pick(&[None, Some("serializable"), strict, strict, strict]);
         let accounts = draw.pick(&[[json!(0), json!(1), json!(2)], [json!("a"), json!("ab"), json!("b")]]);
-        Bank { level, initial: draw.pick(&[6, 10, 1 << 53]), accounts }
+        let allows_debt = spec == "bank-with-debt";
+        Bank {
+            level,
+            allows_debt,
+            initial: draw.pick(&[if allows_debt { 0 } else { 6 }, 10, 1 << 53]),
+            accounts,
+        }
     }
 
     fn request(&self, _: &Amounts, draw: &mut Draw) -> Request {
@@ -99,7 +107,7 @@ impl Reference for Bank {
         }
         let change = self.change(request);
         let next: Amounts = std::array::from_fn(|account| changes[account] + change[account]);
-        vec![match next.iter().all(|change| self.initial + change >= 0) {
+        vec![match self.allows_debt || next.iter().all(|change| self.initial + change >= 0) {
             true => (ok(()), next),
             false => (Outcome::Fail(TOO_LOW), *changes),
         }]

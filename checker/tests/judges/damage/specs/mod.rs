@@ -40,6 +40,7 @@ pub const ALL: &[(&str, Test)] = &[
     ("log", trial::<logs::Log>),
     ("strings", trial::<logs::Strings>),
     ("bank", trial::<bank::Bank>),
+    ("bank-with-debt", trial::<bank::Bank>),
     ("unique-ids", trial::<ids::UniqueIds>),
     ("g2", trial::<ids::ExclusiveRows>),
     ("g-set", trial::<sets::Set>),
