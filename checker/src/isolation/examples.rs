@@ -51,7 +51,8 @@ const WRITE_SKEW: &[Txn] =
 const HALF_SEEN: &[Txn] =
     &[txn(0, &[("append", "x", "1"), ("append", "y", "1")]), txn(1, &[("r", "x", "[1]"), ("r", "y", "[]")])];
 
-/// All named levels, from strong to weak. `linearizable` is strict serializability of single operations.
+/// The first 25 levels, from strong to weak; [`of`] also knows later ones.
+/// `linearizable` is strict serializability of single operations.
 pub const ALL: [Example; 25] = [
     Example {
         level: "strict-serializable",
@@ -266,9 +267,24 @@ pub const ALL: [Example; 25] = [
     },
 ];
 
+const PER_KEY: Example = Example {
+    level: super::levels::PER_KEY,
+    means: "Serializable, and each key on its own is linearizable: no read is stale. Writes of different keys may appear in \
+            another order than they happened, even those of one process.",
+    broken: "T1 appends 1 to x and is answered; then T2 begins and finds x empty. It uses the same key, so it must follow T1.",
+    when: When::InTurn,
+    txns: STALE,
+};
+
+/// Returns the examples of all levels, from strong to weak.
+#[doc(hidden)]
+pub fn all() -> impl Iterator<Item = &'static Example> {
+    ALL.iter().take(1).chain([&PER_KEY]).chain(ALL.iter().skip(1))
+}
+
 /// Returns the example of a level.
 pub fn of(level: &str) -> Option<&'static Example> {
-    ALL.iter().find(|example| example.level == level)
+    all().find(|example| example.level == level)
 }
 
 impl Example {

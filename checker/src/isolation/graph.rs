@@ -10,7 +10,7 @@ use std::collections::BinaryHeap;
 use rustc_hash::FxHashMap;
 
 use super::txns::{NEVER, Txn, Txns, number};
-use crate::budget::{Budget, Stop};
+use crate::budget::{Budget, Pace, Stop};
 
 /// The reasons why one node precedes another, as a bit set.
 pub type Mask = u8;
@@ -122,6 +122,17 @@ impl Builder {
         Builder { txns, nodes: number(txns), time: Node::MAX, edges: Default::default() }
     }
 
+    /// Starts with the edges of a graph, except for process order and real time.
+    pub(super) fn with_data_of(graph: &Graph) -> Builder {
+        let mut builder =
+            Builder { nodes: graph.time.min(number(graph.nodes())), ..Builder::new(graph.txns) };
+        for from in 0..builder.nodes {
+            let data = graph.edges_of(from).filter(|(_, why)| why & (PR | RT) == 0);
+            data.for_each(|(to, why)| builder.edge(from, to, why));
+        }
+        builder
+    }
+
     /// Adds an edge. An edge from a node to itself is ignored.
     pub fn edge(&mut self, from: Node, to: Node, why: Mask) {
         if from != to {
@@ -196,16 +207,28 @@ impl Builder {
         let begins = begins(txns, happened);
         self.processes(txns, &begins, budget)?;
         self.time = self.nodes;
-        let mut pace = budget.pace();
         let mut returns: Vec<(u64, Txn)> =
             begins.iter().map(|txn| (txns.span(*txn).returned, *txn)).collect();
         returns.retain(|(returned, _)| *returned != NEVER);
         returns.sort_unstable();
+        self.timeline(
+            &returns,
+            begins.into_iter().map(|txn| (txns.span(txn).invoked, txn)),
+            &mut budget.pace(),
+        )
+    }
+
+    /// Makes each transaction of `returns` precede those of `begins` with a later position. Both are sorted.
+    pub(super) fn timeline(
+        &mut self,
+        returns: &[(u64, Txn)],
+        begins: impl Iterator<Item = (u64, Txn)>,
+        pace: &mut Pace<'_>,
+    ) -> Result<(), Stop> {
         let mut returned = 0;
         let mut newest: Option<Node> = None;
-        for txn in begins {
+        for (invoked, txn) in begins {
             pace.step()?;
-            let invoked = txns.span(txn).invoked;
             let first = returned;
             while returned < returns.len() && returns[returned].0 < invoked {
                 returned += 1;

@@ -31,8 +31,11 @@ pub const STRONGEST: &str = "strict-serializable";
 /// The strongest level that does not require real-time order.
 pub const STRONGEST_OF_SESSIONS: &str = "strong-session-serializable";
 
+/// Serializable, and linearizable for each key.
+pub(crate) const PER_KEY: &str = "serializable-per-key-linearizable";
+
 /// All levels, from weak to strong.
-const LEVELS: [Level; 24] = [
+const LEVELS: [Level; 25] = [
     Level {
         name: "read-uncommitted",
         implies: &[],
@@ -127,9 +130,10 @@ const LEVELS: [Level; 24] = [
         implies: &["strong-session-snapshot-isolation", "strong-read-committed"],
         forbids: &[Kind::GSingleRealtime, Kind::GNonadjacentRealtime, Kind::LostAppend],
     },
+    Level { name: PER_KEY, implies: &["serializable"], forbids: &[Kind::NotLinearizable, Kind::LostAppend] },
     Level {
         name: "strict-serializable",
-        implies: &["strong-session-serializable", "strong-snapshot-isolation"],
+        implies: &["strong-session-serializable", "strong-snapshot-isolation", PER_KEY],
         forbids: &[Kind::G2ItemRealtime, Kind::NotSerializableRealtime, Kind::WrongAnswer],
     },
 ];
@@ -287,14 +291,14 @@ mod tests {
         assert_eq!((none.broken.len(), none.possible), (0, vec!["strict-serializable"]));
         let skew = levels([Kind::G2Item]);
         assert_eq!(skew.broken, ["repeatable-read"]);
-        assert_eq!(skew.also_broken, ["serializable", "strong-session-serializable", "strict-serializable"]);
+        assert_eq!(skew.also_broken, ["serializable", "strong-session-serializable", PER_KEY, STRONGEST]);
         assert_eq!(skew.possible, ["strong-snapshot-isolation"]);
         let stale = levels([Kind::GSingleRealtime]);
         assert_eq!(
             (stale.broken, stale.also_broken),
             (vec!["strong-snapshot-isolation"], vec!["strict-serializable"])
         );
-        assert_eq!(stale.possible, ["strong-session-serializable", "strong-read-committed"]);
+        assert_eq!(stale.possible, ["strong-session-serializable", "strong-read-committed", PER_KEY]);
         assert!(rules_out(Kind::Internal, "repeatable-read") && rules_out(Kind::Internal, "consistent-view"));
         assert_eq!(levels([Kind::G0]).possible, Vec::<&str>::new());
         assert_eq!(levels([Kind::LostUpdate]).broken, ["cursor-stability", "update-atomic"]);
@@ -304,7 +308,7 @@ mod tests {
     fn session_anomaly_keeps_levels_without_sessions() {
         let late = levels([Kind::CausalViolationProcess]);
         assert_eq!(late.broken, ["strong-session-causal"]);
-        assert_eq!(late.possible, ["serializable", "strong-session-read-atomic", "strong-read-committed"]);
+        assert_eq!(late.possible, ["strong-session-read-atomic", "strong-read-committed", PER_KEY]);
         assert!(rules_out(Kind::NotSerializable, "strict-serializable"));
         assert!(!rules_out(Kind::NotSerializableRealtime, "strong-session-serializable"));
         assert!(implies("serializable", "causal") && !implies("causal", "serializable"));

@@ -11,6 +11,7 @@
 //! - [`mod@levels`] tells which levels these anomalies rule out.
 //! - [`weak`] checks the weak levels by their own definition, without a known version order.
 //! - `snapshots` checks prefix consistency, and guesses the part of the version order that is unknown.
+//! - `key_order` holds the part of real time that linearizable keys demand.
 //! - [`mod@serial`] searches small histories for any serial order, and `strict` all for one that keeps real time.
 //!
 //! Without anomalies and cycles, a history is strictly serializable as far as the version order is known. For lists it
@@ -20,6 +21,7 @@ pub mod cycles;
 pub mod dependencies;
 pub mod examples;
 pub mod graph;
+pub(crate) mod key_order;
 pub mod levels;
 pub(crate) mod list_sessions;
 pub mod lists;

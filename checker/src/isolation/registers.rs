@@ -132,6 +132,22 @@ impl Registers {
         ordered
     }
 
+    /// Returns the steps of some transactions on one register.
+    pub(crate) fn of_key(&self, only: Key, txns: impl Iterator<Item = Txn>) -> Registers {
+        let mut part = Registers::default();
+        let renamed = part.txns.key(&self.txns.keys[only as usize]);
+        for txn in txns {
+            part.begin(*self.txns.span(txn), 0);
+            for mut step in self.txns.steps(txn).iter().copied() {
+                let (RegisterAccess::Write { key, .. } | RegisterAccess::Read { key, .. }) = &mut step;
+                if std::mem::replace(key, renamed) == only {
+                    part.txns.step(step);
+                }
+            }
+        }
+        part
+    }
+
     /// Adds a transaction. `rev` is the revision at which it wrote, 0 if unknown.
     pub fn begin(&mut self, span: Span, rev: i64) -> Txn {
         self.revs.push(rev);

@@ -17,7 +17,7 @@ fn every_level_has_a_violating_example() {
     for level in levels::names() {
         assert!(examples::of(level).is_some(), "{level}");
     }
-    for example in &examples::ALL {
+    for example in examples::all() {
         let (verdict, text) = judge(&example.history(), example.level);
         assert_eq!(verdict, "anomaly", "{}:\n{}{text}", example.level, example.history());
     }
@@ -27,7 +27,7 @@ fn every_level_has_a_violating_example() {
 #[test]
 fn examples_on_lists_break_the_level_on_registers_too() {
     let mut judged = 0;
-    for example in &examples::ALL {
+    for example in examples::all() {
         let history = example.history();
         if history.contains(" 2]") && history.contains("[1 2]") || history.contains("[2 1]") {
             continue;

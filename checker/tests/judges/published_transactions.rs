@@ -32,7 +32,11 @@ fn elle_histories_get_the_verdicts_of_elle() {
     let in_one_process = &["consistent-view", "repeatable-read", "strong-session-read-atomic"];
     // The levels that must at least be violated, the weakest first, and anomalies that must be among those found.
     let cases: [(&str, &[&str], &[AnomalyKind]); 14] = [
-        ("elle/huge-scc.edn", &["strong-snapshot-isolation"], &[AnomalyKind::GSingleRealtime]),
+        (
+            "elle/huge-scc.edn",
+            &["strong-snapshot-isolation", "serializable-per-key-linearizable"],
+            &[AnomalyKind::GSingleRealtime],
+        ),
         ("elle/paper-example.edn", &["consistent-view", "repeatable-read"], &[AnomalyKind::GSingle]),
         (
             "elle/si-without-g-single.edn",

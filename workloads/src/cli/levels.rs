@@ -14,7 +14,7 @@ pub(super) fn level(text: &str) -> Result<&'static str, String> {
 /// The list of known levels, if the name is unknown.
 pub(super) fn explain(name: &str) -> Result<String, String> {
     let Some(example) = examples::of(name).or_else(|| examples::of(levels::named(name)?)) else {
-        let names: Vec<&str> = examples::ALL.iter().map(|example| example.level).collect();
+        let names: Vec<&str> = examples::all().map(|example| example.level).collect();
         return Err(format!("there is no level `{name}` to explain; there are {}", names.join(", ")));
     };
     let mut text = format!("{name}\n  {}\n  Broken, for example: {}\n", example.means, example.broken);
@@ -32,7 +32,7 @@ mod tests {
 
     #[test]
     fn levels_are_explained_and_others_named() {
-        for example in &examples::ALL {
+        for example in examples::all() {
             assert!(explain(example.level).is_ok_and(|text| text.contains("Broken")), "{}", example.level);
         }
         assert!(explain("eventual").is_err_and(|text| text.contains("serializable")));

@@ -246,6 +246,7 @@ impl Explainer<'_> {
         let ids = [self.ids[one as usize], self.ids[other as usize]];
         let order = match kind {
             AnomalyKind::NotSerializableProcess => ", in the order of each process",
+            AnomalyKind::NotLinearizable => " with linearizable keys",
             _ => "",
         };
         let sentence = format!(

@@ -3,9 +3,10 @@
 use super::super::context::{ResultBuilder, not_observed};
 use super::explain::Explainer;
 use crate::budget::Stop;
-use crate::isolation::cycles::cycles;
+use crate::isolation::cycles::{Cycle, Order, Shape, cycles};
 use crate::isolation::graph::Graph;
-use crate::isolation::levels::{self, STRONGEST, STRONGEST_OF_SESSIONS, implies, rules_out};
+use crate::isolation::key_order::KeyOrder;
+use crate::isolation::levels::{self, PER_KEY, STRONGEST, STRONGEST_OF_SESSIONS, implies, rules_out};
 use crate::isolation::snapshots::long_fork;
 use crate::isolation::txns::Txn;
 use crate::isolation::weak::{CLOCK_MAX, RequiredOrder, Sessions, WeakLevel};
@@ -192,10 +193,28 @@ impl Findings {
         Ok(())
     }
 
+    /// Decides [`PER_KEY`] by a graph that has every anti-dependency.
+    pub(super) fn add_key_order(
+        &mut self,
+        explain: &Explainer<'_>,
+        graph: &Graph,
+        order: impl FnOnce() -> KeyOrder,
+    ) -> Result<(), Stop> {
+        if self.real_time && self.leave_open(PER_KEY) {
+            self.anomalies.extend(cycle_of_keys(explain, graph, &order())?);
+            self.complete.push(PER_KEY);
+        }
+        Ok(())
+    }
+
     pub(super) fn conclude(mut self, asked: &str, decided_by: &'static str) -> CheckResult {
         self.builder.levels = Some(levels::levels(self.anomalies.iter().map(|anomaly| anomaly.kind)));
         let proved = self.prove(asked);
         self.anomalies.retain(|anomaly| rules_out(anomaly.kind, asked));
+        // A violation of linearizable keys repeats one that the other checks have named more precisely.
+        if self.anomalies.iter().any(|anomaly| anomaly.kind != AnomalyKind::NotLinearizable) {
+            self.anomalies.retain(|anomaly| anomaly.kind != AnomalyKind::NotLinearizable);
+        }
         let verdict = if !self.anomalies.is_empty() {
             Verdict::Anomaly(self.anomalies)
         } else if proved {
@@ -212,6 +231,18 @@ impl Findings {
         };
         self.builder.end(decided_by, verdict)
     }
+}
+
+/// Returns a cycle that rules out [`PER_KEY`].
+pub(super) fn cycle_of_keys(
+    explain: &Explainer<'_>,
+    graph: &Graph,
+    order: &KeyOrder,
+) -> Result<Option<Anomaly>, Stop> {
+    let edges = order.cycle(graph, explain.context.budget)?;
+    let cycle = Cycle { shape: Shape::G2Item, order: Order::Realtime, edges };
+    Ok((!cycle.edges.is_empty())
+        .then(|| Anomaly { kind: AnomalyKind::NotLinearizable, ..explain.cycle(&cycle) }))
 }
 
 /// Returns the order of writes that causal consistency demands without sessions. For many transactions that is too

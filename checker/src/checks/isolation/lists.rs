@@ -6,6 +6,7 @@ use super::findings::{Findings, Known};
 use super::{Transactions, Unordered};
 use crate::budget::Stop;
 use crate::history::OpId;
+use crate::isolation::key_order::KeyOrder;
 use crate::isolation::lists::Versions;
 use crate::isolation::txns::{ListAccess, Lists, Txn, Txns};
 use crate::isolation::{dependencies, list_sessions};
@@ -60,6 +61,7 @@ impl Transactions for Lists {
             findings.add_weak_levels(&Explainer { ids: &ids, ..explain }, &sessions)?;
         }
         findings.add_middle_levels(&explain, &graph, known)?;
+        findings.add_key_order(&explain, &graph, || KeyOrder::of_lists(self, &versions))?;
         Ok((known != Known::All).then_some(Unordered { txns, graph }))
     }
 

@@ -8,9 +8,11 @@ use rustc_hash::FxHashMap;
 use super::super::context::Context;
 use super::super::linearizable;
 use super::explain::Explainer;
-use super::findings::Findings;
+use super::findings::{Findings, cycle_of_keys};
 use crate::budget::Stop;
-use crate::isolation::levels::{STRONGEST, STRONGEST_OF_SESSIONS};
+use crate::isolation::dependencies;
+use crate::isolation::key_order::KeyOrder;
+use crate::isolation::levels::{PER_KEY, STRONGEST, STRONGEST_OF_SESSIONS};
 use crate::isolation::registers::{RegisterAccess, Registers, Versions};
 use crate::isolation::serial::{Serial, TXNS_MAX, serial};
 use crate::isolation::strict::dead_end;
@@ -18,7 +20,7 @@ use crate::isolation::txns::{NEVER, Txn};
 use crate::linearizability::Call;
 use crate::spec::multi_register::{MultiRegister, MultiRegisterOp, MultiRegisterStep};
 use crate::spec::starts_at::StartsAt;
-use crate::verdict::{AnomalyKind, Progress, Verdict, Why};
+use crate::verdict::{Anomaly, AnomalyKind, Progress, Verdict, Why};
 
 /// Time limit for finding a small witness of a violation that is already proven.
 const WITNESS_TIME: Duration = Duration::from_secs(1);
@@ -33,34 +35,96 @@ pub(super) fn find(
     let known = findings.anomalies.len();
     // This search is the cheapest, and its order proves every level.
     let doubt_of_strict = find_strict(findings, explain, registers, versions);
+    let keys = (findings.real_time && findings.leave_open(PER_KEY)).then(|| {
+        let order = KeyOrder::of_registers(registers, versions);
+        (violation_of_keys(explain, registers, versions, &order), order)
+    });
     // An order that keeps that of the processes proves both levels, and fewer orders need to be tried.
     for (level, order, kind) in [
         (STRONGEST_OF_SESSIONS, of_processes(registers, versions), AnomalyKind::NotSerializableProcess),
         ("serializable", Vec::new(), AnomalyKind::NotSerializable),
     ] {
-        if !findings.leave_open(level) {
-            continue;
+        if let Some(anomaly) = find_serial(findings, explain, (registers, versions), (level, kind), &order) {
+            // A violation that is proven without the order of processes or real time needs no second proof.
+            findings.anomalies.truncate(known);
+            findings.anomalies.push(anomaly);
         }
-        match serial(registers, versions, &order, explain.context.budget) {
-            Serial::Yes => {
-                findings.builder.count("serial_order_found", 1);
-                findings.complete.push(level);
-            }
-            Serial::No { key, one, other } => {
-                // A violation that is proven without the order of processes or real time needs no second proof.
-                findings.anomalies.truncate(known);
-                findings.anomalies.push(explain.not_serial(key, one, other, kind));
-            }
-            Serial::Unknown(why) => {
-                findings.builder.count("serial_order_unknown", 1);
-                let doubt = doubt(findings, explain, why);
-                if !findings.doubts.contains(&doubt) {
-                    findings.doubts.push(doubt);
-                }
+    }
+    match keys {
+        Some((Ok(Some(anomaly)), _)) => findings.anomalies.push(anomaly),
+        Some((Ok(None), order)) => {
+            let pairs =
+                if registers.txns.len() <= TXNS_MAX { order.pairs(&registers.txns) } else { Vec::new() };
+            let level = (PER_KEY, AnomalyKind::NotLinearizable);
+            let anomaly = find_serial(findings, explain, (registers, versions), level, &pairs);
+            findings.anomalies.extend(anomaly);
+        }
+        Some((Err(stop), _)) => findings.doubts.push(doubt(findings, explain, Some(stop))),
+        None => {}
+    }
+    findings.doubts.extend(doubt_of_strict);
+    findings.doubts.dedup();
+}
+
+/// Searches for a serial order that extends `order`, unless the level is decided. Returns the anomaly if there is none.
+fn find_serial(
+    findings: &mut Findings,
+    explain: &Explainer<'_>,
+    (registers, versions): (&Registers, &Versions),
+    (level, kind): (&'static str, AnomalyKind),
+    order: &[(Txn, Txn)],
+) -> Option<Anomaly> {
+    match findings.leave_open(level).then(|| serial(registers, versions, order, explain.context.budget))? {
+        Serial::Yes => {
+            findings.builder.count("serial_order_found", 1);
+            findings.complete.push(level);
+        }
+        Serial::No { key, one, other } => return Some(explain.not_serial(key, one, other, kind)),
+        Serial::Unknown(why) => {
+            findings.builder.count("serial_order_unknown", 1);
+            let doubt = doubt(findings, explain, why);
+            if !findings.doubts.contains(&doubt) {
+                findings.doubts.push(doubt);
             }
         }
     }
-    findings.doubts.extend(doubt_of_strict);
+    None
+}
+
+/// Returns a violation of [`PER_KEY`] that the known dependencies or a single key show, in a history of any length.
+fn violation_of_keys(
+    explain: &Explainer<'_>,
+    registers: &Registers,
+    versions: &Versions,
+    order: &KeyOrder,
+) -> Result<Option<Anomaly>, Stop> {
+    // The other searches get half of the time.
+    let budget = &explain.context.budget.part(Duration::MAX);
+    if let Some(cycle) =
+        cycle_of_keys(explain, &dependencies::of_registers(registers, versions, budget)?, order)?
+    {
+        return Ok(Some(cycle));
+    }
+    for (key, users) in (0..).zip(order.users()) {
+        budget.go_on()?;
+        let part = registers.of_key(key, users);
+        if let Some(under_way) = dead_end(&part, &Versions::new(&part, budget)?, budget)? {
+            let ids = &Vec::from_iter(part.txns.all().map(|txn| part.txns.id(txn)));
+            let found = explain_dead_end(&Explainer { ids, ..*explain }, &part, &under_way).swap_remove(0);
+            let sentence = format!("key {} is not linearizable: {}", part.txns.keys[0], found.sentence);
+            return Ok(Some(Anomaly { kind: AnomalyKind::NotLinearizable, sentence, ..found }));
+        }
+    }
+    Ok(None)
+}
+
+/// Returns at least one anomaly, with a small witness if there is time to find one.
+fn explain_dead_end(explain: &Explainer<'_>, registers: &Registers, under_way: &[Txn]) -> Vec<Anomaly> {
+    let context = explain.context;
+    match linearize(Context { budget: &context.budget.part(WITNESS_TIME), ..context }, registers) {
+        Verdict::Anomaly(anomalies) => anomalies,
+        Verdict::Valid | Verdict::Unknown(_) => vec![explain.dead_end(under_way)],
+    }
 }
 
 /// Decides strict serializability, unless that is decided already. Returns the reason if the search gave up.
@@ -81,12 +145,7 @@ fn find_strict(
             findings.builder.count("serial_order_found", 1);
             findings.complete.push(STRONGEST);
         }
-        Ok(Some(under_way)) => {
-            match linearize(Context { budget: &context.budget.part(WITNESS_TIME), ..context }, registers) {
-                Verdict::Anomaly(anomalies) => findings.anomalies.extend(anomalies),
-                Verdict::Valid | Verdict::Unknown(_) => findings.anomalies.push(explain.dead_end(&under_way)),
-            }
-        }
+        Ok(Some(under_way)) => findings.anomalies.extend(explain_dead_end(explain, registers, &under_way)),
         Err(stop) => return Some(doubt(findings, explain, Some(stop))),
     }
     None

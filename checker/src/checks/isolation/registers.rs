@@ -9,6 +9,7 @@ use crate::history::OpId;
 use crate::history::codes::argument;
 use crate::isolation::cycles::{Order, Shape, cycles};
 use crate::isolation::graph::Graph;
+use crate::isolation::key_order::KeyOrder;
 use crate::isolation::levels::{names, rules_out};
 use crate::isolation::registers::{RegisterAccess, Registers, Versions};
 use crate::isolation::txns::Txns;
@@ -74,6 +75,7 @@ impl Transactions for Registers {
         let in_sessions = in_sessions.transpose()?.flatten();
         findings.add_middle_levels(&explain, &graph, known)?;
         if known == Known::All {
+            findings.add_key_order(&explain, &graph, || KeyOrder::of_registers(self, &versions))?;
             return Ok(None);
         }
         if let Some(sessions) = sessions.filter(|_| findings.prove("causal")) {

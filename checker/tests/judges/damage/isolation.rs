@@ -35,6 +35,8 @@ enum Order {
     Any,
     Process,
     RealTime,
+    /// Each key is linearizable, with its writes in the commit order.
+    Keys,
 }
 
 struct Level {
@@ -50,7 +52,8 @@ impl Level {
             [("strong-session-", Order::Process), ("strong-", Order::RealTime), ("strict-", Order::RealTime)];
         let ordered =
             prefixes.into_iter().find_map(|(prefix, order)| Some((name.strip_prefix(prefix)?, order)));
-        let (name, order) = ordered.unwrap_or((name, Order::Any));
+        let of_keys = name.strip_suffix("-per-key-linearizable").map(|name| (name, Order::Keys));
+        let (name, order) = ordered.or(of_keys).unwrap_or((name, Order::Any));
         let visible = match name {
             "read-uncommitted" => Visible::Uncommitted,
             "read-committed" | "cursor-stability" => Visible::Committed,
@@ -262,6 +265,19 @@ impl Transactions<'_> {
         before
     }
 
+    /// Returns whether the serial order of each key's users agrees with real time, once the readers of each version are
+    /// sorted among themselves.
+    fn has_linearizable_keys(&self, order: &[usize]) -> bool {
+        self.steps.iter().flatten().all(|Step { key, .. }| {
+            let writes = |txn: &usize| !self.writes(*txn, key).is_empty();
+            let uses = |txn: &usize| writes(txn) || self.reads(*txn).any(|read| read.1 == *key);
+            let mut users: Vec<usize> = order.iter().copied().filter(uses).collect();
+            users.split_mut(writes).for_each(|readers| readers.sort_by_key(|txn| self.ops[*txn].invoked));
+            (0..users.len())
+                .all(|at| users[at..].iter().all(|later| !self.ops[*later].precedes(&self.ops[users[at]])))
+        })
+    }
+
     fn has_level(&self, level: &Level, known: &impl Fn(usize, usize) -> bool) -> bool {
         let committed = self.committed();
         let is_atomic =
@@ -278,7 +294,7 @@ impl Transactions<'_> {
         let summary = |txn: usize| {
             let op = &self.ops[txn];
             let follows = set(others(txn).filter(|other| match level.order {
-                Order::Any => false,
+                Order::Any | Order::Keys => false,
                 Order::Process => self.ops[*other].precedes(op) && self.ops[*other].process == op.process,
                 Order::RealTime => self.ops[*other].precedes(op),
             }));
@@ -305,7 +321,9 @@ impl Transactions<'_> {
             }
         };
         let txns: Vec<Summary> = (0..self.ops.len()).map(summary).collect();
-        Search { level, txns: &txns, order: Vec::new(), causes: vec![0; txns.len()] }.completes(committed)
+        let accepts = &|order: &[usize]| level.order != Order::Keys || self.has_linearizable_keys(order);
+        Search { level, accepts, txns: &txns, order: Vec::new(), causes: vec![0; txns.len()] }
+            .completes(committed)
     }
 }
 
@@ -332,6 +350,8 @@ struct Summary {
 
 struct Search<'a> {
     level: &'a Level,
+    /// A further condition for each prefix of the order.
+    accepts: &'a dyn Fn(&[usize]) -> bool,
     txns: &'a [Summary],
     order: Vec<usize>,
     causes: Vec<Set>,
@@ -350,7 +370,7 @@ impl Search<'_> {
             || safe.map_or(&ready[..], std::slice::from_ref).iter().any(|txn| {
                 self.causes[*txn] = self.visible(*txn);
                 self.order.push(*txn);
-                let completes = self.completes(left & !(1 << txn));
+                let completes = (self.accepts)(&self.order) && self.completes(left & !(1 << txn));
                 self.order.pop();
                 completes
             })

@@ -149,3 +149,69 @@ fn levels_that_are_ruled_out_do_not_depend_on_the_request() {
         assert!(counts.contains_key("anomaly") || spec == "rw-register", "{spec}, {level}: {counts:?}");
     }
 }
+
+/// Returns short transactions that run one at a time, in an order that real time only roughly follows.
+fn serial_with_skewed_clocks(draw: &mut Draw, lists: bool) -> Vec<Op> {
+    let mut state = State::default();
+    let txn = |txn: usize| {
+        let mut asked = Vec::new();
+        let mut answered = Vec::new();
+        let is_long = draw.chance(50);
+        for step in 0..=usize::from(is_long) {
+            let key = draw.below(KEYS.len());
+            if draw.chance(55) {
+                asked.push(json!(["r", KEYS[key], null]));
+                answered.push(json!([
+                    "r",
+                    KEYS[key],
+                    if lists { json!(state[key]) } else { json!(state[key].last()) }
+                ]));
+            } else {
+                state[key].push(1 + 2 * txn + step);
+                asked.push(json!([if lists { "append" } else { "w" }, KEYS[key], state[key].last()]));
+                answered.extend(asked.last().cloned());
+            }
+        }
+        let middle = 100 * (10 + txn / 2 + draw.below(5));
+        let [early, late] = [(); 2].map(|()| if is_long { 100 * draw.below(10) } else { 0 });
+        let outcome = if draw.chance(8) { Outcome::Info } else { ok(answered) };
+        let [invoked, ended] = [middle - early + txn, middle + late + 50 + txn];
+        Op {
+            process: txn,
+            key: None,
+            request: request("txn", asked),
+            outcome,
+            invoked,
+            ended,
+            is_final: false,
+        }
+    };
+    let mut ops: Vec<Op> = (0..8).map(txn).collect();
+    ops.sort_by_key(|op| op.invoked);
+    ops
+}
+
+#[test]
+fn linearizable_keys_lie_between_serializable_and_strict() {
+    const LEVEL: &str = "serializable-per-key-linearizable";
+    let mut counts: BTreeMap<_, u64> = BTreeMap::new();
+    for seed in 0..variable("ASSAY_DAMAGED").unwrap_or(0).max(3 * HISTORIES) {
+        let mut draw = Draw::new(seed);
+        let (spec, lists) = draw.pick(&[("list-append", true), ("rw-register", false)]);
+        let ops = serial_with_skewed_clocks(&mut draw, lists);
+        let text = Format::Assay.write(spec, &Transactions::new(spec, &mut draw), &ops);
+        let (_, history) = read_plain(text.as_bytes(), Path::new("skewed")).expect("the history is read");
+        let report =
+            check(&history, &Options { ok_min: 0, threads: 1, model: Some(LEVEL), ..Options::default() });
+        let holds = [LEVEL, "strict-serializable"].map(|level| has_level(&ops, lists, level, |_, _| false));
+        let right = if holds[0] { "valid" } else { "anomaly" };
+        assert_eq!(report.verdict.name(), right, "seed {seed}:\n{text}{}", render::report(&report));
+        *counts.entry((spec, holds)).or_default() += 1;
+    }
+    println!("{counts:?}");
+    assert_eq!(
+        counts.len(),
+        6,
+        "each spec has histories with both levels, with the weaker one, and with none"
+    );
+}
