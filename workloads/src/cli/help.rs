@@ -23,7 +23,7 @@ const SUMMARIES: &[(&str, &str, &str)] = &[
      "--program ./node.py; --store redis --time-limit 10m"),
     ("test", "bin workload node-count time-limit rate concurrency nemesis latency topology availability log-stderr",
      "-w echo --bin ./echo.py --node-count 1 --time-limit 10"),
-    ("init", "", "my-store/store.toml; --store redis redis/store.toml"),
+    ("init", "", "my-store/store.toml; --store redis redis/store.toml; --model register/store.toml"),
     ("requirements", "", "--store nats | sh -e"),
     ("bench", "store etcd-bin endpoints workload rate clients time-limit require slo vs faults",
      "--workload ycsb-a --rate 5000; --store etcd --etcd-bin /usr/bin --slo 'p99<10ms'"),

@@ -18,7 +18,10 @@ pub(super) struct InitArgs {
     /// The store that the file describes; `example` is a small server in Python.
     #[arg(long, alias = "system", value_name = "NAME", default_value = "example", ignore_case = true, value_parser = stores::names(&["example", "assay", "etcd"]))]
     store: String,
-    /// The language of the example's adapter.
+    /// Write an example with a guarantee and a workload of its own: the model of a versioned register.
+    #[arg(long, conflicts_with = "store")]
+    model: bool,
+    /// The language of the example's adapter, or with --model of its model.
     #[arg(long, value_enum, ignore_case = true, default_value = "python")]
     language: Language,
 }
@@ -30,7 +33,7 @@ enum Language {
     Rust,
 }
 
-/// An adapter that is compiled.
+/// An adapter or a model that is compiled.
 struct Compiled {
     files: [(&'static str, &'static str); 3],
     build: &'static str,
@@ -59,12 +62,42 @@ const RUST: Compiled = Compiled {
     program: "target/release/adapter",
 };
 
+const MODEL_SYSTEM_FILE: &str = include_str!("../../adapters/model/store.toml");
+
+const MODEL_STORE: [(&str, &str); 2] = [
+    ("server.py", include_str!("../../adapters/model/server.py")),
+    ("adapter.py", include_str!("../../adapters/model/adapter.py")),
+];
+
+const PYTHON_MODEL: [(&str, &str); 2] =
+    [("model.py", include_str!("../../adapters/model/model.py")), ("assay_model.py", program::MODEL_LIBRARY)];
+
+const GO_MODEL: Compiled = Compiled {
+    files: [
+        ("model.go", include_str!("../../adapters/model/model.go")),
+        ("assay_model.go", include_str!("../../adapters/model/assay_model.go")),
+        ("go.mod", include_str!("../../adapters/model/go.mod")),
+    ],
+    build: "go build -o model",
+    program: "./model",
+};
+
+const RUST_MODEL: Compiled = Compiled {
+    files: [
+        ("model.rs", include_str!("../../adapters/model/model.rs")),
+        ("assay_model.rs", include_str!("../../adapters/model/assay_model.rs")),
+        ("Cargo.toml", include_str!("../../adapters/model/Cargo.toml.in")),
+    ],
+    build: RUST.build,
+    program: "target/release/model",
+};
+
 impl InitArgs {
     fn compiled(&self) -> Option<Compiled> {
         match self.language {
             Language::Python => None,
-            Language::Go => Some(GO),
-            Language::Rust => Some(RUST),
+            Language::Go => Some(if self.model { GO_MODEL } else { GO }),
+            Language::Rust => Some(if self.model { RUST_MODEL } else { RUST }),
         }
     }
 
@@ -79,6 +112,15 @@ impl InitArgs {
             _ => program::TEMPLATE,
         };
         let programs = program::TEMPLATE_PROGRAMS.into_iter();
+        if self.model {
+            let store = MODEL_STORE.into_iter().chain(programs.filter(|(name, _)| *name == "maelstrom.py"));
+            return match self.compiled() {
+                Some(model) => {
+                    (MODEL_SYSTEM_FILE.replace("model.py", model.program), store.chain(model.files).collect())
+                }
+                None => (MODEL_SYSTEM_FILE.to_owned(), store.chain(PYTHON_MODEL).collect()),
+            };
+        }
         let Some(compiled) = self.compiled() else { return (text.to_owned(), programs.collect()) };
         let line = |line: &str| match line.starts_with("adapter = ") {
             true => format!("adapter = \"exec {}\"\n", compiled.program),
@@ -126,5 +168,8 @@ pub(super) fn init(args: &InitArgs) -> Result<u8, Failure> {
         }
     };
     print(&format!("written: {}\n{build}try: assay run --system-file {file}\n", names.join(", ")))?;
+    if args.model {
+        print(&format!("with a bug: assay run --system-file {file} --env BUG=yes\n"))?;
+    }
     Ok(0)
 }

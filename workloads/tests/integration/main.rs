@@ -10,6 +10,7 @@ mod compose;
 mod dead_store;
 mod driver;
 mod guest;
+mod init;
 mod load;
 mod maelstrom;
 mod program;
