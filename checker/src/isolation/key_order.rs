@@ -93,8 +93,10 @@ impl KeyOrder {
         earlier.flatten().map(|used| used.txn).min_by_key(|txn| *txn != writer)
     }
 
-    /// Returns pairs of transactions whose transitive closure is the order, which must have no cycle.
-    pub(crate) fn pairs<S>(&self, txns: &Txns<S>) -> Vec<(Txn, Txn)> {
+    /// Returns pairs of transactions whose transitive closure is the order, which must have no cycle. The highest
+    /// first transaction comes first, since the closure is cheapest to build from the end.
+    pub(crate) fn pairs<S>(&self, txns: &Txns<S>, budget: &Budget) -> Result<Vec<(Txn, Txn)>, Stop> {
+        let mut pace = budget.pace();
         let mut pairs = Vec::new();
         for uses in &self.0 {
             let mut settled = settled(uses).into_iter().peekable();
@@ -105,12 +107,15 @@ impl KeyOrder {
                     latest.retain(|(at, _)| *at >= txns.span(writer).invoked);
                     latest.push((at, writer));
                 }
+                pace.steps(1 + latest.len())?;
+                if pairs.len() > budget.states_max() {
+                    return Err(Stop::States);
+                }
                 pairs.extend(latest.iter().map(|(_, writer)| (*writer, used.txn)));
             }
         }
-        // The closure is cheapest to build from the end.
         pairs.shared_sort_by_key(|(before, after)| (std::cmp::Reverse(*before), *after));
-        pairs
+        Ok(pairs)
     }
 }
 

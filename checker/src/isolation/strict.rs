@@ -14,6 +14,11 @@ use super::txns::{Key, Txn, number};
 use crate::budget::{Budget, Stop};
 use crate::sort::SharedSort;
 
+/// By how many positions of the history [`has_order_near_real_time`] lets a transaction be late, in each of its tries.
+const SLACKS: [u64; 4] = [8, 32, 128, 512];
+/// Maximum number of states in such a try, for each transaction.
+const STATES_PER_TXN: usize = 32;
+
 /// A transaction's use of a register.
 #[derive(Clone, Copy)]
 enum Use {
@@ -36,6 +41,12 @@ struct Search<'a> {
     returns: BTreeSet<(u64, Txn)>,
     /// A hash of the set of transactions that are done.
     hash: u128,
+    /// Is added to each return.
+    slack: u64,
+    /// A further order, sorted from the highest first transaction to the lowest.
+    pairs: &'a [(Txn, Txn)],
+    /// For each transaction, the number of its predecessors in `pairs` that are not done.
+    waits: Vec<u32>,
 }
 
 /// Returns `None` if there is an order. Otherwise returns the transactions that were under way where the longest partial
@@ -48,8 +59,27 @@ pub(crate) fn dead_end(
     versions: &Versions,
     budget: &Budget,
 ) -> Result<Option<Vec<Txn>>, Stop> {
+    run(Search::new(registers, versions), budget.states_max(), budget)
+}
+
+/// Returns whether a short search finds a serial order that keeps `pairs`. It tries only orders that nearly keep real
+/// time, as skewed clocks produce them, so `false` proves nothing.
+pub(crate) fn has_order_near_real_time(
+    registers: &Registers,
+    versions: &Versions,
+    pairs: &[(Txn, Txn)],
+    budget: &Budget,
+) -> bool {
+    let states_max = budget.states_max().min(STATES_PER_TXN * registers.txns.len());
+    SLACKS.into_iter().take_while(|_| budget.go_on().is_ok()).any(|slack| {
+        let mut search = Search { slack, pairs, ..Search::new(registers, versions) };
+        pairs.iter().for_each(|(_, after)| search.waits[*after as usize] += 1);
+        matches!(run(search, states_max, budget), Ok(None))
+    })
+}
+
+fn run(mut search: Search<'_>, states_max: usize, budget: &Budget) -> Result<Option<Vec<Txn>>, Stop> {
     let mut pace = budget.pace();
-    let mut search = Search::new(registers, versions);
     let mut visited: FxHashSet<u128> = FxHashSet::default();
     // The order so far, and for each of its prefixes the choices that are still to be tried.
     let (mut order, mut choices): (Vec<Txn>, Vec<Vec<Txn>>) = (Vec::new(), vec![search.choices()]);
@@ -61,7 +91,7 @@ pub(crate) fn dead_end(
             order.push(txn);
             let is_new = visited.insert(search.hash);
             choices.push(if is_new { search.choices() } else { Vec::new() });
-            if visited.len() > budget.states_max() {
+            if visited.len() > states_max {
                 return Err(Stop::States);
             }
             continue;
@@ -95,7 +125,8 @@ impl<'a> Search<'a> {
         let left: BTreeSet<Txn> =
             registers.txns.all().filter(|txn| versions.happened[*txn as usize]).collect();
         let returns = left.iter().map(|txn| (registers.txns.span(*txn).returned, *txn)).collect();
-        Search { registers, uses, starts, readers, left, returns, hash: 0 }
+        let waits = vec![0; registers.txns.len()];
+        Search { registers, uses, starts, readers, left, returns, hash: 0, slack: 0, pairs: &[], waits }
     }
 
     fn range(&self, txn: Txn) -> std::ops::Range<usize> {
@@ -105,7 +136,7 @@ impl<'a> Search<'a> {
     /// Returns the transactions that began before any other one that is left returned, by their return.
     fn under_way(&self) -> Vec<Txn> {
         let span = |txn: &Txn| self.registers.txns.span(*txn);
-        let until = self.returns.first().map_or(0, |(returned, _)| *returned);
+        let until = self.returns.first().map_or(0, |(returned, _)| returned.saturating_add(self.slack));
         let mut txns: Vec<Txn> =
             self.left.iter().copied().take_while(|txn| span(txn).invoked <= until).collect();
         txns.shared_sort_by_key(|txn| span(txn).returned);
@@ -126,7 +157,7 @@ impl<'a> Search<'a> {
     /// Returns the transactions to try next, the most urgent one last.
     fn choices(&self) -> Vec<Txn> {
         let mut choices = self.under_way();
-        choices.retain(|txn| self.may_be_next(*txn));
+        choices.retain(|txn| self.waits[*txn as usize] == 0 && self.may_be_next(*txn));
         choices.reverse();
         // A transaction whose writes have no readers hinders no other one.
         let is_harmless = |txn: &&Txn| {
@@ -141,6 +172,11 @@ impl<'a> Search<'a> {
             let change = if let Use::Write(readers) = used { *readers } else { 1_u32.wrapping_neg() };
             let readers = &mut self.readers[*key as usize];
             *readers = if done { readers.wrapping_add(change) } else { readers.wrapping_sub(change) };
+        }
+        let from = self.pairs.partition_point(|(before, _)| *before > txn);
+        for (_, after) in self.pairs[from..].iter().take_while(|(before, _)| *before == txn) {
+            let waits = &mut self.waits[*after as usize];
+            *waits = if done { *waits - 1 } else { *waits + 1 };
         }
         let returned = (self.registers.txns.span(txn).returned, txn);
         if done {

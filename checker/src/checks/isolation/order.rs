@@ -15,7 +15,7 @@ use crate::isolation::key_order::KeyOrder;
 use crate::isolation::levels::{PER_KEY, STRONGEST, STRONGEST_OF_SESSIONS};
 use crate::isolation::registers::{RegisterAccess, Registers, Versions};
 use crate::isolation::serial::{Serial, TXNS_MAX, serial};
-use crate::isolation::strict::dead_end;
+use crate::isolation::strict::{dead_end, has_order_near_real_time};
 use crate::isolation::txns::{NEVER, Txn};
 use crate::linearizability::Call;
 use crate::spec::multi_register::{MultiRegister, MultiRegisterOp, MultiRegisterStep};
@@ -35,10 +35,11 @@ pub(super) fn find(
     let known = findings.anomalies.len();
     // This search is the cheapest, and its order proves every level.
     let doubt_of_strict = find_strict(findings, explain, registers, versions);
-    let keys = (findings.real_time && findings.leave_open(PER_KEY)).then(|| {
-        let order = KeyOrder::of_registers(registers, versions);
-        (violation_of_keys(explain, registers, versions, &order), order)
-    });
+    let keys = (findings.real_time && findings.leave_open(PER_KEY))
+        .then(|| check_keys(explain, registers, versions));
+    if let Some(Ok(Keys::Proven)) = keys {
+        findings.complete.push(PER_KEY);
+    }
     // An order that keeps that of the processes proves both levels, and fewer orders need to be tried.
     for (level, order, kind) in [
         (STRONGEST_OF_SESSIONS, of_processes(registers, versions), AnomalyKind::NotSerializableProcess),
@@ -51,16 +52,14 @@ pub(super) fn find(
         }
     }
     match keys {
-        Some((Ok(Some(anomaly)), _)) => findings.anomalies.push(anomaly),
-        Some((Ok(None), order)) => {
-            let pairs =
-                if registers.txns.len() <= TXNS_MAX { order.pairs(&registers.txns) } else { Vec::new() };
+        Some(Ok(Keys::Violated(anomaly))) => findings.anomalies.push(anomaly),
+        Some(Ok(Keys::Open(pairs))) => {
             let level = (PER_KEY, AnomalyKind::NotLinearizable);
             let anomaly = find_serial(findings, explain, (registers, versions), level, &pairs);
             findings.anomalies.extend(anomaly);
         }
-        Some((Err(stop), _)) => findings.doubts.push(doubt(findings, explain, Some(stop))),
-        None => {}
+        Some(Err(stop)) => findings.doubts.push(doubt(findings, explain, Some(stop))),
+        Some(Ok(Keys::Proven)) | None => {}
     }
     findings.doubts.extend(doubt_of_strict);
     findings.doubts.dedup();
@@ -91,19 +90,23 @@ fn find_serial(
     None
 }
 
-/// Returns a violation of [`PER_KEY`] that the known dependencies or a single key show, in a history of any length.
-fn violation_of_keys(
-    explain: &Explainer<'_>,
-    registers: &Registers,
-    versions: &Versions,
-    order: &KeyOrder,
-) -> Result<Option<Anomaly>, Stop> {
+/// The result of [`check_keys`].
+enum Keys {
+    Proven,
+    Violated(Anomaly),
+    /// A serial order must keep these pairs.
+    Open(Vec<(Txn, Txn)>),
+}
+
+/// Tries to decide [`PER_KEY`] by the methods that suit histories of any length.
+fn check_keys(explain: &Explainer<'_>, registers: &Registers, versions: &Versions) -> Result<Keys, Stop> {
+    let order = &KeyOrder::of_registers(registers, versions);
     // The other searches get half of the time.
     let budget = &explain.context.budget.part(Duration::MAX);
     if let Some(cycle) =
         cycle_of_keys(explain, &dependencies::of_registers(registers, versions, budget)?, order)?
     {
-        return Ok(Some(cycle));
+        return Ok(Keys::Violated(cycle));
     }
     for (key, users) in (0..).zip(order.users()) {
         budget.go_on()?;
@@ -112,10 +115,15 @@ fn violation_of_keys(
             let ids = &Vec::from_iter(part.txns.all().map(|txn| part.txns.id(txn)));
             let found = explain_dead_end(&Explainer { ids, ..*explain }, &part, &under_way).swap_remove(0);
             let sentence = format!("key {} is not linearizable: {}", part.txns.keys[0], found.sentence);
-            return Ok(Some(Anomaly { kind: AnomalyKind::NotLinearizable, sentence, ..found }));
+            return Ok(Keys::Violated(Anomaly { kind: AnomalyKind::NotLinearizable, sentence, ..found }));
         }
     }
-    Ok(None)
+    let pairs = order.pairs(&registers.txns, budget)?;
+    Ok(if has_order_near_real_time(registers, versions, &pairs, budget) {
+        Keys::Proven
+    } else {
+        Keys::Open(pairs)
+    })
 }
 
 /// Returns at least one anomaly, with a small witness if there is time to find one.

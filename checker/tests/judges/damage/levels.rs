@@ -215,3 +215,31 @@ fn linearizable_keys_lie_between_serializable_and_strict() {
         "each spec has histories with both levels, with the weaker one, and with none"
     );
 }
+
+#[test]
+fn long_history_of_registers_with_reversed_writes_is_decided() {
+    let mut text = String::new();
+    for round in 0..600 {
+        let [x, y, z] = [0, 1, 2].map(|key| 3 * round + key);
+        let mut events = |process: u8, kinds: &[&str], steps: Value| {
+            text.extend(kinds.iter().map(|kind| {
+                json!({"process": process, "type": kind, "f": "txn", "value": steps}).to_string() + "\n"
+            }));
+        };
+        // A reader sees only the later one of two writes.
+        events(0, &["invoke"], json!([["r", x, null], ["r", y, null]]));
+        events(1, &["invoke", "ok"], json!([["w", x, 1]]));
+        events(2, &["invoke", "ok"], json!([["w", y, 1]]));
+        events(0, &["ok"], json!([["r", x, null], ["r", y, 1]]));
+        // Of two concurrent writes, the one that returned first stays.
+        events(0, &["invoke"], json!([["w", z, 1]]));
+        events(3, &["invoke", "ok"], json!([["r", z, 1]]));
+        events(1, &["invoke", "ok"], json!([["w", z, 2]]));
+        events(0, &["ok"], json!([["w", z, 1]]));
+        events(2, &["invoke", "ok"], json!([["r", z, 2]]));
+    }
+    let (_, history) = read_plain(text.as_bytes(), Path::new("reversed")).expect("the history is read");
+    let report =
+        check(&history, &Options { model: Some("serializable-per-key-linearizable"), ..Options::default() });
+    assert!(report.verdict.is_valid(), "{}", render::report(&report));
+}
