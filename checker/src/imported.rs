@@ -39,11 +39,15 @@ pub(crate) fn review(context: Context<'_>, results: &mut Vec<CheckResult>) {
         phantom: anomalies().any(|anomaly| anomaly.kind == AnomalyKind::PhantomValue),
         culprits: anomalies().flat_map(|anomaly| anomaly.witness.culprits.iter().copied()).collect(),
     };
-    if let Some(Doubt { what, explains }) = conditions::doubt(context.history, &findings) {
+    let mut verdict = Verdict::Valid;
+    for Doubt { what, explains } in conditions::doubts(context.history, &findings) {
         if explains {
             results.retain(|result| !is_anomaly(result));
         }
-        results.push(ResultBuilder::new("conditions").end("nothing", unknown(what)));
+        verdict = verdict.merge(unknown(what));
+    }
+    if !verdict.is_valid() {
+        results.push(ResultBuilder::new("conditions").end("nothing", verdict));
     }
 }
 

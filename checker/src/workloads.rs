@@ -45,6 +45,9 @@ pub(crate) enum Spec {
     GSet,
     GCounter,
     Echo,
+    VersionedRegister,
+    EtagRegister,
+    ConditionalLog,
     /// No check knows the name.
     Unknown,
 }
@@ -61,6 +64,10 @@ impl Spec {
 
     pub(crate) fn is_counter(self) -> bool {
         matches!(self, Spec::Counter | Spec::LinearizableCounter | Spec::GCounter)
+    }
+
+    pub(crate) fn is_conditional(self) -> bool {
+        matches!(self, Spec::VersionedRegister | Spec::EtagRegister | Spec::ConditionalLog)
     }
 
     pub(crate) fn is_queue(self) -> bool {
@@ -112,6 +119,9 @@ const SPECS: &[(&str, Spec, &str)] = &[
     ("pn-counter", Spec::GCounter, "the same as g-counter"),
     ("echo", Spec::Echo, "echo: each answer repeats its request"),
     (BANK_WITH_DEBT, Spec::Bank, "as bank, and a balance may be negative"),
+    ("versioned-register", Spec::VersionedRegister, "read, and write and delete at a version that counts the writes: linearizable"),
+    ("etag-register", Spec::EtagRegister, "as versioned-register, with any versions that answers tell"),
+    ("conditional-log", Spec::ConditionalLog, "as log, with append at an expected length"),
 ];
 
 /// The first 37 workloads, those of other tools first. [`names`] also has the later ones.

@@ -2,6 +2,7 @@
 mod balances;
 mod bank;
 mod calls;
+mod conditional;
 mod context;
 mod convergence;
 mod counter;
@@ -97,6 +98,9 @@ pub(crate) fn all(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>
         Spec::LinearizableCounter => vec![objects::linearizable_counter(context)?],
         Spec::Members => vec![objects::members(context)?],
         Spec::Log => vec![objects::log(context)?],
+        Spec::VersionedRegister => vec![conditional::register(context, true)?],
+        Spec::EtagRegister => vec![conditional::register(context, false)?],
+        Spec::ConditionalLog => vec![conditional::log(context)?],
         Spec::Strings => vec![objects::strings(context)?],
         Spec::Unknown => {
             let kind = ProblemKind::UnknownScenario { scenario: history.header().scenario.clone() };
@@ -133,6 +137,7 @@ fn cannot(context: Context<'_>) -> Option<String> {
         ));
     }
     let has_initial = spec.is_counter()
+        || matches!(spec, Spec::VersionedRegister | Spec::EtagRegister)
         || matches!(spec, Spec::Txn | Spec::Register | Spec::RwRegister | Spec::MultiRegister);
     if context.history.initial().is_some() && !has_initial {
         return Some(format!(

@@ -2,6 +2,7 @@
 //! and a history with problems is never reported as valid.
 mod append;
 pub(crate) mod bank;
+mod conditional;
 mod counter;
 pub(crate) mod kafka;
 mod kv;
@@ -20,6 +21,7 @@ use serde_json::Value;
 pub use append::append;
 pub(crate) use append::lists;
 pub(crate) use append::steps_of;
+pub(crate) use conditional::conditional;
 pub use counter::counter;
 pub(crate) use counter::{additions, totals};
 pub use kv::kv;

@@ -103,6 +103,7 @@ impl History {
         let mut history = builder.finish();
         history.torn = reader.torn().cloned();
         history.level = reader.level;
+        history.origin.unknown_fields = reader.unknown_fields;
         history.origin.stored = true;
         Ok(history)
     }

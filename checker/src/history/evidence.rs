@@ -5,7 +5,7 @@ use rustc_hash::FxHashSet;
 
 use super::History;
 use super::lint::{Problem, ProblemKind};
-use super::operation::Operation;
+use super::operation::{Operation, Outcome};
 use crate::workloads::Spec;
 
 /// One in this many operations must succeed.
@@ -63,7 +63,7 @@ pub(super) fn missing(history: &History, ok_min: u64) -> Vec<Problem> {
     for operation in history.operations() {
         let (ok, effect) = (operation.is_ok(), effect(spec, operation));
         all.add(ok);
-        if effect.writes && !refused(operation) {
+        if effect.writes && !refused(operation) && !(spec.is_conditional() && is_mismatch(operation)) {
             writes.add(ok);
             first_write = first_write.or((!operation.is_fail()).then_some(operation.invoked.i));
         }
@@ -123,7 +123,7 @@ fn reads_what_was_written(history: &History, spec: Spec) -> bool {
         Spec::Counter,
         Spec::LinearizableCounter,
     ];
-    if !WITH_KEYS.contains(&spec) {
+    if !WITH_KEYS.contains(&spec) && !spec.is_conditional() {
         return true;
     }
     let (mut read, mut written) = (FxHashSet::<String>::default(), FxHashSet::<String>::default());
@@ -169,6 +169,10 @@ fn refused(operation: &Operation) -> bool {
             }))
 }
 
+fn is_mismatch(operation: &Operation) -> bool {
+    matches!(&operation.outcome, Outcome::Fail { error, .. } if error.kind == "precondition_failed")
+}
+
 fn effect(spec: Spec, operation: &Operation) -> Effect {
     let steps = |write: &str| Effect {
         writes: operation.value.mentions(write),
@@ -183,6 +187,7 @@ fn effect(spec: Spec, operation: &Operation) -> Effect {
             Effect { writes: mentions("[\"send\""), shows: mentions("[\"poll\"") }
         }
         (Spec::G2 | Spec::Api | Spec::Echo, _) => both,
+        (Spec::ConditionalLog, "append") => both,
         (_, "txn") => Effect { writes: txn_writes(operation), shows: true },
         // The responses may also tell whether the operation changed something, or where.
         (

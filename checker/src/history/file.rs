@@ -1,5 +1,6 @@
 //! Reads histories from files: one JSON object per line, the header first.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
@@ -7,7 +8,8 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
-use super::event::{Event, Header, HeaderLine, VERSION};
+use super::event::{Event, Header, HeaderLine, VERSION, What};
+use super::text::{NULL, fields, plain};
 
 /// Some editors write this at the beginning of UTF-8 files.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
@@ -21,6 +23,7 @@ pub struct Reader<R> {
     path: PathBuf,
     header: Header,
     pub(super) level: Option<String>,
+    pub(super) unknown_fields: BTreeSet<String>,
     line: u64,
     buffer: Vec<u8>,
     accept_torn: bool,
@@ -69,6 +72,7 @@ impl<R: BufRead> Reader<R> {
             path: path.to_owned(),
             header: placeholder,
             level: None,
+            unknown_fields: BTreeSet::new(),
             line: 0,
             buffer: Vec::new(),
             accept_torn: false,
@@ -122,7 +126,10 @@ impl<R: BufRead> Reader<R> {
                 Err(_) => serde_json::from_slice(&self.buffer),
             };
             let error = match event {
-                Ok(event) => return Ok(Some((self.line, event))),
+                Ok(event) => {
+                    self.note_unknown_fields(&event);
+                    return Ok(Some((self.line, event)));
+                }
                 Err(error) => error,
             };
             // Only a line without a newline can be an interrupted write.
@@ -138,6 +145,21 @@ impl<R: BufRead> Reader<R> {
                 }
                 Err(_) => ReadErrorKind::Event(error),
             }));
+        }
+    }
+
+    fn note_unknown_fields(&mut self, event: &Event) {
+        const KNOWN: [&str; 8] = ["i", "t", "type", "p", "f", "node", "key", "value"];
+        let What::Invoke { node, key, value, .. } = &event.what else { return };
+        let absent = usize::from(node.is_none()) + usize::from(key.is_none()) + usize::from(value.is_null());
+        // Each field has a colon, and counting them is faster than parsing the line again.
+        if self.buffer.iter().map(|byte| u32::from(*byte == b':')).sum::<u32>() as usize + absent
+            > KNOWN.len()
+        {
+            let all = fields(std::str::from_utf8(&self.buffer).unwrap_or_default().trim_start());
+            let names =
+                all.into_iter().flatten().filter(|(_, value)| *value != NULL).map(|(name, _)| plain(name));
+            self.unknown_fields.extend(names.filter(|name| !KNOWN.contains(&&**name)).map(String::from));
         }
     }
 

@@ -1,6 +1,6 @@
 //! The origin of a history, and how its file was read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::event::ProcessId;
 
@@ -17,6 +17,8 @@ pub struct Origin {
     pub(crate) has_dates: bool,
     pub(crate) assumptions: Vec<String>,
     pub(crate) unjudged: Vec<String>,
+    /// The fields of invocations that the format of `history.jsonl` does not have.
+    pub(crate) unknown_fields: BTreeSet<String>,
 }
 
 impl Origin {

@@ -93,6 +93,7 @@ pub struct RangeRequest {
 /// The serialized form of a range request. It is separate because serde copies all fields first when it reads a
 /// flattened field.
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct RangeFields {
     key: String,
     #[serde(default)]
@@ -122,6 +123,7 @@ impl From<RangeFields> for RangeRequest {
 
 /// Writes one key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct PutRequest {
     /// The key.
     pub key: String,
@@ -146,6 +148,7 @@ pub struct DeleteRequest {
 
 /// The serialized form of a deletion; see [`RangeFields`].
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct DeleteFields {
     key: String,
     #[serde(default)]
@@ -162,6 +165,7 @@ impl From<DeleteFields> for DeleteRequest {
 
 /// Runs `success` if all compares hold, otherwise `failure`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct TxnRequest {
     /// Conditions, all of which must hold.
     #[serde(default)]
@@ -197,6 +201,7 @@ pub struct Compare {
 
 /// The serialized form of a condition; see [`RangeFields`].
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct CompareFields {
     key: String,
     #[serde(default)]

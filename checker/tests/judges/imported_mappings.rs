@@ -18,7 +18,7 @@ fn load(text: &str, settings: &str) -> Result<History, String> {
     read.map(|(_, history)| history).map_err(|error| error.to_string())
 }
 
-fn judge(text: &str, settings: &str, want: Want) {
+pub fn judge(text: &str, settings: &str, want: Want) {
     match (load(text, settings), want) {
         (Ok(history), want) => compare(&format!("{text}\n{settings}"), &history, want),
         (Err(why), Want::Refused(because)) => assert!(why.contains(because), "{text}\n{why}"),

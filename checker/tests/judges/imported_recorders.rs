@@ -330,11 +330,11 @@ fn conditions_that_no_check_knows_are_a_doubt() {
         whole(&[(0, "write", &format!("\"value\":1,{field}")), (1, "read", &format!("\"result\":{found}"))])
     };
     judge(&text("\"ttl\":10", "null"), Want::Unknown("no check knows `ttl`"));
-    judge(&text("\"ttl\":10", "1"), Want::Valid);
+    judge(&text("\"ttl\":10", "1"), Want::Unknown("--map ignore=ttl"));
     judge(&text("\"ttl\":10", "2"), Want::Broken(Kind::PhantomValue));
     judge(&text("\"ttl\":null", "1"), Want::Valid);
-    judge(&text("\"expectedVersion\":1", "1"), Want::Unknown("`expectedVersion`"));
-    judge(&text("\"expectedVersion\":1", "2"), Want::Broken(Kind::PhantomValue));
+    judge(&text("\"ifOwner\":1", "1"), Want::Unknown("`ifOwner`"));
+    judge(&text("\"ifOwner\":1", "2"), Want::Broken(Kind::PhantomValue));
 }
 
 /// Formats whole calls that do not overlap: function, and further fields.

@@ -16,6 +16,7 @@ mod engines;
 mod examples;
 mod extremes;
 mod imported_calls;
+mod imported_conditions;
 mod imported_edn;
 mod imported_etcd_reports;
 mod imported_histories;

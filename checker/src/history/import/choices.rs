@@ -6,7 +6,7 @@ use super::super::{History, Operation};
 use super::hints::Hints;
 use super::normalize::normalize;
 use super::{maelstrom, results, totals};
-use crate::workloads::ALIASES;
+use crate::workloads::{ALIASES, Spec};
 
 impl History {
     /// Sets the workload, if the history names none or the wrong one.
@@ -16,6 +16,12 @@ impl History {
     #[must_use]
     pub fn with_scenario(mut self, name: &str) -> History {
         let scenario = judged_as(name, self.operations());
+        // These names do not switch the conditions off.
+        if self.spec().is_conditional()
+            && matches!(Spec::named(scenario), Spec::Register | Spec::Strings | Spec::Log)
+        {
+            return self;
+        }
         self.origin_mut().start_known |= matches!(name, "lin-kv" | "txn-rw-register");
         self.origin_mut().assumptions.retain(|assumed| !assumed.starts_with(maelstrom::MAY_LAG));
         scenario.clone_into(&mut self.header.scenario);
@@ -23,7 +29,7 @@ impl History {
         if self.origin().is_foreign() {
             Hints { workload_given: true, ..Hints::of(&self).clone() }.attach(&mut self);
             let spec = self.spec();
-            self.operations_mut().iter_mut().for_each(|operation| normalize(operation, spec, false));
+            self.operations_mut().iter_mut().for_each(|operation| normalize(operation, spec));
             results::settle(self.operations_mut(), spec);
             self.conventions.totals = totals::infer(&self);
             maelstrom::mark_final_reads(&mut self);

@@ -1,60 +1,16 @@
 //! Fields without a known meaning. One of them may name the object of each call.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
 
 use super::super::text::plain;
-use super::hints::{Column, Condition};
+use super::guards::{Effect, effect, holds_condition, is_absence, is_among, is_set, noun};
+use super::hints::{Column, Condition, Place, Source};
+use super::words::READS;
 
 /// Maximum number of fields whose values are kept.
 const KEPT_MAX: usize = 4;
-/// Names of fields that a check would have to know, without separators and in lower case.
-const EXPIRIES: [&str; 7] = ["ttl", "ttlms", "expires", "expiresat", "expiry", "expiration", "expireafter"];
-const GUARDS: [&str; 9] = [
-    "expectedversion",
-    "expectedrevision",
-    "ifmatch",
-    "ifnonematch",
-    "ifversion",
-    "ifnotexists",
-    "prevversion",
-    "nx",
-    "condition",
-];
-/// Fields that may allow stale reads, or several holders of a lock.
-const LICENCES: [&str; 12] = [
-    "group",
-    "groupid",
-    "consumergroup",
-    "consistency",
-    "consistencylevel",
-    "readconcern",
-    "readmode",
-    "lockmode",
-    "mode",
-    "shared",
-    "exclusive",
-    "holder",
-];
-
-/// Values of such fields that change nothing.
-const STRICTEST: [&str; 14] = [
-    "",
-    "null",
-    "0",
-    "-1",
-    "false",
-    "strong",
-    "strict",
-    "linearizable",
-    "serializable",
-    "majority",
-    "quorum",
-    "all",
-    "exclusive",
-    "write",
-];
 
 #[derive(Debug, Default)]
 pub(super) struct Columns(BTreeMap<String, Field>);
@@ -63,8 +19,11 @@ pub(super) struct Columns(BTreeMap<String, Field>);
 struct Field {
     /// Number of events that have it.
     count: u64,
-    /// Whether it says something: it is not always null or zero, or the strictest choice.
-    is_used: bool,
+    /// Where it stands; `None` if it is always empty, or the strictest choice.
+    place: Option<Place>,
+    /// The functions whose requests set it.
+    functions: BTreeSet<String>,
+    holds_condition: bool,
     first: String,
     /// Whether it has several values.
     varies: bool,
@@ -75,8 +34,16 @@ struct Field {
 
 impl Columns {
     /// Takes the fields of an event. `call` is the index of the call that it begins.
-    pub(super) fn add(&mut self, call: Option<usize>, fields: Vec<(String, String)>) {
+    pub(super) fn add(
+        &mut self,
+        call: Option<usize>,
+        f: &str,
+        source: &Source,
+        fields: Vec<(String, String)>,
+    ) {
         for (name, value) in fields {
+            let place = source.place(&name, call.is_some());
+            let is_set = is_set(&name, &value);
             let has_room = self.0.len() < KEPT_MAX;
             let field = self.0.entry(name).or_insert_with(|| Field {
                 of_calls: (has_room && call == Some(0)).then(Vec::new),
@@ -85,7 +52,13 @@ impl Columns {
             });
             field.varies = field.varies || field.first != value;
             field.count += 1;
-            field.is_used |= !STRICTEST.contains(&value.trim_matches('"').to_ascii_lowercase().as_str());
+            field.holds_condition |= call.is_some() && holds_condition(&value);
+            if is_set {
+                field.place = Some(field.place.map_or(place, |known| known.min(place)));
+                if call.is_some() && !field.functions.contains(f) {
+                    field.functions.insert(f.to_owned());
+                }
+            }
             let (Some(call), Some(values)) = (call, &mut field.of_calls) else { continue };
             let is_name = value.starts_with('"') || value.starts_with(|first: char| first.is_ascii_digit());
             if values.len() != call || !is_name {
@@ -102,25 +75,40 @@ impl Columns {
         self.0.iter().map(|(name, field)| (name.as_str(), field.count))
     }
 
-    /// Returns a field that changes what calls mean.
-    pub(super) fn condition(&self) -> Option<Condition> {
-        let used = || self.0.iter().filter(|(_, field)| field.is_used).map(|(name, _)| name);
-        let named = |known: &[&str]| {
-            let is_known = |name: &&String| {
-                let letters = name.chars().filter(char::is_ascii_alphabetic).collect::<String>();
-                known.contains(&letters.to_ascii_lowercase().as_str())
+    /// Returns the fields that may decide outcomes, except those that are `understood`. The history has so many `functions`.
+    pub(super) fn conditions(&self, functions: usize, understood: impl Fn(&str) -> bool) -> Vec<Condition> {
+        let condition = |(name, field): (&String, &Field)| {
+            let place = field.place.filter(|_| !understood(name))?;
+            // Metadata comes with every kind of call, and an argument only with some.
+            let is_general = field.functions.len() >= functions;
+            let is_of_changes = !is_general && !field.functions.iter().any(|f| READS.contains(&f.as_str()));
+            let is_of_writes = field.functions.iter().any(|f| is_among(f, "write put cas delete"));
+            let effect = match effect(name) {
+                _ if field.holds_condition => Effect::Guard,
+                Effect::Licence if name.eq_ignore_ascii_case("mode") && is_of_writes && is_of_changes => {
+                    Effect::Guard
+                }
+                effect => effect,
             };
-            used().find(is_known).cloned()
+            let may_decide = match effect {
+                Effect::Expiry | Effect::Licence => true,
+                // The answer to a `cas` may repeat its `expected`.
+                Effect::Guard => place != Place::Answer || noun(name).is_some() || is_absence(name),
+                _ if place == Place::Answer || is_general && !field.varies && place != Place::Input => false,
+                Effect::Token => true,
+                Effect::Version => place.is_request() || is_of_writes || is_of_changes,
+                Effect::Unknown | Effect::Metadata => {
+                    place == Place::Input && (field.varies || !is_general) || is_of_changes
+                }
+            };
+            Condition::of(effect, name).filter(|_| may_decide)
         };
-        named(&EXPIRIES)
-            .map(Condition::Expiry)
-            .or_else(|| named(&GUARDS).map(Condition::Guard))
-            .or_else(|| named(&LICENCES).map(Condition::Licence))
+        self.0.iter().filter_map(condition).collect()
     }
 
     /// Returns a field that may hold answers.
     pub(super) fn of_answers(&self) -> Option<Condition> {
-        let mut varying = self.0.iter().filter(|(_, field)| field.is_used && field.varies);
+        let mut varying = self.0.iter().filter(|(_, field)| field.place.is_some() && field.varies);
         varying.next().map(|(name, _)| Condition::Answers(name.clone()))
     }
 

@@ -1,6 +1,8 @@
 //! Fields that make calls depend on something that no check knows, such as a time to live.
 
 use super::super::{History, Json, OpId};
+use super::arguments;
+use super::guards::{effect, noun};
 use super::hints::{Condition, Hints};
 use crate::workloads::Spec;
 
@@ -21,28 +23,57 @@ pub(crate) struct Doubt {
     pub(crate) explains: bool,
 }
 
-/// Returns the doubt that a field of the file casts on the findings, if any.
-pub(crate) fn doubt(history: &History, findings: &Findings) -> Option<Doubt> {
-    let (what, explains) = match Hints::of(history).condition.as_ref()? {
+/// Returns the doubts that the fields of a history cast on the findings.
+pub(crate) fn doubts(history: &History, findings: &Findings) -> Vec<Doubt> {
+    const DOUBTS_MAX: usize = 8;
+    let mut conditions = Hints::of(history).conditions.clone();
+    conditions
+        .extend(history.origin().unknown_fields.iter().filter_map(|name| Condition::of(effect(name), name)));
+    conditions.extend(arguments::unread(history));
+    conditions.dedup();
+    conditions.iter().filter_map(|condition| doubt(history, condition, findings)).take(DOUBTS_MAX).collect()
+}
+
+fn remedy(history: &History, field: &str) -> String {
+    let takes_versions = matches!(history.spec(), Spec::Register | Spec::Strings | Spec::Log | Spec::Append);
+    let version = match noun(field).filter(|_| takes_versions && history.origin().is_foreign()) {
+        Some(noun) => format!("--map version={field} if it is the {noun} that a write expects, or "),
+        None => String::new(),
+    };
+    format!(
+        "no check knows `{field}`. Judge it with --model, or pass {version}--map ignore={field} if it decides nothing"
+    )
+}
+
+fn doubt(history: &History, condition: &Condition, findings: &Findings) -> Option<Doubt> {
+    let (what, explains) = match condition {
         // Only what is not there can have expired.
-        Condition::Expiry(field) if findings.any && found_nothing(history, &findings.culprits) => {
-            (format!("which values had expired: no check knows `{field}`"), true)
-        }
-        // A write that was refused cannot be read.
-        Condition::Guard(field) => (
-            format!("whether writes kept to `{field}`, which no check knows; a `cas` is compared"),
-            !findings.phantom,
+        Condition::Expiry(field) => (
+            format!("which values had expired: {}", remedy(history, field)),
+            history.spec().is_conditional() || found_nothing(history, &findings.culprits),
+        ),
+        // No condition explains a value that was never written.
+        Condition::Guard(field) | Condition::InValue(field) => (
+            format!("whether calls kept to their conditions: {}", remedy(history, field)),
+            !findings.phantom || matches!(condition, Condition::InValue(_)),
+        ),
+        Condition::Argument(f) => (
+            format!(
+                "what the last argument of `{f}` means; name the arguments with --map, or judge them with --model"
+            ),
+            true,
         ),
         Condition::Licence(field) if findings.any => (
             format!(
-                "whether `{field}` allows the answers, which would otherwise be wrong: no check knows it"
+                "whether `{field}` allows the answers, which would otherwise be wrong: {}",
+                remedy(history, field)
             ),
             true,
         ),
         Condition::Answers(field) => {
             (format!("what reads found; if `{field}` holds it, call that field `result`"), true)
         }
-        Condition::Expiry(_) | Condition::Licence(_) => return None,
+        Condition::Licence(_) => return None,
     };
     Some(Doubt { what, explains })
 }
@@ -50,5 +81,5 @@ pub(crate) fn doubt(history: &History, findings: &Findings) -> Option<Doubt> {
 /// Returns whether a wrong answer is that there was nothing, or that a lock was free.
 fn found_nothing(history: &History, culprits: &[OpId]) -> bool {
     let mut answers = culprits.iter().filter_map(|id| history.operation(*id).answer());
-    history.spec() == Spec::Mutex || answers.any(Json::is_null)
+    matches!(history.spec(), Spec::Mutex | Spec::TryLock) || answers.any(Json::is_null)
 }

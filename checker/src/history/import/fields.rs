@@ -25,6 +25,8 @@ pub(super) struct Fields<'a> {
     other_type: Option<&'a str>,
     /// Names and values of the fields without a known meaning.
     pub(super) others: Vec<(String, String)>,
+    /// The names of those that stand in the object with the request.
+    pub(super) inputs: Vec<String>,
     mapping: Option<&'a Mapping>,
     /// How the call ended, if a word of the mapping says it.
     pub(super) stated: Option<Kind>,
@@ -50,6 +52,13 @@ impl<'a> Fields<'a> {
     /// Takes the fields that a mapping names, and guesses the others.
     pub(super) fn mapped(picked: &'a Picked<'a>, mapping: &'a Mapping, dialect: &mut Dialect) -> Fields<'a> {
         let mut found = Fields { mapping: Some(mapping), others: picked.others.clone(), ..Fields::default() };
+        found.inputs = picked
+            .others
+            .iter()
+            .map(|(path, _)| path)
+            .filter(|path| found.is_of_answer(path) == Some(false))
+            .cloned()
+            .collect();
         picked.found.iter().for_each(|(path, _)| dialect.notes.found(path));
         for (field, path, value) in &picked.named {
             dialect.names.note_unit(*field, path);
@@ -183,11 +192,24 @@ impl<'a> Fields<'a> {
         {
             let inner: Vec<_> = inner.map(|(name, value)| (plain(name), value)).collect();
             if inner.iter().any(|(name, _)| matches!(field(name), Some((Field::Function, _)))) {
+                let before = found.others.len();
                 found.known[Field::Value as usize] = None;
                 inner.iter().for_each(|(name, value)| found.add(name, value, dialect));
+                found.mark_inputs(before);
             }
         }
         found
+    }
+
+    fn mark_inputs(&mut self, from: usize) {
+        self.inputs.extend(self.others[from..].iter().map(|(name, _)| name.clone()));
+    }
+
+    /// Returns whether the mapping shows that a nested field belongs to the answer, or to the request.
+    pub(super) fn is_of_answer(&self, path: &str) -> Option<bool> {
+        let is_of_answer = self.mapping?.is_beside(path, [Field::Answer, Field::Status, Field::Error]);
+        let is_of_request = self.mapping?.is_beside(path, [Field::Function, Field::Key, Field::Value]);
+        (is_of_answer != is_of_request).then_some(is_of_answer)
     }
 
     fn note_uses(&self, dialect: &mut Dialect) {
@@ -222,7 +244,11 @@ impl<'a> Fields<'a> {
                 // `returned` holds the answer.
                 Field::End => self.add_unless_known(Field::Answer, value),
                 Field::Duration if is_time(value) => self.add_unless_known(Field::End, value),
-                Field::Function => self.add_call(value, dialect),
+                Field::Function => {
+                    let before = self.others.len();
+                    self.add_call(value, dialect);
+                    self.mark_inputs(before);
+                }
                 Field::Error if !self.is_verbatim || is_no_error(value) => {}
                 _ if value == NULL => {}
                 _ => self.add_unread(name, value, &mut dialect.notes),
@@ -246,6 +272,12 @@ impl<'a> Fields<'a> {
             }
             Some((place, value)) if field == Field::Value && NAMES[field as usize][place] == "item" => {
                 self.add_unless_known(Field::Key, value);
+            }
+            // Beside another time, it may be a fencing token.
+            Some((place, value))
+                if NAMES[field as usize][place] == "epoch" && value.len() < "1000000000".len() =>
+            {
+                self.others.push(("epoch".to_owned(), value.to_owned()))
             }
             // It may be a part of the object's name.
             Some((place, value)) if matches!(field, Field::Key | Field::Value) && value != NULL => {

@@ -15,7 +15,7 @@ use super::line::Line;
 use super::mapping::Mapping;
 use super::sessions::{self, Style};
 use super::table::{self, json_rows};
-use super::{etcd, jepsen, log, porcupine, printed, proposal, verbatim};
+use super::{arguments, etcd, jepsen, log, porcupine, printed, proposal, verbatim};
 use crate::budget::{Budget, Stop};
 use crate::text_file::plain_text;
 
@@ -298,6 +298,7 @@ fn text<'a>(input: impl Read + 'a, path: &Path, mapping: &'a Mapping) -> Result<
         form @ (Form::Edn | Form::Json) => Ok((form, input)),
         // An event may begin with a field `v`, as a header does.
         Form::Assay if !contains(start, b"\"scenario\"") => Ok((Form::Json, input)),
+        form if mapping.suits_fixed_names() => Ok((form, input)),
         form => {
             let why = format!("this is {form}, whose fields have fixed names; leave out --map");
             Err(ReadError::new(path, 0, ReadErrorKind::Foreign(why)))
@@ -341,7 +342,17 @@ fn read_text(
 ) -> Result<Option<(Form, History)>, ReadError> {
     let (form, mut input) = text(input, path, mapping)?;
     let history = match form {
-        Form::Assay => Some(History::read(Reader::new(input, path)?.accept_torn())?),
+        Form::Assay => {
+            let mut history = History::read(Reader::new(input, path)?.accept_torn())?;
+            history.origin_mut().unknown_fields.retain(|name| !mapping.ignores(name));
+            if !mapping.is_empty() {
+                history
+                    .operations_mut()
+                    .iter_mut()
+                    .for_each(|operation| arguments::strip(&mut operation.value, mapping));
+            }
+            Some(history)
+        }
         Form::Edn | Form::Json => {
             let mut events = EventReader::new(input, path, notation(form), mapping);
             let history = match lines {

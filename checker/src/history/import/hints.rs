@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::super::History;
 use super::super::assemble::Opaque;
+use super::guards::Effect;
 
 /// The beginning of the error of a call whose status is a word that may well mean success.
 pub(super) const UNKNOWN_STATUS: &str = "unknown status";
@@ -12,9 +13,11 @@ pub(super) const UNKNOWN_STATUS: &str = "unknown status";
 /// The traits of a file that its operations no longer show.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Hints {
-    /// A field that changes what calls mean, in a way that no check knows.
-    pub(super) condition: Option<Condition>,
-    /// Whether the user named the workload.
+    /// The fields that change what calls mean, in a way that no check knows.
+    pub(super) conditions: Vec<Condition>,
+    /// The fields with versions that the checks compare.
+    pub(super) versions: Vec<String>,
+    /// Whether the user named the workload, or the file leaves no doubt about it.
     pub(super) workload_given: bool,
     /// Whether the file names the object of any call.
     pub(super) has_keys: bool,
@@ -33,7 +36,8 @@ impl Hints {
     /// Returns the hints that the import left with a history.
     pub(super) fn of(history: &History) -> &Hints {
         static NONE: Hints = Hints {
-            condition: None,
+            conditions: Vec::new(),
+            versions: Vec::new(),
             workload_given: false,
             has_keys: false,
             columns: Vec::new(),
@@ -76,6 +80,63 @@ pub(super) enum Condition {
     Licence(String),
     /// No read has an answer, and this field may hold them.
     Answers(String),
+    /// A field in written values that seems to be no data.
+    InValue(String),
+    /// This function has one more argument than its spec takes.
+    Argument(&'static str),
+}
+
+impl Condition {
+    pub(super) fn of(effect: Effect, field: &str) -> Option<Condition> {
+        match effect {
+            Effect::Metadata => None,
+            Effect::Expiry => Some(Condition::Expiry(field.to_owned())),
+            Effect::Licence => Some(Condition::Licence(field.to_owned())),
+            _ => Some(Condition::Guard(field.to_owned())),
+        }
+    }
+}
+
+/// Where a further field of a call stands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Place {
+    /// In the object that describes the request, such as Porcupine's `Input`.
+    Input,
+    Invocation,
+    /// In a line with a whole call, so it may belong to the request or to the answer.
+    Call,
+    /// In the argument, so it may be data.
+    Value,
+    Answer,
+}
+
+impl Place {
+    pub(super) fn is_request(self) -> bool {
+        matches!(self, Place::Input | Place::Invocation)
+    }
+}
+
+/// How an event was written.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Source {
+    pub(super) is_whole: bool,
+    /// Whether the file or the mapping says `info`, so that this outcome is no guess.
+    pub(super) is_info: bool,
+    /// The further fields at [`Place::Input`].
+    pub(super) inputs: Vec<String>,
+    /// The versions and flags that stood in the answer, beside its value.
+    pub(super) unwrapped: Vec<(String, String)>,
+}
+
+impl Source {
+    pub(super) fn place(&self, field: &str, is_request: bool) -> Place {
+        match () {
+            () if !is_request => Place::Answer,
+            () if self.inputs.iter().any(|input| input == field) => Place::Input,
+            () if self.is_whole => Place::Call,
+            () => Place::Invocation,
+        }
+    }
 }
 
 /// A field that every call of a file has.

@@ -13,6 +13,8 @@
 use std::io::Read;
 use std::path::Path;
 
+use rustc_hash::FxHashMap;
+
 use super::super::assemble::{End, Invocation};
 use super::super::conventions::Totals;
 use super::super::event::{CLOCK_POSITION, Event, Header, VERSION, What};
@@ -29,13 +31,14 @@ use super::line::{Client, Line, tells_more};
 use super::mapping::Mapping;
 use super::names::Names;
 use super::nemesis;
-use super::normalize::normalize;
+use super::normalize::{normalize, take_key};
 use super::order::{self, Sorted, Watch};
 use super::time::{Clock, NS_PER_S};
 use super::unnamed::AnonymousCalls;
+use super::versions::Versions;
 use super::words::{Kind, READS};
 use super::workload::Survey;
-use super::{function, maelstrom, objects, results, totals, verbatim};
+use super::{arguments, function, maelstrom, objects, results, totals, verbatim};
 use crate::workloads::Spec;
 
 /// Returns whether a function neither changes nor reads a store.
@@ -65,6 +68,9 @@ pub(super) fn with_notes(
         return Err(foreign(path, 0, why));
     }
     dialect.report(mapping, history.origin_mut());
+    for name in Hints::of(&history).versions.clone() {
+        history.origin_mut().unjudged.retain(|part| *part != format!("the field `{name}`"));
+    }
     Ok(history)
 }
 
@@ -140,6 +146,9 @@ struct JepsenReader {
     offsets: results::Offsets,
     /// Fields without a known meaning.
     columns: Columns,
+    versions: Versions,
+    /// The answer to the last `acquire` of each process and lock.
+    tokens: FxHashMap<(u64, Option<String>), String>,
 }
 
 impl JepsenReader {
@@ -168,6 +177,8 @@ impl JepsenReader {
             finals: Vec::new(),
             offsets: results::Offsets::default(),
             columns: Columns::default(),
+            tokens: FxHashMap::default(),
+            versions: Versions::new(&mapping.versions),
         }
     }
 
@@ -206,7 +217,15 @@ impl JepsenReader {
         let another = open
             .is_some_and(|open| open.f != f || open.key.as_deref() != key)
             .then(|| (f.to_owned(), key.map(str::to_owned)));
-        let Line { kind, value, answer, error, mut others, .. } = line;
+        let Line { kind, mut value, mut answer, error, mut others, source, .. } = line;
+        if !self.mapping.fields.is_empty() && !self.mapping.is_verbatim {
+            others.retain(|(name, _)| !self.mapping.ignores(name));
+            answer
+                .as_deref_mut()
+                .into_iter()
+                .chain([&mut value])
+                .for_each(|json| arguments::strip(json, &self.mapping));
+        }
         if take_final(&mut others) {
             let next = || OpId(self.builder.operations().len() as u32);
             self.finals.extend(if kind == Kind::Invoke { Some(next()) } else { open.map(|open| open.id) });
@@ -246,9 +265,25 @@ impl JepsenReader {
             value = token;
             self.hints.names_fences |= fences;
         }
+        let holder = || (p, key.map(str::to_owned));
+        match (kind, f) {
+            (Kind::Ok, "acquire") if !self.mapping.is_verbatim => {
+                _ = self.tokens.insert(holder(), value.to_string())
+            }
+            // A release with the client's own token is a plain release.
+            (_, "release") => others.retain(|(name, token)| {
+                !function::is_token(name) || self.tokens.get(&holder()) != Some(token)
+            }),
+            _ => {}
+        }
         self.hints.has_keys |= key.is_some();
         let call = (kind == Kind::Invoke).then(|| self.builder.operations().len());
-        self.columns.add(call, others);
+        if let Some(id) = call.map(|call| OpId(call as u32)).or(open.map(|open| open.id))
+            && !self.mapping.is_verbatim
+        {
+            self.versions.note(id, &source, call.is_some(), &others);
+        }
+        self.columns.add(call, f, &source, others);
         let at = Moment { i, t };
         let error = || error.map(|error| *error).unwrap_or_default();
         let end = match kind {
@@ -333,12 +368,25 @@ impl JepsenReader {
 
     /// Infers the workload, and converts the operations to its form.
     fn interpret(mut self) -> History {
-        let (keyed, guess) = (self.seen.is_keyed() && !self.is_key_named, self.seen.guess());
+        let (keyed, mut guess) = (self.seen.is_keyed() && !self.is_key_named, self.seen.guess());
         self.offsets.clear_answers(self.builder.operations_mut(), self.seen.knows("append"));
         answers::settle(self.builder.operations_mut(), &self.seen);
+        if keyed {
+            self.builder.operations_mut().iter_mut().for_each(take_key);
+        }
+        if let Some((workload, field)) = self.versions.convert(self.builder.operations_mut()) {
+            guess.workload = workload;
+            guess.reason = format!("its writes depend on `{field}`");
+            self.hints.versions.extend(self.versions.understood.iter().cloned());
+            self.hints.workload_given = self.versions.is_counted;
+            self.builder
+                .origin_mut()
+                .assumptions
+                .extend(self.mapping.versions.is_empty().then(|| format!("version={field}")));
+        }
         let spec = Spec::named(guess.workload);
         for operation in self.builder.operations_mut() {
-            normalize(operation, spec, keyed);
+            normalize(operation, spec);
         }
         results::settle(self.builder.operations_mut(), spec);
         guess.workload.clone_into(&mut self.builder.header_mut().scenario);
@@ -351,14 +399,20 @@ impl JepsenReader {
         origin.assumptions.extend(keyed.then(|| "each value begins with its key".to_owned()));
         let mut hints = self.hints;
         hints.has_keys |= keyed;
-        let of_answers = || self.columns.of_answers().filter(|_| is_unanswered);
-        hints.condition = self.columns.condition().or_else(of_answers);
         if !self.is_key_named {
             hints.columns = self.columns.complete(self.builder.operations().len());
         }
         let mut history = self.builder.finish();
         history.finals.extend(self.finals);
         objects::name(&mut history, &mut hints);
+        let objects = hints.objects.as_ref().map(|column| column.name.clone());
+        let is_understood =
+            |name: &str| objects.as_deref() == Some(name) || self.versions.understood.contains(name);
+        hints.conditions = self.columns.conditions(self.seen.functions(), is_understood);
+        if is_unanswered && hints.conditions.is_empty() && !spec.is_conditional() {
+            hints.conditions.extend(self.columns.of_answers());
+        }
+        let judged = Vec::from_iter(objects.into_iter().chain(hints.versions.clone()));
         hints.attach(&mut history);
         history.count_rest();
         let totals = totals::infer(&history);
@@ -369,8 +423,9 @@ impl JepsenReader {
             history.origin_mut().workload_reason.push_str(", and additions return totals");
         }
         maelstrom::recognise(&mut history);
-        let objects = Hints::of(&history).objects.as_ref().map(|column| column.name.clone());
-        for (name, count) in self.columns.counts().filter(|(name, _)| objects.as_deref() != Some(name)) {
+        for (name, count) in
+            self.columns.counts().filter(|(name, _)| judged.iter().all(|judged| judged != name))
+        {
             history.count_others(&format!("fields `{name}` without a known meaning"), count);
         }
         history

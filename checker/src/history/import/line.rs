@@ -13,12 +13,12 @@ use super::elements::Element;
 use super::field_names::{Field, is_same};
 use super::fields::Fields;
 use super::function;
-use super::hints::AdditionAnswers;
+use super::hints::{AdditionAnswers, Source};
 use super::mapping::Mapping;
 use super::outcome::{ended, kind, returned};
 use super::picked::Picked;
 use super::time::Time;
-use super::words::{Kind, Named, named, named_type};
+use super::words::{Kind, Named, is_mismatch, named, named_type};
 
 pub(super) const NO_TYPE: &str = "the event has no `type`, which is invoke, ok, fail or info; a line that describes a \
                                   whole call needs its times `start` and `end`";
@@ -56,6 +56,7 @@ pub(super) struct Line {
     pub(super) addition_answers: AdditionAnswers,
     /// Names and values of fields that have no known meaning.
     pub(super) others: Vec<(String, String)>,
+    pub(super) source: Source,
 }
 
 /// The events in an element of a file.
@@ -172,7 +173,11 @@ impl Fields<'_> {
         let mut answer = self.line(kind, Field::End, dialect)?;
         // Other fields count once, with the invocation. The token of a lock is a part of the answer.
         let is_acquire = answer.f.as_deref() == Some("acquire") && !self.is_verbatim;
-        answer.others = others.extract_if(.., |(name, _)| is_acquire && function::is_token(name)).collect();
+        answer.others = others
+            .extract_if(.., |(name, _)| {
+                is_acquire && function::is_token(name) || self.is_of_answer(name) == Some(true)
+            })
+            .collect();
         self.others = others;
         self.take(Field::Answer);
         let mut call = self.line(Kind::Invoke, Field::Start, dialect)?;
@@ -222,6 +227,13 @@ impl Fields<'_> {
         let [written, known] = [name.as_deref(), f.as_deref()].map(Option::unwrap_or_default);
         self.note_words(written, known, kind, &mut dialect.notes);
         let tree = |text| Value::from(Json::from_text(text));
+        let says_info = |field| self.get(field).is_some_and(|word| word.eq_ignore_ascii_case("\"info\""));
+        let mut source = Source {
+            is_whole: time != Field::Time,
+            is_info: self.stated == Some(Kind::Info) || says_info(Field::Type) || says_info(Field::Status),
+            inputs: self.inputs.clone(),
+            unwrapped: Vec::new(),
+        };
         let time = self.time(time, dialect)?;
         let client = match self.get(Field::Client).map(|client| (client.parse(), client)) {
             Some((Ok(number), _)) => Client::Number(number),
@@ -231,7 +243,7 @@ impl Fields<'_> {
         let index =
             self.get(Field::Index).and_then(|index| index.parse().ok().or_else(|| whole(&tree(index))));
         let index = index.filter(|index| *index >= 0);
-        let (value, answer) = self.value_and_answer(kind, &mut dialect.notes);
+        let (value, answer) = self.value_and_answer(kind, &mut dialect.notes, &mut source);
         let value = match &f {
             Some(f) if self.has_argument_list() && !self.is_verbatim => function::only_argument(f, value),
             _ => value,
@@ -265,7 +277,9 @@ impl Fields<'_> {
             error: match kind {
                 Kind::Fail | Kind::Info => Some(Box::new(match (self.error(), refusal) {
                     (None, Some(refusal)) => OpError { kind: refusal, text: String::new() },
-                    (None, None) if self.is_verbatim => error(self.get(Field::Status).unwrap_or(NULL)),
+                    (None, None) if self.is_verbatim || self.get(Field::Status).is_some_and(is_mismatch) => {
+                        error(self.get(Field::Status).unwrap_or(NULL))
+                    }
                     (found, _) => error(found.unwrap_or(NULL)),
                 })),
                 Kind::Invoke | Kind::Ok => None,
@@ -278,6 +292,7 @@ impl Fields<'_> {
                 false => function::addition_answers(&name, is_apart, self.get(Field::Value).is_some()),
             },
             others: std::mem::take(&mut self.others),
+            source,
         })
     }
 
@@ -332,7 +347,7 @@ impl Fields<'_> {
     }
 
     /// Returns the value of an event, and the answer if it is uncertain which of the two the value is.
-    fn value_and_answer(&self, kind: Kind, notes: &mut Notes) -> (Json, Option<Json>) {
+    fn value_and_answer(&self, kind: Kind, notes: &mut Notes, source: &mut Source) -> (Json, Option<Json>) {
         if self.is_verbatim {
             let json = |field| self.get(field).map(Json::from_text).unwrap_or_default();
             let is_whole = self.has(Field::Start) || self.has(Field::End);
@@ -340,7 +355,8 @@ impl Fields<'_> {
             return (json(Field::Value), (kind == Kind::Ok && has_answer).then(|| json(Field::Answer)));
         }
         let is_named = self.is_named(Field::Answer);
-        let mut unwrapped = |text| if is_named { Json::from_text(text) } else { unwrapped(text, notes) };
+        let mut unwrapped =
+            |text| if is_named { Json::from_text(text) } else { unwrapped(text, notes, source) };
         let argument =
             |text| if self.is_named(Field::Value) { Json::from_text(text) } else { argument(text) };
         let value = self.get(Field::Value);
@@ -419,6 +435,7 @@ impl Line {
             list: 0,
             addition_answers: AdditionAnswers::default(),
             others: Vec::new(),
+            source: Source::default(),
         }
     }
 }
@@ -438,7 +455,7 @@ fn argument(text: &str) -> Json {
 
 /// Creates an answer. Some clients return an object that also tells whether there was something: `{"ok": true, "value":
 /// 7}`, `{"Ok": 7}`.
-fn unwrapped(text: &str, notes: &mut Notes) -> Json {
+fn unwrapped(text: &str, notes: &mut Notes, source: &mut Source) -> Json {
     if text.as_bytes().first() != Some(&b'{') {
         return Json::from_text(text);
     }
@@ -458,6 +475,11 @@ fn unwrapped(text: &str, notes: &mut Notes) -> Json {
             ("error" | "err" | "timeout" | "timed_out" | "timedout", _) => {}
             _ => return Json::from_text(text),
         }
+    }
+    if unread.is_some() || !is_there {
+        let beside =
+            fields(text).into_iter().flatten().filter(|(name, _)| !name.eq_ignore_ascii_case("\"value\""));
+        source.unwrapped.extend(beside.map(|(name, part)| (plain(name).into_owned(), part.to_owned())));
     }
     unread.into_iter().for_each(|name| notes.unread(&plain(name)));
     match value.filter(|_| is_there) {

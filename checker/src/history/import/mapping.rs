@@ -4,6 +4,7 @@ use super::dates::Zone;
 use super::digits::other;
 use super::duration::unit_ns;
 use super::field_names::{Field, field};
+use super::guards::leaf;
 use super::timeline::TimeFormat;
 
 const DAY_NS: f64 = 86_400e9;
@@ -27,7 +28,7 @@ pub(super) const ROLES: [(&str, Field); 14] = [
 /// The settings that name fields with one of several arguments: of a `cas`, a `transfer` or an `add`.
 const ARGUMENTS: [&str; 4] = ["expected", "from", "to", "amount"];
 /// The settings beside these, for a message.
-const OTHERS: &str = "ignore, function.NAME, outcome.NAME, result.absent, unit, duration-unit, decimal, thousands, \
+const OTHERS: &str = "version, ignore, function.NAME, outcome.NAME, result.absent, unit, duration-unit, decimal, thousands, \
                       date, zone, zone.NAME";
 /// The functions that words may stand for. Calls of the last one are only counted.
 pub(super) const FUNCTIONS: [&str; 28] = [
@@ -110,6 +111,8 @@ pub struct Mapping {
     pub(super) outcomes: Vec<(String, Stated)>,
     /// Results that stand for nothing.
     pub(super) absent: Vec<(String, ())>,
+    /// The fields with the version that a write expects, and with that in an answer.
+    pub(super) versions: Vec<String>,
     pub(super) times: TimeFormat,
     /// Whether any names may be those of events, for a look into a file that was refused.
     pub(super) takes_any_names: bool,
@@ -161,6 +164,7 @@ impl Mapping {
                 Some(Zone::Offset(offset)) => self.times.zones.push((member.to_owned(), offset)),
                 Some(Zone::Name(_)) | None => return Err(wrong("an offset such as +01:00, or UTC")),
             },
+            ("version", "") => self.versions = words.collect(),
             (role, "") => self.set_fields(role, words.filter(|path| !path.is_empty()).collect())?,
             ("result", "absent") => self.absent.extend(words.map(|word| (word, ()))),
             ("function", f) if FUNCTIONS.contains(&f) => {
@@ -196,6 +200,27 @@ impl Mapping {
     /// Returns whether the user gave no setting.
     pub(super) fn is_empty(&self) -> bool {
         *self == Mapping { is_verbatim: self.is_verbatim, ..Mapping::default() }
+    }
+
+    /// Returns whether all settings also suit a format with fixed names, because they apply within values.
+    pub(super) fn suits_fixed_names(&self) -> bool {
+        self.fields.iter().all(|(role, _)| *role == Role::Ignored)
+            && Mapping { fields: Vec::new(), versions: Vec::new(), ..self.clone() }.is_empty()
+    }
+
+    /// Returns whether `ignore` names a field, at any depth.
+    pub(super) fn ignores(&self, name: &str) -> bool {
+        self.paths().any(|(role, path)| {
+            role == Role::Ignored
+                && (leaf(path).eq_ignore_ascii_case(name) || path.eq_ignore_ascii_case(leaf(name)))
+        })
+    }
+
+    /// Returns whether a nested field stands in the same object as one of these.
+    pub(super) fn is_beside(&self, path: &str, fields: [Field; 3]) -> bool {
+        let Some((outer, _)) = path.split_once('.') else { return false };
+        self.paths()
+            .any(|(role, named)| fields.map(Role::Field).contains(&role) && below(named, outer).is_some())
     }
 
     /// Returns whether the mapping says which field this is, or that there is none.

@@ -4,6 +4,7 @@
 //! [`History`](super::History), whose [`Origin`](super::Origin) lists what was assumed.
 mod ahead;
 mod answers;
+mod arguments;
 mod choices;
 mod columns;
 pub(crate) mod conditions;
@@ -19,6 +20,7 @@ mod fields;
 pub mod file;
 mod forms;
 mod function;
+mod guards;
 mod hints;
 pub mod jepsen;
 pub(crate) mod kinds;
@@ -51,6 +53,7 @@ mod timeline;
 mod totals;
 mod unnamed;
 mod verbatim;
+mod versions;
 mod words;
 mod workload;
 

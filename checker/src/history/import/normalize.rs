@@ -16,8 +16,8 @@ const ONLY_REGISTER: &str = "r";
 /// The key of the list in histories with only one.
 const ONLY_LIST: &str = "list";
 
-/// Converts an operation to the form of `spec`. In a `keyed` history, the first part of each value is its key.
-pub(super) fn normalize(operation: &mut Operation, spec: Spec, keyed: bool) {
+/// Converts an operation to the form of `spec`.
+pub(super) fn normalize(operation: &mut Operation, spec: Spec) {
     if let Some(txn) = name_keys(&operation.value) {
         operation.value = txn;
         if let Outcome::Ok { value, .. } = &mut operation.outcome
@@ -27,9 +27,6 @@ pub(super) fn normalize(operation: &mut Operation, spec: Spec, keyed: bool) {
         }
         operation.f = "txn".to_owned();
         return;
-    }
-    if keyed {
-        take_key(operation);
     }
     let name = match (spec, operation.f.as_str()) {
         (Spec::Counter | Spec::LinearizableCounter | Spec::Set, "get") => "read",
@@ -109,8 +106,12 @@ fn read_maps(operation: &mut Operation) {
     "txn".clone_into(&mut operation.f);
 }
 
-fn take_key(operation: &mut Operation) {
-    let Some(arguments) = Arguments::of(&operation.value) else { return };
+/// Takes the first part of the value for the key, unless the value is a transaction.
+pub(super) fn take_key(operation: &mut Operation) {
+    let Some(arguments) = Arguments::of(&operation.value).filter(|_| steps(&operation.value).is_none())
+    else {
+        return;
+    };
     let (key, value) = (plain(arguments.key).into_owned(), arguments.value());
     // The answer to `[key]` has no key, and may itself be a list of two.
     let answer_has_key = !arguments.is_only_key();
@@ -214,7 +215,10 @@ fn normalize_register(operation: &mut Operation) {
     if operation.key.is_none() {
         operation.key = Some(ONLY_REGISTER.to_owned());
     }
-    if matches!(operation.f.as_str(), "read" | "get") {
+    let has_options = operation.value.fields().is_some()
+        && !operation.value.mentions("\"value\"")
+        && operation.answer().is_some_and(|answer| *answer != operation.value);
+    if matches!(operation.f.as_str(), "read" | "get") && !has_options {
         operation.value = Json::default();
     }
     let is_new_value = |answer: &Json| {

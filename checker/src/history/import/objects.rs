@@ -85,7 +85,7 @@ const WITH_OBJECTS: [Spec; 13] = [
 
 /// Takes the objects of the calls from the field that usually names them, if the file has one and no keys.
 pub(super) fn name(history: &mut History, hints: &mut Hints) {
-    if hints.has_keys || !WITH_OBJECTS.contains(&history.spec()) {
+    if hints.has_keys || !WITH_OBJECTS.contains(&history.spec()) && !history.spec().is_conditional() {
         return;
     }
     let known = |name: &&str| hints.columns.iter().position(|column| is_same(&column.name, name));

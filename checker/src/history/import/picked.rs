@@ -19,7 +19,8 @@ pub(super) struct Picked<'a> {
 
 /// Returns whether a field remains the argument or the answer, although the mapping names parts of it.
 fn stays_whole(name: &str, mapping: &Mapping) -> bool {
-    mapping.is_verbatim
+    (mapping.is_verbatim
+        || mapping.paths().all(|(role, path)| role == Role::Ignored || below(path, name).is_none()))
         && matches!(mapping.column(name), Some((field @ (Field::Value | Field::Answer), _)) if !mapping.names(field))
 }
 

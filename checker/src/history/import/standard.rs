@@ -5,7 +5,7 @@
 use super::super::Json;
 use super::super::text::{NULL, plain};
 use super::elements::Notation;
-use super::hints::AdditionAnswers;
+use super::hints::{AdditionAnswers, Source};
 use super::line::{self, Client, Line};
 use super::parse::{Parser, is_token};
 use super::time;
@@ -59,6 +59,7 @@ pub(super) fn event(parser: &mut Parser<'_>) -> Option<Line> {
         list: 0,
         addition_answers: AdditionAnswers::default(),
         others: Vec::new(),
+        source: Source { is_info: kind == Kind::Info, ..Source::default() },
     })
 }
 

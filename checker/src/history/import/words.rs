@@ -200,6 +200,18 @@ pub(super) fn is_refusal(text: &str) -> bool {
     REFUSALS.iter().any(|known| letters.contains(known))
 }
 
+/// Returns whether an error says that the expected version was wrong.
+pub(super) fn is_mismatch(text: &str) -> bool {
+    const PARTS: &str = "errversion badversion wrongversion wrongexpected versionconflict versionmismatch revisionmismatch \
+        etagmismatch offsetmismatch preconditionfailed conditionalcheckfailed conditionnotmet nodeexists alreadyexists";
+    let letters = letters(text);
+    PARTS.split(' ').any(|part| letters.contains(part))
+        || matches!(
+            letters.trim_start_matches("unknown").trim_start_matches("status"),
+            "412" | "mismatch" | "exists"
+        )
+}
+
 /// Returns whether an error, a state or an answer says that there was nothing, as in `NoNode for /x` for the key `/x`.
 pub(super) fn is_absence(text: &str, key: &str) -> bool {
     /// Longer texts say more.

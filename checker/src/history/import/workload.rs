@@ -116,6 +116,10 @@ impl Survey {
         }
     }
 
+    pub(super) fn functions(&self) -> usize {
+        self.functions.len()
+    }
+
     pub(super) fn has_text_answers(&self) -> bool {
         self.has_text_answers
     }

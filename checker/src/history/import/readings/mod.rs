@@ -28,5 +28,8 @@ pub(crate) fn possible(history: &History) -> impl Iterator<Item = Reading> {
 
 /// Returns the readings that take in what the usual one leaves out. They must be valid too.
 pub(crate) fn stricter(history: &History) -> impl Iterator<Item = Reading> {
-    outcomes::as_success(history).into_iter().chain(objects::by_container(history))
+    outcomes::as_success(history)
+        .into_iter()
+        .chain(outcomes::as_mismatches(history))
+        .chain(objects::by_container(history))
 }

@@ -57,6 +57,7 @@ fn as_workload(history: &History) -> impl Iterator<Item = Reading> {
         |names: &[&str]| history.operations().iter().all(|operation| names.contains(&operation.f.as_str()));
     let others: &[&str] = match history.spec() {
         _ if Hints::of(history).workload_given => &[],
+        Spec::VersionedRegister => &["etag-register"],
         Spec::Stack => &["fifo-queue", "unordered-queue"],
         Spec::Register | Spec::Strings if !Hints::of(history).has_keys && functions(&["put", "get"]) => {
             &["fifo-queue", "unordered-queue", "stack"]

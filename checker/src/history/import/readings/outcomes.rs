@@ -3,6 +3,7 @@
 use rustc_hash::FxHashMap;
 
 use super::super::hints::UNKNOWN_STATUS;
+use super::super::words::letters;
 use super::reading::Reading;
 use crate::history::event::OpError;
 use crate::history::{History, Json, Operation, Outcome};
@@ -75,6 +76,34 @@ fn as_reentrant(history: &History) -> impl Iterator<Item = Reading> {
         remedy: "record only the first acquisition and the last release".to_owned(),
     });
     reading.into_iter()
+}
+
+/// Conditional writes with a vague refusal found another version. They may also have lost against a concurrent request.
+pub(super) fn as_mismatches(history: &History) -> Option<Reading> {
+    let refusal = |operation: &Operation| match &operation.outcome {
+        Outcome::Fail { at, error } | Outcome::Info { at: Some(at), error: Some(error) } => {
+            let is_vague = matches!(
+                letters(&error.kind).trim_start_matches("status"),
+                "conflict" | "409" | "refused" | "rejected"
+            );
+            (is_vague && operation.value.mentions("\"version\"")).then(|| (*at, error.kind.clone()))
+        }
+        _ => None,
+    };
+    let (_, word) =
+        history.spec().is_conditional().then(|| history.operations().iter().find_map(refusal))??;
+    let mut other = history.clone();
+    for operation in other.operations_mut() {
+        if let Some((at, text)) = refusal(operation) {
+            operation.outcome =
+                Outcome::Fail { at, error: OpError { kind: "precondition_failed".to_owned(), text } };
+        }
+    }
+    Some(Reading {
+        history: other,
+        assumes: format!("`{word}` means that the expected version was wrong"),
+        remedy: "record the error as `precondition_failed`, or as `aborted`".to_owned(),
+    })
 }
 
 /// Calls whose status is a word of unknown meaning succeeded.

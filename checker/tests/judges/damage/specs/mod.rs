@@ -1,5 +1,6 @@
 //! The reference and the guarantee of each spec.
 mod bank;
+mod conditional;
 mod counters;
 mod echo;
 mod etcd;
@@ -38,6 +39,9 @@ pub const ALL: &[(&str, Test)] = &[
     ("mutex", trial::<locks::Mutex>),
     ("try-lock", trial::<locks::TryLock>),
     ("log", trial::<logs::Log>),
+    ("versioned-register", trial::<conditional::Conditional>),
+    ("etag-register", trial::<conditional::Conditional>),
+    ("conditional-log", trial::<conditional::Conditional>),
     ("strings", trial::<logs::Strings>),
     ("bank", trial::<bank::Bank>),
     ("bank-with-debt", trial::<bank::Bank>),
