@@ -31,7 +31,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("assay-cluster", &["assay-proto", "assay-checker", "assay-held-port"]),
     ("assay-load", &["assay-proto", "assay-checker", "assay-http2", "assay-tls", "assay-store"]),
     ("assay-harness", &["assay-checker", "assay-cluster"]),
-    ("assay-program", &["assay-checker", "assay-cluster", "assay-harness"]),
+    ("assay-program", &["assay-checker", "assay-workload", "assay-cluster", "assay-harness"]),
     (
         "assay-sim",
         &["assay-raft", "assay-proto", "assay-server", "assay-model", "assay-checker", "assay-workload"],

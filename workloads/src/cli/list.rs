@@ -70,7 +70,7 @@ impl Item {
 pub(super) fn list(args: &ListArgs) -> Result<u8, Failure> {
     let sections = match stores::system_file(args.store, args.system_file.as_deref())? {
         Some((file, name)) => of_store(file, name, args)?,
-        None => everything(),
+        None => everything(args.format),
     };
     let text = match args.format {
         Format::Text => {
@@ -89,16 +89,21 @@ pub(super) fn list(args: &ListArgs) -> Result<u8, Failure> {
     Ok(0)
 }
 
-fn everything() -> Vec<(&'static str, Vec<Item>)> {
-    vec![
-        ("workloads", workloads()),
-        ("program-workloads", program_workloads()),
+fn everything(format: Format) -> Vec<(&'static str, Vec<Item>)> {
+    let of_etcd = WorkloadName::every().map(|name| Item::new(name.name(), name.about())).collect();
+    let mut all = match format {
+        Format::Text => vec![("workloads", workloads())],
+        // Scripts read the names for each kind of store.
+        Format::Json => vec![("workloads", of_etcd), ("program-workloads", program_workloads())],
+    };
+    all.extend([
         ("faults", faults()),
         ("clusters", clusters()),
         ("scenarios", scenarios()),
         ("profiles", profiles()),
         ("stores", STORES.iter().map(|store| Item::new(store.name, store.system_file().about)).collect()),
-    ]
+    ]);
+    all
 }
 
 /// The faults that a store gets, by family, and the others, by reason.
@@ -151,8 +156,31 @@ fn section(title: &str, items: &[Item]) -> String {
     text
 }
 
+/// One table, whose second column names the stores.
 fn workloads() -> Vec<Item> {
-    WorkloadName::every().map(|workload| Item::new(workload.name(), workload.about())).collect()
+    let row = |name: &str, stores: &str, about: &str| Item::new(format!("{name:<16} {stores}"), about);
+    let mut others = program_workloads();
+    let mut common = Vec::new();
+    let mut of_etcd = Vec::new();
+    for name in WorkloadName::every() {
+        let Some(alias) = name.protocol_name() else {
+            of_etcd.push(row(name.name(), "etcd's API", name.about()));
+            continue;
+        };
+        // `g-set` promises less than `set`.
+        others.retain(|other| other.name != alias || name == WorkloadName::Set);
+        let also = match name {
+            WorkloadName::Set | WorkloadName::Bank => String::new(),
+            _ => format!(" (also: {alias})"),
+        };
+        common.push(row(name.name(), "every store", &format!("{}{also}", name.about())));
+    }
+    let stores = |item: &Item| if item.name == "g-set" { "every store" } else { "programs, adapters" };
+    common
+        .into_iter()
+        .chain(others.iter().map(|item| row(&item.name, stores(item), &item.about)))
+        .chain(of_etcd)
+        .collect()
 }
 
 /// The workloads of `assay run --program`.

@@ -22,6 +22,7 @@ mod store;
 mod swarm;
 mod test;
 mod typed;
+mod workloads;
 
 use super::{Failure, Format, colour, containers, log, out, output::tell_ci, print, print_json};
 use crate::{

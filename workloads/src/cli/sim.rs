@@ -87,7 +87,7 @@ pub(super) struct SimArgs {
 }
 
 fn simulated(name: &str) -> Result<WorkloadName, String> {
-    WORKLOADS.into_iter().find(|workload| workload.name() == name).ok_or_else(|| {
+    name.parse().ok().filter(|workload| WORKLOADS.contains(workload)).ok_or_else(|| {
         let names: Vec<&str> = WORKLOADS.iter().map(|workload| workload.name()).collect();
         format!("the simulator has the workloads {}", names.join(", "))
     })

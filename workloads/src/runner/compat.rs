@@ -100,6 +100,7 @@ pub async fn run(config: Config, stop: Stop) -> Result<Results, RunError> {
         tuning,
         auth,
         value_padding: 0,
+        mixes: Default::default(),
     };
     let spec = RunSpec {
         faults: config.faults.iter().map(faults::Fault::from).collect(),

@@ -60,9 +60,11 @@ impl Phases<'_> {
             Some(testbed) => testbed.delay_links(&spec.delays).await.map_err(no_latency)?,
             None => None,
         };
-        let (stop, rate) = (&self.interrupt.child_token(), spec.rate.share(workloads.len()));
+        let stop = &self.interrupt.child_token();
+        let weights: u64 = workloads.iter().map(|workload| workload.weight).sum();
         let (mut parts, mut jobs, mut checks) = (Vec::new(), Vec::new(), Vec::new());
         for workload in workloads {
+            let rate = spec.rate.part(workload.weight, weights);
             let history = PathBuf::from(workload.name).join("history.jsonl");
             fs::create_dir_all(spec.out.join(workload.name))?;
             let header = Header { scenario: workload.judged_as.into(), ..self.header.clone() };

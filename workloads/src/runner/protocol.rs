@@ -56,7 +56,7 @@ impl Store for ProtocolStore {
     fn phases(&self) -> Vec<Vec<Workload>> {
         let (name, judged_as) = (self.workload.name(), self.workload.judged_as());
         let level = self.levels.first().copied();
-        vec![vec![Workload { name, judged_as, level, lasts: false, processes_min: 1 }]]
+        vec![vec![Workload { name, judged_as, level, lasts: false, processes_min: 1, weight: 1 }]]
     }
 
     fn further_levels(&self) -> &[&'static str] {

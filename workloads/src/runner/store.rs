@@ -14,6 +14,14 @@ use harness::{Driver, Flag, Job, Settings};
 use serde_json::Value;
 use std::{sync::Arc, time::Duration};
 
+/// The default number of operations per second.
+pub(crate) const RATE_PER_S: u64 = 300;
+
+/// Workloads that run side by side share the rate of the run in proportion to their own rates.
+pub(crate) fn weight(mix: &program::Mix) -> u64 {
+    mix.rate_per_s().unwrap_or(RATE_PER_S)
+}
+
 /// A workload of a run.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Workload {
@@ -25,6 +33,8 @@ pub(crate) struct Workload {
     /// Whether its operations last for seconds by design.
     pub lasts: bool,
     pub processes_min: usize,
+    /// See [`weight`].
+    pub weight: u64,
 }
 
 /// A store that is not started yet, with the workloads for it.

@@ -7,29 +7,21 @@
 //! Inferring Isolation Anomalies from Experimental Observations".
 
 use super::{
-    Completion, Definition, Generator, Invocation, OnlineCheck, Phase, Space, Workload,
+    Completion, Definition, Invocation, OnlineCheck, Phase, Space, Workload,
     list::{self, List},
     operations,
 };
 use crate::{
     driver::{Client, DriverError, revision},
-    generator::{KeyPool, Purpose, rng},
+    generator::{Purpose, Shape, Source, Step, Weights, rng},
+    seeded::Seeded,
 };
 use checker::history::event::OpError;
 use checker::online;
 use checker::sort::SharedSort;
 use proto::etcdserverpb::{RequestOp, ResponseOp, TxnRequest, request_op::Request, response_op::Response};
-use rand::RngExt;
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-
-/// Number of lists in use at the same time.
-const KEYS: usize = 3;
-/// Number of uses, including reads, after which a list retires. About half of them append.
-const USES_PER_KEY: u64 = 50;
-/// Maximum number of reads and appends in one transaction.
-const LENGTH_MAX: usize = 4;
 
 pub(crate) const DEFINITION: Definition = Definition {
     name: "append",
@@ -46,92 +38,39 @@ pub(crate) const DEFINITION: Definition = Definition {
 /// The workload.
 #[derive(Clone, Debug)]
 pub struct Append {
-    space: Space,
+    pub(crate) space: Space,
+    pub(crate) shape: Shape,
 }
 
-/// One transaction.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AppendOp(Vec<Mop>);
-
-/// A micro-operation: part of a transaction.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Mop {
-    Read { key: String },
-    Append { key: String, value: u64 },
-}
-
-impl Mop {
-    fn key(&self) -> &str {
-        match self {
-            Mop::Read { key } | Mop::Append { key, .. } => key,
-        }
-    }
-}
-
-/// Generates the workload's operations.
-#[derive(Clone, Debug)]
-pub struct AppendGenerator {
-    rng: ChaCha8Rng,
-    /// The state of a key is the last number generated for it.
-    keys: KeyPool<u64>,
+pub(crate) fn shape() -> Shape {
+    Shape { keys: 3, uses_per_key: 50, ..Shape::of_etcd(Weights::Coin(["append", "r"], 0.5)) }
 }
 
 impl Append {
     /// Creates the workload with its keys in `space`.
     pub fn new(space: Space) -> Append {
-        Append { space }
-    }
-}
-
-impl Generator for AppendGenerator {
-    type Op = AppendOp;
-
-    fn next(&mut self) -> AppendOp {
-        let length = self.rng.random_range(1..=LENGTH_MAX);
-        let mops = (0..length)
-            .map(|_| {
-                let append = self.rng.random_bool(0.5);
-                let (number, newest) = self.keys.pick(&mut self.rng);
-                let key = format!("k{number}");
-                if append {
-                    *newest += 1;
-                    Mop::Append { key, value: *newest }
-                } else {
-                    Mop::Read { key }
-                }
-            })
-            .collect();
-        AppendOp(mops)
-    }
-
-    fn final_reads(&self) -> Vec<AppendOp> {
-        let keys: Vec<u64> = (0..self.keys.used()).collect();
-        keys.chunks(LENGTH_MAX)
-            .map(|keys| AppendOp(keys.iter().map(|key| Mop::Read { key: format!("k{key}") }).collect()))
-            .collect()
+        Append { space, shape: shape() }
     }
 }
 
 impl Workload for Append {
-    type Op = AppendOp;
-    type Generator = AppendGenerator;
+    type Op = Vec<Step>;
+    type Generator = Seeded<Self::Op>;
 
-    fn generator(&self, seed: u64) -> AppendGenerator {
-        AppendGenerator { rng: rng(seed, Purpose::Append), keys: KeyPool::new(KEYS, USES_PER_KEY) }
+    fn generator(&self, seed: u64) -> Self::Generator {
+        Seeded {
+            source: Source::new(self.shape.clone()),
+            rng: rng(seed, Purpose::Append),
+            next: Source::transaction,
+            final_reads: Source::final_transactions,
+        }
     }
 
-    fn invocation(&self, op: &AppendOp) -> Invocation {
-        let mops: Vec<Value> =
-            op.0.iter()
-                .map(|mop| match mop {
-                    Mop::Read { key } => json!(["r", key, null]),
-                    Mop::Append { key, value } => json!(["append", key, value]),
-                })
-                .collect();
-        Invocation { f: "txn", key: None, value: mops.into() }
+    fn invocation(&self, op: &Self::Op) -> Invocation {
+        Invocation { f: "txn", key: None, value: op.iter().map(asked).collect() }
     }
 
-    async fn execute(&self, op: &AppendOp, client: &mut Client) -> Completion {
+    async fn execute(&self, op: &Self::Op, client: &mut Client) -> Completion {
         let (read, read_rev) = match self.read(op, client).await {
             Ok(read) => read,
             Err(error) => return Completion::of_read_error(&error),
@@ -151,25 +90,30 @@ impl Workload for Append {
     }
 }
 
+fn key(step: &Step) -> String {
+    format!("k{}", step.key)
+}
+
+fn asked(step: &Step) -> Value {
+    json!([if step.written.is_some() { "append" } else { "r" }, key(step), step.written])
+}
+
 /// The lists that a transaction touches, by key.
 type Lists = BTreeMap<String, List>;
 
 impl Append {
     /// Reads all lists of the transaction at a single revision.
-    async fn read(&self, op: &AppendOp, client: &mut Client) -> Result<(Lists, i64), DriverError> {
-        let keys: Vec<&str> = {
-            let mut keys: Vec<&str> = op.0.iter().map(Mop::key).collect();
-            keys.shared_sort();
-            keys.dedup();
-            keys
-        };
-        if let [key] = keys[..] {
+    async fn read(&self, op: &[Step], client: &mut Client) -> Result<(Lists, i64), DriverError> {
+        let mut keys: Vec<String> = op.iter().map(key).collect();
+        keys.shared_sort();
+        keys.dedup();
+        if let [key] = &keys[..] {
             let answer = client.range(list::read(&self.space, key)).await?;
             let (list, rev) = List::of_range(&answer)?;
-            return Ok((Lists::from([(key.to_string(), list)]), rev));
+            return Ok((Lists::from([(key.clone(), list)]), rev));
         }
         let range =
-            |key: &&str| RequestOp { request: Some(Request::RequestRange(list::read(&self.space, key))) };
+            |key: &String| RequestOp { request: Some(Request::RequestRange(list::read(&self.space, key))) };
         let request = TxnRequest { success: keys.iter().map(range).collect(), ..TxnRequest::default() };
         let answer = client.txn(request).await?;
         if answer.responses.len() != keys.len() {
@@ -181,7 +125,7 @@ impl Append {
             let Some(Response::ResponseRange(range)) = response else {
                 return Err(DriverError::Malformed { text: "a range was answered as something else".into() });
             };
-            lists.insert((*key).to_string(), List::of(&range.kvs)?);
+            lists.insert(key.clone(), List::of(&range.kvs)?);
         }
         Ok((lists, revision(answer.header.as_ref())?))
     }
@@ -203,65 +147,28 @@ impl Append {
 }
 
 /// The result of the transaction, and the lists that it must write.
-fn apply(op: &AppendOp, read: &Lists) -> (Value, BTreeMap<String, Vec<u64>>) {
+fn apply(op: &[Step], read: &Lists) -> (Value, BTreeMap<String, Vec<u64>>) {
     let mut written: BTreeMap<String, Vec<u64>> = BTreeMap::new();
-    let mops: Vec<Value> =
-        op.0.iter()
-            .map(|mop| {
-                let key = mop.key();
-                let before = || read.get(key).map(|list| list.items.clone()).unwrap_or_default();
-                match mop {
-                    // A read includes earlier appends of its own transaction.
-                    Mop::Read { .. } => json!(["r", key, written.get(key).cloned().unwrap_or_else(before)]),
-                    Mop::Append { value, .. } => {
-                        written.entry(key.to_string()).or_insert_with(before).push(*value);
-                        json!(["append", key, value])
-                    }
-                }
-            })
-            .collect();
-    (mops.into(), written)
+    let result = |step: &Step| {
+        let key = key(step);
+        let before = || read.get(&key).map(|list| list.items.clone()).unwrap_or_default();
+        let Some(value) = step.written else {
+            // A read includes earlier appends of its own transaction.
+            return json!(["r", key, written.get(&key).cloned().unwrap_or_else(before)]);
+        };
+        written.entry(key.clone()).or_insert_with(before).push(value);
+        asked(step)
+    };
+    (op.iter().map(result).collect(), written)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeSet;
-
-    fn ops(seed: u64, n: usize) -> Vec<AppendOp> {
-        let mut generator = Append::new(Space::new("", "append")).generator(seed);
-        (0..n).map(|_| generator.next()).collect()
-    }
-
-    #[test]
-    fn operations_follow_from_the_seed() {
-        assert_eq!(ops(7, 300), ops(7, 300));
-        assert_ne!(ops(7, 300), ops(8, 300));
-    }
-
-    #[test]
-    fn no_number_is_appended_twice_to_a_list_and_lengths_vary() {
-        let mut appended = BTreeSet::new();
-        let mut lengths = BTreeSet::new();
-        let mut read_only = 0;
-        for op in ops(7, 1000) {
-            lengths.insert(op.0.len());
-            read_only += usize::from(op.0.iter().all(|mop| matches!(mop, Mop::Read { .. })));
-            for mop in op.0 {
-                if let Mop::Append { key, value } = mop {
-                    assert!(appended.insert((key.clone(), value)), "{value} twice to {key}");
-                }
-            }
-        }
-        assert_eq!(lengths, BTreeSet::from([1, 2, 3, 4]));
-        assert!((100..500).contains(&read_only), "{read_only} of 1000 only read");
-    }
 
     #[test]
     fn a_transaction_sees_its_own_appends() {
-        let append = |value| Mop::Append { key: "k1".into(), value };
-        let read = || Mop::Read { key: "k1".into() };
-        let op = AppendOp(vec![read(), append(8), read(), append(9)]);
+        let op = [None, Some(8), None, Some(9)].map(|written| Step { key: 1, written });
         let lists = Lists::from([("k1".to_string(), List { items: vec![3], mod_revision: 5 })]);
         let (value, written) = apply(&op, &lists);
         let want = json!([["r", "k1", [3]], ["append", "k1", 8], ["r", "k1", [3, 8]], ["append", "k1", 9]]);

@@ -4,13 +4,14 @@
 //! both if neither has changed. Transfers that would overdraw an account are not executed.
 
 use super::{
-    Completion, Definition, Generator, Invocation, Phase, Space, Workload,
+    Completion, Definition, Invocation, Phase, Space, Workload,
     list::{self},
     operations,
 };
 use crate::{
     driver::{Client, DriverError, revision},
-    generator::{Purpose, rng},
+    generator::{Purpose, Shape, Source, Weights, rng},
+    seeded::Seeded,
 };
 use checker::history::event::OpError;
 use proto::{
@@ -20,12 +21,10 @@ use proto::{
     mvccpb::KeyValue,
 };
 use rand::RngExt;
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Map, Value, json};
 
-const ACCOUNTS: usize = 8;
-const BALANCE: i64 = 100;
-const AMOUNT_MAX: i64 = 60;
+/// etcd's default limit for the operations of a transaction.
+const RANGES_MAX: usize = 128;
 
 pub(crate) const DEFINITION: Definition = Definition {
     name: "bank",
@@ -42,7 +41,8 @@ pub(crate) const DEFINITION: Definition = Definition {
 /// The workload.
 #[derive(Clone, Debug)]
 pub struct Bank {
-    space: Space,
+    pub(crate) space: Space,
+    pub(crate) shape: Shape,
 }
 
 /// One operation.
@@ -64,42 +64,31 @@ pub enum BankOp {
     },
 }
 
-/// Generates the workload's operations.
-#[derive(Clone, Debug)]
-pub struct BankGenerator {
-    rng: ChaCha8Rng,
+pub(crate) fn shape() -> Shape {
+    Shape { keys: 8, amount: 60, ..Shape::of_etcd(Weights::Coin(["balances", "transfer"], 0.4)) }
 }
 
 impl Bank {
     /// Creates the workload with its keys in `space`.
     pub fn new(space: Space) -> Bank {
-        Bank { space }
-    }
-}
-
-impl Generator for BankGenerator {
-    type Op = BankOp;
-
-    fn next(&mut self) -> BankOp {
-        if self.rng.random_bool(0.4) {
-            return BankOp::Read { whole: self.rng.random() };
-        }
-        let from = self.rng.random_range(0..ACCOUNTS);
-        let to = (from + self.rng.random_range(1..ACCOUNTS)) % ACCOUNTS;
-        BankOp::Transfer { from, to, amount: self.rng.random_range(1..=AMOUNT_MAX) }
-    }
-
-    fn final_reads(&self) -> Vec<BankOp> {
-        vec![BankOp::Read { whole: true }, BankOp::Read { whole: false }]
+        Bank { space, shape: shape() }
     }
 }
 
 impl Workload for Bank {
     type Op = BankOp;
-    type Generator = BankGenerator;
+    type Generator = Seeded<Self::Op>;
 
-    fn generator(&self, seed: u64) -> BankGenerator {
-        BankGenerator { rng: rng(seed, Purpose::Bank) }
+    fn generator(&self, seed: u64) -> Self::Generator {
+        Seeded {
+            source: Source::new(self.shape.clone()),
+            rng: rng(seed, Purpose::Bank),
+            next: |source, rng| match source.transfer(rng) {
+                Some((from, to, amount)) => BankOp::Transfer { from, to, amount },
+                None => BankOp::Read { whole: rng.random() },
+            },
+            final_reads: |_| vec![BankOp::Read { whole: true }, BankOp::Read { whole: false }],
+        }
     }
 
     fn invocation(&self, op: &BankOp) -> Invocation {
@@ -128,15 +117,20 @@ fn account(number: usize) -> String {
 }
 
 /// The balance, and the revision that guards a later write.
-fn balance(kvs: &[KeyValue]) -> Result<(i64, i64), DriverError> {
+fn balance(kvs: &[KeyValue], initial: i64) -> Result<(i64, i64), DriverError> {
     match kvs {
-        [] => Ok((BALANCE, 0)),
+        [] => Ok((initial, 0)),
         [kv] => Ok((super::number(&kv.value)?, kv.mod_revision)),
         more => Err(DriverError::Malformed { text: format!("{} pairs for one key", more.len()) }),
     }
 }
 
 impl Bank {
+    /// The balance of a new account. It does not cover two of the largest transfers.
+    fn initial(&self) -> i64 {
+        self.shape.amount * 5 / 3
+    }
+
     /// Reads the balances of some accounts at a single revision.
     async fn balances(
         &self,
@@ -156,16 +150,16 @@ impl Bank {
         let mut balances = Vec::new();
         for response in &answer.responses {
             let Some(Response::ResponseRange(range)) = &response.response else { return Err(malformed()) };
-            balances.push(balance(&range.kvs)?);
+            balances.push(balance(&range.kvs, self.initial())?);
         }
         Ok((balances, revision(answer.header.as_ref())?))
     }
 
     async fn read(&self, whole: bool, client: &mut Client) -> Result<(Value, i64), DriverError> {
         let mut found: Map<String, Value> =
-            (0..ACCOUNTS).map(|number| (account(number), json!(BALANCE))).collect();
-        if !whole {
-            let accounts: Vec<usize> = (0..ACCOUNTS).collect();
+            (0..self.shape.accounts()).map(|number| (account(number), json!(self.initial()))).collect();
+        if !whole && found.len() <= RANGES_MAX {
+            let accounts: Vec<usize> = (0..self.shape.accounts()).collect();
             let (balances, rev) = self.balances(&accounts, client).await?;
             found.extend(
                 accounts

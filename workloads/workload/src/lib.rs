@@ -24,6 +24,7 @@ mod operation;
 mod register;
 mod roles;
 pub mod scenario;
+mod seeded;
 mod set;
 mod txn;
 mod watch;

@@ -1,8 +1,8 @@
 //! The names of the workloads.
 
 use crate::{
-    Definition, Operations, Scope, Setup, Space, api, append, bank, election, kv, lease, lock, register,
-    roles, set, txn, watch,
+    Append, Bank, Definition, Operations, Register, Scope, Setup, Space, Txn, api, append, bank, election,
+    generator::Shape, kv, lease, lock, operations, register, roles, set, txn, watch,
 };
 use std::{fmt, str::FromStr};
 
@@ -87,6 +87,19 @@ impl WorkloadName {
         self.definition().name
     }
 
+    /// Its name in Maelstrom's protocol, if programs and adapters have it too. Their `lock` is another workload.
+    #[doc(hidden)]
+    pub fn protocol_name(self) -> Option<&'static str> {
+        match self {
+            WorkloadName::Register => Some("lin-kv"),
+            WorkloadName::Append => Some("txn-list-append"),
+            WorkloadName::Set => Some("g-set"),
+            WorkloadName::Txn => Some("txn-rw-register"),
+            WorkloadName::Bank => Some("bank"),
+            _ => None,
+        }
+    }
+
     /// See [`about`](crate::Definition::about).
     pub fn about(self) -> &'static str {
         self.definition().about
@@ -102,10 +115,20 @@ impl WorkloadName {
         self.definition().processes_min
     }
 
-    /// Creates the workload's operations. Only `api` depends on the scope.
+    /// Creates the workload's operations. Only `api` depends on the scope. `adjust` changes the default settings.
     #[doc(hidden)]
-    pub fn operations(self, setup: Setup, scope: Scope) -> Box<dyn Operations> {
+    pub fn operations(
+        self,
+        setup: Setup,
+        scope: Scope,
+        adjust: &dyn Fn(Shape) -> Shape,
+    ) -> Box<dyn Operations> {
+        let Setup { space, seed, .. } = setup.clone();
         match self {
+            WorkloadName::Register => operations(Register { space, shape: adjust(register::shape()) }, seed),
+            WorkloadName::Append => operations(Append { space, shape: adjust(append::shape()) }, seed),
+            WorkloadName::Txn => operations(Txn { space, shape: adjust(txn::shape()) }, seed),
+            WorkloadName::Bank => operations(Bank { space, shape: adjust(bank::shape()) }, seed),
             WorkloadName::Api => api::operations_in(setup, scope),
             other => (other.definition().operations)(setup),
         }
@@ -128,8 +151,8 @@ impl FromStr for WorkloadName {
 
     fn from_str(text: &str) -> Result<WorkloadName, String> {
         WorkloadName::every()
-            .find(|workload| workload.name() == text)
-            .ok_or_else(|| format!("there is no workload `{text}`; `assay list` shows those there are"))
+            .find(|workload| workload.name() == text || workload.protocol_name() == Some(text))
+            .ok_or_else(|| format!("etcd's API has no workload `{text}`; `assay list` shows those there are"))
     }
 }
 

@@ -1,11 +1,11 @@
 //! `bank`: transfers between accounts, and reads of all accounts. An account that was never written has the balance that
 //! the requests name, so the store needs no preparation.
 
-use super::{Definition, Request, Workload, mix::Weights};
+use super::{Definition, Request, Workload};
 use crate::message::Body;
-use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Map, Value, json};
+use workload::generator::Source;
 
 pub(super) const BANK: Definition = Definition {
     name: "bank",
@@ -15,12 +15,9 @@ pub(super) const BANK: Definition = Definition {
     weights: &[("transfer", 1), ("balances", 1)],
     settings: &["keys", "amount"],
     create: |mix| {
-        Box::new(Bank {
-            first: mix.first_key as usize,
-            amount_max: mix.amount(),
-            weights: mix.weights(BANK.weights),
-            changes: vec![(0, 0); mix.keys().max(2)],
-        })
+        let source = Source::new(mix.shape(BANK.weights));
+        let changes = vec![(0, 0); source.shape.accounts()];
+        Box::new(Bank { first: mix.first_key as usize, source, changes })
     },
 };
 
@@ -30,15 +27,14 @@ const TRANSFERS_COVERED: i64 = 4;
 struct Bank {
     /// The number of the first account.
     first: usize,
-    amount_max: i64,
-    weights: Weights,
+    source: Source,
     /// For each account, the least and the greatest possible sum of its transfers.
     changes: Vec<(i64, i64)>,
 }
 
 impl Bank {
     fn initial(&self) -> i64 {
-        TRANSFERS_COVERED * self.amount_max
+        TRANSFERS_COVERED * self.source.shape.amount
     }
 
     fn count(&mut self, request: &Request, is_certain: bool) {
@@ -66,12 +62,10 @@ impl Bank {
 
 impl Workload for Bank {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
-        if self.weights.draw(rng) == "balances" {
-            return self.read();
+        match self.source.transfer(rng) {
+            Some((from, to, amount)) => self.transfer(from, to, amount),
+            None => self.read(),
         }
-        let from = rng.random_range(0..self.changes.len());
-        let to = (from + rng.random_range(1..self.changes.len())) % self.changes.len();
-        self.transfer(from, to, rng.random_range(1..=self.amount_max))
     }
 
     fn last_write(&mut self) -> Request {

@@ -13,14 +13,14 @@ pub(super) const G_COUNTER: Definition = Definition {
     has_levels: false,
     weights: &[],
     settings: &["amount"],
-    create: |mix| Box::new(Counter { deltas: 0..=mix.amount(), sum: 0 }),
+    create: |mix| Box::new(Counter { deltas: 0..=mix.shape(&[]).amount, sum: 0 }),
 };
 
 pub(super) const PN_COUNTER: Definition = Definition {
     name: "pn-counter",
     about: "the same with negative additions",
     judged_as: "pn-counter",
-    create: |mix| Box::new(Counter { deltas: -mix.amount()..=mix.amount(), sum: 0 }),
+    create: |mix| Box::new(Counter { deltas: -mix.shape(&[]).amount..=mix.shape(&[]).amount, sum: 0 }),
     ..G_COUNTER
 };
 

@@ -1,11 +1,11 @@
 //! `broadcast` and `g-set`: elements that all nodes have in the end. Before that, a read may lack elements.
 
-use super::{Definition, Request, Topology, Workload, field_or};
+use super::{Definition, Mix, Request, Topology, Workload, field_or};
 use crate::message::{Body, body};
-use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use workload::generator::Source;
 
 pub(super) const G_SET: Definition = Definition {
     name: "g-set",
@@ -14,23 +14,19 @@ pub(super) const G_SET: Definition = Definition {
     has_levels: false,
     weights: &[],
     settings: &[],
-    create: |_| Box::new(GrowOnlySet::g_set()),
+    create: |mix| Box::new(GrowOnlySet::g_set(mix)),
 };
 
 pub(super) const BROADCAST: Definition = Definition {
     name: "broadcast",
     about: "every message reaches every node after the faults",
     judged_as: "broadcast",
-    create: |mix| Box::new(GrowOnlySet::broadcast(mix.topology)),
+    create: |mix| Box::new(GrowOnlySet::broadcast(mix)),
     ..G_SET
 };
 
-/// Up to this many elements, half of the requests are reads. Then their share falls with the square of the size, so that the
-/// history does not grow with it.
-const OFTEN_READ_MAX: f64 = 2000.0;
-
 struct GrowOnlySet {
-    next: u64,
+    source: Source,
     /// Elements whose addition was acknowledged.
     added: BTreeSet<u64>,
     /// Type and field of the request that adds an element.
@@ -41,20 +37,20 @@ struct GrowOnlySet {
 }
 
 impl GrowOnlySet {
-    fn broadcast(topology: Topology) -> GrowOnlySet {
+    fn broadcast(mix: &Mix) -> GrowOnlySet {
         let result = |_: &Request, answer: &Body| elements(answer, "messages");
         GrowOnlySet {
-            next: 0,
-            added: BTreeSet::new(),
             add: ("broadcast", "message"),
             result,
-            topology: Some(topology),
+            topology: Some(mix.topology),
+            ..Self::g_set(mix)
         }
     }
 
-    fn g_set() -> GrowOnlySet {
+    fn g_set(mix: &Mix) -> GrowOnlySet {
         let result = |_: &Request, answer: &Body| elements(answer, "value");
-        GrowOnlySet { next: 0, added: BTreeSet::new(), add: ("add", "element"), result, topology: None }
+        let source = Source::new(mix.shape(&[]));
+        GrowOnlySet { source, added: BTreeSet::new(), add: ("add", "element"), result, topology: None }
     }
 
     fn read(&self) -> Request {
@@ -73,8 +69,7 @@ impl Workload for GrowOnlySet {
     }
 
     fn probe(&mut self, rng: &mut ChaCha8Rng) -> Option<Request> {
-        let odds = (OFTEN_READ_MAX / (self.next as f64).max(OFTEN_READ_MAX)).powi(2);
-        rng.random_bool(odds / (1.0 + odds)).then(|| self.read())
+        self.source.reads_single_set(rng).then(|| self.read())
     }
 
     fn next(&mut self, _rng: &mut ChaCha8Rng) -> Request {
@@ -82,8 +77,7 @@ impl Workload for GrowOnlySet {
     }
 
     fn last_write(&mut self) -> Request {
-        let element = self.next;
-        self.next += 1;
+        let element = self.source.value() - 1;
         let (kind, field) = self.add;
         Request::new("add", None, element.into(), json!({ "type": kind, field: element }))
     }
@@ -118,7 +112,7 @@ mod tests {
 
     #[test]
     fn nodes_converge_when_all_have_each_acknowledged_element() {
-        let mut set = GrowOnlySet::g_set();
+        let mut set = GrowOnlySet::g_set(&Mix::default());
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let (first, _second) = (set.next(&mut rng), set.next(&mut rng));
         set.on_ok(&first, &Value::Null);

@@ -1,12 +1,13 @@
 //! `kafka`: logs with offsets. Clients send messages, poll from where they or others left off, and commit how far they
 //! got. Nodes may return messages late, but not behind later ones.
 
-use super::{Definition, Request, Workload, keys::Keys, mix::Weights};
+use super::{Definition, Request, Workload};
 use crate::message::{Body, body};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use workload::generator::{KeyPool, Weights};
 
 pub(super) const KAFKA: Definition = Definition {
     name: "kafka",
@@ -16,8 +17,10 @@ pub(super) const KAFKA: Definition = Definition {
     weights: &[("send", 5), ("poll", 3), ("commit_offsets", 1), ("list_committed_offsets", 1)],
     settings: &["keys"],
     create: |mix| {
-        let weights = mix.weights(KAFKA.weights);
-        Box::new(Kafka { next: 0, keys: Keys::lasting(mix), logs: BTreeMap::new(), weights })
+        let mut shape = mix.shape(KAFKA.weights);
+        // Logs are replaced only if a flag asks for it.
+        shape.writes_per_key.get_or_insert(u32::MAX);
+        Box::new(Kafka { next: 0, keys: KeyPool::of(&shape), logs: BTreeMap::new(), weights: shape.weights })
     },
 };
 
@@ -31,7 +34,7 @@ const ABSENT_EVERY: u32 = 10;
 /// Generates the requests. Each message has a new content.
 struct Kafka {
     next: u64,
-    keys: Keys,
+    keys: KeyPool<()>,
     /// By name. As in Maelstrom, names are numbers.
     logs: BTreeMap<String, Log>,
     weights: Weights,
@@ -58,8 +61,8 @@ impl Kafka {
     /// Draws some logs, each with its position.
     fn positions(&mut self, rng: &mut ChaCha8Rng) -> BTreeMap<String, u64> {
         let mut keys: Vec<u64> =
-            (0..rng.random_range(1..=LOGS_MAX)).map(|_| self.keys.pick(rng, false)).collect();
-        keys.extend(rng.random_ratio(1, ABSENT_EVERY).then(|| self.keys.upcoming()));
+            (0..rng.random_range(1..=LOGS_MAX)).map(|_| self.keys.draw(rng, false).0).collect();
+        keys.extend(rng.random_ratio(1, ABSENT_EVERY).then(|| self.keys.all().end));
         let position = |name: String| (self.logs.get(&name).map_or(0, |log| log.position), name);
         keys.iter().map(u64::to_string).map(position).map(|(position, name)| (name, position)).collect()
     }
@@ -69,7 +72,7 @@ impl Workload for Kafka {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
         let kind = self.weights.draw(rng);
         if kind == "send" {
-            let key = self.keys.pick(rng, true);
+            let key = self.keys.pick(rng).0;
             return self.send(key);
         }
         let mut positions = self.positions(rng);

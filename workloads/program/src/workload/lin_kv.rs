@@ -1,14 +1,11 @@
 //! `lin-kv`: a linearizable key-value store.
 
-use super::{
-    Definition, Request, Workload,
-    keys::Keys,
-    mix::{Values, Weights},
-};
+use super::{Definition, Mix, Request, Workload};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use workload::generator::{Act, Source};
 
 pub(super) const LIN_KV: Definition = Definition {
     name: "lin-kv",
@@ -18,14 +15,8 @@ pub(super) const LIN_KV: Definition = Definition {
     weights: &[("write", 3), ("read", 5), ("cas", 2)],
     settings: &["keys", "uses-per-key", "value-bytes"],
     create: |mix| {
-        let weights = mix.weights(LIN_KV.weights);
-        Box::new(LinKv {
-            keys: Keys::new(mix),
-            values: mix.values(),
-            weights,
-            last: BTreeMap::new(),
-            unsealed: None,
-        })
+        let source = Source::new(mix.shape(LIN_KV.weights));
+        Box::new(LinKv { source, mix: mix.clone(), last: BTreeMap::new(), unsealed: None })
     },
 };
 
@@ -35,53 +26,53 @@ const REFUSAL_EVERY: u32 = 12;
 const SEAL_EVERY: u32 = 10;
 
 struct LinKv {
-    keys: Keys,
-    values: Values,
-    weights: Weights,
+    source: Source,
+    mix: Mix,
     /// The value of each key that was acknowledged last, as a guess for the next compare-and-set, and the one before.
-    last: BTreeMap<String, (Value, Option<Value>)>,
+    last: BTreeMap<u64, (Value, Option<Value>)>,
     /// The key that is sealed next, with its only write.
     unsealed: Option<(u64, Value)>,
 }
 
 impl LinKv {
+    fn value(&mut self) -> Value {
+        self.mix.value(self.source.value())
+    }
+
     /// Writes a new key, or seals it: replaces that value by a compare-and-set, without waiting for the answer to the write.
     /// The key is only read afterwards, so a write that takes effect twice stays visible.
     fn seal(&mut self) -> Request {
-        let value = self.values.next();
+        let value = self.value();
         if let Some((key, first)) = self.unsealed.take() {
             return cas(key, first, value);
         }
-        let key = self.keys.fresh();
+        let key = self.source.keys.fresh();
         self.unsealed = Some((key, value.clone()));
         write(key, value)
     }
 
     /// Compares with an absent key, an overwritten value, or a value that was never written.
     fn refusal(&mut self, rng: &mut ChaCha8Rng) -> Request {
-        let key = if rng.random_ratio(1, 3) { self.keys.upcoming() } else { self.keys.pick(rng, true) };
-        let overwritten = self.last.get(&key.to_string()).and_then(|(_, before)| before.clone());
-        let from = overwritten.filter(|_| rng.random()).unwrap_or_else(|| self.values.next());
-        cas(key, from, self.values.next())
+        let key =
+            if rng.random_ratio(1, 3) { self.source.keys.all().end } else { self.source.keys.pick(rng).0 };
+        let overwritten = self.last.get(&key).and_then(|(_, before)| before.clone());
+        let from = overwritten.filter(|_| rng.random()).unwrap_or_else(|| self.value());
+        cas(key, from, self.value())
     }
 }
 
 impl Workload for LinKv {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
-        let key = self.keys.pick(rng, true);
-        let kind = self.weights.draw(rng);
-        if kind == "read" {
-            return read(key);
-        }
-        let (value, name) = (self.values.next(), key.to_string());
-        match self.last.get(&name).filter(|_| kind == "cas") {
-            Some((from, _)) => cas(key, from.clone(), value),
-            None => write(key, value),
+        let (key, act) = self.source.register(rng);
+        match (act, self.last.get(&key)) {
+            (Act::Read { .. }, _) => read(key),
+            (Act::Cas { new, .. }, Some((from, _))) => cas(key, from.clone(), self.mix.value(new)),
+            (Act::Cas { new, .. } | Act::Write(new), _) => write(key, self.mix.value(new)),
         }
     }
 
     fn probe(&mut self, rng: &mut ChaCha8Rng) -> Option<Request> {
-        if !self.weights.has("cas") {
+        if !self.mix.sends("cas") {
             return None;
         }
         if rng.random_ratio(1, REFUSAL_EVERY) {
@@ -91,23 +82,23 @@ impl Workload for LinKv {
     }
 
     fn revisit(&mut self, rng: &mut ChaCha8Rng) -> Option<Request> {
-        self.keys.any(rng).map(read)
+        self.source.keys.any(rng).map(read)
     }
 
     fn last_write(&mut self) -> Request {
-        write(self.keys.fresh(), self.values.next())
+        write(self.source.keys.fresh(), self.value())
     }
 
     fn on_ok(&mut self, request: &Request, _result: &Value) {
         let written = if request.f == "cas" { &request.value[1] } else { &request.value };
-        if let (false, Some(key)) = (request.read_only, &request.key) {
-            let before = self.last.remove(key).map(|(last, _)| last);
-            self.last.insert(key.clone(), (written.clone(), before));
+        if let (false, Some(key)) = (request.read_only, request.body["key"].as_u64()) {
+            let before = self.last.remove(&key).map(|(last, _)| last);
+            self.last.insert(key, (written.clone(), before));
         }
     }
 
     fn final_reads(&self) -> Vec<Request> {
-        self.keys.all().map(read).collect()
+        self.source.keys.all().map(read).collect()
     }
 }
 

@@ -1,11 +1,12 @@
 //! `lock`: locks that have one holder at a time, and never expire. Each attempt to acquire one has a new holder.
 
-use super::{Definition, Request, Workload, keys::Keys, mix::Weights};
+use super::{Definition, Request, Workload};
 use crate::error_code::{PRECONDITION_FAILED, name};
 use checker::history::event::OpError;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use workload::generator::{KeyPool, Weights};
 
 pub(super) const LOCK: Definition = Definition {
     name: "lock",
@@ -15,10 +16,10 @@ pub(super) const LOCK: Definition = Definition {
     weights: &[("acquire", 1), ("release", 1)],
     settings: &["keys", "uses-per-key"],
     create: |mix| {
-        let weights = mix.weights(LOCK.weights);
+        let shape = mix.shape(LOCK.weights);
         Box::new(Locks {
-            keys: Keys::new(mix),
-            weights,
+            keys: KeyPool::of(&shape),
+            weights: shape.weights,
             last_holder: 0,
             holders: BTreeMap::new(),
             held: BTreeSet::new(),
@@ -30,7 +31,7 @@ pub(super) const LOCK: Definition = Definition {
 const WRONG_RELEASE_EVERY: u64 = 8;
 
 struct Locks {
-    keys: Keys,
+    keys: KeyPool<()>,
     weights: Weights,
     last_holder: u64,
     /// For each lock, the holders whose release is due.
@@ -52,7 +53,7 @@ impl Locks {
 
 impl Workload for Locks {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
-        let (key, kind) = (self.keys.pick(rng, true), self.weights.draw(rng));
+        let (key, kind) = (self.keys.pick(rng).0, self.weights.draw(rng));
         let holders = self.holders.get_mut(&key.to_string()).filter(|_| kind == "release");
         match holders.and_then(Vec::pop) {
             Some(holder) => request("release", key, holder),

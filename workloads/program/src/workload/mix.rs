@@ -2,14 +2,13 @@
 
 use super::topology::Topology;
 use crate::toml_file::unknown;
-use rand::RngExt;
-use rand_chacha::ChaCha8Rng;
 use serde::Deserialize;
 use serde_json::Value;
 use std::{
     collections::BTreeMap,
     time::{SystemTime, UNIX_EPOCH},
 };
+use workload::generator::{Shape, Weights};
 
 const RATE_MAX: u32 = 1_000_000;
 /// The numbers that a workload may have besides its rate, each with its maximum.
@@ -75,7 +74,8 @@ impl Mix {
         self.get(name).is_some() || name == "mix" && self.weights.is_some()
     }
 
-    fn get(&self, name: &str) -> Option<u32> {
+    #[doc(hidden)]
+    pub fn get(&self, name: &str) -> Option<u32> {
         let Some(at) = SETTINGS.iter().position(|(other, _)| *other == name) else {
             return self.rate.filter(|_| name == "rate");
         };
@@ -94,24 +94,28 @@ impl Mix {
         Mix { first_key: 1_000_000 + seconds % 2_000_000 * 1000, ..self.clone() }
     }
 
-    /// Number of keys, logs, queues, accounts or locks in use at a time.
-    pub(super) fn keys(&self) -> usize {
-        self.keys.unwrap_or(5) as usize
+    /// The settings of a generator for the protocol, whose kinds of requests have these default weights.
+    pub(super) fn shape(&self, weights: &[(&'static str, u32)]) -> Shape {
+        self.over(Shape::new(Weights::Table(weights.to_vec())), weights)
     }
 
-    /// Number of uses after which a key is replaced.
-    pub(super) fn uses_per_key(&self) -> u32 {
-        self.uses_per_key.unwrap_or(100)
-    }
-
-    /// Maximum number of steps of a transaction.
-    pub(super) fn steps(&self) -> usize {
-        self.steps.unwrap_or(4) as usize
-    }
-
-    /// Maximum size of an addition or a transfer.
-    pub(super) fn amount(&self) -> i64 {
-        self.amount.unwrap_or(5).into()
+    /// Replaces the defaults for which there is a setting.
+    pub(super) fn over(&self, defaults: Shape, kinds: &[(&'static str, u32)]) -> Shape {
+        let table = |given: &BTreeMap<String, u16>| {
+            let weight = |kind| given.get(kind).copied().map_or(0, u32::from);
+            Weights::Table(kinds.iter().map(|&(kind, _)| (kind, weight(kind))).collect())
+        };
+        Shape {
+            is_etcd: defaults.is_etcd,
+            weights: self.weights.as_ref().map_or(defaults.weights, table),
+            keys: self.keys.map_or(defaults.keys, |keys| keys as usize),
+            first_key: self.first_key,
+            uses_per_key: self.uses_per_key.map_or(defaults.uses_per_key, u64::from),
+            writes_per_key: self.writes_per_key,
+            is_skewed: self.is_skewed,
+            steps: self.steps.map_or(defaults.steps, |steps| steps as usize),
+            amount: self.amount.map_or(defaults.amount, i64::from),
+        }
     }
 
     /// Whether the load has requests or steps of this kind.
@@ -119,16 +123,12 @@ impl Mix {
         self.weights.as_ref().is_none_or(|given| given.get(kind).is_some_and(|weight| *weight > 0))
     }
 
-    pub(super) fn values(&self) -> Values {
-        Values { last: 0, bytes: self.value_bytes }
-    }
-
-    pub(super) fn weights(&self, defaults: &[(&'static str, u32)]) -> Weights {
-        let weight = |&(kind, default): &(&'static str, u32)| match &self.weights {
-            Some(given) => (kind, given.get(kind).copied().map_or(0, u32::from)),
-            None => (kind, default),
-        };
-        Weights(defaults.iter().map(weight).collect())
+    /// The value with this number: a string if `value-bytes` is set.
+    pub(super) fn value(&self, number: u64) -> Value {
+        match self.value_bytes {
+            Some(bytes) => format!("v{number:-<width$}", width = bytes as usize - 1).into(),
+            None => number.into(),
+        }
     }
 
     /// Refuses numbers out of range, and settings and kinds of requests that the workload lacks.
@@ -159,46 +159,7 @@ impl Mix {
     }
 }
 
-/// The kinds of requests with their weights, of which at least one is positive.
-#[derive(Debug)]
-pub(super) struct Weights(Vec<(&'static str, u32)>);
-
-impl Weights {
-    pub(super) fn has(&self, kind: &str) -> bool {
-        self.0.iter().any(|(other, weight)| *other == kind && *weight > 0)
-    }
-
-    pub(super) fn draw(&self, rng: &mut ChaCha8Rng) -> &'static str {
-        let mut left = rng.random_range(0..self.0.iter().map(|(_, weight)| weight).sum::<u32>());
-        for &(kind, weight) in &self.0 {
-            if left < weight {
-                return kind;
-            }
-            left -= weight;
-        }
-        unreachable!("the number is below the sum of the weights")
-    }
-}
-
-/// Values to write. Each is new, so a read tells which write it saw.
-#[derive(Debug)]
-pub(super) struct Values {
-    last: u64,
-    /// Length of the values if they are strings; `None` for integers.
-    bytes: Option<u32>,
-}
-
-impl Values {
-    pub(super) fn next(&mut self) -> Value {
-        self.last += 1;
-        match self.bytes {
-            Some(bytes) => format!("v{:-<width$}", self.last, width = bytes as usize - 1).into(),
-            None => self.last.into(),
-        }
-    }
-}
-
-/// Replaces each long value of [`Values`] by its number and its length, so that histories and reports stay small. A damaged
+/// Replaces each long value of [`Mix::value`] by its number and its length, so that histories and reports stay small. A damaged
 /// value stays different from the written one.
 pub(crate) fn abridge(found: &mut Value) {
     const BYTES_MAX: usize = 32;

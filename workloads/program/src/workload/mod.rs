@@ -9,13 +9,14 @@ mod echo;
 mod file;
 mod grow_only_set;
 mod kafka;
-mod keys;
 mod lin_kv;
 mod lock;
 mod mix;
 mod name;
 mod overrides;
 mod queue;
+#[cfg(test)]
+mod seeds;
 #[cfg(test)]
 mod tests;
 mod topology;

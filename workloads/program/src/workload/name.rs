@@ -12,6 +12,7 @@ use checker::{
 };
 use serde::{Deserialize, Deserializer, de::Error as _};
 use std::{fmt, str::FromStr};
+use workload::generator::Shape;
 
 macro_rules! workloads {
     ($($name:ident = $definition:path,)*) => {
@@ -113,6 +114,12 @@ impl WorkloadName {
                 .any(|pair| pair.contains(&self) && pair.contains(&other))
     }
 
+    /// Applies the settings to the defaults of etcd's API.
+    #[doc(hidden)]
+    pub fn shape(self, mix: &Mix, defaults: Shape) -> Shape {
+        mix.over(defaults, self.definition().weights)
+    }
+
     pub(crate) fn create(self, mix: &Mix) -> Box<dyn Workload> {
         (self.definition().create)(mix)
     }
@@ -128,6 +135,7 @@ impl FromStr for WorkloadName {
     type Err = String;
 
     fn from_str(text: &str) -> Result<WorkloadName, String> {
+        let text = text.parse().ok().and_then(workload::WorkloadName::protocol_name).unwrap_or(text);
         let found = WorkloadName::ALL.into_iter().find(|workload| workload.name() == text);
         found.ok_or_else(|| {
             let names = WorkloadName::ALL.map(WorkloadName::name).join(", ");

@@ -45,6 +45,12 @@ impl Overrides {
         Ok(given)
     }
 
+    /// The settings of `--load`.
+    #[doc(hidden)]
+    pub fn names(self) -> impl Iterator<Item = &'static str> {
+        SETTINGS.into_iter().zip(self.load).filter_map(|((name, _), value)| value.and(Some(name)))
+    }
+
     /// The reverse of [`Overrides::of_load`].
     #[doc(hidden)]
     pub fn load_text(&self) -> String {
@@ -100,7 +106,10 @@ mod tests {
         assert_eq!(given.load_text(), "keys=7,value-bytes=900");
         let file: Mix = toml::from_str("keys = 2\nuses-per-key = 9").unwrap();
         let mix = file.with(WorkloadName::LinKv, &given);
-        assert_eq!((mix.keys(), mix.uses_per_key(), mix.check_load(WorkloadName::LinKv)), (7, 9, Ok(())));
+        assert_eq!(
+            (mix.keys, mix.uses_per_key, mix.check_load(WorkloadName::LinKv)),
+            (Some(7), Some(9), Ok(()))
+        );
         assert!(mix.is_set("value-bytes") && !mix.is_set("steps") && !mix.is_set("rate"));
         let error = Mix::default().with(WorkloadName::Bank, &given).check_load(WorkloadName::Bank);
         assert_eq!(error.unwrap_err(), "--load: bank has no setting `value-bytes`; it has keys, amount");

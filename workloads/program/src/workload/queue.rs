@@ -1,13 +1,11 @@
 //! `queue` and `total-queue`: every acknowledged element comes out, in any order.
 
-use super::{
-    Definition, Request, Workload,
-    mix::{Values, Weights},
-};
+use super::{Definition, Mix, Request, Workload};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use workload::generator::Source;
 
 pub(super) const QUEUE: Definition = Definition {
     name: "queue",
@@ -17,12 +15,12 @@ pub(super) const QUEUE: Definition = Definition {
     weights: &[("enqueue", 11), ("dequeue", 10)],
     settings: &["keys", "value-bytes"],
     create: |mix| {
-        let weights = mix.weights(QUEUE.weights);
+        let shape = mix.shape(QUEUE.weights);
         Box::new(Queues {
             first: mix.first_key as usize,
-            all: vec![Queue::default(); mix.keys()],
-            values: mix.values(),
-            weights,
+            all: vec![Queue::default(); shape.keys],
+            mix: mix.clone(),
+            source: Source::new(shape),
         })
     },
 };
@@ -38,8 +36,8 @@ struct Queues {
     /// The key of the first queue.
     first: usize,
     all: Vec<Queue>,
-    values: Values,
-    weights: Weights,
+    mix: Mix,
+    source: Source,
 }
 
 /// The acknowledged operations on a queue. Elements are kept as JSON text.
@@ -54,14 +52,14 @@ struct Queue {
 impl Workload for Queues {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
         let key = self.first + rng.random_range(0..self.all.len());
-        if self.weights.draw(rng) == "dequeue" {
+        if self.source.shape.weights.draw(rng) == "dequeue" {
             return dequeue(key);
         }
-        enqueue(key, self.values.next())
+        enqueue(key, self.mix.value(self.source.value()))
     }
 
     fn last_write(&mut self) -> Request {
-        enqueue(self.first, self.values.next())
+        enqueue(self.first, self.mix.value(self.source.value()))
     }
 
     fn on_ok(&mut self, request: &Request, result: &Value) {

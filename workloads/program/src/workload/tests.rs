@@ -74,7 +74,7 @@ fn queue_is_drained_until_it_is_empty() {
 
 #[test]
 fn long_values_are_abridged_unless_they_are_damaged() {
-    let value = toml::from_str::<Mix>("value-bytes = 900").unwrap().values().next();
+    let value = toml::from_str::<Mix>("value-bytes = 900").unwrap().value(1);
     let text = value.as_str().unwrap();
     let damaged = format!("{}x", &text[..899]);
     let mut found = json!([["r", "1", [text, text[..500], damaged, "v1--"]]]);

@@ -1,14 +1,10 @@
 //! `txn-list-append` and `txn-rw-register`: transactions of a few reads and writes.
 
-use super::{
-    Definition, Mix, Request, Workload,
-    keys::Keys,
-    mix::{Values, Weights},
-};
+use super::{Definition, Mix, Request, Workload};
 use crate::message::{Body, body};
-use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
+use workload::generator::{Source, Step};
 
 pub(super) const LIST_APPEND: Definition = Definition {
     name: "txn-list-append",
@@ -30,45 +26,43 @@ pub(super) const RW_REGISTER: Definition = Definition {
 };
 
 struct Txn {
-    keys: Keys,
-    values: Values,
-    /// Weights of the kinds of steps.
-    weights: Weights,
+    source: Source,
+    mix: Mix,
     /// The kind of step that writes.
     write: &'static str,
-    steps_max: usize,
 }
 
-fn create(mix: &Mix, definition: &Definition) -> Box<dyn Workload> {
-    let (weights, write) = (mix.weights(definition.weights), definition.weights[0].0);
-    Box::new(Txn { keys: Keys::new(mix), values: mix.values(), weights, write, steps_max: mix.steps() })
+fn create(mix: &Mix, Definition { weights, .. }: &Definition) -> Box<dyn Workload> {
+    Box::new(Txn { source: Source::new(mix.shape(weights)), mix: mix.clone(), write: weights[0].0 })
+}
+
+impl Txn {
+    fn request(&self, steps: &[Step]) -> Request {
+        let step = |step: &Step| match step.written {
+            Some(number) => json!([self.write, step.key, self.mix.value(number)]),
+            None => json!(["r", step.key, null]),
+        };
+        request(steps.iter().map(step).collect())
+    }
 }
 
 impl Workload for Txn {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
-        let steps = (0..rng.random_range(1..=self.steps_max)).map(|_| {
-            let kind = self.weights.draw(rng);
-            let key = self.keys.pick(rng, kind != "r");
-            match kind {
-                "r" => json!(["r", key, null]),
-                write => json!([write, key, self.values.next()]),
-            }
-        });
-        request(steps.collect())
+        let steps = self.source.transaction(rng);
+        self.request(&steps)
     }
 
     fn revisit(&mut self, rng: &mut ChaCha8Rng) -> Option<Request> {
-        Some(request(vec![json!(["r", self.keys.any(rng)?, null])]))
+        Some(self.request(&[Step::read(self.source.keys.any(rng)?)]))
     }
 
     fn last_write(&mut self) -> Request {
-        request(vec![json!([self.write, self.keys.fresh(), self.values.next()])])
+        let step = Step { key: self.source.keys.fresh(), written: Some(self.source.value()) };
+        self.request(&[step])
     }
 
     fn final_reads(&self) -> Vec<Request> {
-        // Stores limit the size of a transaction.
-        let steps: Vec<Value> = self.keys.all().map(|key| json!(["r", key, null])).collect();
-        steps.chunks(self.keys.width()).map(|steps| request(steps.to_vec())).collect()
+        self.source.final_transactions().iter().map(|steps| self.request(steps)).collect()
     }
 }
 

@@ -16,14 +16,13 @@ use crate::{
     cluster::{SERVER_ARGV0, Spec, System, compose, etcd_dir},
     generator::Rate,
     report,
-    runner::Deployment,
-    scenario::{Scenario, WorkloadName},
+    runner::{Deployment, RATE_PER_S},
+    scenario::Scenario,
     workload::TxnRevisions,
 };
 use clap::ValueEnum;
 use harness::duration;
 use std::{
-    collections::BTreeSet,
     io::{self, IsTerminal},
     path::PathBuf,
     time::Duration,
@@ -53,7 +52,7 @@ pub(in crate::cli) struct RunArgs {
     /// Number of nodes. A --program also takes their names [default: 3, one for each of --hosts, or as in the --system-file].
     #[arg(long, value_name = "N")]
     pub(super) nodes: Option<Nodes>,
-    /// Workloads of `assay list`, separated by commas.
+    /// Workloads of `assay list`, separated by commas. Programs and adapters get a run for each; a+b runs two side by side.
     #[arg(long, short_alias = 'w', value_name = "NAMES", default_value = "all")]
     pub(super) workload: String,
     /// Which transactions of `kv` may read ranges at past, compacted and future revisions; default: any, but only
@@ -105,8 +104,9 @@ pub(in crate::cli) struct RunArgs {
     /// Repeat the run in this folder. It gets the same seed, faults and targets; additional flags take precedence.
     #[arg(long, value_name = "DIR")]
     pub(in crate::cli) replay: Option<PathBuf>,
-    /// Named combination of workloads and faults; `assay list` shows which bugs each one catches.
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["workload", "faults"])]
+    /// Named combination of workloads and faults; `assay list` shows which bugs each one catches. --workload replaces
+    /// its workloads.
+    #[arg(long, value_name = "NAME", conflicts_with = "faults")]
     pub(super) scenario: Option<Scenario>,
     /// Purpose of the run, which sets its duration, and whether there are several runs.
     #[arg(long, value_enum)]
@@ -288,7 +288,7 @@ impl RunArgs {
     }
 
     pub(super) fn rate(&self) -> Rate {
-        self.rate.or(Rate::new(300)).expect("the default is not 0")
+        self.rate.or(Rate::new(RATE_PER_S)).expect("the default is not 0")
     }
 
     pub(super) fn time_limit(&self) -> Duration {
@@ -314,25 +314,6 @@ impl RunArgs {
     /// The arguments for one run of this duration.
     fn of_round(&self, time_limit: Duration) -> RunArgs {
         RunArgs { profile: None, time_limit: Some(time_limit), ..self.clone() }
-    }
-
-    pub(super) fn workloads(&self) -> Result<BTreeSet<WorkloadName>, Failure> {
-        let workload = self.scenario.map_or(self.workload.as_str(), |scenario| scenario.workloads);
-        if workload == "all" {
-            return Ok(WorkloadName::ALL.into());
-        }
-        let names = workload.split(',').map(str::trim).filter(|name| !name.is_empty());
-        let workloads: Result<BTreeSet<WorkloadName>, String> = names.map(str::parse).collect();
-        let workloads = workloads.map_err(|error| Failure::Usage(format!("--workload: {error}")))?;
-        if workloads.is_empty() {
-            return Err(Failure::Usage("--workload names none; `assay list` shows those there are".into()));
-        }
-        if !self.endpoints.is_empty() && workloads.contains(&WorkloadName::Roles) {
-            let text =
-                "--workload: `roles` would leave its roles in the store; leave it out with --endpoints";
-            return Err(Failure::Usage(text.into()));
-        }
-        Ok(workloads)
     }
 
     /// The same arguments as a single run, with scenario and profile replaced by their meaning.

@@ -69,6 +69,7 @@ impl EtcdApi {
             deployment,
             upgrade_from: self.upgrade_from.clone(),
             workloads,
+            mixes: args.mixes()?,
             tuning,
             auth: args.auth,
             value_padding: args.value_padding.map_or(0, usize::from),
@@ -95,10 +96,13 @@ impl StoreUnderTest for EtcdApi {
     }
 
     fn words(&self, args: &RunArgs) -> Vec<(&'static str, String)> {
+        let file =
+            args.of_program.workload_file.iter().map(|path| ("workload-file", path.display().to_string()));
         let Deployment::Start { placement, system, nodes } = &self.deployment else {
             return [("endpoints", args.endpoints.join(","))]
                 .into_iter()
                 .chain(args.access.flags())
+                .chain(file)
                 .collect();
         };
         let mut words = vec![("cluster", placement.name()), ("store", system.to_string())];
@@ -112,6 +116,7 @@ impl StoreUnderTest for EtcdApi {
         words.push(("nodes", nodes.to_string()));
         words.extend(args.of_program.latency.word().map(|latency| ("latency", latency)));
         words.extend(args.upgrade_from.iter().map(|path| ("upgrade-from", path.display().to_string())));
+        words.extend(file);
         words
     }
 
@@ -171,7 +176,7 @@ impl StoreUnderTest for EtcdApi {
     }
 
     fn runs(&self, args: &RunArgs) -> Result<Vec<RunArgs>, Failure> {
-        Ok(vec![args.clone()])
+        Ok(vec![RunArgs { rate: args.rate_of(args.mixes()?.values()), ..args.clone() }])
     }
 
     fn folder_name(&self, args: &RunArgs) -> Result<String, Failure> {

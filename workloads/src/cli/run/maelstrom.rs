@@ -46,7 +46,7 @@ pub(super) struct MaelstromArgs {
     #[arg(long, value_name = "NAME", requires = "subject")]
     topology: Option<Topology>,
     /// Settings of the workload, as in a workload file: keys, uses-per-key, steps, value-bytes, amount.
-    #[arg(long, value_name = "NAME=VALUE,...", value_parser = Overrides::of_load, requires = "subject")]
+    #[arg(long, value_name = "NAME=VALUE,...", value_parser = Overrides::of_load)]
     pub(super) load: Option<Overrides>,
     /// Number of keys that transactions and `kafka` use at a time [default: 5; with `test` 10].
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=1000), requires = "subject")]
@@ -130,8 +130,10 @@ impl RunArgs {
                 "--rate 0 sends no request: write 1 or more, or watch the nodes of a program with `assay test`".into(),
             ));
         }
+        self.resolve_scenario()?;
         // Before the first of several runs. Workloads that only a file names are checked when they start.
-        for workload in self.workload.split(',').filter_map(|name| name.trim().parse().ok()) {
+        let of_protocol = self.workload.split([',', '+']).filter(|_| self.of_program.subject().is_some());
+        for workload in of_protocol.filter_map(|name| name.trim().parse().ok()) {
             let mix = Mix::default().with(workload, &self.maelstrom.overrides());
             mix.check_load(workload).map_err(Failure::Usage)?;
         }

@@ -45,9 +45,8 @@ pub(in crate::cli) struct ProgramArgs {
     /// Data folder in the containers of --nodes-from, for disk and file faults [default: the only writable volume].
     #[arg(long, value_name = "PATH", requires = "compose_file", conflicts_with_all = ["program", "store", "system_file"], value_parser = inner_folder)]
     pub(in crate::cli) data_folder: Option<String>,
-    /// TOML file with a table for each workload that sets its mix of requests, keys, values and rate; for --program,
-    /// --system-file and --compose-file.
-    #[arg(long, value_name = "FILE", requires = "subject")]
+    /// TOML file with a table for each workload that sets its mix of requests, keys, values and rate.
+    #[arg(long, value_name = "FILE")]
     pub(super) workload_file: Option<PathBuf>,
     /// Program that passes requests on to the services of the --compose-file. One runs for each of --nodes-from, or for
     /// each pod of a StatefulSet.

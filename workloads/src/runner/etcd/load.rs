@@ -21,6 +21,7 @@ pub(super) struct EtcdLoad {
     pub members: Vec<Member>,
     /// See [`Client::with_padding`].
     pub padding: usize,
+    pub value_bytes: usize,
     pub operations: Mutex<Box<dyn Operations>>,
 }
 
@@ -36,7 +37,7 @@ impl Load for EtcdLoad {
     const FAILS_OVER: bool = true;
 
     fn open(&self, node: usize, _process: ProcessId, deadline: Duration) -> Client {
-        self.members[node].client(deadline).with_padding(self.padding)
+        self.members[node].client(deadline).with_padding(self.padding).with_value_bytes(self.value_bytes)
     }
 
     fn next(&self) -> Operation {

@@ -185,10 +185,16 @@ impl Running for RunningEtcd {
             base: revision(base),
             pace: WatchPace { per_s: settings.rate_per_s, processes: settings.processes },
         };
-        let operations = Mutex::new(workload.operations(setup, scope));
+        let mix = self.store.mix(workload);
+        let adjust = |defaults| match mix {
+            Some((name, mix)) => name.shape(mix, defaults),
+            None => defaults,
+        };
+        let operations = Mutex::new(workload.operations(setup, scope, &adjust));
+        let value_bytes = mix.and_then(|(_, mix)| mix.get("value-bytes")).unwrap_or(0) as usize;
         // `api` chooses the sizes of its values itself.
         let padding = if workload == WorkloadName::Api { 0 } else { self.store.value_padding };
-        Arc::new(Clients::new(EtcdLoad { members, padding, operations }, settings))
+        Arc::new(Clients::new(EtcdLoad { members, padding, value_bytes, operations }, settings))
     }
 
     async fn conclude(&self, phase: usize, is_settled: bool) {

@@ -11,7 +11,7 @@ use crate::{
         Stop,
         collected::{SharedCollected, lock},
         spec::{Recorded, RunSpec},
-        store::{Running, Store, Workload},
+        store::{RATE_PER_S, Running, Store, Workload, weight},
     },
     scenario::{WorkloadName, phases},
     workload::TxnRevisions,
@@ -19,7 +19,13 @@ use crate::{
 use async_trait::async_trait;
 use checker::History;
 use harness::Flag;
-use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
+use program::Mix;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+    sync::Arc,
+    time::Duration,
+};
 
 #[derive(Clone, Debug)]
 pub(crate) struct EtcdStore {
@@ -28,6 +34,8 @@ pub(crate) struct EtcdStore {
     pub upgrade_from: Option<System>,
     /// At least one.
     pub workloads: BTreeSet<WorkloadName>,
+    /// The settings of those that every store has.
+    pub mixes: BTreeMap<program::WorkloadName, Mix>,
     /// Which transactions of `kv` may hold ranges at revisions.
     pub txn_revisions: TxnRevisions,
     /// Whether transactions of `kv` may delete a key and put it again.
@@ -52,6 +60,7 @@ impl Store for EtcdStore {
             level: None,
             lasts: name.lasts(),
             processes_min: name.processes_min(),
+            weight: self.mix(name).map_or(RATE_PER_S, |(_, mix)| weight(mix)),
         };
         let of_phase =
             |phase: crate::scenario::PhasePlan| phase.workloads.into_iter().map(workload).collect();
@@ -131,6 +140,10 @@ impl Store for EtcdStore {
 }
 
 impl EtcdStore {
+    pub(super) fn mix(&self, name: WorkloadName) -> Option<(&program::WorkloadName, &Mix)> {
+        self.mixes.get_key_value(&name.protocol_name()?.parse().ok()?)
+    }
+
     /// Starts the cluster, or connects to the existing store. `None` on failure; the reason is then in `collected`.
     async fn reach(
         &self,

@@ -142,7 +142,7 @@ impl Client {
             connection: None,
             access,
             port: None,
-            padding: Padding(0),
+            padding: Padding::default(),
             streaming: Streaming::Skipped,
         })
     }
@@ -157,7 +157,7 @@ impl Client {
             connection: None,
             access: Access::default(),
             port: Some(port),
-            padding: Padding(0),
+            padding: Padding::default(),
             streaming: Streaming::Skipped,
         }
     }
@@ -166,7 +166,13 @@ impl Client {
     /// All clients of a key need the same number.
     #[must_use]
     pub fn with_padding(self, bytes: usize) -> Client {
-        Client { padding: Padding(bytes), ..self }
+        Client { padding: Padding { added_max: bytes, ..self.padding }, ..self }
+    }
+
+    /// Pads each value to at least this length.
+    #[doc(hidden)]
+    pub fn with_value_bytes(self, len_min: usize) -> Client {
+        Client { padding: Padding { len_min, ..self.padding }, ..self }
     }
 
     /// Starts an operation. All calls until the next start share one deadline.

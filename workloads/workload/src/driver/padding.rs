@@ -19,10 +19,15 @@ const SEPARATOR: u8 = 0;
 /// Replaces wrong padding. No workload writes such a value, so the checks report it.
 const DAMAGED: &[u8] = b"<damaged padding>";
 
-/// Maximum number of bytes that are added to a value; 0 for none. The padding follows from the value, so equal values
-/// stay equal. Empty values stay empty, because they stand for "no value" in the API.
+/// The padding follows from the value, so equal values stay equal. Empty values stay empty, because they stand for
+/// "no value" in the API.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Padding(pub usize);
+pub(super) struct Padding {
+    /// Maximum of the random number of bytes that are added to a value.
+    pub added_max: usize,
+    /// Minimum length of a padded value, in bytes.
+    pub len_min: usize,
+}
 
 impl Padding {
     pub(super) fn add<M: Values>(self, message: M) -> M {
@@ -37,7 +42,7 @@ impl Padding {
     }
 
     fn change<M: Values>(self, mut message: M, change: impl Fn(&[u8]) -> Vec<u8>) -> M {
-        if self.0 > 0 {
+        if self.added_max > 0 || self.len_min > 0 {
             message.visit(&mut |value| {
                 if !value.is_empty() {
                     *value = change(value).into();
@@ -52,7 +57,8 @@ impl Padding {
         value.hash(&mut hasher);
         let mut rng = ChaCha8Rng::seed_from_u64(hasher.finish());
         // Most values are short, which keeps the store's history small: the mean is a quarter of the maximum.
-        let len = rng.random_range(0..self.0) >> rng.random_range(0..4);
+        let len = rng.random_range(0..self.added_max.max(1)) >> rng.random_range(0..4);
+        let len = self.len_min.saturating_sub(value.len() + 1).max(len);
         // The period is a prime, so that a piece at a wrong offset shows.
         let filler = (1..=251).cycle().skip(rng.random_range(0..251)).take(len);
         value.iter().copied().chain([SEPARATOR]).chain(filler).collect()
@@ -137,7 +143,7 @@ impl Values for WatchResponse {
 mod tests {
     use super::*;
 
-    const PADDING: Padding = Padding(1000);
+    const PADDING: Padding = Padding { added_max: 1000, len_min: 0 };
 
     fn stored(value: &str) -> Bytes {
         PADDING.add(PutRequest { value: value.to_owned().into(), ..PutRequest::default() }).value

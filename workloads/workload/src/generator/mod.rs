@@ -6,7 +6,13 @@
 mod keys;
 mod rng;
 mod schedule;
+mod shape;
+mod source;
 
 pub use keys::KeyPool;
 pub use rng::{Purpose, rng};
 pub use schedule::{Rate, due_ns};
+#[doc(hidden)]
+pub use shape::{Shape, Weights};
+#[doc(hidden)]
+pub use source::{Act, Source, Step};

@@ -23,7 +23,12 @@ impl Rate {
 
     /// An equal share for each of `n` users, at least 1 per second.
     pub fn share(self, n: usize) -> Rate {
-        let share = self.per_s() / (n.max(1) as u64);
+        self.part(1, n as u64)
+    }
+
+    #[doc(hidden)]
+    pub fn part(self, weight: u64, of: u64) -> Rate {
+        let share = self.0.saturating_mul(weight) / of.max(1);
         Rate(share.max(1).min(self.0))
     }
 }

@@ -57,7 +57,7 @@ const STORE: &[Rule<RunArgs>] = &[
         text: "--system names another store; leave out one of them",
     },
     Rule {
-        flags: "--workload-file --env --load --consistency-models --nemesis-interval --topology --key-count \
+        flags: "--env --consistency-models --nemesis-interval --topology --key-count \
                 --max-txn-length --max-writes-per-key",
         severity: Impossible,
         when: |args| !speaks_protocol(args),
@@ -70,7 +70,7 @@ const STORE: &[Rule<RunArgs>] = &[
         text: "another flag names the store; leave out one of them",
     },
     Rule {
-        flags: "--txn-revisions --txn-rewrites --value-padding --auth --scenario",
+        flags: "--txn-revisions --txn-rewrites --value-padding --auth",
         severity: Impossible,
         when: speaks_protocol,
         text: "it is for stores with etcd's API; leave it out",

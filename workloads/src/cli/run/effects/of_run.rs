@@ -76,6 +76,12 @@ impl Resolved {
             && !self.scope.of_protocol.iter().filter_map(Chosen::built_in).any(is_wanted)
     }
 
+    /// The workloads that take settings.
+    fn configurable(&self) -> impl Iterator<Item = WorkloadName> {
+        let of_etcd = self.scope.of_etcd.iter().filter_map(|name| name.protocol_name()?.parse().ok());
+        of_etcd.chain(self.scope.of_protocol.iter().filter_map(Chosen::built_in))
+    }
+
     fn has_online_check(&self) -> bool {
         let options = Options { model: self.args.of_program.level, ..Options::default() };
         self.scope.of_etcd.iter().any(|name| name.definition().online.is_some())
@@ -219,11 +225,22 @@ const RULES: &[Rule<Resolved>] = &[
         text: "it is for the workload `broadcast`",
     },
     Rule {
+        flags: "--load",
+        severity: Harmless,
+        when: |run| {
+            let is_unused = |setting| !run.configurable().any(|name| name.settings().contains(&setting));
+            !run.scope.of_etcd.is_empty() && run.args.maelstrom.overrides().names().any(is_unused)
+        },
+        text: "it has a setting that the chosen workloads lack; only the others apply",
+    },
+    Rule {
         flags: "--workload-file",
         severity: Harmless,
         when: |run| {
-            run.scope.of_etcd.is_empty()
-                && !run.scope.of_protocol.iter().any(|one| run.tables.names().contains(&one.name()))
+            let names = run.configurable().map(WorkloadName::name);
+            !names
+                .chain(run.scope.of_protocol.iter().map(Chosen::name))
+                .any(|name| run.tables.names().contains(&name))
         },
         text: "the file has no table for the chosen workloads, so they have their defaults",
     },

@@ -237,6 +237,7 @@ impl Outcome {
             model: None,
         };
         let store = etcd.configure(&mut draft, spec.seed)?;
+        self.add(&store.mixes);
         let names = &store.workloads;
         self.add(names.contains(&Kv).then_some((store.txn_revisions, store.txn_rewrites)));
         self.add((*names != [Api].into()).then_some(store.value_padding));
