@@ -37,6 +37,9 @@ pub struct Settings {
     pub impatient: Option<Duration>,
     /// Whether some operations begin early, together with the one before, so that they overlap even at a low rate.
     pub has_bursts: bool,
+    /// The lowest number of a process, so that those of several workloads differ.
+    #[doc(hidden)]
+    pub first_process: ProcessId,
 }
 
 impl Settings {
@@ -53,6 +56,7 @@ impl Settings {
             deadline,
             impatient: None,
             has_bursts,
+            first_process: 0,
         }
     }
 }
@@ -78,7 +82,7 @@ pub struct Process<L: Load> {
 impl<L: Load> Clients<L> {
     pub fn new(load: L, settings: Settings) -> Clients<L> {
         let served = settings.nodes.iter().map(|_| AtomicU64::new(0)).collect();
-        Clients { load, settings, next_process: AtomicU64::new(0), served }
+        Clients { load, next_process: AtomicU64::new(settings.first_process), settings, served }
     }
 
     pub(crate) fn process(&self, id: ProcessId, node: usize, deadline: Duration) -> Process<L> {

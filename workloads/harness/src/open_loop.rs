@@ -52,7 +52,8 @@ impl<L: Load> Clients<L> {
         let slot = |number: usize| {
             let impatient = settings.impatient.filter(|_| number % IMPATIENT_ONE_IN == IMPATIENT_ONE_IN - 1);
             let home = number % settings.nodes.len();
-            let process = self.process(number as ProcessId, home, impatient.unwrap_or(settings.deadline));
+            let id = settings.first_process + number as ProcessId;
+            let process = self.process(id, home, impatient.unwrap_or(settings.deadline));
             Slot { process, home, since: start }
         };
         let mut free: VecDeque<Slot<L>> = (0..settings.processes).map(slot).collect();

@@ -46,6 +46,9 @@ const FINAL_LIMITS: [Duration; 3] =
 const RECOVERY_LIMIT: Duration = Duration::from_secs(20);
 /// Number of requests in a row without an answer from which on a node counts as silent.
 const OPEN_MAX: u64 = 3;
+/// Numbers of keys and of client processes that are reserved for each workload. All keys fit a signed integer of 32 bits.
+const KEYS_EACH: u64 = 100_000_000;
+const PROCESSES_EACH: u64 = 1_000_000;
 
 /// A store with the clients' way to it. [`Store::start`] starts it, and [`Store::end`] must follow in any case.
 pub struct Store {
@@ -59,7 +62,8 @@ pub struct Store {
     pub(crate) adapters: Vec<Adapter>,
     /// Why they do not run beside their nodes.
     pub(crate) adapters_note: OnceLock<String>,
-    workload: Chosen,
+    /// At least one. They run side by side.
+    workloads: Vec<Chosen>,
     seed: u64,
     /// Holds the logs and the journal.
     folder: PathBuf,
@@ -126,13 +130,13 @@ impl Store {
         folder: &Path,
         seed: u64,
     ) -> Result<Store, RunError> {
-        Store::create_for(subject, &Chosen::new(workload, mix.clone()), faults, folder, seed).await
+        Store::create_for(subject, &[Chosen::new(workload, mix.clone())], faults, folder, seed).await
     }
 
     #[doc(hidden)]
     pub async fn create_for(
         subject: &Subject,
-        workload: &Chosen,
+        workloads: &[Chosen],
         faults: &[Fault],
         folder: &Path,
         seed: u64,
@@ -152,8 +156,8 @@ impl Store {
             Form::Compose(_) | Form::Pods(_) => (Program::default(), containers::START_LIMIT),
         };
         let ids = subject.ids[..members].to_vec();
-        let (network, setup) =
-            (Arc::new(Network::new(&ids, &program, seed)), workload.create(seed, &ids).setup(&ids));
+        let network = Arc::new(Network::new(&ids, &program, seed));
+        let setup = workloads.iter().find_map(|one| one.create(seed, &ids).setup(&ids));
         let sdk_files = Arc::new(SdkFiles::new(folder, &subject.ids));
         let connections = Connections::new(Arc::clone(&network), ids, setup, limit);
         let connections =
@@ -162,7 +166,14 @@ impl Store {
         let disks = faults.iter().any(|fault| fault.needs_disks());
         // The files of a container are in reach only on a disk of ours.
         let volumes = disks || needs(Need::DataFiles);
-        let has_data = subject.stateful_set().is_some();
+        let mut workloads = workloads.to_vec();
+        for (at, Chosen { mix, .. }) in (0..).zip(&mut workloads) {
+            // The pods hold the data of earlier runs.
+            if subject.stateful_set().is_some() {
+                *mix = mix.with_fresh_keys();
+            }
+            mix.first_key += at * KEYS_EACH;
+        }
         let name_nodes = |mut layout: Layout, has_begun_logs: bool| {
             layout.members = members;
             layout.clocks = needs(Need::Hosts(Ability::TimeOfDay));
@@ -257,12 +268,7 @@ impl Store {
             containers,
             adapters,
             adapters_note: OnceLock::new(),
-            // The pods hold the data of earlier runs.
-            workload: if has_data {
-                Chosen { mix: workload.mix.with_fresh_keys(), ..workload.clone() }
-            } else {
-                workload.clone()
-            },
+            workloads,
             seed,
             folder: folder.clone(),
             sdk_files,
@@ -272,36 +278,50 @@ impl Store {
 
     /// Whether the store is empty, as far as some reads show. Complains if it is not.
     pub async fn is_empty(&self, limit: Duration) -> bool {
-        let reads = self.new_workload().first_reads();
-        first_reads::find_nothing(&self.connections.network, &self.connections.ids[0], reads, limit).await
+        for at in 0..self.workloads.len() {
+            let reads = self.new_workload(at).first_reads();
+            if !first_reads::find_nothing(&self.connections.network, &self.connections.ids[0], reads, limit)
+                .await
+            {
+                return false;
+            }
+        }
+        true
     }
 
     /// The clients of the workload. From now on, the messages of a program go into the journal.
-    pub fn job(&self, mut settings: Settings) -> Arc<dyn Job> {
+    pub fn job(&self, settings: Settings) -> Arc<dyn Job> {
+        self.job_at(0, settings)
+    }
+
+    /// The same for one of several workloads.
+    #[doc(hidden)]
+    pub fn job_at(&self, at: usize, mut settings: Settings) -> Arc<dyn Job> {
+        settings.first_process = at as u64 * PROCESSES_EACH;
         // A program answers so quickly that evenly spaced requests would never overlap.
         settings.has_bursts = self.subject.is_program();
         self.connections.network.replace_journal(self.subject.is_program().then(Journal::new));
-        self.job_of(self.new_workload(), settings)
+        self.job_of(at, self.new_workload(at), settings)
     }
 
     /// The requests of the workload, for a benchmark.
     #[doc(hidden)]
     pub fn generator(&self) -> Generator {
-        Generator::of(&self.workload, self.seed, &self.connections.ids)
+        Generator::of(&self.workloads[0], self.seed, &self.connections.ids)
     }
 
     /// The clients that do the final reads after the load of a benchmark.
     #[doc(hidden)]
     pub fn job_after(&self, generator: &mut Generator, settings: Settings) -> Arc<dyn Job> {
-        self.job_of(std::mem::replace(&mut generator.workload, self.new_workload()), settings)
+        self.job_of(0, std::mem::replace(&mut generator.workload, self.new_workload(0)), settings)
     }
 
-    fn new_workload(&self) -> Box<dyn Workload> {
-        self.workload.create(self.seed, &self.connections.ids)
+    fn new_workload(&self, at: usize) -> Box<dyn Workload> {
+        self.workloads[at].create(self.seed, &self.connections.ids)
     }
 
-    fn job_of(&self, workload: Box<dyn Workload>, settings: Settings) -> Arc<dyn Job> {
-        let write = self.new_workload().last_write();
+    fn job_of(&self, at: usize, workload: Box<dyn Workload>, settings: Settings) -> Arc<dyn Job> {
+        let write = self.new_workload(at).last_write();
         let support = Support::new(write, self.connections.ids.len(), settings.stop.clone());
         let requests = Requests::new(Arc::clone(&self.connections), workload, support, self.seed);
         Arc::new(Clients::new(requests, settings))

@@ -36,7 +36,7 @@ impl Subject {
         let empty_groups = file.groups.iter().filter(|(_, group)| group.nodes == 0);
         // The only level that `lin-kv` takes is the one that it is checked against.
         let promises = workloads.iter().filter(|name| {
-            file.promises.contains_key(name) && !name.has_levels() && **name != WorkloadName::LinKv
+            file.promises.contains_key(name) && !name.takes_level() && **name != WorkloadName::LinKv
         });
         of_hosts
             .map(|(key, _, why)| (key.to_owned(), why))

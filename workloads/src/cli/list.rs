@@ -185,7 +185,8 @@ fn workloads() -> Vec<Item> {
 
 /// The workloads of `assay run --program`.
 fn program_workloads() -> Vec<Item> {
-    program::WorkloadName::ALL.map(|workload| Item::new(workload.to_string(), workload.about())).into()
+    let built_in = program::WorkloadName::ALL.map(|name| (name.name(), name.about()));
+    built_in.into_iter().chain(program::ready_models()).map(|(name, about)| Item::new(name, about)).collect()
 }
 
 fn faults() -> Vec<Item> {

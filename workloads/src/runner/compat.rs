@@ -197,11 +197,7 @@ pub async fn run_program(run: ProgramRun, stop: Stop) -> Result<Results, RunErro
         quiet,
     };
     let levels = level.into_iter().collect();
-    let store = ProtocolStore {
-        subject,
-        workload: program::Chosen::new(config.workload, config.mix),
-        levels,
-        fault_interval: None,
-    };
+    let workloads = vec![program::Chosen { levels, ..program::Chosen::new(config.workload, config.mix) }];
+    let store = ProtocolStore { subject, workloads, fault_interval: None };
     run_store(Arc::new(store), spec, stop).await
 }

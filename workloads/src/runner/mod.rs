@@ -44,5 +44,4 @@ pub(crate) use run::{plans, run_store};
 pub(crate) use spec::{Recorded, RunSpec};
 pub(crate) use started::{Evidence, Started};
 pub use stop::Stop;
-pub(crate) use store::Store;
-pub(crate) use store::{RATE_PER_S, weight};
+pub(crate) use store::{RATE_PER_S, Store, weight};

@@ -6,7 +6,7 @@ use super::{
     crashes::{first_damage, may_be_refusal, members_stay_up},
     identity,
     spec::{Recorded, RunSpec},
-    store::{Running, Store, Workload},
+    store::{Running, Store, Workload, weight},
 };
 use crate::{
     cluster::{
@@ -19,7 +19,7 @@ use crate::{
 use async_trait::async_trait;
 use checker::{History, Options, history::Outcome as OpOutcome, online::Check, sort::SharedSort};
 use harness::{Driver, Flag, Job, Settings, duration};
-use program::{AssertionFile, Chosen, ComplaintKind, Remarks, Subject, WorkloadName};
+use program::{AssertionFile, Chosen, ComplaintKind, Remarks, Subject};
 use serde_json::{Value, json};
 use std::{
     sync::{Arc, OnceLock},
@@ -32,13 +32,11 @@ const CRASH_CHARS_MAX: usize = 240;
 /// Minimum time for an answer after dense faults, which may have driven up the backoff of retries and elections.
 const ROUGH_FINAL_LIMIT: Duration = Duration::from_secs(30);
 
-/// A subject with one workload.
+/// A subject with workloads that run side by side.
 #[derive(Clone, Debug)]
 pub(crate) struct ProtocolStore {
     pub subject: Subject,
-    pub workload: Chosen,
-    /// Consistency levels to check transactions against; empty for the strongest.
-    pub levels: Vec<&'static str>,
+    pub workloads: Vec<Chosen>,
     /// Mean time between the starts and ends of faults, if it is not the usual one.
     pub fault_interval: Option<Duration>,
 }
@@ -54,13 +52,19 @@ impl Store for ProtocolStore {
     }
 
     fn phases(&self) -> Vec<Vec<Workload>> {
-        let (name, judged_as) = (self.workload.name(), self.workload.judged_as());
-        let level = self.levels.first().copied();
-        vec![vec![Workload { name, judged_as, level, lasts: false, processes_min: 1, weight: 1 }]]
+        let workload = |one: &Chosen| Workload {
+            name: one.name(),
+            judged_as: one.judged_as(),
+            level: one.levels.first().copied(),
+            lasts: false,
+            processes_min: 1,
+            weight: weight(&one.mix),
+        };
+        vec![self.workloads.iter().map(workload).collect()]
     }
 
-    fn further_levels(&self) -> &[&'static str] {
-        self.levels.get(1..).unwrap_or_default()
+    fn further_levels(&self, workload: &str) -> &[&'static str] {
+        self.workloads[position(&self.workloads, workload)].levels.get(1..).unwrap_or_default()
     }
 
     fn plan(
@@ -97,7 +101,7 @@ impl Store for ProtocolStore {
         lock(collected).system = Some(subject.name().to_owned());
         lock(collected).nodes = names.iter().map(node).collect();
         let refuse = |error: program::RunError| lock(collected).usage = Some(error.to_string());
-        let create = program::Store::create_for(subject, &self.workload, &faults, &folder, spec.seed);
+        let create = program::Store::create_for(subject, &self.workloads, &faults, &folder, spec.seed);
         let store = stop.run_until_cancelled(create).await?.map_err(refuse).ok()?;
         let is_up = stop.run_until_cancelled(store.start()).await.transpose().map_err(refuse);
         let may_have_data = spec.recorded == Recorded::Nothing || spec.rate.per_s() == 0;
@@ -118,7 +122,7 @@ impl Store for ProtocolStore {
             store: Arc::new(store),
             is_program,
             names_faults: subject.system_file().is_some_and(|(file, _)| file.default_faults().is_some()),
-            workload: self.workload.built_in(),
+            workloads: self.workloads.clone(),
             names,
             spec,
             stop,
@@ -144,10 +148,14 @@ impl Store for ProtocolStore {
         if let Some(missing) = never_succeeded(workload, spec).filter(|_| has_writes) {
             results.doubt(Doubt::new(DoubtKind::HardlyAnyWrite, format!("{}: {missing}", workload.name)));
         }
+        let at = position(&self.workloads, &workload.name);
+        let chosen = &self.workloads[at];
+        let what =
+            if chosen.built_in().is_some_and(|name| name.has_levels()) { "transactions" } else { "reads" };
         results.notes.extend(
-            self.levels.iter().map(|level| format!("transactions are checked against the level {level}")),
+            chosen.levels.iter().map(|level| format!("{what} are checked against the level {level}")),
         );
-        let kills_some = spec.faults.iter().any(|fault| self.fault_name(fault) == "kill");
+        let kills_some = at == 0 && spec.faults.iter().any(|fault| self.fault_name(fault) == "kill");
         if kills_some && !spec.faults.contains(Fault::Kill(Target::All)) && self.subject.members() > 1 {
             let note =
                 "`kill` never hits all nodes; `--faults kill-all` tells whether the data survives that";
@@ -156,12 +164,16 @@ impl Store for ProtocolStore {
     }
 }
 
+fn position(workloads: &[Chosen], name: &str) -> usize {
+    workloads.iter().position(|one| one.name() == name).expect("the store has listed it")
+}
+
 struct RunningProtocol {
     store: Arc<program::Store>,
     is_program: bool,
     /// Whether the system file lists its faults. It promises to survive them only one at a time.
     names_faults: bool,
-    workload: Option<WorkloadName>,
+    workloads: Vec<Chosen>,
     names: Vec<String>,
     spec: Arc<RunSpec>,
     stop: Flag,
@@ -244,13 +256,14 @@ impl Running for RunningProtocol {
         options: &Options,
     ) -> Option<(&'static str, Box<dyn Check>)> {
         // With hundreds of unknown outcomes it takes seconds of CPU, and the check after the load only milliseconds.
-        self.workload?
+        self.workloads[position(&self.workloads, workload.name)]
+            .built_in()?
             .online(&Options { model: workload.level, ..options.clone() })
             .filter(|_| !self.is_rough())
     }
 
-    fn job(&self, _: &Workload, _: &Value, settings: Settings) -> Arc<dyn Job> {
-        self.store.job(settings)
+    fn job(&self, workload: &Workload, _: &Value, settings: Settings) -> Arc<dyn Job> {
+        self.store.job_at(position(&self.workloads, workload.name), settings)
     }
 
     async fn end(self: Box<Self>, collected: &SharedCollected, _: &Progress) {

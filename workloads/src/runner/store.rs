@@ -52,7 +52,7 @@ pub(crate) trait Store: Send + Sync {
     fn phases(&self) -> Vec<Vec<Workload>>;
 
     /// The levels that transactions must have besides [`Workload::level`].
-    fn further_levels(&self) -> &[&'static str] {
+    fn further_levels(&self, _workload: &str) -> &[&'static str] {
         &[]
     }
 

@@ -146,7 +146,7 @@ fn judge_history(
     if is_judged {
         let options =
             checker::Options { time_limit: CHECK_LIMIT, cancel: cancel.clone(), ..Default::default() };
-        judge_guarded(history, &options, store.further_levels(), spec, workload, results);
+        judge_guarded(history, &options, store.further_levels(&workload.name), spec, workload, results);
     }
     if let Some(missing) = missing {
         let sentence =

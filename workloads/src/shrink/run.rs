@@ -310,7 +310,7 @@ impl Shrinker {
             file.write(&plan)?;
             let words = vec![
                 format!("--replay={}", plan.display()),
-                format!("--workload={}", candidate.workloads.join(",")),
+                format!("--workload={}", candidate.workloads.join("+")),
                 format!("--time-limit={}", duration::format(candidate.time)),
                 format!("--rate={}", candidate.rate),
                 format!("--concurrency={}", candidate.processes),

@@ -138,3 +138,16 @@ fn unsupported_workload_ends_the_run_at_once() {
     assert!(results.reasons[0].contains("does not support"), "{:?}", results.reasons);
     assert!(results.run.duration_s < 100.0 && results.faults.is_empty(), "{results:?}");
 }
+
+#[test]
+fn workloads_run_side_by_side_on_their_own_keys() {
+    if without_python() {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let flags =
+        "run -w register+append+set+bank --nodes 1 --time-limit 2s --rate 600 --seed 1 --out run --program";
+    let output = assay(dir.path(), &Vec::from_iter(flags.split(' ').chain([&*example("single_node.py")])));
+    assert_eq!(output.status.code(), Some(0), "{output:?}");
+    assert!(fs::read_to_string(dir.path().join("run/bank/history.jsonl")).unwrap().contains("300000000"));
+}

@@ -1,6 +1,9 @@
 //! The workload of a run: a built-in one or that of a model, with its settings.
 
-use super::{Mix, Workload, WorkloadName};
+use super::{
+    Mix, Workload,
+    WorkloadName::{self, Broadcast, GCounter, GSet, PnCounter},
+};
 use crate::model::{Generated, Model};
 use serde_json::json;
 
@@ -18,15 +21,18 @@ pub struct Chosen {
     pub mix: Mix,
     /// Judges the history in place of the built-in checks.
     pub model: Option<Model>,
+    /// The levels to check, of which none implies another; empty for the workload's own guarantee.
+    pub levels: Vec<&'static str>,
 }
 
 impl Chosen {
     pub fn new(name: WorkloadName, mix: Mix) -> Chosen {
-        Chosen { source: Source::BuiltIn(name), mix, model: None }
+        Chosen { source: Source::BuiltIn(name), mix, model: None, levels: Vec::new() }
     }
 
     pub fn name(&self) -> &'static str {
         match self.source {
+            Source::BuiltIn(GSet) if !self.levels.is_empty() => "set",
             Source::BuiltIn(name) => name.name(),
             Source::Model(name, _) => name,
         }
@@ -38,8 +44,27 @@ impl Chosen {
 
     /// The workload in the header of the history.
     pub fn judged_as(&self) -> &'static str {
-        let built_in = self.built_in().map_or(Model::NAME, WorkloadName::judged_as);
+        let built_in = match self.built_in() {
+            Some(GSet | Broadcast) if !self.levels.is_empty() => "set",
+            Some(GCounter | PnCounter) if !self.levels.is_empty() => "linearizable-counter",
+            name => name.map_or(Model::NAME, WorkloadName::judged_as),
+        };
         self.model.as_ref().map_or(built_in, Model::judged_as)
+    }
+
+    /// Why the two cannot run side by side on one store.
+    pub fn collision(&self, other: &Chosen) -> Option<&'static str> {
+        let both =
+            |is: fn(WorkloadName) -> bool| [self, other].iter().all(|one| one.built_in().is_some_and(is));
+        if self.model.is_some() || other.model.is_some() {
+            Some("a model takes a run of its own")
+        } else if both(|name| matches!(name, GSet | Broadcast | GCounter | PnCounter))
+            || both(WorkloadName::has_levels)
+        {
+            Some("the store could not tell their reads apart")
+        } else {
+            None
+        }
     }
 
     pub(crate) fn create(&self, seed: u64, nodes: &[String]) -> Box<dyn Workload> {

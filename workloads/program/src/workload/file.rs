@@ -5,6 +5,7 @@ use crate::{
     model::{Model, ready_models},
     toml_file::{self, SystemError, unknown},
 };
+use checker::isolation::levels::STRONGEST;
 use serde::{
     Deserialize, Deserializer,
     de::{DeserializeSeed, Error as _, MapAccess, Visitor},
@@ -61,9 +62,10 @@ impl Tables {
     /// A workload with the settings of its table. Built-in workloads and ready models need no table.
     pub fn choose(&self, name: &str) -> Option<Chosen> {
         let model = |text: &Option<String>| text.as_ref().map(|text| Model::new(text, &self.folder));
-        if let Ok(name) = name.parse() {
-            let mix = self.built_in.0.get(&name).cloned().unwrap_or_default();
-            return Some(Chosen { model: model(&mix.model), ..Chosen::new(name, mix) });
+        if let Ok(built_in) = name.parse() {
+            let mix = self.built_in.0.get(&built_in).cloned().unwrap_or_default();
+            let levels = Vec::from_iter((name == "set" || mix.is_linearizable).then_some(STRONGEST));
+            return Some(Chosen { model: model(&mix.model), levels, ..Chosen::new(built_in, mix) });
         }
         let name = self
             .of_models
@@ -74,7 +76,7 @@ impl Tables {
         let mix = self.of_models.get(name).cloned().unwrap_or_default();
         let judge = model(&mix.model).or_else(|| Model::ready(name))?;
         let generator = model(&mix.generator).unwrap_or_else(|| judge.clone());
-        Some(Chosen { source: Source::Model(name, generator), mix, model: Some(judge) })
+        Some(Chosen { source: Source::Model(name, generator), mix, model: Some(judge), levels: Vec::new() })
     }
 }
 
@@ -93,11 +95,17 @@ impl<'de> Visitor<'de> for Tables {
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut tables: A) -> Result<Tables, A::Error> {
         while let Some(name) = tables.next_key::<String>()? {
-            let mix = tables.next_value_seed(Table(&name))?;
-            match name.parse() {
+            let mut mix = tables.next_value_seed(Table(&name))?;
+            mix.is_linearizable = name == "set";
+            let earlier = match name.parse() {
                 Ok(name) => self.built_in.0.insert(name, mix),
-                Err(_) => self.of_models.insert(name.leak(), mix),
+                Err(_) => self.of_models.insert(name.clone().leak(), mix),
             };
+            if earlier.is_some() {
+                return Err(A::Error::custom(format!(
+                    "`{name}` also has a table under its other name; remove one"
+                )));
+            }
         }
         Ok(self)
     }

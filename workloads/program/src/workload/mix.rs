@@ -56,7 +56,10 @@ pub struct Mix {
     pub(super) topology: Topology,
     /// The lowest key, account or queue.
     #[serde(skip)]
-    pub(super) first_key: u64,
+    pub(crate) first_key: u64,
+    /// Whether the table is named `set`, which promises more than `g-set`.
+    #[serde(skip)]
+    pub(super) is_linearizable: bool,
     /// A setting of `--load` that the workload lacks.
     #[serde(skip)]
     pub(super) needless: Option<&'static str>,

@@ -98,11 +98,11 @@ impl WorkloadName {
         kinds.filter(|_| !self.has_levels()).collect()
     }
 
-    /// Whether its check allows stale reads.
+    /// Whether a level changes its check. All but transactions take only the strongest, which forbids stale reads.
     #[doc(hidden)]
-    pub fn is_eventual(self) -> bool {
-        use WorkloadName::{Broadcast, GCounter, GSet, PnCounter, TotalQueue};
-        [Broadcast, GSet, GCounter, PnCounter, TotalQueue].contains(&self)
+    pub fn takes_level(self) -> bool {
+        use WorkloadName::{Bank, Broadcast, GCounter, GSet, PnCounter};
+        self.has_levels() || [Broadcast, GSet, GCounter, PnCounter, Bank].contains(&self)
     }
 
     /// Whether an adapter for one workload also answers the other.

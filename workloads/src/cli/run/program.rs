@@ -7,8 +7,8 @@ use program::{Chosen, Model, Subject, WorkloadName, ready_models};
 use std::collections::BTreeMap;
 
 impl RunArgs {
-    /// The workloads to run, with their settings: those of --workload, or else all that the files have.
-    pub(super) fn protocol_workloads(&self, subject: &Subject) -> Result<Vec<Chosen>, Failure> {
+    /// The workloads of each run, with their settings: those of --workload, or else all that the files have.
+    pub(super) fn protocol_workloads(&self, subject: &Subject) -> Result<Vec<Vec<Chosen>>, Failure> {
         let flags = &self.of_program;
         let tables = flags.tables(subject.system_file().map(|(file, _)| file))?;
         let mut known = WorkloadName::ALL.map(WorkloadName::name).to_vec();
@@ -23,8 +23,7 @@ impl RunArgs {
         if names.is_empty() {
             return Err(Failure::Usage(format!("{} needs --workload, one of {known}", flags.flag())));
         }
-        let mut all = BTreeMap::new();
-        for name in names {
+        let choose = |name: &str| {
             let unknown = || {
                 Failure::Usage(format!("--workload: programs have no workload `{name}`; there are {known}"))
             };
@@ -32,18 +31,37 @@ impl RunArgs {
             self.check_served(subject, &chosen)?;
             if let Some(name) = chosen.built_in() {
                 chosen.mix = chosen.mix.with(name, &self.maelstrom.overrides());
+                if chosen.model.is_none() {
+                    chosen.levels.extend(self.levels(subject, name)?);
+                    chosen.levels.dedup();
+                }
             }
-            all.insert((chosen.built_in().is_none(), chosen.built_in(), chosen.name()), chosen);
+            Ok(((chosen.built_in().is_none(), chosen.built_in(), chosen.name()), chosen))
+        };
+        let mut all = BTreeMap::new();
+        for names in names {
+            let run: BTreeMap<_, _> =
+                names.split('+').map(str::trim).map(choose).collect::<Result<_, Failure>>()?;
+            let (order, run): (Vec<_>, Vec<_>) = run.into_iter().unzip();
+            for (at, one) in run.iter().enumerate() {
+                let of_pods = subject.stateful_set().map(|_| "a StatefulSet has fresh keys for only one");
+                if let Some((other, why)) =
+                    run[..at].iter().find_map(|other| Some((other, one.collision(other).or(of_pods)?)))
+                {
+                    return Err(Failure::Usage(format!(
+                        "--workload: {} and {} cannot run side by side, since {why}; separate them by a comma",
+                        other.name(),
+                        one.name()
+                    )));
+                }
+            }
+            all.insert(order, run);
         }
         Ok(all.into_values().collect())
     }
 
-    /// The levels to check the transactions of a workload against, of which none implies another; empty for the strongest.
-    pub(super) fn levels(
-        &self,
-        subject: &Subject,
-        workload: WorkloadName,
-    ) -> Result<Vec<&'static str>, Failure> {
+    /// See [`Chosen::levels`].
+    fn levels(&self, subject: &Subject, workload: WorkloadName) -> Result<Vec<&'static str>, Failure> {
         let mut levels: Vec<&str> = Vec::new();
         for level in self.maelstrom.consistency_models.iter().filter(|_| workload.has_levels()) {
             if !levels.iter().any(|other| implies(other, level)) {
@@ -55,7 +73,7 @@ impl RunArgs {
             return Ok(levels);
         }
         let promised = subject.system_file().and_then(|(file, _)| file.promises.get(&workload));
-        if promised.is_some() && workload.is_eventual() && self.replay.is_none() {
+        if promised.is_some() && workload == WorkloadName::TotalQueue && self.replay.is_none() {
             let text =
                 format!("[promises]: {workload} is checked only for its eventual state; remove its line");
             return Err(Failure::Usage(text));
@@ -63,12 +81,12 @@ impl RunArgs {
         let level = self.of_program.level.or(promised.map(|level| level.0));
         if let Some(level) = level.filter(|level| *level != STRONGEST && !workload.has_levels()) {
             let text = format!(
-                "--level or [promises]: the level {level} is for transactions; {workload} has one guarantee only, \
+                "--level or [promises]: the level {level} is for transactions; {workload} does not have it, \
                  so leave out one of them"
             );
             return Err(Failure::Usage(text));
         }
-        Ok(level.filter(|_| workload.has_levels()).into_iter().collect())
+        Ok(level.filter(|_| workload.takes_level()).into_iter().collect())
     }
 
     /// Refuses a workload that a ready store does not list. The user's own adapter may answer more than its file lists.

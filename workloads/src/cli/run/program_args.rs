@@ -56,7 +56,8 @@ pub(in crate::cli) struct ProgramArgs {
     #[arg(long, value_name = "NAME=VALUE", requires = "subject", conflicts_with = "compose_file", value_parser = variable)]
     pub(in crate::cli) env: Vec<(String, String)>,
     /// Consistency level to check the transactions of a --program or a --system-file against; `assay check --explain`
-    /// describes the levels [default: what the system file promises, or strict-serializable].
+    /// describes the levels. `linearizable` also forbids stale reads of sets, counters and `bank`
+    /// [default: what the system file promises, or strict-serializable for transactions].
     #[arg(long, value_name = "LEVEL",  value_parser = level)]
     pub(in crate::cli) level: Option<&'static str>,
     /// Your own guarantee: a program or command that judges the history, such as `assay init --model` writes. If it has a
@@ -164,8 +165,12 @@ impl ProgramArgs {
     /// A workload of the tables, with the programs of --model and --generator.
     pub(in crate::cli) fn choose(&self, tables: &Tables, name: &str) -> Option<Chosen> {
         let Some(model) = &self.model else { return tables.choose(name) };
-        let own =
-            Chosen { source: Source::Model(Model::NAME, model.clone()), mix: Mix::default(), model: None };
+        let own = Chosen {
+            source: Source::Model(Model::NAME, model.clone()),
+            mix: Mix::default(),
+            model: None,
+            levels: Vec::new(),
+        };
         let mut chosen = tables.choose(name).or((name == Model::NAME).then_some(own))?;
         if let Source::Model(_, generator) = &mut chosen.source
             && let Some(given) = self.generator.as_ref().or((model.generates() == Ok(true)).then_some(model))

@@ -13,7 +13,6 @@ use crate::{
         faults::{Fault, FaultSet, UnknownFault},
         netns,
     },
-    generator::Rate,
     report::Results,
     runner::{ProtocolStore, Store},
     search::{Space, Workload, promise},
@@ -54,7 +53,7 @@ impl StoreUnderTest for Subject {
     }
 
     fn scope(&self, args: &RunArgs) -> Result<Scope, Failure> {
-        let of_protocol = args.protocol_workloads(self)?;
+        let of_protocol = args.protocol_workloads(self)?.concat();
         let unused_keys = self.unused_keys(&Vec::from_iter(of_protocol.iter().filter_map(Chosen::built_in)));
         Ok(Scope { nodes: self.nodes().len(), of_protocol, unused_keys, ..Scope::default() })
     }
@@ -95,7 +94,7 @@ impl StoreUnderTest for Subject {
         Ok(None)
     }
 
-    /// The store is started anew for each workload.
+    /// The store is started anew for each workload, unless `+` joins them.
     fn runs(&self, args: &RunArgs) -> Result<Vec<RunArgs>, Failure> {
         let workloads = args.protocol_workloads(self)?;
         let mut shared = args.clone();
@@ -105,9 +104,9 @@ impl StoreUnderTest for Subject {
             );
         }
         lengthen_faults(&mut shared, self)?;
-        let one = |chosen: &Chosen| RunArgs {
-            workload: chosen.name().to_owned(),
-            rate: args.rate.or(chosen.mix.rate_per_s().and_then(Rate::new)),
+        let one = |run: &Vec<Chosen>| RunArgs {
+            workload: joined(run),
+            rate: args.rate_of(run.iter().map(|one| &one.mix)),
             ..shared.clone()
         };
         Ok(workloads.iter().map(one).collect())
@@ -120,7 +119,9 @@ impl StoreUnderTest for Subject {
     fn prepare(&self, draft: &mut Draft, seed: u64) -> Result<Arc<dyn Store>, Failure> {
         let Draft { args, notes, baseline, model, .. } = draft;
         fit_faults(args, self, seed, notes)?;
-        let workload = args.protocol_workloads(self)?.swap_remove(0);
+        let workloads = args.protocol_workloads(self)?.swap_remove(0);
+        // `in_plain_flags` has checked the others, which are built in.
+        let workload = &workloads[0];
         match &workload.source {
             Source::BuiltIn(name) => workload.mix.check_load(*name).map_err(Failure::Usage)?,
             Source::Model(_, generator) if generator.generates().map_err(refused)? => {}
@@ -137,10 +138,6 @@ impl StoreUnderTest for Subject {
         if let Some((runs, _)) = baseline.as_mut().filter(|(runs, _)| runs.iter().any(is_like)) {
             runs.retain(is_like);
         }
-        let levels = match workload.built_in() {
-            Some(name) if model.is_none() => args.levels(self, name)?,
-            Some(_) | None => Vec::new(),
-        };
         let has_fault_time = self.system_file().is_some_and(|(file, _)| file.default_fault_time().is_some());
         let draws_times = args.fault_time.is_none() && args.rough.is_none() && args.replay.is_none();
         if has_fault_time && draws_times && !args.faults(self, &mut Vec::new())?.0.is_empty() {
@@ -148,7 +145,7 @@ impl StoreUnderTest for Subject {
             notes.push(format!("`fault-time` of {} has no effect: {why}", self.name()));
         }
         let fault_interval = args.maelstrom.nemesis_interval;
-        Ok(Arc::new(ProtocolStore { subject: self.clone(), workload, levels, fault_interval }))
+        Ok(Arc::new(ProtocolStore { subject: self.clone(), workloads, fault_interval }))
     }
 
     fn add_choices(&self, args: &RunArgs, space: &mut Space) -> Result<&'static str, Failure> {
@@ -157,23 +154,20 @@ impl StoreUnderTest for Subject {
             && args.of_program.workload_file.is_none()
             && args.of_program.model.is_none();
         let workloads = if space.guesses_workloads {
-            WorkloadName::ALL.map(|name| Chosen::new(name, Mix::default())).to_vec()
+            WorkloadName::ALL.map(|name| vec![Chosen::new(name, Mix::default())]).to_vec()
         } else {
             args.protocol_workloads(self)?
         };
-        for chosen in workloads {
-            let settings = chosen
-                .built_in()
-                .into_iter()
-                .flat_map(WorkloadName::settings)
-                .copied()
-                .chain(args.rate.is_none().then_some("rate"));
-            let open = settings.filter(|setting| !chosen.mix.is_set(setting)).collect();
-            space.workloads.push(Workload {
-                name: chosen.name().to_owned(),
-                open,
-                forbids_compaction: false,
-            });
+        for run in workloads {
+            let settings = |one: &Chosen| {
+                let all = one.built_in().into_iter().flat_map(WorkloadName::settings).copied();
+                Vec::from_iter(
+                    all.chain(args.rate.is_none().then_some("rate")).filter(|name| !one.mix.is_set(name)),
+                )
+            };
+            let mut open = settings(&run[0]);
+            open.retain(|name| run.iter().all(|one| settings(one).contains(name)));
+            space.workloads.push(Workload { name: joined(&run), open, forbids_compaction: false });
         }
         space.load = args.maelstrom.load.map(|load| load.load_text());
         if self.is_program() {
@@ -202,6 +196,10 @@ impl StoreUnderTest for Subject {
         }
         Ok(promise::USUAL)
     }
+}
+
+fn joined(run: &[Chosen]) -> String {
+    Vec::from_iter(run.iter().map(Chosen::name)).join("+")
 }
 
 /// Applies the `fault-time` of a system file. The default time limit grows until every fault fits. For a given one that

@@ -203,11 +203,17 @@ const RULES: &[Rule<Resolved>] = &[
     Rule {
         flags: "--level",
         severity: Misleading,
-        when: |run| run.lacks(|name| !name.is_eventual()),
+        when: |run| run.lacks(|name| name != WorkloadName::TotalQueue),
         text: "these workloads are checked only for their eventual state; leave it out, or use `lin-kv`",
     },
     Rule {
-        flags: "--level --consistency-models --max-txn-length",
+        flags: "--level",
+        severity: Harmless,
+        when: |run| run.lacks(WorkloadName::takes_level),
+        text: "it is for transactions, sets, counters and `bank`",
+    },
+    Rule {
+        flags: "--consistency-models --max-txn-length",
         severity: Harmless,
         when: |run| run.lacks(WorkloadName::has_levels),
         text: "it is for the workloads `txn-list-append` and `txn-rw-register`",

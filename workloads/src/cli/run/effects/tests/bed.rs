@@ -273,7 +273,7 @@ impl Outcome {
     }
 
     fn add_protocol(&mut self, args: &RunArgs, subject: &Subject, spec: &RunSpec) -> Result<(), Failure> {
-        let chosen = args.protocol_workloads(subject)?.swap_remove(0);
+        let chosen = args.protocol_workloads(subject)?.concat().swap_remove(0);
         let Some(workload) = chosen.built_in() else {
             self.add(chosen);
             return Ok(());

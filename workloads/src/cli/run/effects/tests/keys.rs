@@ -112,10 +112,39 @@ fn ready_stores_read_all_their_variables() {
 #[test]
 fn level_that_would_not_be_checked_is_refused() {
     let mut bed = Bed::new();
-    bed.write("s.toml", &format!("{LEAST}promises.g-set = 'linearizable'"));
+    bed.write("s.toml", &format!("{LEAST}promises.total-queue = 'linearizable'"));
     for flags in ["s.toml", "store.toml --level linearizable"] {
         let error =
-            bed.resolve(&format!("run --cluster local -w g-set --system-file @/{flags}")).unwrap_err();
+            bed.resolve(&format!("run --cluster local -w total-queue --system-file @/{flags}")).unwrap_err();
         assert!(error.to_string().contains("eventual state"), "{error}");
+    }
+}
+
+#[test]
+fn workloads_resolve_for_every_store() {
+    let mut bed = Bed::new();
+    bed.write("s.toml", &format!("{LEAST}promises.g-set = 'linearizable'\n[workloads.g-set]"));
+    bed.write("w.toml", "register.rate = 50\n[set]");
+    bed.write("twice.toml", "[register]\n[lin-kv]");
+    for (flags, part) in [
+        ("-w lin-kv+g-set", r#"name: "register""#),
+        ("--workload-file @/w.toml", "--rate 350"),
+        ("--workload-file @/twice.toml", "its other name"),
+        ("-w kv --load keys=2", "--load has no effect"),
+        ("--system-file @/s.toml", r#"judged_as: "set""#),
+        ("--system-file @/s.toml -w pn-counter --level linearizable", "linearizable-counter"),
+        ("--system-file @/s.toml -w set+g-counter", "reads apart"),
+        ("--system-file @/s.toml -w txn+append", "reads apart"),
+        ("--system-file @/s.toml -w bank+objects", "run of its own"),
+        ("--system-file @/s.toml --scenario split", "add --workload"),
+        ("--system-file @/store.toml --scenario power", "--workload lin-kv --faults kill-*"),
+        ("--system-file @/store.toml --workload-file @/w.toml -w register+g-set", "set+lin-kv"),
+    ] {
+        let outcome = bed.resolve(&format!("run --cluster local {flags}"));
+        let text = outcome.map_or_else(
+            |error| error.to_string(),
+            |run| [run.behaviour, run.notes].concat().concat() + &run.repeat,
+        );
+        assert!(text.contains(part), "{flags}: {text}");
     }
 }
