@@ -160,7 +160,7 @@ pub(super) fn operations_of(plan: &Plan) -> Box<dyn Operations> {
         base: 1,
         pace: WatchPace { per_s: plan.rate, processes },
     };
-    plan.workload.operations(setup, scope, &|shape| shape)
+    plan.workload.operations(setup, scope)
 }
 
 /// Ends all faults, waits until the cluster has converged, and reads all data from every member. Earlier requests to

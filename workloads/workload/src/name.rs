@@ -115,9 +115,15 @@ impl WorkloadName {
         self.definition().processes_min
     }
 
-    /// Creates the workload's operations. Only `api` depends on the scope. `adjust` changes the default settings.
+    /// Creates the workload's operations. Only `api` depends on the scope.
     #[doc(hidden)]
-    pub fn operations(
+    pub fn operations(self, setup: Setup, scope: Scope) -> Box<dyn Operations> {
+        self.adjusted(setup, scope, &|shape| shape)
+    }
+
+    /// The same with changes to the default settings.
+    #[doc(hidden)]
+    pub fn adjusted(
         self,
         setup: Setup,
         scope: Scope,

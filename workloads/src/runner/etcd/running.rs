@@ -190,7 +190,7 @@ impl Running for RunningEtcd {
             Some((name, mix)) => name.shape(mix, defaults),
             None => defaults,
         };
-        let operations = Mutex::new(workload.operations(setup, scope, &adjust));
+        let operations = Mutex::new(workload.adjusted(setup, scope, &adjust));
         let value_bytes = mix.and_then(|(_, mix)| mix.get("value-bytes")).unwrap_or(0) as usize;
         // `api` chooses the sizes of its values itself.
         let padding = if workload == WorkloadName::Api { 0 } else { self.store.value_padding };
