@@ -130,7 +130,7 @@ class Model:
             try:
                 answer = json.dumps(getattr(session, request["type"])(request))
             except Exception as error:
-                traceback.print_exc()
+                traceback.print_exc(limit=-1)
                 answer = json.dumps({"error": repr(error) + (f" for the operation {session.op}" if session.op else "")})
             out.write(answer.encode() + b"\n")
             out.flush()

@@ -15,11 +15,13 @@ class Register(Model):
         if op.error == "key_does_not_exist":
             return [value] if value is None else []
         if op.f == "read":
-            return [value] if op.output == value else []
+            # With etcd's API, an answer also has revisions, and a serializable read may be stale.
+            found = op.output["value"] if type(op.output) is dict else op.output
+            return [value] if found == value or op.input == {"serializable": True} else []
         if op.f == "write":
             return [op.input]
         old, new = op.input
-        if op.error == "precondition_failed":
+        if op.error == "precondition_failed" or op.output == {"swapped": False}:
             return [value] if value != old else []
         return [new] if value == old else []
 

@@ -21,7 +21,7 @@ pub mod unique;
 pub use call::Call;
 pub use online::{OnlineResult, OnlineSearch};
 pub use parts::{Decided, Layer, Part, decide_part, decide_parts, split};
-pub(crate) use search::{Configuration, End, WIDTH_FIRST, explore};
+pub(crate) use search::{CALLS_AHEAD, Configuration, End, WIDTH_FIRST, explore};
 pub use search::{DeadEnd, Decision, QuiescentState, search, search_between, search_from_width};
 pub use spec::SequentialSpec;
 pub(crate) use table::{Class, Interner, Problem, SEVERAL, StateId};

@@ -25,7 +25,7 @@ pub(crate) const WIDTH_FIRST: usize = 8;
 /// Number of interned states at which unreferenced ones are dropped.
 const STATES_KEPT: usize = 1 << 16;
 /// Number of calls that are announced before their invocation.
-const CALLS_AHEAD: usize = 8;
+pub(crate) const CALLS_AHEAD: usize = 8;
 /// Steps between two checks of the budget.
 const STEPS_PER_LOOK: u32 = 512;
 
@@ -337,8 +337,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Puts a guess before all other configurations: each open write whose result no later read fits takes effect now. Among
-    /// dozens of open writes, the search would try too many subsets before this one.
+    /// Puts a guess before all other configurations: each open, idempotent write whose result no later read fits takes effect
+    /// now. Among dozens of open writes, the search would try too many subsets before this one.
     fn add_eager(&mut self, window: &Window, before: &Frontier, event: usize, open: &mut Frontier) {
         let problem = self.transitions.problem();
         let later = invoked(&self.events[event..]).take(2 * (window.writes.len() + window.reads.len()));
@@ -358,6 +358,7 @@ impl<'a> Search<'a> {
                 if !write.bit.is_set(&self.row)
                     && let Some(next) = self.transitions.step(state, write.class)
                     && next & SEVERAL == 0
+                    && self.transitions.step(next, write.class) == Some(next)
                     && !is_wanted(&mut self.transitions, next)
                 {
                     write.bit.set(&mut self.row);

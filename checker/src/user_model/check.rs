@@ -117,7 +117,7 @@ fn too_few(context: Context<'_>, parts: &[Part]) -> Option<Problem> {
         }
     }
     let ok_min = context.options.ok_min;
-    let least = if context.history.origin().is_foreign() { 1 } else { ok_min };
+    let least = if context.history.conventions().reads_back { ok_min } else { 1 };
     let counts = [
         ("operations were answered", answered, least),
         ("writes succeeded", written, (writes / WRITES_SHARE).max((least / 3).clamp(1, 10))),

@@ -21,8 +21,6 @@ use crate::witness::{cut, when, witness};
 const TIME: Duration = Duration::from_secs(3);
 /// Number of finished writes that a witness has before its culprit: at least, and to reach the source of a stale answer.
 const WRITES: [usize; 2] = [2, 6];
-/// Up to so many writes that need not have taken effect are all shown.
-const OPEN_SHOWN: usize = 2;
 const SHOWN_MAX: usize = 20;
 
 type Calls = Vec<Call<Class>>;
@@ -72,8 +70,9 @@ pub(super) fn explain(
     }];
     because.extend((unlisted > 0).then(|| format!("{unlisted} operations after that are not listed")));
     because.extend(
-        (open > 0)
-            .then(|| format!("{open} more writes may have taken effect, but do not explain the answer")),
+        (open > 0).then(|| {
+            format!("other writes that may have taken effect, but do not explain the answer: {open}")
+        }),
     );
     because.push(format!("{} of {} operations are listed; {id} fits no valid order", shown.len(), all.len()));
     let mut witness =
@@ -171,9 +170,7 @@ impl Reduction<'_, '_> {
         self.calls = self.without(self.calls.clone(), &reads, false)?;
         let open: Vec<OpId> =
             others.iter().filter(|call| call.returned.is_none()).map(|call| call.id).collect();
-        if open.len() <= OPEN_SHOWN {
-            return Ok(self.calls.clone());
-        }
+
         let others = self.calls.iter().filter(|call| call.id != self.culprit.id).cloned().collect();
         let mut needed = self.without(others, &open, true)?;
         needed.push(self.culprit.clone());

@@ -1,7 +1,9 @@
 //! Decides with the steps of a model whether each part of a history is linearizable.
 
+use std::collections::VecDeque;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::thread;
+use std::time::Duration;
 
 use serde_json::Value;
 
@@ -9,6 +11,7 @@ use super::explain::explain;
 use super::session::{Failure, Session};
 use super::shown::plain;
 use super::steps::{Found, Steps};
+use crate::budget::Budget;
 use crate::checks::{Context, REPORTED_MAX, ResultBuilder};
 use crate::history::OpId;
 use crate::history::event::CLOCK_SESSIONS;
@@ -18,6 +21,8 @@ use crate::verdict::{CheckResult, Progress, Verdict, Why};
 
 /// Number of operations that pay for the start of another process.
 const OPERATIONS_PER_PROCESS: usize = 2000;
+/// A part that needs more time than this and 1 ms for each operation waits until the end, since others may show an anomaly at once.
+const FIRST_TRY: Duration = Duration::from_secs(1);
 /// Among so many operations, a model must find some answer impossible in some state.
 const REFUSAL_WITHIN: usize = 100;
 
@@ -46,16 +51,28 @@ pub(super) fn check(
     let [next, anomalies, steps, refused] = [0; 4].map(AtomicUsize::new);
     let work = |mut session: Session| {
         let mut verdicts = Vec::new();
+        let mut hard = VecDeque::new();
         while anomalies.load(Relaxed) < REPORTED_MAX {
-            let number = next.fetch_add(1, Relaxed);
-            let Some(part) = parts.get(number) else { break };
-            let verdict =
-                decide(context, part, &mut session).inspect_err(|_| next.store(parts.len(), Relaxed))?;
-            anomalies.fetch_add(verdict.anomalies().len(), Relaxed);
-            let is_last = matches!(verdict, Verdict::Unknown(_)) && context.budget.go_on().is_err();
-            verdicts.push((number, verdict));
-            if is_last {
+            let fresh = Some(next.fetch_add(1, Relaxed)).filter(|number| *number < parts.len());
+            let Some(number) = fresh.or_else(|| hard.pop_front().filter(|_| anomalies.load(Relaxed) == 0))
+            else {
                 break;
+            };
+            let part = &parts[number];
+            let first_try = FIRST_TRY + Duration::from_millis(part.operations.len() as u64);
+            let short = fresh
+                .filter(|_| parts.len() > 1 && first_try < context.options.time_limit / 4)
+                .map(|_| context.budget.part(first_try));
+            let verdict = decide(context, part, &mut session, short.as_ref().unwrap_or(context.budget))
+                .inspect_err(|_| next.store(parts.len(), Relaxed))?;
+            anomalies.fetch_add(verdict.anomalies().len(), Relaxed);
+            match verdict {
+                Verdict::Unknown(_) if context.budget.go_on().is_err() => {
+                    verdicts.push((number, verdict));
+                    break;
+                }
+                Verdict::Unknown(_) if short.is_some() => hard.push_back(number),
+                verdict => verdicts.push((number, verdict)),
             }
         }
         steps.fetch_add(session.steps, Relaxed);
@@ -87,11 +104,16 @@ pub(super) fn check(
     Ok(builder.end("exact search with the model", verdict))
 }
 
-fn decide(context: Context<'_>, part: &Part, session: &mut Session) -> Result<Verdict, Failure> {
+fn decide(
+    context: Context<'_>,
+    part: &Part,
+    session: &mut Session,
+    budget: &Budget,
+) -> Result<Verdict, Failure> {
     let (mut steps, calls) = Steps::load(session, context.history, &part.name.to_string(), &part.operations)?;
-    let found = steps.search(&steps.initial.clone(), &calls, WIDTH_FIRST, context.budget)?;
+    let found = steps.search(&steps.initial.clone(), &calls, WIDTH_FIRST, budget)?;
     steps.repeat(matches!(found, Found::DeadEnd(..)), context.budget)?;
-    let name = if part.name.is_null() { String::new() } else { plain(&part.name) };
+    let name = if part.name.is_null() || part.name == "" { String::new() } else { plain(&part.name) };
     Ok(match found {
         Found::Order(_) => Verdict::Valid,
         Found::DeadEnd(id, states) => {

@@ -9,13 +9,16 @@ use serde_json::{Value, json, value::RawValue};
 use super::session::{Failure, Session, quoted};
 use crate::budget::{Budget, Stop};
 use crate::history::{History, OpId};
-use crate::linearizability::{Call, Class, Configuration, End, Interner, Problem, SEVERAL, StateId, explore};
+use crate::linearizability::{
+    CALLS_AHEAD, Call, Class, Configuration, End, Interner, Problem, SEVERAL, StateId, explore,
+};
 
 /// So many steps of a process are all asked twice, and then those of one batch in [`REPEATED_EVERY`].
 const REPEATED_FIRST: usize = 20_000;
 const REPEATED_EVERY: usize = 16;
 /// States with longer text, in bytes, get no steps that the search may never need.
-const SMALL_STATE: usize = 256;
+const SMALL_STATE: usize = 1000;
+const FEW_STATES: usize = 8;
 
 /// The JSON text of a state.
 pub(super) type State = Rc<str>;
@@ -117,7 +120,8 @@ impl<'a> Steps<'a> {
             used: used.iter().filter_map(place).collect(),
         };
         let starts: Vec<Configuration> = starts.iter().map(numbered).collect();
-        let mut problem = Searched { steps: self, calls, budget, expected: Vec::new(), done: 0, end: None };
+        let mut problem =
+            Searched { steps: self, calls, budget, expected: Vec::new(), fetched: 0, done: 0, end: None };
         let found = explore(&mut problem, &starts, budget, width);
         if let Some(end) = problem.end {
             return end;
@@ -218,6 +222,8 @@ struct Searched<'s, 'a> {
     calls: &'s [Call<Class>],
     budget: &'s Budget,
     expected: Vec<Class>,
+    /// Number of batches since the last return.
+    fetched: usize,
     done: u64,
     /// Once it is set, every step is impossible, so that the search ends soon.
     end: Option<Result<Found, Failure>>,
@@ -232,8 +238,11 @@ impl Searched<'_, '_> {
         let is_wanted =
             |other: &Class| is_info(*other) == is_info(class) && !steps.known.contains_key(&(state, *other));
         let mut classes = vec![class];
+        self.fetched += 1;
+        // Of many new states, few live until the next calls.
+        let skipped = if self.fetched > FEW_STATES { CALLS_AHEAD } else { 0 };
         if steps.states.get(state).len() <= SMALL_STATE {
-            classes.extend(self.expected.iter().copied().filter(is_wanted));
+            classes.extend(self.expected.iter().rev().skip(skipped).copied().filter(is_wanted));
         }
         classes.sort_unstable();
         classes.dedup();
@@ -279,6 +288,7 @@ impl Problem for Searched<'_, '_> {
         next: &mut dyn Iterator<Item = usize>,
     ) {
         self.done = done;
+        self.fetched = 0;
         self.expected.clear();
         self.expected.extend(open.chain(next.map(|call| self.calls[call].op)));
     }

@@ -4,8 +4,14 @@
 use crate::{
     calls::{HARNESS, Response},
     complaint::ComplaintKind,
+    model::Model,
     network::Network,
+    requests::judge,
     workload::Request,
+};
+use checker::{
+    History, Options,
+    history::event::{Event, Header, VERSION, What},
 };
 use futures_util::future::join_all;
 use serde_json::Value;
@@ -18,12 +24,23 @@ const READS_MAX: usize = 5;
 pub(crate) async fn find_nothing(
     network: &Network,
     node: &str,
-    reads: Vec<Request>,
+    mut reads: Vec<Request>,
+    model: Option<&Model>,
     limit: Duration,
 ) -> bool {
+    // These requests are not recorded.
+    reads.retain(|read| read.read_only || model.is_none());
     let responses =
         join_all(reads.iter().take(READS_MAX).map(|read| network.ask(HARNESS, node, &read.body, limit)))
             .await;
+    if let Some(model) = model.filter(|_| reads.iter().any(|read| read.is_verbatim)) {
+        let Some(sentence) = refusal(model, reads, responses) else { return true };
+        let text = format!(
+            "the model refuses its first answers; begin with an empty store, or correct the model or the adapter: {sentence}"
+        );
+        network.complaints.add("the store", ComplaintKind::HasData, None, &text);
+        return false;
+    }
     for (request, response) in reads.into_iter().zip(responses) {
         // Missing and malformed answers are found out by the load. An empty set may be null here, as Go writes it.
         let Some(Response::Body(answer)) = response else { continue };
@@ -35,6 +52,28 @@ pub(crate) async fn find_nothing(
         }
     }
     true
+}
+
+/// Only the model knows the answers of an empty store.
+fn refusal(model: &Model, reads: Vec<Request>, responses: Vec<Option<Response>>) -> Option<String> {
+    let events = reads.into_iter().zip(responses).flat_map(|(read, response)| {
+        let completion = judge(&read, response.as_ref()).0.into_event(0, read.f, read.key.clone());
+        [
+            What::Invoke { p: 0, node: None, f: read.f.to_owned(), key: read.key, value: read.value.into() },
+            completion,
+        ]
+    });
+    let header = Header {
+        v: VERSION,
+        seed: 0,
+        scenario: Model::NAME.to_owned(),
+        faults: Vec::new(),
+        system: String::new(),
+        nodes: 0,
+        clock: "position".to_owned(),
+    };
+    let history = History::new(header, (0..).zip(events).map(|(i, what)| Event { i, t: 0, what }));
+    Some(model.check(&history, &Options::default()).verdict.anomalies().first()?.sentence.clone())
 }
 
 /// Returns whether the result of a read shows a value.

@@ -4,9 +4,8 @@ use crate::{
     Chosen, Mix, WorkloadName,
     calls::Response,
     message::parse,
-    model::failure_of,
     requests::{STREAM, judge},
-    workload::{Request, Workload},
+    workload::{Request, Workload, failure_of},
 };
 use checker::history::{event::What, recorder::Recorder};
 use harness::Completion;

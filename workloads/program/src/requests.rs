@@ -8,9 +8,8 @@ use crate::{
     drain::{close, drain},
     error_code::{KEY_DOES_NOT_EXIST, NOT_SUPPORTED, is_definite, name},
     message::Body,
-    model::failure_of,
     support::Support,
-    workload::{Request, Workload, abridge},
+    workload::{Request, Workload, abridge, failure_of},
 };
 use checker::history::event::{OpError, ProcessId};
 use harness::{Clients, Completion, Invocation, Load, is_answer};

@@ -157,7 +157,10 @@ impl Store {
         };
         let ids = subject.ids[..members].to_vec();
         let network = Arc::new(Network::new(&ids, &program, seed));
-        let setup = workloads.iter().find_map(|one| one.create(seed, &ids).setup(&ids));
+        let setup = workloads
+            .iter()
+            .filter(|one| one.built_in().is_some())
+            .find_map(|one| one.create(seed, &ids).setup(&ids));
         let sdk_files = Arc::new(SdkFiles::new(folder, &subject.ids));
         let connections = Connections::new(Arc::clone(&network), ids, setup, limit);
         let connections =
@@ -280,9 +283,9 @@ impl Store {
     pub async fn is_empty(&self, limit: Duration) -> bool {
         for at in 0..self.workloads.len() {
             let reads = self.new_workload(at).first_reads();
-            if !first_reads::find_nothing(&self.connections.network, &self.connections.ids[0], reads, limit)
-                .await
-            {
+            let Connections { network, ids, .. } = &*self.connections;
+            let model = self.workloads[at].model.as_ref();
+            if !first_reads::find_nothing(network, &ids[0], reads, model, limit).await {
                 return false;
             }
         }

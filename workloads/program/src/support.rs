@@ -2,8 +2,7 @@
 
 use crate::{
     error_code::{NOT_SUPPORTED, name},
-    model::failure_of,
-    workload::Request,
+    workload::{Request, failure_of},
 };
 use harness::{Completion, Flag};
 

@@ -96,7 +96,7 @@ impl CheckAdapterArgs {
         tables.retain(|name, _| adapter_check::has_writes(*name));
         if tables.is_empty() {
             return Err(Failure::Usage(format!(
-                "{} has no workload that writes; name one with --workload",
+                "{} has no built-in workload that writes; name one with --workload. The requests of models cannot be checked",
                 subject.name()
             )));
         }

@@ -17,7 +17,7 @@ Exit status: 0 valid, 1 anomaly, 2 wrong usage, 3 unknown.";
 /// For each command, the flags that `-h` shows (all if there are none), and the arguments of its examples.
 #[rustfmt::skip]
 const SUMMARIES: &[(&str, &str, &str)] = &[
-    ("run", "store etcd-bin program system-file compose-file nodes workload time-limit rate seed replay faults out",
+    ("run", "store etcd-bin program system-file compose-file nodes workload model time-limit rate seed replay faults out",
      "--store etcd --etcd-bin /usr/bin --faults kill-leader; --store redis; --program ./node.py --workload lin-kv --faults partition"),
     ("search", "store etcd-bin program system-file workload faults nodes time-limit seed out vary keep-going",
      "--program ./node.py; --store redis --time-limit 10m"),

@@ -91,6 +91,7 @@ fn workload_of_a_model_is_judged_in_runs_and_benchmarks() {
     let bench = "bench --model m.py --check all --program @single_node.py --rate 200 --time-limit 1s --warmup 0s --nodes 2";
     expect(dir, bench, 1, "model: linearizable");
     for (method, part) in [
+        ("def init(self): return 7", "refuses its first answers"),
         ("def final_reads(self): return []", "no final reads"),
         ("def learn(self, op): 1 / 0", "ZeroDivisionError"),
     ] {

@@ -13,7 +13,7 @@ use nix::{
 use std::{
     io::{self, ErrorKind, PipeReader, PipeWriter, Read, Write},
     os::{fd::AsFd, unix::process::CommandExt},
-    process::{Child, Command, Stdio},
+    process::{Child, Command, ExitStatus, Stdio},
     time::{Duration, Instant},
 };
 
@@ -105,7 +105,7 @@ impl Channel for Process {
         let begun = Instant::now();
         let line = [line.as_bytes(), b"\n"].concat();
         let mut unsent = &line[..];
-        let mut status = None;
+        let mut status: Option<ExitStatus> = None;
         loop {
             if !unsent.is_empty() {
                 match self.input.write(unsent) {
@@ -126,7 +126,12 @@ impl Channel for Process {
                 );
             }
             if let Some(status) = status.filter(|_| !has_more) {
-                return Err(self.failure(&format!("ended with {status}")));
+                let hint = if status.success() {
+                    " (it must answer until its input ends; with a library, call `run`)"
+                } else {
+                    ""
+                };
+                return Err(self.failure(&format!("ended with {status}{hint}")));
             }
             status = self.child.try_wait().ok().flatten();
             if self.cancel.is_cancelled() {

@@ -70,7 +70,7 @@ impl Model {
         user_model::check(history, options, &|| self.connect(options))
     }
 
-    pub(super) fn connect(&self, options: &Options) -> Result<Session, Failure> {
+    pub(crate) fn connect(&self, options: &Options) -> Result<Session, Failure> {
         let failure = |why: &dyn std::fmt::Display| Failure(format!("{}: {why}", self.text));
         // Python has read these files once it answers.
         let library = tempfile::tempdir().map_err(|why| failure(&why))?;
@@ -91,14 +91,18 @@ impl Model {
         let words = match executable::check(&file) {
             Ok(_) => vec![file],
             Err(_) if is_python && file.is_file() => vec!["python3".into(), file],
-            Err(why) if file.exists() => return Err(io::Error::other(why.to_string())),
+            Err(why) if file.exists() => {
+                return Err(io::Error::other(format!(
+                    "{why}. If it is source code, name the built program or a command"
+                )));
+            }
             Err(_) if self.text.contains(char::is_whitespace) => {
                 vec!["sh".into(), "-c".into(), self.text.clone().into()]
             }
             Err(_) => {
                 let names = Vec::from_iter(ready::ready_models().map(|(name, _)| name)).join(", ");
                 return Err(io::Error::other(format!(
-                    "there is no such file; name a program, a command, or one of {names}"
+                    "there is no such file; build it, or name a program, a command, or one of {names}"
                 )));
             }
         };

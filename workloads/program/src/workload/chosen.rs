@@ -3,8 +3,9 @@
 use super::{
     Mix, Workload,
     WorkloadName::{self, Broadcast, GCounter, GSet, PnCounter},
+    generated::Generated,
 };
-use crate::model::{Generated, Model};
+use crate::model::Model;
 use serde_json::json;
 
 /// Where the requests come from.

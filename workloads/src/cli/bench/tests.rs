@@ -99,6 +99,8 @@ const EFFECTS: &[(&str, &str)] = &[
     ("--workload-file w", "o"),
     ("--env A=1", "pso"),
     ("--level serializable", ""),
+    ("--model m", ""),
+    ("--generator g", ""),
     ("--latency 5ms", "apsolvhk"),
     ("--loss 1", "po"),
     ("--duplication 1", "po"),

@@ -16,8 +16,13 @@ impl RunArgs {
             known.extend((!known.contains(&name)).then_some(name));
         }
         let known = known.join(", ");
+        let mut defaults = tables.names();
+        // A ready store keeps the runs and folders that it was released with.
+        if flags.ready_store().is_some() && flags.workload_file.is_none() {
+            defaults.retain(|name| Model::ready(name).is_none());
+        }
         let names = match self.workload.as_str() {
-            "all" => flags.workload_of_model()?.map_or_else(|| tables.names(), |name| vec![name]),
+            "all" => flags.workload_of_model()?.map_or(defaults, |name| vec![name]),
             names => names.split(',').map(str::trim).collect(),
         };
         if names.is_empty() {

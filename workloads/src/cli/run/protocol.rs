@@ -155,6 +155,13 @@ impl StoreUnderTest for Subject {
             && args.of_program.model.is_none();
         let workloads = if space.guesses_workloads {
             WorkloadName::ALL.map(|name| vec![Chosen::new(name, Mix::default())]).to_vec()
+        } else if args.workload == "all"
+            && args.of_program.ready_store().is_some()
+            && args.of_program.model.is_none()
+        {
+            // Unlike a plain run, a search includes the ready models.
+            let workload = args.of_program.tables(self.properties().file)?.names().join(",");
+            RunArgs { workload, ..args.clone() }.protocol_workloads(self)?
         } else {
             args.protocol_workloads(self)?
         };

@@ -88,6 +88,8 @@ impl Bed {
         let folder = self.folder.path().to_str().unwrap();
         let words =
             ["assay"].into_iter().chain(line.split_whitespace()).map(|word| word.replace('@', folder));
+        let mut words: Vec<_> = words.map(Into::into).collect();
+        crate::cli::user_model::rename_levels(&mut words);
         let parsed =
             self.command.try_get_matches_from_mut(words).and_then(|matches| Cli::from_arg_matches(&matches));
         match parsed.map_err(|error| Failure::Usage(error.to_string()))?.command {

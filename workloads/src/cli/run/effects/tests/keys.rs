@@ -20,8 +20,8 @@ const SYSTEM_KEYS: &str = "
     upgrade = { image = 'z' }; about = 'z'; path = 'z'; version = 'z'; memory = '1KiB';
     requires = [{ name = 'z', check = 'true', install = 'z' }]";
 
-const WORKLOAD_KEYS: &str =
-    "rate = 7; mix = { write = 1 }; keys = 2; uses-per-key = 1; steps = 9; value-bytes = 9; amount = 99";
+const WORKLOAD_KEYS: &str = "rate = 7; mix = { write = 1 }; keys = 2; uses-per-key = 1; steps = 9; value-bytes = 9; amount = 99; \
+    model = 'absent'; generator = 'g'; settings = { a = 1 }";
 
 /// Each key that the parser lists after the unknown one of `line`, with its sample.
 fn keys(bed: &mut Bed, line: &str, samples: &'static str) -> Vec<(String, &'static str)> {
@@ -89,7 +89,11 @@ fn workload_keys_have_an_effect_or_are_refused() {
             match bed.resolve(line) {
                 Ok(outcome) => assert!(outcome.behaviour != plain.behaviour, "{workload}, {key}"),
                 Err(error) => assert!(
-                    error.to_string().contains(if key == "mix" { "line 1" } else { "does not apply" }),
+                    error.to_string().contains(match &*key {
+                        "mix" | "generator" | "settings" => "line 1",
+                        "model" => "absent",
+                        _ => "does not apply",
+                    }),
                     "{error}"
                 ),
             }

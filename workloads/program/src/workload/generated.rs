@@ -1,10 +1,7 @@
 //! A workload whose requests come from a model.
 
-use super::Model;
-use crate::{
-    message::Body,
-    workload::{Request, Workload},
-};
+use super::{Request, Workload};
+use crate::{message::Body, model::Model};
 use checker::{
     Options,
     history::event::OpError,
@@ -143,11 +140,6 @@ impl Workload for Generated {
         let Request { f, key, value, .. } = request;
         let operation = json!({ "f": f, "key": key, "input": value, "output": output, "outcome": outcome, "error": error });
         self.0.get_mut().completed.push(operation);
-    }
-
-    /// Only the model knows the answers of an empty store.
-    fn first_reads(&self) -> Vec<Request> {
-        Vec::new()
     }
 
     fn final_reads(&self) -> Vec<Request> {
