@@ -56,13 +56,25 @@ class Replica:
             else:
                 self.sense("file", bool(line))
         self.sense("kill", self.mark("running"))
-        self.sense("memory", (folder / "allocating").exists())
         self.sense("member", os.environ.get("JOINS") == "yes")
         self.sense("upgrade", os.environ.get("VERSION") == "2")
         if VARIANT == "clock" and not self.mark("boot"):
             (folder / "boot").write_text(str(time.time() - time.monotonic()))
         os.fsync(os.open(folder, os.O_RDONLY))
+        if VARIANT == "memory":
+            self.fork_server()
         signal.signal(signal.SIGTERM, lambda *_: self.stop())
+
+    def fork_server(self) -> None:
+        """Returns in a child. A lack of memory ends only that larger process, while Assay kills both.
+
+        The server cannot sense this itself: a container's limit also evicts its code, so it may end at any instruction.
+        """
+        if os.fork():
+            os.wait()
+            time.sleep(TICK_S)
+            self.sense("memory", True)
+            os._exit(1)
 
     def mark(self, name: str) -> bool:
         """Creates an empty file, and returns whether it was there."""
@@ -94,9 +106,7 @@ class Replica:
         if now > self.gossiped + GOSSIP_S and VARIANT != "bypass":
             self.gossip()
             if VARIANT == "memory" and not self.is_broken:
-                self.mark("allocating")
                 self.leaked.append(b"x" * (4 << 20))
-                (self.folder / "allocating").unlink()
 
     def gossip(self) -> None:
         self.gossiped = time.monotonic()

@@ -42,7 +42,7 @@ TABLE = [
     Row("disk-power-loss-all", 1, "program netns containers ssh", "elsewhere", "changed no data file", "", "kill-one"),
     Row("file-flip", 3, f"program {SERVERS}", "elsewhere", "changed no data file"),
     Row("cpu-one", 1, f"program {SERVERS}", "detached", "none of its own", "program containers"),
-    Row("memory-one", 1, f"program {SERVERS}", "detached", "none of its own", "program containers", "pause-one"),
+    Row("memory-one", 1, f"program {SERVERS}", "detached", "none of its own", "program containers", "kill-one"),
     Row("clock-forward", 1, "local netns", "inert", "tells a time"),
     Row("clock-monotonic", 1, "program", "", "", "program"),
     Row("member-replace", 3, SERVERS, "inert", "`leave` failed"),
