@@ -27,7 +27,6 @@ use tokio::sync::watch;
 pub struct NodeStatus {
     /// This member.
     pub id: NodeId,
-    /// Id of the cluster.
     pub cluster_id: u64,
     /// The member's role in the current term.
     pub role: Role,

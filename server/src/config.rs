@@ -12,7 +12,7 @@ use crate::{
 };
 pub use crate::{api::tokens::JwtFiles, url::Url};
 use raft::types::NodeId;
-use std::{collections::BTreeMap, fmt, path::PathBuf, time::Duration};
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 pub use transport::{Certificate, Transport};
 pub use values::AuthToken;
 
@@ -116,21 +116,13 @@ impl InitialCluster {
 }
 
 /// An invalid flag. The message names the flag and the remedy.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("--{flag}: {problem}")]
 pub struct ConfigError {
-    /// The flag.
     pub flag: &'static str,
     /// The problem and its remedy.
     pub problem: String,
 }
-
-impl fmt::Display for ConfigError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "--{}: {}", self.flag, self.problem)
-    }
-}
-
-impl std::error::Error for ConfigError {}
 
 /// Collects the errors of all flags.
 #[derive(Default)]

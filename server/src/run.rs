@@ -41,7 +41,6 @@ pub enum RunError {
     Listen {
         /// The flag that contains the URL.
         flag: &'static str,
-        /// The URL.
         url: String,
         /// The operating system's error.
         source: io::Error,

@@ -3,10 +3,12 @@
 //!
 //! The generated files are committed, so that a build needs no protobuf compiler. After changing a definition,
 //! regenerate them with `UPDATE=1 cargo test -p assay-proto`.
-#![expect(clippy::allow_attributes, reason = "generated code")]
 
+#[doc(hidden)]
+pub mod bytes_codec;
 pub mod error;
 pub mod json;
+mod macros;
 mod operations;
 pub mod table;
 

@@ -1,7 +1,10 @@
 //! Generates the code under `src/generated` and checks that the committed files equal it. `UPDATE=1` rewrites them.
 
-use prost_build::{Config, Service, ServiceGenerator};
-use protox::prost_reflect::{DescriptorPool, FieldDescriptor, Kind};
+use heck::{ToSnakeCase as _, ToUpperCamelCase as _};
+use prost_build::Config;
+use protox::prost_reflect::{
+    DescriptorPool, FieldDescriptor, FileDescriptor, Kind, MethodDescriptor, ServiceDescriptor,
+};
 use std::{
     env,
     fmt::{self, Write as _},
@@ -27,9 +30,18 @@ fn committed_code_equals_the_definitions() {
     let pool = DescriptorPool::from_file_descriptor_set(descriptors.clone()).expect("complete definitions");
     fs::write(out.path().join("messages.in"), messages(&pool).expect("text")).expect("a written file");
     fs::write(out.path().join("methods.in"), methods(&pool).expect("text")).expect("a written file");
+    let clients = tonic_prost_build::configure().build_server(false).service_generator();
     let mut config = Config::new();
-    config.enable_type_names().bytes(["."]).out_dir(out.path()).service_generator(Box::new(Services));
+    config.bytes(["."]).out_dir(out.path()).service_generator(clients);
     config.compile_fds(descriptors).expect("generated code");
+    // prost and tonic can generate names and servers too, but repeat the code of `src/macros.rs` for each item.
+    for file in pool.files() {
+        let path = out.path().join(format!("{}.rs", file.package_name()));
+        let mut code = fs::read_to_string(&path).expect("the code of the package");
+        write_names(&mut code, &file).expect("text");
+        file.services().try_for_each(|service| write_server(&mut code, &service)).expect("text");
+        fs::write(path, code).expect("a written file");
+    }
 
     let committed = root.join("src/generated");
     let mut changed = Vec::new();
@@ -49,15 +61,63 @@ fn committed_code_equals_the_definitions() {
     assert!(changed.is_empty(), "{changed:?} differ: run `UPDATE=1 cargo test -p assay-proto`");
 }
 
-/// Generates the clients and servers. The methods of the trait `Kv` have defaults, so that implementations without
-/// `RangeStream` compile. In other traits, defaults would remove the associated types of streams.
-struct Services;
-
-impl ServiceGenerator for Services {
-    fn generate(&mut self, service: Service, code: &mut String) {
-        let builder = tonic_prost_build::configure().generate_default_stubs(service.proto_name == "KV");
-        builder.service_generator().generate(service, code);
+fn write_names(code: &mut String, file: &FileDescriptor) -> fmt::Result {
+    writeln!(code, "crate::macros::names! {{\n    package {:?};", file.package_name())?;
+    for message in file.messages() {
+        assert_eq!(message.child_messages().len(), 0, "{}: nested messages get no name", message.name());
+        writeln!(code, "    {} = {:?},", message.name().to_upper_camel_case(), message.name())?;
     }
+    writeln!(code, "}}")
+}
+
+/// Writes the module with the trait and the server of a service.
+fn write_server(code: &mut String, service: &ServiceDescriptor) -> fmt::Result {
+    let name = service.name().to_upper_camel_case();
+    writeln!(code, "pub mod {}_server {{", name.to_snake_case())?;
+    writeln!(code, "    #[tonic::async_trait]\n    pub trait {name}: Send + Sync + 'static {{")?;
+    service.methods().try_for_each(|method| write_trait_method(code, &method))?;
+    writeln!(code, "    }}\n    crate::macros::server! {{")?;
+    writeln!(code, "        {name}Server serves {name} as {:?};", service.full_name())?;
+    for method in service.methods() {
+        let kind = match (method.is_client_streaming(), method.is_server_streaming()) {
+            (false, false) => "unary",
+            (false, true) => "server_streaming",
+            (true, false) => "client_streaming",
+            (true, true) => "streaming",
+        };
+        writeln!(code, "        {:?} => {kind}({}),", path(&method), method.name().to_snake_case())?;
+    }
+    writeln!(code, "    }}\n}}")
+}
+
+/// The methods of the trait `Kv` have defaults, so that implementations without `RangeStream` compile. In other traits,
+/// defaults would remove the associated types of streams.
+fn write_trait_method(code: &mut String, method: &MethodDescriptor) -> fmt::Result {
+    let has_default = method.parent_service().name() == "KV";
+    let mut request = format!("super::{}", method.input().name().to_upper_camel_case());
+    let mut response = format!("super::{}", method.output().name().to_upper_camel_case());
+    if method.is_client_streaming() {
+        request = format!("tonic::Streaming<{request}>");
+    }
+    if method.is_server_streaming() && has_default {
+        response = format!("tonic::codegen::BoxStream<{response}>");
+    } else if method.is_server_streaming() {
+        let stream = format!("tonic::codegen::tokio_stream::Stream<Item = tonic::Result<{response}>>");
+        writeln!(code, "        type {}Stream: {stream}\n            + Send + 'static;", method.name())?;
+        response = format!("Self::{}Stream", method.name());
+    }
+    let (parameter, body) = if has_default {
+        ("_", " {\n            Err(tonic::Status::unimplemented(\"Not yet implemented\"))\n        }")
+    } else {
+        ("request", ";")
+    };
+    let name = method.name().to_snake_case();
+    writeln!(code, "        async fn {name}(&self, {parameter}: tonic::Request<{request}>)")?;
+    writeln!(code, "            -> tonic::Result<tonic::Response<{response}>>{body}")
+}
+
+fn path(method: &MethodDescriptor) -> String {
+    format!("/{}/{}", method.parent_service().full_name(), method.name())
 }
 
 /// All messages of the API by name, for `table::MESSAGES`.
@@ -92,7 +152,7 @@ fn methods(pool: &DescriptorPool) -> Result<String, fmt::Error> {
     let mut table = "&[\n".to_string();
     for service in pool.services() {
         for method in service.methods() {
-            writeln!(table, "    \"/{}/{}\",", service.full_name(), method.name())?;
+            writeln!(table, "    {:?},", path(&method))?;
         }
     }
     Ok(table + "]\n")

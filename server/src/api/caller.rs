@@ -22,7 +22,6 @@ tokio::task_local! {
 pub enum Caller {
     /// The server itself, for its health check.
     Server,
-    /// A client.
     Client {
         /// The token that the client sent.
         token: Option<String>,

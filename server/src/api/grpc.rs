@@ -1,9 +1,7 @@
 //! The gRPC side of the port: finds the service, counts the call, and formats errors like etcd.
 
 use super::{
-    Api,
-    bytes_codec::BytesCodec,
-    election, health,
+    Api, election, health,
     lease::keep_alives,
     memory::{self, REQUEST_COPIES},
     messages::MessageCounter,
@@ -17,6 +15,7 @@ use super::{
 use crate::{
     backend::Backend,
     proto::{
+        bytes_codec::BytesCodec,
         etcdserverpb::{
             LeaseKeepAliveRequest, LeaseKeepAliveResponse, RangeRequest, RangeStreamResponse,
             SnapshotRequest, SnapshotResponse, WatchRequest,
@@ -85,7 +84,7 @@ impl<B: Backend> Grpc<B> {
                     .await
                     .map(tonic::Response::new)
             });
-            self.framing(BytesCodec).unary(operation, request).await
+            self.framing(BytesCodec::default()).unary(operation, request).await
         };
         // Only errors carry their status in the headers.
         let Some(refusal) = Status::from_header_map(response.headers()) else {

@@ -11,7 +11,6 @@ use tokens::Tokens;
 use tokio::sync::{Semaphore, watch as watch_channel};
 
 mod auth;
-mod bytes_codec;
 mod caller;
 mod cluster;
 pub(crate) mod deadline;

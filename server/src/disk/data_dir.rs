@@ -114,7 +114,6 @@ pub struct Birth {
 pub struct Opened<F: Files> {
     /// The log.
     pub wal: Wal<F>,
-    /// The images.
     pub images: Images<F>,
     /// The newest image; index 0 stands for the empty state, which has no chunks.
     pub image: SnapshotMeta,

@@ -1,12 +1,11 @@
 //! Errors of a data directory.
 
 use raft::types::{LogIndex, NodeId};
-use std::{fmt, io, path::PathBuf};
+use std::{io, path::PathBuf};
 
 /// The owner of a data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// The cluster.
     pub cluster: u64,
     /// The member.
     pub node: NodeId,
@@ -32,28 +31,34 @@ impl Identity {
 }
 
 /// Why a data directory cannot be used. Its data was not changed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// The operating system reported an error.
+    #[error("cannot {doing} {file}: {source}")]
     Io {
         /// The failed operation.
         doing: &'static str,
-        /// The file.
         file: PathBuf,
         /// The operating system's error.
         source: io::Error,
     },
     /// Another process uses the directory.
+    #[error("another process holds the lock {file}. Stop it, or choose another --data-dir.")]
     Locked {
         /// The lock file.
         file: PathBuf,
     },
     /// The restore of a backup into this directory was interrupted.
-    HalfRestored {
-        /// The directory.
-        dir: PathBuf,
-    },
+    #[error(
+        "{dir} holds half of a backup: `snapshot restore` did not end. Repeat that command: it begins anew."
+    )]
+    HalfRestored { dir: PathBuf },
     /// The directory belongs to another cluster or another member.
+    #[error(
+        "{file} belongs to {what} {got:x}, this server is of {what} {wanted:x}. Choose another \
+         --data-dir, or start with the --name, --initial-cluster and --initial-cluster-token that \
+         the directory was made with."
+    )]
     Foreign {
         /// The file with the other identity.
         file: PathBuf,
@@ -64,9 +69,11 @@ pub enum OpenError {
         /// The id in the file.
         got: u64,
     },
-    /// The file has a format version that this server cannot read.
+    #[error(
+        "{file} has format version {got}, this program reads version {wanted}. Use the program that \
+         wrote it."
+    )]
     Version {
-        /// The file.
         file: PathBuf,
         /// The supported version.
         wanted: u32,
@@ -74,22 +81,22 @@ pub enum OpenError {
         got: u32,
     },
     /// Data that had been flushed has changed.
+    #[error("{file} is damaged at offset {offset}: {why}. Nothing was changed. {REMEDY}")]
     Damaged {
-        /// The file.
         file: PathBuf,
         /// Position of the damage in bytes.
         offset: u64,
         /// Description of the damage.
         why: String,
     },
-    /// A required file is missing.
+    #[error("{what} is missing in {place}. {REMEDY}")]
     Missing {
         /// The directory or file that was searched.
         place: PathBuf,
         /// The missing content.
         what: String,
     },
-    /// The log does not begin where the newest usable image ends.
+    #[error("the newest usable image ends at entry {image}, but the log begins at entry {first}. {REMEDY}")]
     Gap {
         /// Last entry in the image.
         image: LogIndex,
@@ -102,64 +109,6 @@ pub enum OpenError {
 const REMEDY: &str = "Restore this directory from a copy, or remove the member from the cluster and add it \
                       again with an empty directory; never start it empty under its old identity, for it \
                       would forget what it acknowledged.";
-
-impl fmt::Display for OpenError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Io { doing, file, source } => write!(f, "cannot {doing} {}: {source}", file.display()),
-            Self::Locked { file } => write!(
-                f,
-                "another process holds the lock {}. Stop it, or choose another --data-dir.",
-                file.display()
-            ),
-            Self::HalfRestored { dir } => write!(
-                f,
-                "{} holds half of a backup: `snapshot restore` did not end. Repeat that command: it begins anew.",
-                dir.display()
-            ),
-            Self::Foreign { file, what, wanted, got } => write!(
-                f,
-                "{} belongs to {what} {got:x}, this server is of {what} {wanted:x}. Choose another \
-                 --data-dir, or start with the --name, --initial-cluster and --initial-cluster-token that \
-                 the directory was made with.",
-                file.display()
-            ),
-            Self::Version { file, wanted, got } => write!(
-                f,
-                "{} has format version {got}, this program reads version {wanted}. Use the program that \
-                 wrote it.",
-                file.display()
-            ),
-            Self::Damaged { file, offset, why } => write!(
-                f,
-                "{} is damaged at offset {offset}: {why}. Nothing was changed. {REMEDY}",
-                file.display()
-            ),
-            Self::Missing { place, what } => {
-                write!(f, "{what} is missing in {}. {REMEDY}", place.display())
-            }
-            Self::Gap { image, first } => write!(
-                f,
-                "the newest usable image ends at entry {image}, but the log begins at entry {first}. {REMEDY}"
-            ),
-        }
-    }
-}
-
-impl std::error::Error for OpenError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            Self::Io { source, .. } => Some(source),
-            Self::Locked { .. }
-            | Self::HalfRestored { .. }
-            | Self::Foreign { .. }
-            | Self::Version { .. }
-            | Self::Damaged { .. }
-            | Self::Missing { .. }
-            | Self::Gap { .. } => None,
-        }
-    }
-}
 
 /// Adds the failed operation to an operating system's error.
 pub(super) trait Doing<T> {
@@ -174,30 +123,12 @@ impl<T> Doing<T> for io::Result<T> {
 }
 
 /// Why a turn could not be made durable; the node must stop.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("cannot {doing} {file}: {source}; what reached the disk is unknown")]
 pub struct SaveError {
     /// The failed operation.
     pub doing: &'static str,
-    /// The file.
     pub file: PathBuf,
     /// The operating system's error.
     pub source: io::Error,
-}
-
-impl fmt::Display for SaveError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "cannot {} {}: {}; what reached the disk is unknown",
-            self.doing,
-            self.file.display(),
-            self.source
-        )
-    }
-}
-
-impl std::error::Error for SaveError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        Some(&self.source)
-    }
 }

@@ -15,10 +15,7 @@ use raft::{
     message::{Body, Message},
     types::{NodeId, SnapshotMeta},
 };
-use std::{
-    fmt,
-    io::{self, Read},
-};
+use std::io::{self, Read};
 
 /// Maximum size of a frame in bytes. An append of `max_append_bytes`, or of a single entry of the maximum size, is far
 /// smaller.
@@ -52,33 +49,23 @@ pub enum Frame {
 }
 
 /// Why a connection cannot continue.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum FrameError {
     /// The connection failed or ended.
+    #[error("{0}")]
     Io(io::Error),
     /// The other side sent an invalid frame.
+    #[error("malformed frame: {0}")]
     Malformed(DecodeError),
-    /// The checksum of a frame does not match.
+    #[error("the checksum of a frame does not match")]
     Checksum,
     /// The frame is empty or exceeds the maximum size.
+    #[error("a frame cannot have {0} bytes")]
     Length(usize),
     /// The frame is not allowed on this kind of connection.
+    #[error("a frame has no place on this connection")]
     OutOfPlace,
 }
-
-impl fmt::Display for FrameError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Io(error) => error.fmt(f),
-            Self::Malformed(error) => write!(f, "malformed frame: {error}"),
-            Self::Checksum => write!(f, "the checksum of a frame does not match"),
-            Self::Length(len) => write!(f, "a frame cannot have {len} bytes"),
-            Self::OutOfPlace => write!(f, "a frame has no place on this connection"),
-        }
-    }
-}
-
-impl std::error::Error for FrameError {}
 
 impl From<io::Error> for FrameError {
     fn from(error: io::Error) -> FrameError {

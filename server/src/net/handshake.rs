@@ -55,7 +55,6 @@ pub enum Purpose {
 /// The identity of one end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Party {
-    /// Its cluster.
     pub cluster: u64,
     /// The member.
     pub node: NodeId,
@@ -83,7 +82,6 @@ pub enum HandshakeError {
     Cluster {
         /// Its cluster.
         theirs: u64,
-        /// Ours.
         ours: u64,
     },
     /// The called member has another id than expected.
@@ -96,10 +94,7 @@ pub enum HandshakeError {
     /// The other side says that this member was removed from the cluster.
     Removed,
     /// A member has another data directory than the recorded one.
-    Replaced {
-        /// The member.
-        member: NodeId,
-    },
+    Replaced { member: NodeId },
     /// The other side refused for a reason that this side cannot see.
     Refused,
 }

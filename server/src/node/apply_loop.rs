@@ -47,7 +47,6 @@ pub(super) enum Work {
     Install(SnapshotMeta),
     /// Pin the state for this `InstallSnapshot` message.
     Pin(Message),
-    /// Stop.
     Stop,
 }
 

@@ -10,19 +10,21 @@ use crate::{
 };
 use raft::types::{LogIndex, SnapshotMeta};
 use std::{
-    fmt, io,
+    io,
     sync::{Arc, atomic::Ordering::Relaxed},
     time::Instant,
 };
 
 /// Why an image cannot be loaded.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum LoadError {
     /// The file cannot be read.
+    #[error("{0}")]
     File(OpenError),
-    /// The file is intact, but does not contain a valid state.
+    #[error("the image is intact, but holds no state: {0}")]
     State(RestoreError),
     /// The state's index differs from the one in the file's header.
+    #[error("the image should end at entry {wanted}, and ends at {got}")]
     Index {
         /// The index in the header.
         wanted: LogIndex,
@@ -30,20 +32,6 @@ pub enum LoadError {
         got: LogIndex,
     },
 }
-
-impl fmt::Display for LoadError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::File(error) => error.fmt(f),
-            Self::State(error) => write!(f, "the image is intact, but holds no state: {error}"),
-            Self::Index { wanted, got } => {
-                write!(f, "the image should end at entry {wanted}, and ends at {got}")
-            }
-        }
-    }
-}
-
-impl std::error::Error for LoadError {}
 
 /// Loads the image that ends at `index`. For 0, returns the empty state of a cluster that begins with `birth`.
 ///

@@ -9,7 +9,6 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 pub struct Options {
     /// This member.
     pub id: NodeId,
-    /// Its cluster.
     pub cluster_id: u64,
     /// The initial members of the cluster.
     pub roster: Roster,

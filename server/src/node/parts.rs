@@ -32,7 +32,7 @@ use raft::{
 };
 use std::{
     collections::BTreeSet,
-    fmt, io,
+    io,
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicU64},
@@ -41,30 +41,21 @@ use std::{
 use tokio::sync::{mpsc, watch};
 
 /// Why a node could not be started.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// Raft refused its parameters or the data on disk.
+    #[error("{0}")]
     Raft(raft::StartError),
     /// The newest image could not be loaded.
+    #[error("{0}")]
     Image(images::LoadError),
     /// An error of the operating system.
+    #[error("{0}")]
     Io(io::Error),
     /// The trace cannot be written.
+    #[error("--trace: {0}; name another file")]
     Trace(io::Error),
 }
-
-impl fmt::Display for StartError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Raft(error) => error.fmt(f),
-            Self::Image(error) => error.fmt(f),
-            Self::Io(error) => error.fmt(f),
-            Self::Trace(error) => write!(f, "--trace: {error}; name another file"),
-        }
-    }
-}
-
-impl std::error::Error for StartError {}
 
 /// The settings of a node, and its connections to the rest of the process.
 pub(super) struct Setting {

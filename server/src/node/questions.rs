@@ -56,7 +56,6 @@ impl Question {
 /// The answer to [`Question::Members`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MembersAnswer {
-    /// Id of the cluster.
     pub cluster_id: u64,
     /// The initial members of the cluster.
     pub birth: Roster,

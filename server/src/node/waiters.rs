@@ -7,7 +7,6 @@ use tokio::sync::oneshot;
 
 /// The channel to a waiting request.
 pub(super) enum Waiter {
-    /// A proposal.
     Proposal(oneshot::Sender<Outcome>),
     /// A linearizable read.
     Read(oneshot::Sender<Result<(), ApiError>>),

@@ -47,7 +47,6 @@ pub enum Input {
     Propose {
         /// The caller's number; must not be reused.
         number: u64,
-        /// The command.
         command: Bytes,
     },
     /// Request a linearizable read.
@@ -59,7 +58,6 @@ pub enum Input {
     Receive {
         /// The sender.
         from: NodeId,
-        /// The message.
         message: PeerMessage,
     },
     /// A message of [`Turn::outgoing`] was certainly not sent.

@@ -12,7 +12,6 @@ use raft::{
 /// A message from one member to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PeerMessage {
-    /// A message of Raft.
     Raft(Message),
     /// Asks the receiver to propose this command if it leads this term. There is no answer unless the command is
     /// refused: the sender sees it in the log, or sees an entry of a later term there and knows that it will never be
@@ -84,6 +83,5 @@ pub enum Refusal {
 pub struct Outgoing {
     /// The receiver.
     pub to: NodeId,
-    /// The message.
     pub message: PeerMessage,
 }

@@ -3,26 +3,28 @@
 use super::format::{self, FORMAT, HEADER_BYTES, MAGIC, RECORD_BYTES_MAX, RECORD_HEADER_BYTES, Record};
 use crate::codec::DecodeError;
 use bytes::Bytes;
-use std::fmt;
 
 /// Why a file is not a valid trace.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TraceError {
     /// The file does not begin with a trace header.
+    #[error("it is no trace: name a file that `assay-server --trace` wrote")]
     Foreign,
-    /// The file has another version of the format.
+    #[error("it has format {0}; this program reads format {FORMAT}: use the one that wrote it")]
     Format(u32),
-    /// A record's checksum does not match.
+    #[error("the record at offset {offset} is damaged: its checksum does not match")]
     Checksum {
         /// Offset of the record in bytes.
         offset: usize,
     },
     /// A record's length is invalid.
+    #[error("the record at offset {offset} is damaged: its length cannot be")]
     Length {
         /// Offset of the record in bytes.
         offset: usize,
     },
     /// A record is intact, but its content is invalid.
+    #[error("the record at offset {offset} makes no sense: {error}")]
     Contents {
         /// Offset of the record in bytes.
         offset: usize,
@@ -30,31 +32,6 @@ pub enum TraceError {
         error: DecodeError,
     },
 }
-
-impl fmt::Display for TraceError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            TraceError::Foreign => write!(f, "it is no trace: name a file that `assay-server --trace` wrote"),
-            TraceError::Format(format) => {
-                write!(
-                    f,
-                    "it has format {format}; this program reads format {FORMAT}: use the one that wrote it"
-                )
-            }
-            TraceError::Checksum { offset } => {
-                write!(f, "the record at offset {offset} is damaged: its checksum does not match")
-            }
-            TraceError::Length { offset } => {
-                write!(f, "the record at offset {offset} is damaged: its length cannot be")
-            }
-            TraceError::Contents { offset, error } => {
-                write!(f, "the record at offset {offset} makes no sense: {error}")
-            }
-        }
-    }
-}
-
-impl std::error::Error for TraceError {}
 
 /// Reads the records of a trace in order. An incomplete last record ends the trace: the member was killed while writing
 /// it.

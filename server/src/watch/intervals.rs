@@ -10,7 +10,6 @@ use std::cmp::Ordering;
 /// The exclusive end of a range.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Edge {
-    /// A key.
     Key(Bytes),
     /// After all keys.
     End,

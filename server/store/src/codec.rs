@@ -4,54 +4,41 @@
 
 use bytes::{Buf, BufMut, Bytes};
 use raft::types::{Entry, HardState, LogIndex, Membership, NodeId, Payload, SnapshotMeta, Term};
-use std::{collections::BTreeSet, fmt};
+use std::collections::BTreeSet;
 
 /// Maximum number of nodes in one set of a membership.
 const NODES_MAX: usize = 1024;
 
 /// Why bytes cannot be decoded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// The input ends too early.
+    #[error("{wanted} bytes wanted, {left} left")]
     Short {
-        /// Required number of bytes.
         wanted: usize,
         /// Remaining number of bytes.
         left: usize,
     },
     /// An unknown tag.
+    #[error("{got} is no {what}")]
     Tag {
         /// The type that the tag belongs to.
         what: &'static str,
         /// The tag.
         got: u64,
     },
-    /// More elements than allowed.
+    #[error("{got} {what} are too many")]
     TooMany {
         /// The type of the elements.
         what: &'static str,
         /// The number found.
         got: usize,
     },
-    /// Additional bytes after the end.
+    #[error("{0} bytes after the end")]
     Trailing(usize),
-    /// Text that is not UTF-8.
+    #[error("text is not UTF-8")]
     Text,
 }
-
-impl fmt::Display for DecodeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Short { wanted, left } => write!(f, "{wanted} bytes wanted, {left} left"),
-            Self::Tag { what, got } => write!(f, "{got} is no {what}"),
-            Self::TooMany { what, got } => write!(f, "{got} {what} are too many"),
-            Self::Trailing(n) => write!(f, "{n} bytes after the end"),
-            Self::Text => write!(f, "text is not UTF-8"),
-        }
-    }
-}
-
-impl std::error::Error for DecodeError {}
 
 /// Reads values from the front of a buffer. Returned byte strings share the buffer's memory.
 #[derive(Debug)]

@@ -68,27 +68,16 @@ pub struct Bench {
 }
 
 /// Why a run failed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum BenchError {
-    /// The initial keys could not be written.
+    #[error("the keys could not be written before the load: {0}")]
     Preload(String),
     /// The watches or the compactions beside the load could not start.
+    #[error("{0}")]
     BackgroundTasks(String),
-    /// The output files could not be written.
+    #[error("the results cannot be written: {0}")]
     Files(io::Error),
 }
-
-impl fmt::Display for BenchError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            BenchError::Preload(text) => write!(f, "the keys could not be written before the load: {text}"),
-            BenchError::BackgroundTasks(text) => f.write_str(text),
-            BenchError::Files(error) => write!(f, "the results cannot be written: {error}"),
-        }
-    }
-}
-
-impl std::error::Error for BenchError {}
 
 impl From<io::Error> for BenchError {
     fn from(error: io::Error) -> BenchError {

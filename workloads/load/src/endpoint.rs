@@ -232,20 +232,13 @@ impl Endpoint {
 }
 
 /// Why a server is unreachable.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{url} cannot be reached: {error}")]
 pub struct Unreachable {
     /// URL of the endpoint.
     pub url: String,
     pub error: io::Error,
 }
-
-impl fmt::Display for Unreachable {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} cannot be reached: {}", self.url, self.error)
-    }
-}
-
-impl std::error::Error for Unreachable {}
 
 /// Checks that every endpoint accepts connections.
 ///

@@ -170,7 +170,6 @@ pub enum Kind {
 /// A load without its rate.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Workload {
-    /// Name of the workload.
     pub name: String,
     /// Kind of the load.
     pub kind: Kind,

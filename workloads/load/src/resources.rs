@@ -102,7 +102,6 @@ fn own_cpu_s() -> f64 {
 /// A server whose resource usage is recorded.
 #[derive(Clone, Debug)]
 pub struct MonitoredServer {
-    /// Name of the server.
     pub name: String,
     /// Its process id, if it runs on this machine.
     pub pid: Option<u32>,

@@ -11,16 +11,6 @@ pub struct ResponseHeader {
     #[prost(uint64, tag = "4")]
     pub raft_term: u64,
 }
-impl ::prost::Name for ResponseHeader {
-    const NAME: &'static str = "ResponseHeader";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.ResponseHeader".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.ResponseHeader".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RangeRequest {
     #[prost(bytes = "bytes", tag = "1")]
@@ -138,16 +128,6 @@ pub mod range_request {
         }
     }
 }
-impl ::prost::Name for RangeRequest {
-    const NAME: &'static str = "RangeRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.RangeRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.RangeRequest".into()
-    }
-}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RangeResponse {
     #[prost(message, optional, tag = "1")]
@@ -160,31 +140,11 @@ pub struct RangeResponse {
     #[prost(int64, tag = "4")]
     pub count: i64,
 }
-impl ::prost::Name for RangeResponse {
-    const NAME: &'static str = "RangeResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.RangeResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.RangeResponse".into()
-    }
-}
 /// Since etcd 3.7. All chunks merged are the response of Range. Only the last one has `header`, `more` and `count`.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RangeStreamResponse {
     #[prost(message, optional, tag = "1")]
     pub range_response: ::core::option::Option<RangeResponse>,
-}
-impl ::prost::Name for RangeStreamResponse {
-    const NAME: &'static str = "RangeStreamResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.RangeStreamResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.RangeStreamResponse".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PutRequest {
@@ -201,32 +161,12 @@ pub struct PutRequest {
     #[prost(bool, tag = "6")]
     pub ignore_lease: bool,
 }
-impl ::prost::Name for PutRequest {
-    const NAME: &'static str = "PutRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.PutRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.PutRequest".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PutResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
     #[prost(message, optional, tag = "2")]
     pub prev_kv: ::core::option::Option<super::mvccpb::KeyValue>,
-}
-impl ::prost::Name for PutResponse {
-    const NAME: &'static str = "PutResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.PutResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.PutResponse".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DeleteRangeRequest {
@@ -237,16 +177,6 @@ pub struct DeleteRangeRequest {
     #[prost(bool, tag = "3")]
     pub prev_kv: bool,
 }
-impl ::prost::Name for DeleteRangeRequest {
-    const NAME: &'static str = "DeleteRangeRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.DeleteRangeRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.DeleteRangeRequest".into()
-    }
-}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct DeleteRangeResponse {
     #[prost(message, optional, tag = "1")]
@@ -255,16 +185,6 @@ pub struct DeleteRangeResponse {
     pub deleted: i64,
     #[prost(message, repeated, tag = "3")]
     pub prev_kvs: ::prost::alloc::vec::Vec<super::mvccpb::KeyValue>,
-}
-impl ::prost::Name for DeleteRangeResponse {
-    const NAME: &'static str = "DeleteRangeResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.DeleteRangeResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.DeleteRangeResponse".into()
-    }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RequestOp {
@@ -285,16 +205,6 @@ pub mod request_op {
         RequestTxn(super::TxnRequest),
     }
 }
-impl ::prost::Name for RequestOp {
-    const NAME: &'static str = "RequestOp";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.RequestOp".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.RequestOp".into()
-    }
-}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ResponseOp {
     #[prost(oneof = "response_op::Response", tags = "1, 2, 3, 4")]
@@ -312,16 +222,6 @@ pub mod response_op {
         ResponseDeleteRange(super::DeleteRangeResponse),
         #[prost(message, tag = "4")]
         ResponseTxn(super::TxnResponse),
-    }
-}
-impl ::prost::Name for ResponseOp {
-    const NAME: &'static str = "ResponseOp";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.ResponseOp".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.ResponseOp".into()
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -440,16 +340,6 @@ pub mod compare {
         Lease(i64),
     }
 }
-impl ::prost::Name for Compare {
-    const NAME: &'static str = "Compare";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.Compare".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.Compare".into()
-    }
-}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct TxnRequest {
     #[prost(message, repeated, tag = "1")]
@@ -458,16 +348,6 @@ pub struct TxnRequest {
     pub success: ::prost::alloc::vec::Vec<RequestOp>,
     #[prost(message, repeated, tag = "3")]
     pub failure: ::prost::alloc::vec::Vec<RequestOp>,
-}
-impl ::prost::Name for TxnRequest {
-    const NAME: &'static str = "TxnRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.TxnRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.TxnRequest".into()
-    }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct TxnResponse {
@@ -478,16 +358,6 @@ pub struct TxnResponse {
     #[prost(message, repeated, tag = "3")]
     pub responses: ::prost::alloc::vec::Vec<ResponseOp>,
 }
-impl ::prost::Name for TxnResponse {
-    const NAME: &'static str = "TxnResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.TxnResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.TxnResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CompactionRequest {
     #[prost(int64, tag = "1")]
@@ -496,43 +366,13 @@ pub struct CompactionRequest {
     #[prost(bool, tag = "2")]
     pub physical: bool,
 }
-impl ::prost::Name for CompactionRequest {
-    const NAME: &'static str = "CompactionRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.CompactionRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.CompactionRequest".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CompactionResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
 }
-impl ::prost::Name for CompactionResponse {
-    const NAME: &'static str = "CompactionResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.CompactionResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.CompactionResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HashRequest {}
-impl ::prost::Name for HashRequest {
-    const NAME: &'static str = "HashRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.HashRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.HashRequest".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HashResponse {
     #[prost(message, optional, tag = "1")]
@@ -540,31 +380,11 @@ pub struct HashResponse {
     #[prost(uint32, tag = "2")]
     pub hash: u32,
 }
-impl ::prost::Name for HashResponse {
-    const NAME: &'static str = "HashResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.HashResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.HashResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HashKvRequest {
     /// 0 means the newest revision.
     #[prost(int64, tag = "1")]
     pub revision: i64,
-}
-impl ::prost::Name for HashKvRequest {
-    const NAME: &'static str = "HashKVRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.HashKVRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.HashKVRequest".into()
-    }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HashKvResponse {
@@ -577,28 +397,8 @@ pub struct HashKvResponse {
     #[prost(int64, tag = "4")]
     pub hash_revision: i64,
 }
-impl ::prost::Name for HashKvResponse {
-    const NAME: &'static str = "HashKVResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.HashKVResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.HashKVResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SnapshotRequest {}
-impl ::prost::Name for SnapshotRequest {
-    const NAME: &'static str = "SnapshotRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.SnapshotRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.SnapshotRequest".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SnapshotResponse {
     #[prost(message, optional, tag = "1")]
@@ -609,16 +409,6 @@ pub struct SnapshotResponse {
     pub blob: ::prost::bytes::Bytes,
     #[prost(string, tag = "4")]
     pub version: ::prost::alloc::string::String,
-}
-impl ::prost::Name for SnapshotResponse {
-    const NAME: &'static str = "SnapshotResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.SnapshotResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.SnapshotResponse".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Member {
@@ -634,32 +424,12 @@ pub struct Member {
     #[prost(bool, tag = "5")]
     pub is_learner: bool,
 }
-impl ::prost::Name for Member {
-    const NAME: &'static str = "Member";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.Member".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.Member".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MemberAddRequest {
     #[prost(string, repeated, tag = "1")]
     pub peer_ur_ls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(bool, tag = "2")]
     pub is_learner: bool,
-}
-impl ::prost::Name for MemberAddRequest {
-    const NAME: &'static str = "MemberAddRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.MemberAddRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.MemberAddRequest".into()
-    }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct MemberAddResponse {
@@ -670,30 +440,10 @@ pub struct MemberAddResponse {
     #[prost(message, repeated, tag = "3")]
     pub members: ::prost::alloc::vec::Vec<Member>,
 }
-impl ::prost::Name for MemberAddResponse {
-    const NAME: &'static str = "MemberAddResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.MemberAddResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.MemberAddResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MemberRemoveRequest {
     #[prost(uint64, tag = "1")]
     pub id: u64,
-}
-impl ::prost::Name for MemberRemoveRequest {
-    const NAME: &'static str = "MemberRemoveRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.MemberRemoveRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.MemberRemoveRequest".into()
-    }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct MemberRemoveResponse {
@@ -702,32 +452,12 @@ pub struct MemberRemoveResponse {
     #[prost(message, repeated, tag = "2")]
     pub members: ::prost::alloc::vec::Vec<Member>,
 }
-impl ::prost::Name for MemberRemoveResponse {
-    const NAME: &'static str = "MemberRemoveResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.MemberRemoveResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.MemberRemoveResponse".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MemberUpdateRequest {
     #[prost(uint64, tag = "1")]
     pub id: u64,
     #[prost(string, repeated, tag = "2")]
     pub peer_ur_ls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-}
-impl ::prost::Name for MemberUpdateRequest {
-    const NAME: &'static str = "MemberUpdateRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.MemberUpdateRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.MemberUpdateRequest".into()
-    }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct MemberUpdateResponse {
@@ -736,30 +466,10 @@ pub struct MemberUpdateResponse {
     #[prost(message, repeated, tag = "2")]
     pub members: ::prost::alloc::vec::Vec<Member>,
 }
-impl ::prost::Name for MemberUpdateResponse {
-    const NAME: &'static str = "MemberUpdateResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.MemberUpdateResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.MemberUpdateResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MemberListRequest {
     #[prost(bool, tag = "1")]
     pub linearizable: bool,
-}
-impl ::prost::Name for MemberListRequest {
-    const NAME: &'static str = "MemberListRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.MemberListRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.MemberListRequest".into()
-    }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct MemberListResponse {
@@ -768,30 +478,10 @@ pub struct MemberListResponse {
     #[prost(message, repeated, tag = "2")]
     pub members: ::prost::alloc::vec::Vec<Member>,
 }
-impl ::prost::Name for MemberListResponse {
-    const NAME: &'static str = "MemberListResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.MemberListResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.MemberListResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MemberPromoteRequest {
     #[prost(uint64, tag = "1")]
     pub id: u64,
-}
-impl ::prost::Name for MemberPromoteRequest {
-    const NAME: &'static str = "MemberPromoteRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.MemberPromoteRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.MemberPromoteRequest".into()
-    }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct MemberPromoteResponse {
@@ -800,72 +490,22 @@ pub struct MemberPromoteResponse {
     #[prost(message, repeated, tag = "2")]
     pub members: ::prost::alloc::vec::Vec<Member>,
 }
-impl ::prost::Name for MemberPromoteResponse {
-    const NAME: &'static str = "MemberPromoteResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.MemberPromoteResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.MemberPromoteResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DefragmentRequest {}
-impl ::prost::Name for DefragmentRequest {
-    const NAME: &'static str = "DefragmentRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.DefragmentRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.DefragmentRequest".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DefragmentResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
-}
-impl ::prost::Name for DefragmentResponse {
-    const NAME: &'static str = "DefragmentResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.DefragmentResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.DefragmentResponse".into()
-    }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MoveLeaderRequest {
     #[prost(uint64, tag = "1")]
     pub target_id: u64,
 }
-impl ::prost::Name for MoveLeaderRequest {
-    const NAME: &'static str = "MoveLeaderRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.MoveLeaderRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.MoveLeaderRequest".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MoveLeaderResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
-}
-impl ::prost::Name for MoveLeaderResponse {
-    const NAME: &'static str = "MoveLeaderResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.MoveLeaderResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.MoveLeaderResponse".into()
-    }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AlarmRequest {
@@ -918,16 +558,6 @@ pub mod alarm_request {
         }
     }
 }
-impl ::prost::Name for AlarmRequest {
-    const NAME: &'static str = "AlarmRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AlarmRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AlarmRequest".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AlarmMember {
     #[prost(uint64, tag = "1")]
@@ -935,32 +565,12 @@ pub struct AlarmMember {
     #[prost(enumeration = "AlarmType", tag = "2")]
     pub alarm: i32,
 }
-impl ::prost::Name for AlarmMember {
-    const NAME: &'static str = "AlarmMember";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AlarmMember".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AlarmMember".into()
-    }
-}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AlarmResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
     #[prost(message, repeated, tag = "2")]
     pub alarms: ::prost::alloc::vec::Vec<AlarmMember>,
-}
-impl ::prost::Name for AlarmResponse {
-    const NAME: &'static str = "AlarmResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AlarmResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AlarmResponse".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DowngradeRequest {
@@ -1011,16 +621,6 @@ pub mod downgrade_request {
         }
     }
 }
-impl ::prost::Name for DowngradeRequest {
-    const NAME: &'static str = "DowngradeRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.DowngradeRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.DowngradeRequest".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DowngradeResponse {
     #[prost(message, optional, tag = "1")]
@@ -1028,28 +628,8 @@ pub struct DowngradeResponse {
     #[prost(string, tag = "2")]
     pub version: ::prost::alloc::string::String,
 }
-impl ::prost::Name for DowngradeResponse {
-    const NAME: &'static str = "DowngradeResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.DowngradeResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.DowngradeResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StatusRequest {}
-impl ::prost::Name for StatusRequest {
-    const NAME: &'static str = "StatusRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.StatusRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.StatusRequest".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StatusResponse {
     #[prost(message, optional, tag = "1")]
@@ -1079,32 +659,12 @@ pub struct StatusResponse {
     #[prost(message, optional, tag = "13")]
     pub downgrade_info: ::core::option::Option<DowngradeInfo>,
 }
-impl ::prost::Name for StatusResponse {
-    const NAME: &'static str = "StatusResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.StatusResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.StatusResponse".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DowngradeInfo {
     #[prost(bool, tag = "1")]
     pub enabled: bool,
     #[prost(string, tag = "2")]
     pub target_version: ::prost::alloc::string::String,
-}
-impl ::prost::Name for DowngradeInfo {
-    const NAME: &'static str = "DowngradeInfo";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.DowngradeInfo".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.DowngradeInfo".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WatchRequest {
@@ -1121,16 +681,6 @@ pub mod watch_request {
         CancelRequest(super::WatchCancelRequest),
         #[prost(message, tag = "3")]
         ProgressRequest(super::WatchProgressRequest),
-    }
-}
-impl ::prost::Name for WatchRequest {
-    const NAME: &'static str = "WatchRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.WatchRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.WatchRequest".into()
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1197,43 +747,13 @@ pub mod watch_create_request {
         }
     }
 }
-impl ::prost::Name for WatchCreateRequest {
-    const NAME: &'static str = "WatchCreateRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.WatchCreateRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.WatchCreateRequest".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WatchCancelRequest {
     #[prost(int64, tag = "1")]
     pub watch_id: i64,
 }
-impl ::prost::Name for WatchCancelRequest {
-    const NAME: &'static str = "WatchCancelRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.WatchCancelRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.WatchCancelRequest".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WatchProgressRequest {}
-impl ::prost::Name for WatchProgressRequest {
-    const NAME: &'static str = "WatchProgressRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.WatchProgressRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.WatchProgressRequest".into()
-    }
-}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct WatchResponse {
     #[prost(message, optional, tag = "1")]
@@ -1256,16 +776,6 @@ pub struct WatchResponse {
     #[prost(message, repeated, tag = "11")]
     pub events: ::prost::alloc::vec::Vec<super::mvccpb::Event>,
 }
-impl ::prost::Name for WatchResponse {
-    const NAME: &'static str = "WatchResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.WatchResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.WatchResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaseGrantRequest {
     /// Seconds.
@@ -1274,16 +784,6 @@ pub struct LeaseGrantRequest {
     /// 0: the server chooses.
     #[prost(int64, tag = "2")]
     pub id: i64,
-}
-impl ::prost::Name for LeaseGrantRequest {
-    const NAME: &'static str = "LeaseGrantRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.LeaseGrantRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.LeaseGrantRequest".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaseGrantResponse {
@@ -1296,60 +796,20 @@ pub struct LeaseGrantResponse {
     #[prost(string, tag = "4")]
     pub error: ::prost::alloc::string::String,
 }
-impl ::prost::Name for LeaseGrantResponse {
-    const NAME: &'static str = "LeaseGrantResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.LeaseGrantResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.LeaseGrantResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaseRevokeRequest {
     #[prost(int64, tag = "1")]
     pub id: i64,
-}
-impl ::prost::Name for LeaseRevokeRequest {
-    const NAME: &'static str = "LeaseRevokeRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.LeaseRevokeRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.LeaseRevokeRequest".into()
-    }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaseRevokeResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
 }
-impl ::prost::Name for LeaseRevokeResponse {
-    const NAME: &'static str = "LeaseRevokeResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.LeaseRevokeResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.LeaseRevokeResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaseKeepAliveRequest {
     #[prost(int64, tag = "1")]
     pub id: i64,
-}
-impl ::prost::Name for LeaseKeepAliveRequest {
-    const NAME: &'static str = "LeaseKeepAliveRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.LeaseKeepAliveRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.LeaseKeepAliveRequest".into()
-    }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaseKeepAliveResponse {
@@ -1361,32 +821,12 @@ pub struct LeaseKeepAliveResponse {
     #[prost(int64, tag = "3")]
     pub ttl: i64,
 }
-impl ::prost::Name for LeaseKeepAliveResponse {
-    const NAME: &'static str = "LeaseKeepAliveResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.LeaseKeepAliveResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.LeaseKeepAliveResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaseTimeToLiveRequest {
     #[prost(int64, tag = "1")]
     pub id: i64,
     #[prost(bool, tag = "2")]
     pub keys: bool,
-}
-impl ::prost::Name for LeaseTimeToLiveRequest {
-    const NAME: &'static str = "LeaseTimeToLiveRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.LeaseTimeToLiveRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.LeaseTimeToLiveRequest".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaseTimeToLiveResponse {
@@ -1402,42 +842,12 @@ pub struct LeaseTimeToLiveResponse {
     #[prost(bytes = "bytes", repeated, tag = "5")]
     pub keys: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
 }
-impl ::prost::Name for LeaseTimeToLiveResponse {
-    const NAME: &'static str = "LeaseTimeToLiveResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.LeaseTimeToLiveResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.LeaseTimeToLiveResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaseLeasesRequest {}
-impl ::prost::Name for LeaseLeasesRequest {
-    const NAME: &'static str = "LeaseLeasesRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.LeaseLeasesRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.LeaseLeasesRequest".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaseStatus {
     #[prost(int64, tag = "1")]
     pub id: i64,
-}
-impl ::prost::Name for LeaseStatus {
-    const NAME: &'static str = "LeaseStatus";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.LeaseStatus".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.LeaseStatus".into()
-    }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LeaseLeasesResponse {
@@ -1445,16 +855,6 @@ pub struct LeaseLeasesResponse {
     pub header: ::core::option::Option<ResponseHeader>,
     #[prost(message, repeated, tag = "2")]
     pub leases: ::prost::alloc::vec::Vec<LeaseStatus>,
-}
-impl ::prost::Name for LeaseLeasesResponse {
-    const NAME: &'static str = "LeaseLeasesResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.LeaseLeasesResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.LeaseLeasesResponse".into()
-    }
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -1701,442 +1101,6 @@ pub mod kv_client {
         }
     }
 }
-/// Generated server implementations.
-pub mod kv_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
-    /// Generated trait containing gRPC methods that should be implemented for use with KvServer.
-    #[async_trait]
-    pub trait Kv: std::marker::Send + std::marker::Sync + 'static {
-        async fn range(
-            &self,
-            request: tonic::Request<super::RangeRequest>,
-        ) -> std::result::Result<tonic::Response<super::RangeResponse>, tonic::Status> {
-            Err(tonic::Status::unimplemented("Not yet implemented"))
-        }
-        async fn put(
-            &self,
-            request: tonic::Request<super::PutRequest>,
-        ) -> std::result::Result<tonic::Response<super::PutResponse>, tonic::Status> {
-            Err(tonic::Status::unimplemented("Not yet implemented"))
-        }
-        async fn delete_range(
-            &self,
-            request: tonic::Request<super::DeleteRangeRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::DeleteRangeResponse>,
-            tonic::Status,
-        > {
-            Err(tonic::Status::unimplemented("Not yet implemented"))
-        }
-        async fn txn(
-            &self,
-            request: tonic::Request<super::TxnRequest>,
-        ) -> std::result::Result<tonic::Response<super::TxnResponse>, tonic::Status> {
-            Err(tonic::Status::unimplemented("Not yet implemented"))
-        }
-        async fn compact(
-            &self,
-            request: tonic::Request<super::CompactionRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::CompactionResponse>,
-            tonic::Status,
-        > {
-            Err(tonic::Status::unimplemented("Not yet implemented"))
-        }
-        async fn range_stream(
-            &self,
-            request: tonic::Request<super::RangeRequest>,
-        ) -> std::result::Result<
-            tonic::Response<BoxStream<super::RangeStreamResponse>>,
-            tonic::Status,
-        > {
-            Err(tonic::Status::unimplemented("Not yet implemented"))
-        }
-    }
-    #[derive(Debug)]
-    pub struct KvServer<T> {
-        inner: Arc<T>,
-        accept_compression_encodings: EnabledCompressionEncodings,
-        send_compression_encodings: EnabledCompressionEncodings,
-        max_decoding_message_size: Option<usize>,
-        max_encoding_message_size: Option<usize>,
-    }
-    impl<T> KvServer<T> {
-        pub fn new(inner: T) -> Self {
-            Self::from_arc(Arc::new(inner))
-        }
-        pub fn from_arc(inner: Arc<T>) -> Self {
-            Self {
-                inner,
-                accept_compression_encodings: Default::default(),
-                send_compression_encodings: Default::default(),
-                max_decoding_message_size: None,
-                max_encoding_message_size: None,
-            }
-        }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
-        where
-            F: tonic::service::Interceptor,
-        {
-            InterceptedService::new(Self::new(inner), interceptor)
-        }
-        /// Enable decompressing requests with the given encoding.
-        #[must_use]
-        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.accept_compression_encodings.enable(encoding);
-            self
-        }
-        /// Compress responses with the given encoding, if the client supports it.
-        #[must_use]
-        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.send_compression_encodings.enable(encoding);
-            self
-        }
-        /// Limits the maximum size of a decoded message.
-        ///
-        /// Default: `4MB`
-        #[must_use]
-        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
-            self.max_decoding_message_size = Some(limit);
-            self
-        }
-        /// Limits the maximum size of an encoded message.
-        ///
-        /// Default: `usize::MAX`
-        #[must_use]
-        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
-            self.max_encoding_message_size = Some(limit);
-            self
-        }
-    }
-    impl<T, B> tonic::codegen::Service<http::Request<B>> for KvServer<T>
-    where
-        T: Kv,
-        B: Body + std::marker::Send + 'static,
-        B::Error: Into<StdError> + std::marker::Send + 'static,
-    {
-        type Response = http::Response<tonic::body::Body>;
-        type Error = std::convert::Infallible;
-        type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
-            Poll::Ready(Ok(()))
-        }
-        fn call(&mut self, req: http::Request<B>) -> Self::Future {
-            match req.uri().path() {
-                "/etcdserverpb.KV/Range" => {
-                    #[allow(non_camel_case_types)]
-                    struct RangeSvc<T: Kv>(pub Arc<T>);
-                    impl<T: Kv> tonic::server::UnaryService<super::RangeRequest>
-                    for RangeSvc<T> {
-                        type Response = super::RangeResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::RangeRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Kv>::range(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = RangeSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.KV/Put" => {
-                    #[allow(non_camel_case_types)]
-                    struct PutSvc<T: Kv>(pub Arc<T>);
-                    impl<T: Kv> tonic::server::UnaryService<super::PutRequest>
-                    for PutSvc<T> {
-                        type Response = super::PutResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::PutRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Kv>::put(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = PutSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.KV/DeleteRange" => {
-                    #[allow(non_camel_case_types)]
-                    struct DeleteRangeSvc<T: Kv>(pub Arc<T>);
-                    impl<T: Kv> tonic::server::UnaryService<super::DeleteRangeRequest>
-                    for DeleteRangeSvc<T> {
-                        type Response = super::DeleteRangeResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::DeleteRangeRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Kv>::delete_range(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = DeleteRangeSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.KV/Txn" => {
-                    #[allow(non_camel_case_types)]
-                    struct TxnSvc<T: Kv>(pub Arc<T>);
-                    impl<T: Kv> tonic::server::UnaryService<super::TxnRequest>
-                    for TxnSvc<T> {
-                        type Response = super::TxnResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::TxnRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Kv>::txn(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = TxnSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.KV/Compact" => {
-                    #[allow(non_camel_case_types)]
-                    struct CompactSvc<T: Kv>(pub Arc<T>);
-                    impl<T: Kv> tonic::server::UnaryService<super::CompactionRequest>
-                    for CompactSvc<T> {
-                        type Response = super::CompactionResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::CompactionRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Kv>::compact(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = CompactSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.KV/RangeStream" => {
-                    #[allow(non_camel_case_types)]
-                    struct RangeStreamSvc<T: Kv>(pub Arc<T>);
-                    impl<
-                        T: Kv,
-                    > tonic::server::ServerStreamingService<super::RangeRequest>
-                    for RangeStreamSvc<T> {
-                        type Response = super::RangeStreamResponse;
-                        type ResponseStream = BoxStream<super::RangeStreamResponse>;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::ResponseStream>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::RangeRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Kv>::range_stream(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = RangeStreamSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.server_streaming(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
-            }
-        }
-    }
-    impl<T> Clone for KvServer<T> {
-        fn clone(&self) -> Self {
-            let inner = self.inner.clone();
-            Self {
-                inner,
-                accept_compression_encodings: self.accept_compression_encodings,
-                send_compression_encodings: self.send_compression_encodings,
-                max_decoding_message_size: self.max_decoding_message_size,
-                max_encoding_message_size: self.max_encoding_message_size,
-            }
-        }
-    }
-    /// Generated gRPC service name
-    pub const SERVICE_NAME: &str = "etcdserverpb.KV";
-    impl<T> tonic::server::NamedService for KvServer<T> {
-        const NAME: &'static str = SERVICE_NAME;
-    }
-}
 /// Generated client implementations.
 pub mod watch_client {
     #![allow(
@@ -2249,192 +1213,6 @@ pub mod watch_client {
             req.extensions_mut().insert(GrpcMethod::new("etcdserverpb.Watch", "Watch"));
             self.inner.streaming(req, path, codec).await
         }
-    }
-}
-/// Generated server implementations.
-pub mod watch_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
-    /// Generated trait containing gRPC methods that should be implemented for use with WatchServer.
-    #[async_trait]
-    pub trait Watch: std::marker::Send + std::marker::Sync + 'static {
-        /// Server streaming response type for the Watch method.
-        type WatchStream: tonic::codegen::tokio_stream::Stream<
-                Item = std::result::Result<super::WatchResponse, tonic::Status>,
-            >
-            + std::marker::Send
-            + 'static;
-        async fn watch(
-            &self,
-            request: tonic::Request<tonic::Streaming<super::WatchRequest>>,
-        ) -> std::result::Result<tonic::Response<Self::WatchStream>, tonic::Status>;
-    }
-    #[derive(Debug)]
-    pub struct WatchServer<T> {
-        inner: Arc<T>,
-        accept_compression_encodings: EnabledCompressionEncodings,
-        send_compression_encodings: EnabledCompressionEncodings,
-        max_decoding_message_size: Option<usize>,
-        max_encoding_message_size: Option<usize>,
-    }
-    impl<T> WatchServer<T> {
-        pub fn new(inner: T) -> Self {
-            Self::from_arc(Arc::new(inner))
-        }
-        pub fn from_arc(inner: Arc<T>) -> Self {
-            Self {
-                inner,
-                accept_compression_encodings: Default::default(),
-                send_compression_encodings: Default::default(),
-                max_decoding_message_size: None,
-                max_encoding_message_size: None,
-            }
-        }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
-        where
-            F: tonic::service::Interceptor,
-        {
-            InterceptedService::new(Self::new(inner), interceptor)
-        }
-        /// Enable decompressing requests with the given encoding.
-        #[must_use]
-        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.accept_compression_encodings.enable(encoding);
-            self
-        }
-        /// Compress responses with the given encoding, if the client supports it.
-        #[must_use]
-        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.send_compression_encodings.enable(encoding);
-            self
-        }
-        /// Limits the maximum size of a decoded message.
-        ///
-        /// Default: `4MB`
-        #[must_use]
-        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
-            self.max_decoding_message_size = Some(limit);
-            self
-        }
-        /// Limits the maximum size of an encoded message.
-        ///
-        /// Default: `usize::MAX`
-        #[must_use]
-        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
-            self.max_encoding_message_size = Some(limit);
-            self
-        }
-    }
-    impl<T, B> tonic::codegen::Service<http::Request<B>> for WatchServer<T>
-    where
-        T: Watch,
-        B: Body + std::marker::Send + 'static,
-        B::Error: Into<StdError> + std::marker::Send + 'static,
-    {
-        type Response = http::Response<tonic::body::Body>;
-        type Error = std::convert::Infallible;
-        type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
-            Poll::Ready(Ok(()))
-        }
-        fn call(&mut self, req: http::Request<B>) -> Self::Future {
-            match req.uri().path() {
-                "/etcdserverpb.Watch/Watch" => {
-                    #[allow(non_camel_case_types)]
-                    struct WatchSvc<T: Watch>(pub Arc<T>);
-                    impl<T: Watch> tonic::server::StreamingService<super::WatchRequest>
-                    for WatchSvc<T> {
-                        type Response = super::WatchResponse;
-                        type ResponseStream = T::WatchStream;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::ResponseStream>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<
-                                tonic::Streaming<super::WatchRequest>,
-                            >,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Watch>::watch(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = WatchSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.streaming(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
-            }
-        }
-    }
-    impl<T> Clone for WatchServer<T> {
-        fn clone(&self) -> Self {
-            let inner = self.inner.clone();
-            Self {
-                inner,
-                accept_compression_encodings: self.accept_compression_encodings,
-                send_compression_encodings: self.send_compression_encodings,
-                max_decoding_message_size: self.max_decoding_message_size,
-                max_encoding_message_size: self.max_encoding_message_size,
-            }
-        }
-    }
-    /// Generated gRPC service name
-    pub const SERVICE_NAME: &str = "etcdserverpb.Watch";
-    impl<T> tonic::server::NamedService for WatchServer<T> {
-        const NAME: &'static str = SERVICE_NAME;
     }
 }
 /// Generated client implementations.
@@ -2652,399 +1430,6 @@ pub mod lease_client {
         }
     }
 }
-/// Generated server implementations.
-pub mod lease_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
-    /// Generated trait containing gRPC methods that should be implemented for use with LeaseServer.
-    #[async_trait]
-    pub trait Lease: std::marker::Send + std::marker::Sync + 'static {
-        async fn lease_grant(
-            &self,
-            request: tonic::Request<super::LeaseGrantRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::LeaseGrantResponse>,
-            tonic::Status,
-        >;
-        async fn lease_revoke(
-            &self,
-            request: tonic::Request<super::LeaseRevokeRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::LeaseRevokeResponse>,
-            tonic::Status,
-        >;
-        /// Server streaming response type for the LeaseKeepAlive method.
-        type LeaseKeepAliveStream: tonic::codegen::tokio_stream::Stream<
-                Item = std::result::Result<super::LeaseKeepAliveResponse, tonic::Status>,
-            >
-            + std::marker::Send
-            + 'static;
-        async fn lease_keep_alive(
-            &self,
-            request: tonic::Request<tonic::Streaming<super::LeaseKeepAliveRequest>>,
-        ) -> std::result::Result<
-            tonic::Response<Self::LeaseKeepAliveStream>,
-            tonic::Status,
-        >;
-        async fn lease_time_to_live(
-            &self,
-            request: tonic::Request<super::LeaseTimeToLiveRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::LeaseTimeToLiveResponse>,
-            tonic::Status,
-        >;
-        async fn lease_leases(
-            &self,
-            request: tonic::Request<super::LeaseLeasesRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::LeaseLeasesResponse>,
-            tonic::Status,
-        >;
-    }
-    #[derive(Debug)]
-    pub struct LeaseServer<T> {
-        inner: Arc<T>,
-        accept_compression_encodings: EnabledCompressionEncodings,
-        send_compression_encodings: EnabledCompressionEncodings,
-        max_decoding_message_size: Option<usize>,
-        max_encoding_message_size: Option<usize>,
-    }
-    impl<T> LeaseServer<T> {
-        pub fn new(inner: T) -> Self {
-            Self::from_arc(Arc::new(inner))
-        }
-        pub fn from_arc(inner: Arc<T>) -> Self {
-            Self {
-                inner,
-                accept_compression_encodings: Default::default(),
-                send_compression_encodings: Default::default(),
-                max_decoding_message_size: None,
-                max_encoding_message_size: None,
-            }
-        }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
-        where
-            F: tonic::service::Interceptor,
-        {
-            InterceptedService::new(Self::new(inner), interceptor)
-        }
-        /// Enable decompressing requests with the given encoding.
-        #[must_use]
-        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.accept_compression_encodings.enable(encoding);
-            self
-        }
-        /// Compress responses with the given encoding, if the client supports it.
-        #[must_use]
-        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.send_compression_encodings.enable(encoding);
-            self
-        }
-        /// Limits the maximum size of a decoded message.
-        ///
-        /// Default: `4MB`
-        #[must_use]
-        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
-            self.max_decoding_message_size = Some(limit);
-            self
-        }
-        /// Limits the maximum size of an encoded message.
-        ///
-        /// Default: `usize::MAX`
-        #[must_use]
-        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
-            self.max_encoding_message_size = Some(limit);
-            self
-        }
-    }
-    impl<T, B> tonic::codegen::Service<http::Request<B>> for LeaseServer<T>
-    where
-        T: Lease,
-        B: Body + std::marker::Send + 'static,
-        B::Error: Into<StdError> + std::marker::Send + 'static,
-    {
-        type Response = http::Response<tonic::body::Body>;
-        type Error = std::convert::Infallible;
-        type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
-            Poll::Ready(Ok(()))
-        }
-        fn call(&mut self, req: http::Request<B>) -> Self::Future {
-            match req.uri().path() {
-                "/etcdserverpb.Lease/LeaseGrant" => {
-                    #[allow(non_camel_case_types)]
-                    struct LeaseGrantSvc<T: Lease>(pub Arc<T>);
-                    impl<T: Lease> tonic::server::UnaryService<super::LeaseGrantRequest>
-                    for LeaseGrantSvc<T> {
-                        type Response = super::LeaseGrantResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::LeaseGrantRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Lease>::lease_grant(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = LeaseGrantSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Lease/LeaseRevoke" => {
-                    #[allow(non_camel_case_types)]
-                    struct LeaseRevokeSvc<T: Lease>(pub Arc<T>);
-                    impl<T: Lease> tonic::server::UnaryService<super::LeaseRevokeRequest>
-                    for LeaseRevokeSvc<T> {
-                        type Response = super::LeaseRevokeResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::LeaseRevokeRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Lease>::lease_revoke(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = LeaseRevokeSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Lease/LeaseKeepAlive" => {
-                    #[allow(non_camel_case_types)]
-                    struct LeaseKeepAliveSvc<T: Lease>(pub Arc<T>);
-                    impl<
-                        T: Lease,
-                    > tonic::server::StreamingService<super::LeaseKeepAliveRequest>
-                    for LeaseKeepAliveSvc<T> {
-                        type Response = super::LeaseKeepAliveResponse;
-                        type ResponseStream = T::LeaseKeepAliveStream;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::ResponseStream>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<
-                                tonic::Streaming<super::LeaseKeepAliveRequest>,
-                            >,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Lease>::lease_keep_alive(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = LeaseKeepAliveSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.streaming(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Lease/LeaseTimeToLive" => {
-                    #[allow(non_camel_case_types)]
-                    struct LeaseTimeToLiveSvc<T: Lease>(pub Arc<T>);
-                    impl<
-                        T: Lease,
-                    > tonic::server::UnaryService<super::LeaseTimeToLiveRequest>
-                    for LeaseTimeToLiveSvc<T> {
-                        type Response = super::LeaseTimeToLiveResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::LeaseTimeToLiveRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Lease>::lease_time_to_live(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = LeaseTimeToLiveSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Lease/LeaseLeases" => {
-                    #[allow(non_camel_case_types)]
-                    struct LeaseLeasesSvc<T: Lease>(pub Arc<T>);
-                    impl<T: Lease> tonic::server::UnaryService<super::LeaseLeasesRequest>
-                    for LeaseLeasesSvc<T> {
-                        type Response = super::LeaseLeasesResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::LeaseLeasesRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Lease>::lease_leases(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = LeaseLeasesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
-            }
-        }
-    }
-    impl<T> Clone for LeaseServer<T> {
-        fn clone(&self) -> Self {
-            let inner = self.inner.clone();
-            Self {
-                inner,
-                accept_compression_encodings: self.accept_compression_encodings,
-                send_compression_encodings: self.send_compression_encodings,
-                max_decoding_message_size: self.max_decoding_message_size,
-                max_encoding_message_size: self.max_encoding_message_size,
-            }
-        }
-    }
-    /// Generated gRPC service name
-    pub const SERVICE_NAME: &str = "etcdserverpb.Lease";
-    impl<T> tonic::server::NamedService for LeaseServer<T> {
-        const NAME: &'static str = SERVICE_NAME;
-    }
-}
 /// Generated client implementations.
 pub mod cluster_client {
     #![allow(
@@ -3256,394 +1641,6 @@ pub mod cluster_client {
                 .insert(GrpcMethod::new("etcdserverpb.Cluster", "MemberPromote"));
             self.inner.unary(req, path, codec).await
         }
-    }
-}
-/// Generated server implementations.
-pub mod cluster_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
-    /// Generated trait containing gRPC methods that should be implemented for use with ClusterServer.
-    #[async_trait]
-    pub trait Cluster: std::marker::Send + std::marker::Sync + 'static {
-        async fn member_add(
-            &self,
-            request: tonic::Request<super::MemberAddRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::MemberAddResponse>,
-            tonic::Status,
-        >;
-        async fn member_remove(
-            &self,
-            request: tonic::Request<super::MemberRemoveRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::MemberRemoveResponse>,
-            tonic::Status,
-        >;
-        async fn member_update(
-            &self,
-            request: tonic::Request<super::MemberUpdateRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::MemberUpdateResponse>,
-            tonic::Status,
-        >;
-        async fn member_list(
-            &self,
-            request: tonic::Request<super::MemberListRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::MemberListResponse>,
-            tonic::Status,
-        >;
-        async fn member_promote(
-            &self,
-            request: tonic::Request<super::MemberPromoteRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::MemberPromoteResponse>,
-            tonic::Status,
-        >;
-    }
-    #[derive(Debug)]
-    pub struct ClusterServer<T> {
-        inner: Arc<T>,
-        accept_compression_encodings: EnabledCompressionEncodings,
-        send_compression_encodings: EnabledCompressionEncodings,
-        max_decoding_message_size: Option<usize>,
-        max_encoding_message_size: Option<usize>,
-    }
-    impl<T> ClusterServer<T> {
-        pub fn new(inner: T) -> Self {
-            Self::from_arc(Arc::new(inner))
-        }
-        pub fn from_arc(inner: Arc<T>) -> Self {
-            Self {
-                inner,
-                accept_compression_encodings: Default::default(),
-                send_compression_encodings: Default::default(),
-                max_decoding_message_size: None,
-                max_encoding_message_size: None,
-            }
-        }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
-        where
-            F: tonic::service::Interceptor,
-        {
-            InterceptedService::new(Self::new(inner), interceptor)
-        }
-        /// Enable decompressing requests with the given encoding.
-        #[must_use]
-        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.accept_compression_encodings.enable(encoding);
-            self
-        }
-        /// Compress responses with the given encoding, if the client supports it.
-        #[must_use]
-        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.send_compression_encodings.enable(encoding);
-            self
-        }
-        /// Limits the maximum size of a decoded message.
-        ///
-        /// Default: `4MB`
-        #[must_use]
-        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
-            self.max_decoding_message_size = Some(limit);
-            self
-        }
-        /// Limits the maximum size of an encoded message.
-        ///
-        /// Default: `usize::MAX`
-        #[must_use]
-        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
-            self.max_encoding_message_size = Some(limit);
-            self
-        }
-    }
-    impl<T, B> tonic::codegen::Service<http::Request<B>> for ClusterServer<T>
-    where
-        T: Cluster,
-        B: Body + std::marker::Send + 'static,
-        B::Error: Into<StdError> + std::marker::Send + 'static,
-    {
-        type Response = http::Response<tonic::body::Body>;
-        type Error = std::convert::Infallible;
-        type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
-            Poll::Ready(Ok(()))
-        }
-        fn call(&mut self, req: http::Request<B>) -> Self::Future {
-            match req.uri().path() {
-                "/etcdserverpb.Cluster/MemberAdd" => {
-                    #[allow(non_camel_case_types)]
-                    struct MemberAddSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::MemberAddRequest>
-                    for MemberAddSvc<T> {
-                        type Response = super::MemberAddResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::MemberAddRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::member_add(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = MemberAddSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Cluster/MemberRemove" => {
-                    #[allow(non_camel_case_types)]
-                    struct MemberRemoveSvc<T: Cluster>(pub Arc<T>);
-                    impl<
-                        T: Cluster,
-                    > tonic::server::UnaryService<super::MemberRemoveRequest>
-                    for MemberRemoveSvc<T> {
-                        type Response = super::MemberRemoveResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::MemberRemoveRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::member_remove(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = MemberRemoveSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Cluster/MemberUpdate" => {
-                    #[allow(non_camel_case_types)]
-                    struct MemberUpdateSvc<T: Cluster>(pub Arc<T>);
-                    impl<
-                        T: Cluster,
-                    > tonic::server::UnaryService<super::MemberUpdateRequest>
-                    for MemberUpdateSvc<T> {
-                        type Response = super::MemberUpdateResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::MemberUpdateRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::member_update(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = MemberUpdateSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Cluster/MemberList" => {
-                    #[allow(non_camel_case_types)]
-                    struct MemberListSvc<T: Cluster>(pub Arc<T>);
-                    impl<
-                        T: Cluster,
-                    > tonic::server::UnaryService<super::MemberListRequest>
-                    for MemberListSvc<T> {
-                        type Response = super::MemberListResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::MemberListRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::member_list(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = MemberListSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Cluster/MemberPromote" => {
-                    #[allow(non_camel_case_types)]
-                    struct MemberPromoteSvc<T: Cluster>(pub Arc<T>);
-                    impl<
-                        T: Cluster,
-                    > tonic::server::UnaryService<super::MemberPromoteRequest>
-                    for MemberPromoteSvc<T> {
-                        type Response = super::MemberPromoteResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::MemberPromoteRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::member_promote(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = MemberPromoteSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
-            }
-        }
-    }
-    impl<T> Clone for ClusterServer<T> {
-        fn clone(&self) -> Self {
-            let inner = self.inner.clone();
-            Self {
-                inner,
-                accept_compression_encodings: self.accept_compression_encodings,
-                send_compression_encodings: self.send_compression_encodings,
-                max_decoding_message_size: self.max_decoding_message_size,
-                max_encoding_message_size: self.max_encoding_message_size,
-            }
-        }
-    }
-    /// Generated gRPC service name
-    pub const SERVICE_NAME: &str = "etcdserverpb.Cluster";
-    impl<T> tonic::server::NamedService for ClusterServer<T> {
-        const NAME: &'static str = SERVICE_NAME;
     }
 }
 /// Generated client implementations.
@@ -3919,554 +1916,10 @@ pub mod maintenance_client {
         }
     }
 }
-/// Generated server implementations.
-pub mod maintenance_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
-    /// Generated trait containing gRPC methods that should be implemented for use with MaintenanceServer.
-    #[async_trait]
-    pub trait Maintenance: std::marker::Send + std::marker::Sync + 'static {
-        async fn alarm(
-            &self,
-            request: tonic::Request<super::AlarmRequest>,
-        ) -> std::result::Result<tonic::Response<super::AlarmResponse>, tonic::Status>;
-        async fn status(
-            &self,
-            request: tonic::Request<super::StatusRequest>,
-        ) -> std::result::Result<tonic::Response<super::StatusResponse>, tonic::Status>;
-        async fn defragment(
-            &self,
-            request: tonic::Request<super::DefragmentRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::DefragmentResponse>,
-            tonic::Status,
-        >;
-        async fn hash(
-            &self,
-            request: tonic::Request<super::HashRequest>,
-        ) -> std::result::Result<tonic::Response<super::HashResponse>, tonic::Status>;
-        async fn hash_kv(
-            &self,
-            request: tonic::Request<super::HashKvRequest>,
-        ) -> std::result::Result<tonic::Response<super::HashKvResponse>, tonic::Status>;
-        /// Server streaming response type for the Snapshot method.
-        type SnapshotStream: tonic::codegen::tokio_stream::Stream<
-                Item = std::result::Result<super::SnapshotResponse, tonic::Status>,
-            >
-            + std::marker::Send
-            + 'static;
-        async fn snapshot(
-            &self,
-            request: tonic::Request<super::SnapshotRequest>,
-        ) -> std::result::Result<tonic::Response<Self::SnapshotStream>, tonic::Status>;
-        async fn move_leader(
-            &self,
-            request: tonic::Request<super::MoveLeaderRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::MoveLeaderResponse>,
-            tonic::Status,
-        >;
-        async fn downgrade(
-            &self,
-            request: tonic::Request<super::DowngradeRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::DowngradeResponse>,
-            tonic::Status,
-        >;
-    }
-    #[derive(Debug)]
-    pub struct MaintenanceServer<T> {
-        inner: Arc<T>,
-        accept_compression_encodings: EnabledCompressionEncodings,
-        send_compression_encodings: EnabledCompressionEncodings,
-        max_decoding_message_size: Option<usize>,
-        max_encoding_message_size: Option<usize>,
-    }
-    impl<T> MaintenanceServer<T> {
-        pub fn new(inner: T) -> Self {
-            Self::from_arc(Arc::new(inner))
-        }
-        pub fn from_arc(inner: Arc<T>) -> Self {
-            Self {
-                inner,
-                accept_compression_encodings: Default::default(),
-                send_compression_encodings: Default::default(),
-                max_decoding_message_size: None,
-                max_encoding_message_size: None,
-            }
-        }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
-        where
-            F: tonic::service::Interceptor,
-        {
-            InterceptedService::new(Self::new(inner), interceptor)
-        }
-        /// Enable decompressing requests with the given encoding.
-        #[must_use]
-        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.accept_compression_encodings.enable(encoding);
-            self
-        }
-        /// Compress responses with the given encoding, if the client supports it.
-        #[must_use]
-        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.send_compression_encodings.enable(encoding);
-            self
-        }
-        /// Limits the maximum size of a decoded message.
-        ///
-        /// Default: `4MB`
-        #[must_use]
-        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
-            self.max_decoding_message_size = Some(limit);
-            self
-        }
-        /// Limits the maximum size of an encoded message.
-        ///
-        /// Default: `usize::MAX`
-        #[must_use]
-        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
-            self.max_encoding_message_size = Some(limit);
-            self
-        }
-    }
-    impl<T, B> tonic::codegen::Service<http::Request<B>> for MaintenanceServer<T>
-    where
-        T: Maintenance,
-        B: Body + std::marker::Send + 'static,
-        B::Error: Into<StdError> + std::marker::Send + 'static,
-    {
-        type Response = http::Response<tonic::body::Body>;
-        type Error = std::convert::Infallible;
-        type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
-            Poll::Ready(Ok(()))
-        }
-        fn call(&mut self, req: http::Request<B>) -> Self::Future {
-            match req.uri().path() {
-                "/etcdserverpb.Maintenance/Alarm" => {
-                    #[allow(non_camel_case_types)]
-                    struct AlarmSvc<T: Maintenance>(pub Arc<T>);
-                    impl<T: Maintenance> tonic::server::UnaryService<super::AlarmRequest>
-                    for AlarmSvc<T> {
-                        type Response = super::AlarmResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AlarmRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Maintenance>::alarm(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = AlarmSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Maintenance/Status" => {
-                    #[allow(non_camel_case_types)]
-                    struct StatusSvc<T: Maintenance>(pub Arc<T>);
-                    impl<
-                        T: Maintenance,
-                    > tonic::server::UnaryService<super::StatusRequest>
-                    for StatusSvc<T> {
-                        type Response = super::StatusResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::StatusRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Maintenance>::status(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = StatusSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Maintenance/Defragment" => {
-                    #[allow(non_camel_case_types)]
-                    struct DefragmentSvc<T: Maintenance>(pub Arc<T>);
-                    impl<
-                        T: Maintenance,
-                    > tonic::server::UnaryService<super::DefragmentRequest>
-                    for DefragmentSvc<T> {
-                        type Response = super::DefragmentResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::DefragmentRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Maintenance>::defragment(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = DefragmentSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Maintenance/Hash" => {
-                    #[allow(non_camel_case_types)]
-                    struct HashSvc<T: Maintenance>(pub Arc<T>);
-                    impl<T: Maintenance> tonic::server::UnaryService<super::HashRequest>
-                    for HashSvc<T> {
-                        type Response = super::HashResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::HashRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Maintenance>::hash(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = HashSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Maintenance/HashKV" => {
-                    #[allow(non_camel_case_types)]
-                    struct HashKVSvc<T: Maintenance>(pub Arc<T>);
-                    impl<
-                        T: Maintenance,
-                    > tonic::server::UnaryService<super::HashKvRequest>
-                    for HashKVSvc<T> {
-                        type Response = super::HashKvResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::HashKvRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Maintenance>::hash_kv(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = HashKVSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Maintenance/Snapshot" => {
-                    #[allow(non_camel_case_types)]
-                    struct SnapshotSvc<T: Maintenance>(pub Arc<T>);
-                    impl<
-                        T: Maintenance,
-                    > tonic::server::ServerStreamingService<super::SnapshotRequest>
-                    for SnapshotSvc<T> {
-                        type Response = super::SnapshotResponse;
-                        type ResponseStream = T::SnapshotStream;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::ResponseStream>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::SnapshotRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Maintenance>::snapshot(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = SnapshotSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.server_streaming(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Maintenance/MoveLeader" => {
-                    #[allow(non_camel_case_types)]
-                    struct MoveLeaderSvc<T: Maintenance>(pub Arc<T>);
-                    impl<
-                        T: Maintenance,
-                    > tonic::server::UnaryService<super::MoveLeaderRequest>
-                    for MoveLeaderSvc<T> {
-                        type Response = super::MoveLeaderResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::MoveLeaderRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Maintenance>::move_leader(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = MoveLeaderSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Maintenance/Downgrade" => {
-                    #[allow(non_camel_case_types)]
-                    struct DowngradeSvc<T: Maintenance>(pub Arc<T>);
-                    impl<
-                        T: Maintenance,
-                    > tonic::server::UnaryService<super::DowngradeRequest>
-                    for DowngradeSvc<T> {
-                        type Response = super::DowngradeResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::DowngradeRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Maintenance>::downgrade(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = DowngradeSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
-            }
-        }
-    }
-    impl<T> Clone for MaintenanceServer<T> {
-        fn clone(&self) -> Self {
-            let inner = self.inner.clone();
-            Self {
-                inner,
-                accept_compression_encodings: self.accept_compression_encodings,
-                send_compression_encodings: self.send_compression_encodings,
-                max_decoding_message_size: self.max_decoding_message_size,
-                max_encoding_message_size: self.max_encoding_message_size,
-            }
-        }
-    }
-    /// Generated gRPC service name
-    pub const SERVICE_NAME: &str = "etcdserverpb.Maintenance";
-    impl<T> tonic::server::NamedService for MaintenanceServer<T> {
-        const NAME: &'static str = SERVICE_NAME;
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct UserAddOptions {
     #[prost(bool, tag = "1")]
     pub no_password: bool,
-}
-impl ::prost::Name for UserAddOptions {
-    const NAME: &'static str = "UserAddOptions";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.UserAddOptions".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.UserAddOptions".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Permission {
@@ -4519,68 +1972,18 @@ pub mod permission {
         }
     }
 }
-impl ::prost::Name for Permission {
-    const NAME: &'static str = "Permission";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.Permission".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.Permission".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthEnableRequest {}
-impl ::prost::Name for AuthEnableRequest {
-    const NAME: &'static str = "AuthEnableRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthEnableRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthEnableRequest".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthDisableRequest {}
-impl ::prost::Name for AuthDisableRequest {
-    const NAME: &'static str = "AuthDisableRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthDisableRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthDisableRequest".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthStatusRequest {}
-impl ::prost::Name for AuthStatusRequest {
-    const NAME: &'static str = "AuthStatusRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthStatusRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthStatusRequest".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthenticateRequest {
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub password: ::prost::alloc::string::String,
-}
-impl ::prost::Name for AuthenticateRequest {
-    const NAME: &'static str = "AuthenticateRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthenticateRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthenticateRequest".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthUserAddRequest {
@@ -4591,45 +1994,15 @@ pub struct AuthUserAddRequest {
     #[prost(message, optional, tag = "3")]
     pub options: ::core::option::Option<UserAddOptions>,
 }
-impl ::prost::Name for AuthUserAddRequest {
-    const NAME: &'static str = "AuthUserAddRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthUserAddRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthUserAddRequest".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthUserGetRequest {
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
 }
-impl ::prost::Name for AuthUserGetRequest {
-    const NAME: &'static str = "AuthUserGetRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthUserGetRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthUserGetRequest".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthUserDeleteRequest {
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
-}
-impl ::prost::Name for AuthUserDeleteRequest {
-    const NAME: &'static str = "AuthUserDeleteRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthUserDeleteRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthUserDeleteRequest".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthUserChangePasswordRequest {
@@ -4638,32 +2011,12 @@ pub struct AuthUserChangePasswordRequest {
     #[prost(string, tag = "2")]
     pub password: ::prost::alloc::string::String,
 }
-impl ::prost::Name for AuthUserChangePasswordRequest {
-    const NAME: &'static str = "AuthUserChangePasswordRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthUserChangePasswordRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthUserChangePasswordRequest".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthUserGrantRoleRequest {
     #[prost(string, tag = "1")]
     pub user: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub role: ::prost::alloc::string::String,
-}
-impl ::prost::Name for AuthUserGrantRoleRequest {
-    const NAME: &'static str = "AuthUserGrantRoleRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthUserGrantRoleRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthUserGrantRoleRequest".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthUserRevokeRoleRequest {
@@ -4672,84 +2025,24 @@ pub struct AuthUserRevokeRoleRequest {
     #[prost(string, tag = "2")]
     pub role: ::prost::alloc::string::String,
 }
-impl ::prost::Name for AuthUserRevokeRoleRequest {
-    const NAME: &'static str = "AuthUserRevokeRoleRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthUserRevokeRoleRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthUserRevokeRoleRequest".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthUserListRequest {}
-impl ::prost::Name for AuthUserListRequest {
-    const NAME: &'static str = "AuthUserListRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthUserListRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthUserListRequest".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthRoleListRequest {}
-impl ::prost::Name for AuthRoleListRequest {
-    const NAME: &'static str = "AuthRoleListRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthRoleListRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthRoleListRequest".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthRoleAddRequest {
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
-}
-impl ::prost::Name for AuthRoleAddRequest {
-    const NAME: &'static str = "AuthRoleAddRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthRoleAddRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthRoleAddRequest".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthRoleGetRequest {
     #[prost(string, tag = "1")]
     pub role: ::prost::alloc::string::String,
 }
-impl ::prost::Name for AuthRoleGetRequest {
-    const NAME: &'static str = "AuthRoleGetRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthRoleGetRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthRoleGetRequest".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthRoleDeleteRequest {
     #[prost(string, tag = "1")]
     pub role: ::prost::alloc::string::String,
-}
-impl ::prost::Name for AuthRoleDeleteRequest {
-    const NAME: &'static str = "AuthRoleDeleteRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthRoleDeleteRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthRoleDeleteRequest".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthRoleGrantPermissionRequest {
@@ -4757,16 +2050,6 @@ pub struct AuthRoleGrantPermissionRequest {
     pub name: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "2")]
     pub perm: ::core::option::Option<Permission>,
-}
-impl ::prost::Name for AuthRoleGrantPermissionRequest {
-    const NAME: &'static str = "AuthRoleGrantPermissionRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthRoleGrantPermissionRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthRoleGrantPermissionRequest".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthRoleRevokePermissionRequest {
@@ -4777,45 +2060,15 @@ pub struct AuthRoleRevokePermissionRequest {
     #[prost(bytes = "bytes", tag = "3")]
     pub range_end: ::prost::bytes::Bytes,
 }
-impl ::prost::Name for AuthRoleRevokePermissionRequest {
-    const NAME: &'static str = "AuthRoleRevokePermissionRequest";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthRoleRevokePermissionRequest".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthRoleRevokePermissionRequest".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthEnableResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
 }
-impl ::prost::Name for AuthEnableResponse {
-    const NAME: &'static str = "AuthEnableResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthEnableResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthEnableResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthDisableResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
-}
-impl ::prost::Name for AuthDisableResponse {
-    const NAME: &'static str = "AuthDisableResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthDisableResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthDisableResponse".into()
-    }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthStatusResponse {
@@ -4826,16 +2079,6 @@ pub struct AuthStatusResponse {
     #[prost(uint64, tag = "3")]
     pub auth_revision: u64,
 }
-impl ::prost::Name for AuthStatusResponse {
-    const NAME: &'static str = "AuthStatusResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthStatusResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthStatusResponse".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthenticateResponse {
     #[prost(message, optional, tag = "1")]
@@ -4843,30 +2086,10 @@ pub struct AuthenticateResponse {
     #[prost(string, tag = "2")]
     pub token: ::prost::alloc::string::String,
 }
-impl ::prost::Name for AuthenticateResponse {
-    const NAME: &'static str = "AuthenticateResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthenticateResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthenticateResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthUserAddResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
-}
-impl ::prost::Name for AuthUserAddResponse {
-    const NAME: &'static str = "AuthUserAddResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthUserAddResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthUserAddResponse".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthUserGetResponse {
@@ -4875,90 +2098,30 @@ pub struct AuthUserGetResponse {
     #[prost(string, repeated, tag = "2")]
     pub roles: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
-impl ::prost::Name for AuthUserGetResponse {
-    const NAME: &'static str = "AuthUserGetResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthUserGetResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthUserGetResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthUserDeleteResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
-}
-impl ::prost::Name for AuthUserDeleteResponse {
-    const NAME: &'static str = "AuthUserDeleteResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthUserDeleteResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthUserDeleteResponse".into()
-    }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthUserChangePasswordResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
 }
-impl ::prost::Name for AuthUserChangePasswordResponse {
-    const NAME: &'static str = "AuthUserChangePasswordResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthUserChangePasswordResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthUserChangePasswordResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthUserGrantRoleResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
-}
-impl ::prost::Name for AuthUserGrantRoleResponse {
-    const NAME: &'static str = "AuthUserGrantRoleResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthUserGrantRoleResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthUserGrantRoleResponse".into()
-    }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthUserRevokeRoleResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
 }
-impl ::prost::Name for AuthUserRevokeRoleResponse {
-    const NAME: &'static str = "AuthUserRevokeRoleResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthUserRevokeRoleResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthUserRevokeRoleResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthRoleAddResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
-}
-impl ::prost::Name for AuthRoleAddResponse {
-    const NAME: &'static str = "AuthRoleAddResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthRoleAddResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthRoleAddResponse".into()
-    }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AuthRoleGetResponse {
@@ -4967,32 +2130,12 @@ pub struct AuthRoleGetResponse {
     #[prost(message, repeated, tag = "2")]
     pub perm: ::prost::alloc::vec::Vec<Permission>,
 }
-impl ::prost::Name for AuthRoleGetResponse {
-    const NAME: &'static str = "AuthRoleGetResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthRoleGetResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthRoleGetResponse".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthRoleListResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
     #[prost(string, repeated, tag = "2")]
     pub roles: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-}
-impl ::prost::Name for AuthRoleListResponse {
-    const NAME: &'static str = "AuthRoleListResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthRoleListResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthRoleListResponse".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthUserListResponse {
@@ -5001,60 +2144,20 @@ pub struct AuthUserListResponse {
     #[prost(string, repeated, tag = "2")]
     pub users: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
-impl ::prost::Name for AuthUserListResponse {
-    const NAME: &'static str = "AuthUserListResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthUserListResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthUserListResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthRoleDeleteResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
-}
-impl ::prost::Name for AuthRoleDeleteResponse {
-    const NAME: &'static str = "AuthRoleDeleteResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthRoleDeleteResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthRoleDeleteResponse".into()
-    }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthRoleGrantPermissionResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
 }
-impl ::prost::Name for AuthRoleGrantPermissionResponse {
-    const NAME: &'static str = "AuthRoleGrantPermissionResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthRoleGrantPermissionResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthRoleGrantPermissionResponse".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthRoleRevokePermissionResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
-}
-impl ::prost::Name for AuthRoleRevokePermissionResponse {
-    const NAME: &'static str = "AuthRoleRevokePermissionResponse";
-    const PACKAGE: &'static str = "etcdserverpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "etcdserverpb.AuthRoleRevokePermissionResponse".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/etcdserverpb.AuthRoleRevokePermissionResponse".into()
-    }
 }
 /// Generated client implementations.
 pub mod auth_client {
@@ -5553,1001 +2656,297 @@ pub mod auth_client {
         }
     }
 }
-/// Generated server implementations.
+crate::macros::names! {
+    package "etcdserverpb";
+    ResponseHeader = "ResponseHeader",
+    RangeRequest = "RangeRequest",
+    RangeResponse = "RangeResponse",
+    RangeStreamResponse = "RangeStreamResponse",
+    PutRequest = "PutRequest",
+    PutResponse = "PutResponse",
+    DeleteRangeRequest = "DeleteRangeRequest",
+    DeleteRangeResponse = "DeleteRangeResponse",
+    RequestOp = "RequestOp",
+    ResponseOp = "ResponseOp",
+    Compare = "Compare",
+    TxnRequest = "TxnRequest",
+    TxnResponse = "TxnResponse",
+    CompactionRequest = "CompactionRequest",
+    CompactionResponse = "CompactionResponse",
+    HashRequest = "HashRequest",
+    HashResponse = "HashResponse",
+    HashKvRequest = "HashKVRequest",
+    HashKvResponse = "HashKVResponse",
+    SnapshotRequest = "SnapshotRequest",
+    SnapshotResponse = "SnapshotResponse",
+    Member = "Member",
+    MemberAddRequest = "MemberAddRequest",
+    MemberAddResponse = "MemberAddResponse",
+    MemberRemoveRequest = "MemberRemoveRequest",
+    MemberRemoveResponse = "MemberRemoveResponse",
+    MemberUpdateRequest = "MemberUpdateRequest",
+    MemberUpdateResponse = "MemberUpdateResponse",
+    MemberListRequest = "MemberListRequest",
+    MemberListResponse = "MemberListResponse",
+    MemberPromoteRequest = "MemberPromoteRequest",
+    MemberPromoteResponse = "MemberPromoteResponse",
+    DefragmentRequest = "DefragmentRequest",
+    DefragmentResponse = "DefragmentResponse",
+    MoveLeaderRequest = "MoveLeaderRequest",
+    MoveLeaderResponse = "MoveLeaderResponse",
+    AlarmRequest = "AlarmRequest",
+    AlarmMember = "AlarmMember",
+    AlarmResponse = "AlarmResponse",
+    DowngradeRequest = "DowngradeRequest",
+    DowngradeResponse = "DowngradeResponse",
+    StatusRequest = "StatusRequest",
+    StatusResponse = "StatusResponse",
+    DowngradeInfo = "DowngradeInfo",
+    WatchRequest = "WatchRequest",
+    WatchCreateRequest = "WatchCreateRequest",
+    WatchCancelRequest = "WatchCancelRequest",
+    WatchProgressRequest = "WatchProgressRequest",
+    WatchResponse = "WatchResponse",
+    LeaseGrantRequest = "LeaseGrantRequest",
+    LeaseGrantResponse = "LeaseGrantResponse",
+    LeaseRevokeRequest = "LeaseRevokeRequest",
+    LeaseRevokeResponse = "LeaseRevokeResponse",
+    LeaseKeepAliveRequest = "LeaseKeepAliveRequest",
+    LeaseKeepAliveResponse = "LeaseKeepAliveResponse",
+    LeaseTimeToLiveRequest = "LeaseTimeToLiveRequest",
+    LeaseTimeToLiveResponse = "LeaseTimeToLiveResponse",
+    LeaseLeasesRequest = "LeaseLeasesRequest",
+    LeaseStatus = "LeaseStatus",
+    LeaseLeasesResponse = "LeaseLeasesResponse",
+}
+pub mod kv_server {
+    #[tonic::async_trait]
+    pub trait Kv: Send + Sync + 'static {
+        async fn range(&self, _: tonic::Request<super::RangeRequest>)
+            -> tonic::Result<tonic::Response<super::RangeResponse>> {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
+        async fn put(&self, _: tonic::Request<super::PutRequest>)
+            -> tonic::Result<tonic::Response<super::PutResponse>> {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
+        async fn delete_range(&self, _: tonic::Request<super::DeleteRangeRequest>)
+            -> tonic::Result<tonic::Response<super::DeleteRangeResponse>> {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
+        async fn txn(&self, _: tonic::Request<super::TxnRequest>)
+            -> tonic::Result<tonic::Response<super::TxnResponse>> {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
+        async fn compact(&self, _: tonic::Request<super::CompactionRequest>)
+            -> tonic::Result<tonic::Response<super::CompactionResponse>> {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
+        async fn range_stream(&self, _: tonic::Request<super::RangeRequest>)
+            -> tonic::Result<tonic::Response<tonic::codegen::BoxStream<super::RangeStreamResponse>>> {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
+    }
+    crate::macros::server! {
+        KvServer serves Kv as "etcdserverpb.KV";
+        "/etcdserverpb.KV/Range" => unary(range),
+        "/etcdserverpb.KV/Put" => unary(put),
+        "/etcdserverpb.KV/DeleteRange" => unary(delete_range),
+        "/etcdserverpb.KV/Txn" => unary(txn),
+        "/etcdserverpb.KV/Compact" => unary(compact),
+        "/etcdserverpb.KV/RangeStream" => server_streaming(range_stream),
+    }
+}
+pub mod watch_server {
+    #[tonic::async_trait]
+    pub trait Watch: Send + Sync + 'static {
+        type WatchStream: tonic::codegen::tokio_stream::Stream<Item = tonic::Result<super::WatchResponse>>
+            + Send + 'static;
+        async fn watch(&self, request: tonic::Request<tonic::Streaming<super::WatchRequest>>)
+            -> tonic::Result<tonic::Response<Self::WatchStream>>;
+    }
+    crate::macros::server! {
+        WatchServer serves Watch as "etcdserverpb.Watch";
+        "/etcdserverpb.Watch/Watch" => streaming(watch),
+    }
+}
+pub mod lease_server {
+    #[tonic::async_trait]
+    pub trait Lease: Send + Sync + 'static {
+        async fn lease_grant(&self, request: tonic::Request<super::LeaseGrantRequest>)
+            -> tonic::Result<tonic::Response<super::LeaseGrantResponse>>;
+        async fn lease_revoke(&self, request: tonic::Request<super::LeaseRevokeRequest>)
+            -> tonic::Result<tonic::Response<super::LeaseRevokeResponse>>;
+        type LeaseKeepAliveStream: tonic::codegen::tokio_stream::Stream<Item = tonic::Result<super::LeaseKeepAliveResponse>>
+            + Send + 'static;
+        async fn lease_keep_alive(&self, request: tonic::Request<tonic::Streaming<super::LeaseKeepAliveRequest>>)
+            -> tonic::Result<tonic::Response<Self::LeaseKeepAliveStream>>;
+        async fn lease_time_to_live(&self, request: tonic::Request<super::LeaseTimeToLiveRequest>)
+            -> tonic::Result<tonic::Response<super::LeaseTimeToLiveResponse>>;
+        async fn lease_leases(&self, request: tonic::Request<super::LeaseLeasesRequest>)
+            -> tonic::Result<tonic::Response<super::LeaseLeasesResponse>>;
+    }
+    crate::macros::server! {
+        LeaseServer serves Lease as "etcdserverpb.Lease";
+        "/etcdserverpb.Lease/LeaseGrant" => unary(lease_grant),
+        "/etcdserverpb.Lease/LeaseRevoke" => unary(lease_revoke),
+        "/etcdserverpb.Lease/LeaseKeepAlive" => streaming(lease_keep_alive),
+        "/etcdserverpb.Lease/LeaseTimeToLive" => unary(lease_time_to_live),
+        "/etcdserverpb.Lease/LeaseLeases" => unary(lease_leases),
+    }
+}
+pub mod cluster_server {
+    #[tonic::async_trait]
+    pub trait Cluster: Send + Sync + 'static {
+        async fn member_add(&self, request: tonic::Request<super::MemberAddRequest>)
+            -> tonic::Result<tonic::Response<super::MemberAddResponse>>;
+        async fn member_remove(&self, request: tonic::Request<super::MemberRemoveRequest>)
+            -> tonic::Result<tonic::Response<super::MemberRemoveResponse>>;
+        async fn member_update(&self, request: tonic::Request<super::MemberUpdateRequest>)
+            -> tonic::Result<tonic::Response<super::MemberUpdateResponse>>;
+        async fn member_list(&self, request: tonic::Request<super::MemberListRequest>)
+            -> tonic::Result<tonic::Response<super::MemberListResponse>>;
+        async fn member_promote(&self, request: tonic::Request<super::MemberPromoteRequest>)
+            -> tonic::Result<tonic::Response<super::MemberPromoteResponse>>;
+    }
+    crate::macros::server! {
+        ClusterServer serves Cluster as "etcdserverpb.Cluster";
+        "/etcdserverpb.Cluster/MemberAdd" => unary(member_add),
+        "/etcdserverpb.Cluster/MemberRemove" => unary(member_remove),
+        "/etcdserverpb.Cluster/MemberUpdate" => unary(member_update),
+        "/etcdserverpb.Cluster/MemberList" => unary(member_list),
+        "/etcdserverpb.Cluster/MemberPromote" => unary(member_promote),
+    }
+}
+pub mod maintenance_server {
+    #[tonic::async_trait]
+    pub trait Maintenance: Send + Sync + 'static {
+        async fn alarm(&self, request: tonic::Request<super::AlarmRequest>)
+            -> tonic::Result<tonic::Response<super::AlarmResponse>>;
+        async fn status(&self, request: tonic::Request<super::StatusRequest>)
+            -> tonic::Result<tonic::Response<super::StatusResponse>>;
+        async fn defragment(&self, request: tonic::Request<super::DefragmentRequest>)
+            -> tonic::Result<tonic::Response<super::DefragmentResponse>>;
+        async fn hash(&self, request: tonic::Request<super::HashRequest>)
+            -> tonic::Result<tonic::Response<super::HashResponse>>;
+        async fn hash_kv(&self, request: tonic::Request<super::HashKvRequest>)
+            -> tonic::Result<tonic::Response<super::HashKvResponse>>;
+        type SnapshotStream: tonic::codegen::tokio_stream::Stream<Item = tonic::Result<super::SnapshotResponse>>
+            + Send + 'static;
+        async fn snapshot(&self, request: tonic::Request<super::SnapshotRequest>)
+            -> tonic::Result<tonic::Response<Self::SnapshotStream>>;
+        async fn move_leader(&self, request: tonic::Request<super::MoveLeaderRequest>)
+            -> tonic::Result<tonic::Response<super::MoveLeaderResponse>>;
+        async fn downgrade(&self, request: tonic::Request<super::DowngradeRequest>)
+            -> tonic::Result<tonic::Response<super::DowngradeResponse>>;
+    }
+    crate::macros::server! {
+        MaintenanceServer serves Maintenance as "etcdserverpb.Maintenance";
+        "/etcdserverpb.Maintenance/Alarm" => unary(alarm),
+        "/etcdserverpb.Maintenance/Status" => unary(status),
+        "/etcdserverpb.Maintenance/Defragment" => unary(defragment),
+        "/etcdserverpb.Maintenance/Hash" => unary(hash),
+        "/etcdserverpb.Maintenance/HashKV" => unary(hash_kv),
+        "/etcdserverpb.Maintenance/Snapshot" => server_streaming(snapshot),
+        "/etcdserverpb.Maintenance/MoveLeader" => unary(move_leader),
+        "/etcdserverpb.Maintenance/Downgrade" => unary(downgrade),
+    }
+}
+crate::macros::names! {
+    package "etcdserverpb";
+    UserAddOptions = "UserAddOptions",
+    Permission = "Permission",
+    AuthEnableRequest = "AuthEnableRequest",
+    AuthDisableRequest = "AuthDisableRequest",
+    AuthStatusRequest = "AuthStatusRequest",
+    AuthenticateRequest = "AuthenticateRequest",
+    AuthUserAddRequest = "AuthUserAddRequest",
+    AuthUserGetRequest = "AuthUserGetRequest",
+    AuthUserDeleteRequest = "AuthUserDeleteRequest",
+    AuthUserChangePasswordRequest = "AuthUserChangePasswordRequest",
+    AuthUserGrantRoleRequest = "AuthUserGrantRoleRequest",
+    AuthUserRevokeRoleRequest = "AuthUserRevokeRoleRequest",
+    AuthUserListRequest = "AuthUserListRequest",
+    AuthRoleListRequest = "AuthRoleListRequest",
+    AuthRoleAddRequest = "AuthRoleAddRequest",
+    AuthRoleGetRequest = "AuthRoleGetRequest",
+    AuthRoleDeleteRequest = "AuthRoleDeleteRequest",
+    AuthRoleGrantPermissionRequest = "AuthRoleGrantPermissionRequest",
+    AuthRoleRevokePermissionRequest = "AuthRoleRevokePermissionRequest",
+    AuthEnableResponse = "AuthEnableResponse",
+    AuthDisableResponse = "AuthDisableResponse",
+    AuthStatusResponse = "AuthStatusResponse",
+    AuthenticateResponse = "AuthenticateResponse",
+    AuthUserAddResponse = "AuthUserAddResponse",
+    AuthUserGetResponse = "AuthUserGetResponse",
+    AuthUserDeleteResponse = "AuthUserDeleteResponse",
+    AuthUserChangePasswordResponse = "AuthUserChangePasswordResponse",
+    AuthUserGrantRoleResponse = "AuthUserGrantRoleResponse",
+    AuthUserRevokeRoleResponse = "AuthUserRevokeRoleResponse",
+    AuthRoleAddResponse = "AuthRoleAddResponse",
+    AuthRoleGetResponse = "AuthRoleGetResponse",
+    AuthRoleListResponse = "AuthRoleListResponse",
+    AuthUserListResponse = "AuthUserListResponse",
+    AuthRoleDeleteResponse = "AuthRoleDeleteResponse",
+    AuthRoleGrantPermissionResponse = "AuthRoleGrantPermissionResponse",
+    AuthRoleRevokePermissionResponse = "AuthRoleRevokePermissionResponse",
+}
 pub mod auth_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
-    /// Generated trait containing gRPC methods that should be implemented for use with AuthServer.
-    #[async_trait]
-    pub trait Auth: std::marker::Send + std::marker::Sync + 'static {
-        async fn auth_enable(
-            &self,
-            request: tonic::Request<super::AuthEnableRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::AuthEnableResponse>,
-            tonic::Status,
-        >;
-        async fn auth_disable(
-            &self,
-            request: tonic::Request<super::AuthDisableRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::AuthDisableResponse>,
-            tonic::Status,
-        >;
-        async fn auth_status(
-            &self,
-            request: tonic::Request<super::AuthStatusRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::AuthStatusResponse>,
-            tonic::Status,
-        >;
-        async fn authenticate(
-            &self,
-            request: tonic::Request<super::AuthenticateRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::AuthenticateResponse>,
-            tonic::Status,
-        >;
-        async fn user_add(
-            &self,
-            request: tonic::Request<super::AuthUserAddRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::AuthUserAddResponse>,
-            tonic::Status,
-        >;
-        async fn user_get(
-            &self,
-            request: tonic::Request<super::AuthUserGetRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::AuthUserGetResponse>,
-            tonic::Status,
-        >;
-        async fn user_list(
-            &self,
-            request: tonic::Request<super::AuthUserListRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::AuthUserListResponse>,
-            tonic::Status,
-        >;
-        async fn user_delete(
-            &self,
-            request: tonic::Request<super::AuthUserDeleteRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::AuthUserDeleteResponse>,
-            tonic::Status,
-        >;
-        async fn user_change_password(
-            &self,
-            request: tonic::Request<super::AuthUserChangePasswordRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::AuthUserChangePasswordResponse>,
-            tonic::Status,
-        >;
-        async fn user_grant_role(
-            &self,
-            request: tonic::Request<super::AuthUserGrantRoleRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::AuthUserGrantRoleResponse>,
-            tonic::Status,
-        >;
-        async fn user_revoke_role(
-            &self,
-            request: tonic::Request<super::AuthUserRevokeRoleRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::AuthUserRevokeRoleResponse>,
-            tonic::Status,
-        >;
-        async fn role_add(
-            &self,
-            request: tonic::Request<super::AuthRoleAddRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::AuthRoleAddResponse>,
-            tonic::Status,
-        >;
-        async fn role_get(
-            &self,
-            request: tonic::Request<super::AuthRoleGetRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::AuthRoleGetResponse>,
-            tonic::Status,
-        >;
-        async fn role_list(
-            &self,
-            request: tonic::Request<super::AuthRoleListRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::AuthRoleListResponse>,
-            tonic::Status,
-        >;
-        async fn role_delete(
-            &self,
-            request: tonic::Request<super::AuthRoleDeleteRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::AuthRoleDeleteResponse>,
-            tonic::Status,
-        >;
-        async fn role_grant_permission(
-            &self,
-            request: tonic::Request<super::AuthRoleGrantPermissionRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::AuthRoleGrantPermissionResponse>,
-            tonic::Status,
-        >;
-        async fn role_revoke_permission(
-            &self,
-            request: tonic::Request<super::AuthRoleRevokePermissionRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::AuthRoleRevokePermissionResponse>,
-            tonic::Status,
-        >;
+    #[tonic::async_trait]
+    pub trait Auth: Send + Sync + 'static {
+        async fn auth_enable(&self, request: tonic::Request<super::AuthEnableRequest>)
+            -> tonic::Result<tonic::Response<super::AuthEnableResponse>>;
+        async fn auth_disable(&self, request: tonic::Request<super::AuthDisableRequest>)
+            -> tonic::Result<tonic::Response<super::AuthDisableResponse>>;
+        async fn auth_status(&self, request: tonic::Request<super::AuthStatusRequest>)
+            -> tonic::Result<tonic::Response<super::AuthStatusResponse>>;
+        async fn authenticate(&self, request: tonic::Request<super::AuthenticateRequest>)
+            -> tonic::Result<tonic::Response<super::AuthenticateResponse>>;
+        async fn user_add(&self, request: tonic::Request<super::AuthUserAddRequest>)
+            -> tonic::Result<tonic::Response<super::AuthUserAddResponse>>;
+        async fn user_get(&self, request: tonic::Request<super::AuthUserGetRequest>)
+            -> tonic::Result<tonic::Response<super::AuthUserGetResponse>>;
+        async fn user_list(&self, request: tonic::Request<super::AuthUserListRequest>)
+            -> tonic::Result<tonic::Response<super::AuthUserListResponse>>;
+        async fn user_delete(&self, request: tonic::Request<super::AuthUserDeleteRequest>)
+            -> tonic::Result<tonic::Response<super::AuthUserDeleteResponse>>;
+        async fn user_change_password(&self, request: tonic::Request<super::AuthUserChangePasswordRequest>)
+            -> tonic::Result<tonic::Response<super::AuthUserChangePasswordResponse>>;
+        async fn user_grant_role(&self, request: tonic::Request<super::AuthUserGrantRoleRequest>)
+            -> tonic::Result<tonic::Response<super::AuthUserGrantRoleResponse>>;
+        async fn user_revoke_role(&self, request: tonic::Request<super::AuthUserRevokeRoleRequest>)
+            -> tonic::Result<tonic::Response<super::AuthUserRevokeRoleResponse>>;
+        async fn role_add(&self, request: tonic::Request<super::AuthRoleAddRequest>)
+            -> tonic::Result<tonic::Response<super::AuthRoleAddResponse>>;
+        async fn role_get(&self, request: tonic::Request<super::AuthRoleGetRequest>)
+            -> tonic::Result<tonic::Response<super::AuthRoleGetResponse>>;
+        async fn role_list(&self, request: tonic::Request<super::AuthRoleListRequest>)
+            -> tonic::Result<tonic::Response<super::AuthRoleListResponse>>;
+        async fn role_delete(&self, request: tonic::Request<super::AuthRoleDeleteRequest>)
+            -> tonic::Result<tonic::Response<super::AuthRoleDeleteResponse>>;
+        async fn role_grant_permission(&self, request: tonic::Request<super::AuthRoleGrantPermissionRequest>)
+            -> tonic::Result<tonic::Response<super::AuthRoleGrantPermissionResponse>>;
+        async fn role_revoke_permission(&self, request: tonic::Request<super::AuthRoleRevokePermissionRequest>)
+            -> tonic::Result<tonic::Response<super::AuthRoleRevokePermissionResponse>>;
     }
-    #[derive(Debug)]
-    pub struct AuthServer<T> {
-        inner: Arc<T>,
-        accept_compression_encodings: EnabledCompressionEncodings,
-        send_compression_encodings: EnabledCompressionEncodings,
-        max_decoding_message_size: Option<usize>,
-        max_encoding_message_size: Option<usize>,
-    }
-    impl<T> AuthServer<T> {
-        pub fn new(inner: T) -> Self {
-            Self::from_arc(Arc::new(inner))
-        }
-        pub fn from_arc(inner: Arc<T>) -> Self {
-            Self {
-                inner,
-                accept_compression_encodings: Default::default(),
-                send_compression_encodings: Default::default(),
-                max_decoding_message_size: None,
-                max_encoding_message_size: None,
-            }
-        }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
-        where
-            F: tonic::service::Interceptor,
-        {
-            InterceptedService::new(Self::new(inner), interceptor)
-        }
-        /// Enable decompressing requests with the given encoding.
-        #[must_use]
-        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.accept_compression_encodings.enable(encoding);
-            self
-        }
-        /// Compress responses with the given encoding, if the client supports it.
-        #[must_use]
-        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.send_compression_encodings.enable(encoding);
-            self
-        }
-        /// Limits the maximum size of a decoded message.
-        ///
-        /// Default: `4MB`
-        #[must_use]
-        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
-            self.max_decoding_message_size = Some(limit);
-            self
-        }
-        /// Limits the maximum size of an encoded message.
-        ///
-        /// Default: `usize::MAX`
-        #[must_use]
-        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
-            self.max_encoding_message_size = Some(limit);
-            self
-        }
-    }
-    impl<T, B> tonic::codegen::Service<http::Request<B>> for AuthServer<T>
-    where
-        T: Auth,
-        B: Body + std::marker::Send + 'static,
-        B::Error: Into<StdError> + std::marker::Send + 'static,
-    {
-        type Response = http::Response<tonic::body::Body>;
-        type Error = std::convert::Infallible;
-        type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
-            Poll::Ready(Ok(()))
-        }
-        fn call(&mut self, req: http::Request<B>) -> Self::Future {
-            match req.uri().path() {
-                "/etcdserverpb.Auth/AuthEnable" => {
-                    #[allow(non_camel_case_types)]
-                    struct AuthEnableSvc<T: Auth>(pub Arc<T>);
-                    impl<T: Auth> tonic::server::UnaryService<super::AuthEnableRequest>
-                    for AuthEnableSvc<T> {
-                        type Response = super::AuthEnableResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AuthEnableRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Auth>::auth_enable(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = AuthEnableSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Auth/AuthDisable" => {
-                    #[allow(non_camel_case_types)]
-                    struct AuthDisableSvc<T: Auth>(pub Arc<T>);
-                    impl<T: Auth> tonic::server::UnaryService<super::AuthDisableRequest>
-                    for AuthDisableSvc<T> {
-                        type Response = super::AuthDisableResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AuthDisableRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Auth>::auth_disable(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = AuthDisableSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Auth/AuthStatus" => {
-                    #[allow(non_camel_case_types)]
-                    struct AuthStatusSvc<T: Auth>(pub Arc<T>);
-                    impl<T: Auth> tonic::server::UnaryService<super::AuthStatusRequest>
-                    for AuthStatusSvc<T> {
-                        type Response = super::AuthStatusResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AuthStatusRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Auth>::auth_status(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = AuthStatusSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Auth/Authenticate" => {
-                    #[allow(non_camel_case_types)]
-                    struct AuthenticateSvc<T: Auth>(pub Arc<T>);
-                    impl<T: Auth> tonic::server::UnaryService<super::AuthenticateRequest>
-                    for AuthenticateSvc<T> {
-                        type Response = super::AuthenticateResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AuthenticateRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Auth>::authenticate(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = AuthenticateSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Auth/UserAdd" => {
-                    #[allow(non_camel_case_types)]
-                    struct UserAddSvc<T: Auth>(pub Arc<T>);
-                    impl<T: Auth> tonic::server::UnaryService<super::AuthUserAddRequest>
-                    for UserAddSvc<T> {
-                        type Response = super::AuthUserAddResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AuthUserAddRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Auth>::user_add(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = UserAddSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Auth/UserGet" => {
-                    #[allow(non_camel_case_types)]
-                    struct UserGetSvc<T: Auth>(pub Arc<T>);
-                    impl<T: Auth> tonic::server::UnaryService<super::AuthUserGetRequest>
-                    for UserGetSvc<T> {
-                        type Response = super::AuthUserGetResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AuthUserGetRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Auth>::user_get(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = UserGetSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Auth/UserList" => {
-                    #[allow(non_camel_case_types)]
-                    struct UserListSvc<T: Auth>(pub Arc<T>);
-                    impl<T: Auth> tonic::server::UnaryService<super::AuthUserListRequest>
-                    for UserListSvc<T> {
-                        type Response = super::AuthUserListResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AuthUserListRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Auth>::user_list(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = UserListSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Auth/UserDelete" => {
-                    #[allow(non_camel_case_types)]
-                    struct UserDeleteSvc<T: Auth>(pub Arc<T>);
-                    impl<
-                        T: Auth,
-                    > tonic::server::UnaryService<super::AuthUserDeleteRequest>
-                    for UserDeleteSvc<T> {
-                        type Response = super::AuthUserDeleteResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AuthUserDeleteRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Auth>::user_delete(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = UserDeleteSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Auth/UserChangePassword" => {
-                    #[allow(non_camel_case_types)]
-                    struct UserChangePasswordSvc<T: Auth>(pub Arc<T>);
-                    impl<
-                        T: Auth,
-                    > tonic::server::UnaryService<super::AuthUserChangePasswordRequest>
-                    for UserChangePasswordSvc<T> {
-                        type Response = super::AuthUserChangePasswordResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AuthUserChangePasswordRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Auth>::user_change_password(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = UserChangePasswordSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Auth/UserGrantRole" => {
-                    #[allow(non_camel_case_types)]
-                    struct UserGrantRoleSvc<T: Auth>(pub Arc<T>);
-                    impl<
-                        T: Auth,
-                    > tonic::server::UnaryService<super::AuthUserGrantRoleRequest>
-                    for UserGrantRoleSvc<T> {
-                        type Response = super::AuthUserGrantRoleResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AuthUserGrantRoleRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Auth>::user_grant_role(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = UserGrantRoleSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Auth/UserRevokeRole" => {
-                    #[allow(non_camel_case_types)]
-                    struct UserRevokeRoleSvc<T: Auth>(pub Arc<T>);
-                    impl<
-                        T: Auth,
-                    > tonic::server::UnaryService<super::AuthUserRevokeRoleRequest>
-                    for UserRevokeRoleSvc<T> {
-                        type Response = super::AuthUserRevokeRoleResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AuthUserRevokeRoleRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Auth>::user_revoke_role(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = UserRevokeRoleSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Auth/RoleAdd" => {
-                    #[allow(non_camel_case_types)]
-                    struct RoleAddSvc<T: Auth>(pub Arc<T>);
-                    impl<T: Auth> tonic::server::UnaryService<super::AuthRoleAddRequest>
-                    for RoleAddSvc<T> {
-                        type Response = super::AuthRoleAddResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AuthRoleAddRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Auth>::role_add(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = RoleAddSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Auth/RoleGet" => {
-                    #[allow(non_camel_case_types)]
-                    struct RoleGetSvc<T: Auth>(pub Arc<T>);
-                    impl<T: Auth> tonic::server::UnaryService<super::AuthRoleGetRequest>
-                    for RoleGetSvc<T> {
-                        type Response = super::AuthRoleGetResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AuthRoleGetRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Auth>::role_get(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = RoleGetSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Auth/RoleList" => {
-                    #[allow(non_camel_case_types)]
-                    struct RoleListSvc<T: Auth>(pub Arc<T>);
-                    impl<T: Auth> tonic::server::UnaryService<super::AuthRoleListRequest>
-                    for RoleListSvc<T> {
-                        type Response = super::AuthRoleListResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AuthRoleListRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Auth>::role_list(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = RoleListSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Auth/RoleDelete" => {
-                    #[allow(non_camel_case_types)]
-                    struct RoleDeleteSvc<T: Auth>(pub Arc<T>);
-                    impl<
-                        T: Auth,
-                    > tonic::server::UnaryService<super::AuthRoleDeleteRequest>
-                    for RoleDeleteSvc<T> {
-                        type Response = super::AuthRoleDeleteResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AuthRoleDeleteRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Auth>::role_delete(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = RoleDeleteSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Auth/RoleGrantPermission" => {
-                    #[allow(non_camel_case_types)]
-                    struct RoleGrantPermissionSvc<T: Auth>(pub Arc<T>);
-                    impl<
-                        T: Auth,
-                    > tonic::server::UnaryService<super::AuthRoleGrantPermissionRequest>
-                    for RoleGrantPermissionSvc<T> {
-                        type Response = super::AuthRoleGrantPermissionResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<
-                                super::AuthRoleGrantPermissionRequest,
-                            >,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Auth>::role_grant_permission(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = RoleGrantPermissionSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcdserverpb.Auth/RoleRevokePermission" => {
-                    #[allow(non_camel_case_types)]
-                    struct RoleRevokePermissionSvc<T: Auth>(pub Arc<T>);
-                    impl<
-                        T: Auth,
-                    > tonic::server::UnaryService<super::AuthRoleRevokePermissionRequest>
-                    for RoleRevokePermissionSvc<T> {
-                        type Response = super::AuthRoleRevokePermissionResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<
-                                super::AuthRoleRevokePermissionRequest,
-                            >,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Auth>::role_revoke_permission(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = RoleRevokePermissionSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
-            }
-        }
-    }
-    impl<T> Clone for AuthServer<T> {
-        fn clone(&self) -> Self {
-            let inner = self.inner.clone();
-            Self {
-                inner,
-                accept_compression_encodings: self.accept_compression_encodings,
-                send_compression_encodings: self.send_compression_encodings,
-                max_decoding_message_size: self.max_decoding_message_size,
-                max_encoding_message_size: self.max_encoding_message_size,
-            }
-        }
-    }
-    /// Generated gRPC service name
-    pub const SERVICE_NAME: &str = "etcdserverpb.Auth";
-    impl<T> tonic::server::NamedService for AuthServer<T> {
-        const NAME: &'static str = SERVICE_NAME;
+    crate::macros::server! {
+        AuthServer serves Auth as "etcdserverpb.Auth";
+        "/etcdserverpb.Auth/AuthEnable" => unary(auth_enable),
+        "/etcdserverpb.Auth/AuthDisable" => unary(auth_disable),
+        "/etcdserverpb.Auth/AuthStatus" => unary(auth_status),
+        "/etcdserverpb.Auth/Authenticate" => unary(authenticate),
+        "/etcdserverpb.Auth/UserAdd" => unary(user_add),
+        "/etcdserverpb.Auth/UserGet" => unary(user_get),
+        "/etcdserverpb.Auth/UserList" => unary(user_list),
+        "/etcdserverpb.Auth/UserDelete" => unary(user_delete),
+        "/etcdserverpb.Auth/UserChangePassword" => unary(user_change_password),
+        "/etcdserverpb.Auth/UserGrantRole" => unary(user_grant_role),
+        "/etcdserverpb.Auth/UserRevokeRole" => unary(user_revoke_role),
+        "/etcdserverpb.Auth/RoleAdd" => unary(role_add),
+        "/etcdserverpb.Auth/RoleGet" => unary(role_get),
+        "/etcdserverpb.Auth/RoleList" => unary(role_list),
+        "/etcdserverpb.Auth/RoleDelete" => unary(role_delete),
+        "/etcdserverpb.Auth/RoleGrantPermission" => unary(role_grant_permission),
+        "/etcdserverpb.Auth/RoleRevokePermission" => unary(role_revoke_permission),
     }
 }

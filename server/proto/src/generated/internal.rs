@@ -59,16 +59,6 @@ pub mod command {
         Auth(super::AuthChange),
     }
 }
-impl ::prost::Name for Command {
-    const NAME: &'static str = "Command";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.Command".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.Command".into()
-    }
-}
 /// The leader's finding that leases have run out. Void in an entry of any other term: who led `term` and does
 /// not lead now knows nothing of renewals since.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -77,16 +67,6 @@ pub struct LeaseExpire {
     pub term: u64,
     #[prost(int64, repeated, tag = "2")]
     pub ids: ::prost::alloc::vec::Vec<i64>,
-}
-impl ::prost::Name for LeaseExpire {
-    const NAME: &'static str = "LeaseExpire";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.LeaseExpire".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.LeaseExpire".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MemberAttributes {
@@ -97,16 +77,6 @@ pub struct MemberAttributes {
     #[prost(string, repeated, tag = "3")]
     pub client_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
-impl ::prost::Name for MemberAttributes {
-    const NAME: &'static str = "MemberAttributes";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.MemberAttributes".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.MemberAttributes".into()
-    }
-}
 /// What a member asks of the leader, who alone knows when leases run out.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaseQuery {
@@ -115,16 +85,6 @@ pub struct LeaseQuery {
     pub renew: bool,
     #[prost(int64, repeated, tag = "2")]
     pub ids: ::prost::alloc::vec::Vec<i64>,
-}
-impl ::prost::Name for LeaseQuery {
-    const NAME: &'static str = "LeaseQuery";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.LeaseQuery".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.LeaseQuery".into()
-    }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LeaseAnswer {
@@ -135,16 +95,6 @@ pub struct LeaseAnswer {
     #[prost(message, repeated, tag = "2")]
     pub leases: ::prost::alloc::vec::Vec<LeaseTime>,
 }
-impl ::prost::Name for LeaseAnswer {
-    const NAME: &'static str = "LeaseAnswer";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.LeaseAnswer".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.LeaseAnswer".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaseTime {
     /// 0: there is no such lease. No lease has this TTL.
@@ -152,16 +102,6 @@ pub struct LeaseTime {
     pub granted_ttl_s: i64,
     #[prost(int64, tag = "2")]
     pub remaining_ms: i64,
-}
-impl ::prost::Name for LeaseTime {
-    const NAME: &'static str = "LeaseTime";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.LeaseTime".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.LeaseTime".into()
-    }
 }
 /// Identity and addresses of a member that is to be. Its identity was chosen before this was proposed.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -173,30 +113,10 @@ pub struct MemberAdd {
     #[prost(bool, tag = "3")]
     pub is_learner: bool,
 }
-impl ::prost::Name for MemberAdd {
-    const NAME: &'static str = "MemberAdd";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.MemberAdd".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.MemberAdd".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MemberRemove {
     #[prost(uint64, tag = "1")]
     pub member_id: u64,
-}
-impl ::prost::Name for MemberRemove {
-    const NAME: &'static str = "MemberRemove";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.MemberRemove".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.MemberRemove".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MemberUpdate {
@@ -205,31 +125,11 @@ pub struct MemberUpdate {
     #[prost(string, repeated, tag = "2")]
     pub peer_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
-impl ::prost::Name for MemberUpdate {
-    const NAME: &'static str = "MemberUpdate";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.MemberUpdate".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.MemberUpdate".into()
-    }
-}
 /// A learner is to have a vote.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MemberPromote {
     #[prost(uint64, tag = "1")]
     pub member_id: u64,
-}
-impl ::prost::Name for MemberPromote {
-    const NAME: &'static str = "MemberPromote";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.MemberPromote".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.MemberPromote".into()
-    }
 }
 /// What a state image holds of the cluster beside keys and leases.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -246,16 +146,6 @@ pub struct ClusterState {
     /// The release that a downgrade goes to; empty if there is none.
     #[prost(string, tag = "5")]
     pub downgrade: ::prost::alloc::string::String,
-}
-impl ::prost::Name for ClusterState {
-    const NAME: &'static str = "ClusterState";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.ClusterState".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.ClusterState".into()
-    }
 }
 /// A change of users, roles or authentication itself. Whatever is random about it was chosen before it was proposed.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -291,58 +181,18 @@ pub mod auth_change {
         RoleRevoke(super::AuthRoleRange),
     }
 }
-impl ::prost::Name for AuthChange {
-    const NAME: &'static str = "AuthChange";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.AuthChange".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.AuthChange".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthEnable {
     /// What tokens are to be signed with.
     #[prost(bytes = "bytes", tag = "1")]
     pub secret: ::prost::bytes::Bytes,
 }
-impl ::prost::Name for AuthEnable {
-    const NAME: &'static str = "AuthEnable";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.AuthEnable".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.AuthEnable".into()
-    }
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthDisable {}
-impl ::prost::Name for AuthDisable {
-    const NAME: &'static str = "AuthDisable";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.AuthDisable".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.AuthDisable".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthName {
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
-}
-impl ::prost::Name for AuthName {
-    const NAME: &'static str = "AuthName";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.AuthName".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.AuthName".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthUserSecret {
@@ -352,16 +202,6 @@ pub struct AuthUserSecret {
     #[prost(string, tag = "2")]
     pub hash: ::prost::alloc::string::String,
 }
-impl ::prost::Name for AuthUserSecret {
-    const NAME: &'static str = "AuthUserSecret";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.AuthUserSecret".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.AuthUserSecret".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthUserRole {
     #[prost(string, tag = "1")]
@@ -369,32 +209,12 @@ pub struct AuthUserRole {
     #[prost(string, tag = "2")]
     pub role: ::prost::alloc::string::String,
 }
-impl ::prost::Name for AuthUserRole {
-    const NAME: &'static str = "AuthUserRole";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.AuthUserRole".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.AuthUserRole".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthRolePermission {
     #[prost(string, tag = "1")]
     pub role: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "2")]
     pub permission: ::core::option::Option<super::etcdserverpb::Permission>,
-}
-impl ::prost::Name for AuthRolePermission {
-    const NAME: &'static str = "AuthRolePermission";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.AuthRolePermission".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.AuthRolePermission".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthRoleRange {
@@ -404,16 +224,6 @@ pub struct AuthRoleRange {
     pub key: ::prost::bytes::Bytes,
     #[prost(bytes = "bytes", tag = "3")]
     pub range_end: ::prost::bytes::Bytes,
-}
-impl ::prost::Name for AuthRoleRange {
-    const NAME: &'static str = "AuthRoleRange";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.AuthRoleRange".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.AuthRoleRange".into()
-    }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AuthState {
@@ -427,16 +237,6 @@ pub struct AuthState {
     pub users: ::prost::alloc::vec::Vec<UserRecord>,
     #[prost(message, repeated, tag = "5")]
     pub roles: ::prost::alloc::vec::Vec<RoleRecord>,
-}
-impl ::prost::Name for AuthState {
-    const NAME: &'static str = "AuthState";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.AuthState".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.AuthState".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct UserRecord {
@@ -452,32 +252,12 @@ pub struct UserRecord {
     #[prost(bool, tag = "5")]
     pub emptied: bool,
 }
-impl ::prost::Name for UserRecord {
-    const NAME: &'static str = "UserRecord";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.UserRecord".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.UserRecord".into()
-    }
-}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RoleRecord {
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
     #[prost(message, repeated, tag = "2")]
     pub permissions: ::prost::alloc::vec::Vec<super::etcdserverpb::Permission>,
-}
-impl ::prost::Name for RoleRecord {
-    const NAME: &'static str = "RoleRecord";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.RoleRecord".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.RoleRecord".into()
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MemberRecord {
@@ -492,16 +272,6 @@ pub struct MemberRecord {
     #[prost(bool, tag = "5")]
     pub is_learner: bool,
 }
-impl ::prost::Name for MemberRecord {
-    const NAME: &'static str = "MemberRecord";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.MemberRecord".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.MemberRecord".into()
-    }
-}
 /// What etcd keeps of a lease, in its files and so in backups.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StoredLease {
@@ -509,16 +279,6 @@ pub struct StoredLease {
     pub id: i64,
     #[prost(int64, tag = "2")]
     pub ttl_s: i64,
-}
-impl ::prost::Name for StoredLease {
-    const NAME: &'static str = "StoredLease";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.StoredLease".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.StoredLease".into()
-    }
 }
 /// Likewise of a user.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -533,16 +293,6 @@ pub struct StoredUser {
     #[prost(message, optional, tag = "4")]
     pub options: ::core::option::Option<super::etcdserverpb::UserAddOptions>,
 }
-impl ::prost::Name for StoredUser {
-    const NAME: &'static str = "StoredUser";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.StoredUser".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.StoredUser".into()
-    }
-}
 /// Likewise of a role.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StoredRole {
@@ -551,13 +301,32 @@ pub struct StoredRole {
     #[prost(message, repeated, tag = "2")]
     pub permissions: ::prost::alloc::vec::Vec<super::etcdserverpb::Permission>,
 }
-impl ::prost::Name for StoredRole {
-    const NAME: &'static str = "StoredRole";
-    const PACKAGE: &'static str = "internal";
-    fn full_name() -> ::prost::alloc::string::String {
-        "internal.StoredRole".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/internal.StoredRole".into()
-    }
+crate::macros::names! {
+    package "internal";
+    Command = "Command",
+    LeaseExpire = "LeaseExpire",
+    MemberAttributes = "MemberAttributes",
+    LeaseQuery = "LeaseQuery",
+    LeaseAnswer = "LeaseAnswer",
+    LeaseTime = "LeaseTime",
+    MemberAdd = "MemberAdd",
+    MemberRemove = "MemberRemove",
+    MemberUpdate = "MemberUpdate",
+    MemberPromote = "MemberPromote",
+    ClusterState = "ClusterState",
+    AuthChange = "AuthChange",
+    AuthEnable = "AuthEnable",
+    AuthDisable = "AuthDisable",
+    AuthName = "AuthName",
+    AuthUserSecret = "AuthUserSecret",
+    AuthUserRole = "AuthUserRole",
+    AuthRolePermission = "AuthRolePermission",
+    AuthRoleRange = "AuthRoleRange",
+    AuthState = "AuthState",
+    UserRecord = "UserRecord",
+    RoleRecord = "RoleRecord",
+    MemberRecord = "MemberRecord",
+    StoredLease = "StoredLease",
+    StoredUser = "StoredUser",
+    StoredRole = "StoredRole",
 }

@@ -18,16 +18,6 @@ pub struct KeyValue {
     #[prost(int64, tag = "6")]
     pub lease: i64,
 }
-impl ::prost::Name for KeyValue {
-    const NAME: &'static str = "KeyValue";
-    const PACKAGE: &'static str = "mvccpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "mvccpb.KeyValue".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/mvccpb.KeyValue".into()
-    }
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Event {
     #[prost(enumeration = "event::EventType", tag = "1")]
@@ -77,13 +67,8 @@ pub mod event {
         }
     }
 }
-impl ::prost::Name for Event {
-    const NAME: &'static str = "Event";
-    const PACKAGE: &'static str = "mvccpb";
-    fn full_name() -> ::prost::alloc::string::String {
-        "mvccpb.Event".into()
-    }
-    fn type_url() -> ::prost::alloc::string::String {
-        "/mvccpb.Event".into()
-    }
+crate::macros::names! {
+    package "mvccpb";
+    KeyValue = "KeyValue",
+    Event = "Event",
 }

@@ -11,16 +11,14 @@ use crate::{
         auth_client::AuthClient, kv_client::KvClient, lease_client::LeaseClient, permission::Type,
     },
 };
-use bytes::{Buf, BufMut, Bytes};
+use bytes::Bytes;
 use futures_util::FutureExt as _;
 use prost::Message;
+use proto::bytes_codec::BytesCodec;
 use serde_json::Value;
 use std::{collections::BTreeSet, pin::pin, sync::mpsc, time::Duration};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tonic::{
-    Code, Status,
-    codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
-};
+use tonic::Code;
 
 /// The permission that a call needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,44 +93,6 @@ const CALLS: &[(&str, &str, &str, Right)] = &[
     ("Auth/RoleGrantPermission", "auth/role/grant", r#"{"name":"none","perm":{"key":"YQ=="}}"#, Root),
     ("Auth/RoleRevokePermission", "auth/role/revoke", r#"{"role":"none","key":"YQ=="}"#, Root),
 ];
-
-/// A codec that passes messages as bytes.
-#[derive(Clone, Copy)]
-struct Raw;
-
-impl Codec for Raw {
-    type Encode = Bytes;
-    type Decode = Bytes;
-    type Encoder = Raw;
-    type Decoder = Raw;
-
-    fn encoder(&mut self) -> Raw {
-        Raw
-    }
-
-    fn decoder(&mut self) -> Raw {
-        Raw
-    }
-}
-
-impl Encoder for Raw {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn encode(&mut self, item: Bytes, to: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        to.put(item);
-        Ok(())
-    }
-}
-
-impl Decoder for Raw {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn decode(&mut self, from: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
-        Ok(Some(from.copy_to_bytes(from.remaining())))
-    }
-}
 
 /// Encodes the request of a call.
 fn encoded(method: &str, json: &str) -> Bytes {
@@ -229,7 +189,7 @@ async fn over_grpc(server: &Server, method: &str, body: Bytes, token: Option<&st
         request.metadata_mut().insert("token", token.parse().expect("a header"));
     }
     let path = format!("/etcdserverpb.{method}").parse().expect("a path");
-    match grpc.unary(request, path, Raw).await {
+    match grpc.unary(request, path, BytesCodec::default()).await {
         Ok(_) => None,
         Err(status) => verdict(status.code().into(), status.message()),
     }

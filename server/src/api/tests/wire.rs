@@ -2,52 +2,20 @@
 
 use super::Server;
 use crate::proto::etcdserverpb::{PutRequest, RangeRequest, RangeResponse, kv_client::KvClient};
-use bytes::Bytes;
 use http::uri::PathAndQuery;
-use prost::{
-    DecodeError, Message,
-    bytes::{Buf, BufMut},
-    encoding::{DecodeContext, WireType},
-};
+use prost::Message as _;
+use proto::bytes_codec::BytesCodec;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tonic::{Code, Request, Status, client::Grpc, transport::Channel};
-use tonic_prost::ProstCodec;
-
-/// A message that is sent as raw bytes.
-#[derive(Clone, Debug, Default)]
-struct Raw(Bytes);
-
-impl Message for Raw {
-    fn encode_raw(&self, buf: &mut impl BufMut) {
-        buf.put_slice(&self.0);
-    }
-
-    fn merge_field(
-        &mut self,
-        tag: u32,
-        wire_type: WireType,
-        buf: &mut impl Buf,
-        context: DecodeContext,
-    ) -> Result<(), DecodeError> {
-        prost::encoding::skip_field(wire_type, tag, buf, context)
-    }
-
-    fn encoded_len(&self) -> usize {
-        self.0.len()
-    }
-
-    fn clear(&mut self) {
-        self.0.clear();
-    }
-}
 
 async fn send(channel: &Channel, path: &'static str, body: &[u8]) -> Result<(), Status> {
     let mut grpc = Grpc::new(channel.clone());
     grpc.ready().await.expect("the connection stands");
-    let codec = ProstCodec::<Raw, Raw>::default();
-    let request = Request::new(Raw(Bytes::copy_from_slice(body)));
-    grpc.unary(request, PathAndQuery::from_static(path), codec).await.map(drop)
+    let request = Request::new(body.to_vec());
+    let response = grpc.unary(request, PathAndQuery::from_static(path), BytesCodec::default()).await?;
+    <()>::decode(response.into_inner()).expect("a well-formed message");
+    Ok(())
 }
 
 #[tokio::test]

@@ -27,7 +27,6 @@ use std::time::Duration;
 pub struct LeaseTime {
     /// The granted TTL in seconds.
     pub granted_ttl_s: i64,
-    /// The remaining time.
     pub remaining: Duration,
 }
 

@@ -8,7 +8,6 @@ pub(super) type Bounds<'a> = (Bound<&'a [u8]>, Bound<&'a [u8]>);
 /// The keys selected by `key` and `range_end` of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum KeyRange<'a> {
-    /// One key.
     One(&'a [u8]),
     /// From the first key (inclusive) to the second one (exclusive), which is larger.
     Between(&'a [u8], &'a [u8]),

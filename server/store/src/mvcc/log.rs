@@ -141,7 +141,6 @@ impl RevisionLog {
         }
     }
 
-    /// The newest revision.
     pub(super) fn newest(&self) -> i64 {
         self.newest
     }

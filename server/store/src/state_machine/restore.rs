@@ -17,18 +17,19 @@ use crate::{
 };
 use prost::Message as _;
 use raft::types::LogIndex;
-use std::{error::Error, fmt};
 
 /// Why chunks are not a valid image.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RestoreError {
     /// The data does not begin with a chunk header.
+    #[error("this is no state image")]
     NotAChunk,
-    /// The image has an unsupported format version.
+    #[error("the state image has format {0}; this program reads format {VERSION}")]
     Version(u16),
-    /// A chunk of an unknown kind.
+    #[error("the state image has a chunk of the unknown kind {0}")]
     Kind(u8),
     /// A chunk is missing or repeated.
+    #[error("the state image has chunk {found} where chunk {want} should be")]
     Number {
         /// The expected chunk.
         want: u32,
@@ -36,68 +37,28 @@ pub enum RestoreError {
         found: u32,
     },
     /// A chunk of this kind is not allowed at this position.
+    #[error("the state image has a chunk of kind {0} out of place")]
     Order(u8),
     /// A chunk's content cannot be decoded.
+    #[error("a chunk of the state image cannot be read: {0}")]
     Malformed(Malformed),
     /// The cluster's data in the image cannot be decoded or is inconsistent.
+    #[error("the state image has a damaged list of members")]
     Cluster,
     /// The leases are not in order, or a key is attached to a missing lease.
+    #[error("the state image has damaged leases")]
     Leases,
     /// The last chunk is missing.
+    #[error("the state image ends too early")]
     Unfinished,
     /// The records do not form a valid store.
-    Damage(Damage),
-}
-
-impl fmt::Display for RestoreError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            RestoreError::NotAChunk => f.write_str("this is no state image"),
-            RestoreError::Version(version) => {
-                write!(f, "the state image has format {version}; this program reads format {VERSION}")
-            }
-            RestoreError::Kind(kind) => write!(f, "the state image has a chunk of the unknown kind {kind}"),
-            RestoreError::Number { want, found } => {
-                write!(f, "the state image has chunk {found} where chunk {want} should be")
-            }
-            RestoreError::Order(kind) => write!(f, "the state image has a chunk of kind {kind} out of place"),
-            RestoreError::Malformed(malformed) => {
-                write!(f, "a chunk of the state image cannot be read: {malformed}")
-            }
-            RestoreError::Cluster => f.write_str("the state image has a damaged list of members"),
-            RestoreError::Leases => f.write_str("the state image has damaged leases"),
-            RestoreError::Unfinished => f.write_str("the state image ends too early"),
-            RestoreError::Damage(damage) => write!(f, "the state image is damaged: {damage}"),
-        }
-    }
-}
-
-impl Error for RestoreError {
-    fn source(&self) -> Option<&(dyn Error + 'static)> {
-        match self {
-            RestoreError::Damage(damage) => Some(damage),
-            RestoreError::NotAChunk
-            | RestoreError::Version(_)
-            | RestoreError::Kind(_)
-            | RestoreError::Number { .. }
-            | RestoreError::Order(_)
-            | RestoreError::Malformed(_)
-            | RestoreError::Cluster
-            | RestoreError::Leases
-            | RestoreError::Unfinished => None,
-        }
-    }
+    #[error("the state image is damaged: {0}")]
+    Damage(#[from] Damage),
 }
 
 impl From<Malformed> for RestoreError {
     fn from(malformed: Malformed) -> RestoreError {
         RestoreError::Malformed(malformed)
-    }
-}
-
-impl From<Damage> for RestoreError {
-    fn from(damage: Damage) -> RestoreError {
-        RestoreError::Damage(damage)
     }
 }
 

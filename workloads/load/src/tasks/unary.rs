@@ -1,4 +1,5 @@
-//! Unary calls through tonic's client.
+//! Unary calls through tonic's client. Requests and responses are encoded and parsed by the same code as for the raw
+//! client, so that only the clients differ.
 
 use super::pacer::{Call, Caller, LoadClock, Outcome};
 use crate::{
@@ -6,55 +7,9 @@ use crate::{
     http2::{Answer, Failure, Method},
     source::{KeySpace, Source, Token},
 };
-use bytes::{Buf, BufMut};
+use proto::bytes_codec::BytesCodec;
 use std::{sync::Arc, time::Duration};
-use tonic::{
-    Code, Request, Status,
-    client::Grpc,
-    codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
-    metadata::MetadataMap,
-    transport::Channel,
-};
-
-/// A codec that passes bytes through. Requests and responses are encoded and parsed by the same code as for the raw
-/// client, so that only the clients differ.
-#[derive(Clone, Copy, Debug, Default)]
-struct RawCodec;
-
-impl Codec for RawCodec {
-    type Encode = Vec<u8>;
-    type Decode = Answer;
-    type Encoder = RawCodec;
-    type Decoder = RawCodec;
-
-    fn encoder(&mut self) -> RawCodec {
-        RawCodec
-    }
-
-    fn decoder(&mut self) -> RawCodec {
-        RawCodec
-    }
-}
-
-impl Encoder for RawCodec {
-    type Item = Vec<u8>;
-    type Error = Status;
-
-    fn encode(&mut self, message: Vec<u8>, out: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        out.put_slice(&message);
-        Ok(())
-    }
-}
-
-impl Decoder for RawCodec {
-    type Item = Answer;
-    type Error = Status;
-
-    fn decode(&mut self, message: &mut DecodeBuf<'_>) -> Result<Option<Answer>, Status> {
-        let octets = message.copy_to_bytes(message.remaining());
-        Ok(Some(Answer::read(&octets)))
-    }
-}
+use tonic::{Code, Request, Status, client::Grpc, metadata::MetadataMap, transport::Channel};
 
 /// Converts tonic's status to a failure.
 pub(super) fn failure(status: &Status) -> Failure {
@@ -106,12 +61,12 @@ impl Unary {
                 let mut grpc = Grpc::new(channel).max_decoding_message_size(usize::MAX);
                 grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
                 let request = Request::from_parts(metadata, http::Extensions::new(), message);
-                grpc.unary(request, path, RawCodec).await
+                grpc.unary(request, path, BytesCodec::default()).await
             };
             let outcome = tokio::time::timeout(deadline, call).await;
             let (result, error) = match outcome {
                 Err(_) => (Err(Failure::Deadline), None),
-                Ok(Ok(answer)) => (Ok(answer.into_inner()), None),
+                Ok(Ok(answer)) => (Ok(Answer::read(answer.get_ref())), None),
                 Ok(Err(status)) => (Err(failure(&status)), Some(status.to_string())),
             };
             Outcome { token, at_ns: clock.now_ns(), result, error }

@@ -3,7 +3,6 @@
 use super::{
     access::Access,
     clock::Clock,
-    codec::Unchanged,
     connection::Connection,
     error::DriverError,
     padding::{Padding, Values},
@@ -13,13 +12,16 @@ use super::{
 use bytes::Bytes;
 use http::{Uri, uri::PathAndQuery};
 use prost::Message;
-use proto::etcdserverpb::{
-    AuthRoleAddRequest, AuthRoleAddResponse, AuthRoleGetRequest, AuthRoleGetResponse,
-    AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse, CompactionRequest, CompactionResponse,
-    DeleteRangeRequest, DeleteRangeResponse, HashKvRequest, HashKvResponse, LeaseGrantRequest,
-    LeaseGrantResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseTimeToLiveRequest,
-    LeaseTimeToLiveResponse, PutRequest, PutResponse, RangeRequest, RangeResponse, ResponseHeader,
-    StatusRequest, StatusResponse, TxnRequest, TxnResponse, WatchRequest,
+use proto::{
+    bytes_codec::BytesCodec,
+    etcdserverpb::{
+        AuthRoleAddRequest, AuthRoleAddResponse, AuthRoleGetRequest, AuthRoleGetResponse,
+        AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse, CompactionRequest,
+        CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, HashKvRequest, HashKvResponse,
+        LeaseGrantRequest, LeaseGrantResponse, LeaseRevokeRequest, LeaseRevokeResponse,
+        LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, PutRequest, PutResponse, RangeRequest,
+        RangeResponse, ResponseHeader, StatusRequest, StatusResponse, TxnRequest, TxnResponse, WatchRequest,
+    },
 };
 use std::{future::Future, pin::Pin, time::Duration};
 use tokio::{sync::mpsc, time::Instant};
@@ -349,7 +351,9 @@ impl Client {
         request: Request<Bytes>,
     ) -> Pin<Box<dyn Future<Output = Result<Bytes, DriverError>> + Send + '_>> {
         Box::pin(self.call(request, move |mut grpc, request| async move {
-            grpc.unary(request, PathAndQuery::from_static(method), Unchanged).await.map(Response::into_inner)
+            grpc.unary(request, PathAndQuery::from_static(method), BytesCodec::default())
+                .await
+                .map(Response::into_inner)
         }))
     }
 

@@ -2,11 +2,11 @@
 
 use super::{
     client::{Answer, Client, millis},
-    codec::Unchanged,
     error::DriverError,
 };
 use bytes::Bytes;
 use http::uri::PathAndQuery;
+use proto::bytes_codec::BytesCodec;
 use proto::table::{MESSAGES, METHODS};
 use std::{sync::LazyLock, time::Duration};
 use tonic::{Request, client::Grpc};
@@ -100,10 +100,18 @@ impl Client {
             grpc.ready().await?;
             let path = PathAndQuery::from_static(method);
             let response = if STREAMS.iter().any(|end| method.ends_with(end)) {
-                async { grpc.server_streaming(request, path, Unchanged).await?.into_inner().message().await }
-                    .await
+                async {
+                    grpc.server_streaming(request, path, BytesCodec::default())
+                        .await?
+                        .into_inner()
+                        .message()
+                        .await
+                }
+                .await
             } else {
-                grpc.unary(request, path, Unchanged).await.map(|response| Some(response.into_inner()))
+                grpc.unary(request, path, BytesCodec::default())
+                    .await
+                    .map(|response| Some(response.into_inner()))
             };
             let response = response.map_err(|status| DriverError::from_status(&status))?;
             response.ok_or_else(|| DriverError::Lost { text: "the stream ended without a response".into() })

@@ -8,7 +8,6 @@ mod access;
 mod auth;
 mod client;
 mod clock;
-mod codec;
 mod connection;
 mod encoded;
 mod error;

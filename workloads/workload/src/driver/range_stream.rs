@@ -1,11 +1,14 @@
 //! Reads ranges with `RangeStream` of etcd 3.7, and joins the chunks, so that the checks of ranges judge it.
 
-use super::{Client, DriverError, codec::Unchanged};
+use super::{Client, DriverError};
 use http::uri::PathAndQuery;
 use prost::Message as _;
-use proto::etcdserverpb::{
-    RangeRequest, RangeResponse, RangeStreamResponse,
-    range_request::{SortOrder, SortTarget},
+use proto::{
+    bytes_codec::BytesCodec,
+    etcdserverpb::{
+        RangeRequest, RangeResponse, RangeStreamResponse,
+        range_request::{SortOrder, SortTarget},
+    },
 };
 use tonic::{Code, Status};
 
@@ -62,7 +65,8 @@ impl Client {
         let received = &mut chunks;
         let read = self.call(self.request(request.encode_to_vec().into()), |mut grpc, request| async move {
             let method = PathAndQuery::from_static("/etcdserverpb.KV/RangeStream");
-            let mut stream = grpc.server_streaming(request, method, Unchanged).await?.into_inner();
+            let mut stream =
+                grpc.server_streaming(request, method, BytesCodec::default()).await?.into_inner();
             while let Some(chunk) = stream.message().await? {
                 let chunk = RangeStreamResponse::decode(chunk)
                     .map_err(|error| Status::internal(error.to_string()))?;

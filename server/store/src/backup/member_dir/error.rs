@@ -1,14 +1,16 @@
 //! Errors of converting the data directory of an etcd member.
 
 use crate::backup::BackupError;
-use std::{fmt, io, path::PathBuf};
+use std::{io, path::PathBuf};
 
 /// Why the data directory of an etcd member cannot be converted. Nothing in it was changed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum MoveError {
     /// The database cannot be read.
+    #[error("{file}: {source}")]
     Database { file: PathBuf, source: BackupError },
     /// The Raft log cannot be read.
+    #[error("{file}: {source}")]
     Log {
         /// The file or directory.
         file: PathBuf,
@@ -16,6 +18,10 @@ pub enum MoveError {
         source: io::Error,
     },
     /// The Raft log has entries that the database lacks.
+    #[error(
+        "{dir}: the database lacks {entries} of the newest entries in etcd's log, as after a crash. Start the etcd cluster \
+         once more, stop it with SIGTERM when no client writes, and repeat this command."
+    )]
     Behind {
         /// The data directory.
         dir: PathBuf,
@@ -23,52 +29,23 @@ pub enum MoveError {
         entries: usize,
     },
     /// The Raft log has no entry that the database contains.
+    #[error(
+        "{dir}: the member has copied its database from another member, and nothing was written since. Start \
+         the etcd cluster, write any key, stop it, and repeat this command."
+    )]
     NoPosition {
         /// The data directory.
         dir: PathBuf,
     },
     /// The cluster does not have this member, or its list of members is damaged.
+    #[error(
+        "{dir}: the database does not list member {node:x}, which this directory belongs to. Use the directory \
+         of a current member, or give --initial-cluster to make a new cluster."
+    )]
     NotAMember {
         /// The data directory.
         dir: PathBuf,
         /// The member's id.
         node: u64,
     },
-}
-
-impl fmt::Display for MoveError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Database { file, source } => write!(f, "{}: {source}", file.display()),
-            Self::Log { file, source } => write!(f, "{}: {source}", file.display()),
-            Self::Behind { dir, entries } => write!(
-                f,
-                "{}: the database lacks {entries} of the newest entries in etcd's log, as after a crash. Start the etcd cluster \
-                 once more, stop it with SIGTERM when no client writes, and repeat this command.",
-                dir.display()
-            ),
-            Self::NoPosition { dir } => write!(
-                f,
-                "{}: the member has copied its database from another member, and nothing was written since. Start \
-                 the etcd cluster, write any key, stop it, and repeat this command.",
-                dir.display()
-            ),
-            Self::NotAMember { dir, node } => write!(
-                f,
-                "{}: the database does not list member {node:x}, which this directory belongs to. Use the directory \
-                 of a current member, or give --initial-cluster to make a new cluster.",
-                dir.display()
-            ),
-        }
-    }
-}
-
-impl std::error::Error for MoveError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            Self::Database { source, .. } => Some(source),
-            Self::Log { source, .. } => Some(source),
-            Self::Behind { .. } | Self::NoPosition { .. } | Self::NotAMember { .. } => None,
-        }
-    }
 }

@@ -1,7 +1,6 @@
 //! The server of a connection, and protocol errors.
 
 use ::http2::hpack::Malformed;
-use std::fmt;
 
 /// Values that identify server and user in requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,16 +21,9 @@ impl Peer {
 }
 
 /// Why a connection is unusable: the server violated the protocol.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the server breaks HTTP/2's rules: {0}")]
 pub struct ProtocolError(pub(crate) &'static str);
-
-impl fmt::Display for ProtocolError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the server breaks HTTP/2's rules: {}", self.0)
-    }
-}
-
-impl std::error::Error for ProtocolError {}
 
 impl From<Malformed> for ProtocolError {
     fn from(_: Malformed) -> ProtocolError {
