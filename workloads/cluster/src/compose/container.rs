@@ -277,17 +277,23 @@ impl Server for Container {
         let doing = "limiting the memory of";
         let own = self.inspect(doing).await?.host_config;
         self.own_limits.get_or_insert((own.memory, own.memory_swap));
-        let mut spare = MEMORY_SPARE;
-        let in_use = loop {
-            let in_use = self.engine.memory_in_use(&self.name).await.map_err(self.failed(doing))?;
+        let (mut spare, mut in_use) = (MEMORY_SPARE, 0);
+        loop {
+            match self.engine.memory_in_use(&self.name).await.map_err(self.failed(doing))? {
+                // The last limit has ended the container, although docker reported a refusal.
+                0 if in_use > 0 => {
+                    return Ok(MemoryLimit { limit: (in_use + spare / 2).max(MEMORY_MIN), in_use });
+                }
+                now => in_use = now,
+            }
             let limit = (in_use + spare).max(MEMORY_MIN);
             match self.engine.limit_memory(&self.name, limit, limit.cast_signed()).await {
-                Ok(()) => break in_use,
+                Ok(()) => break,
                 // The kernel's own memory for the container counts too, and is unknown in advance.
                 Err(EngineError::Refused { .. }) if spare < MEMORY_SPARE_MAX => spare *= 2,
                 Err(error) => return Err(self.failed(doing)(error)),
             }
-        };
+        }
         Ok(MemoryLimit { limit: self.inspect(doing).await?.host_config.memory, in_use })
     }
 
