@@ -1,6 +1,6 @@
 //! Observes which versions, images, files and settings a store runs with.
 
-use crate::{Store, subject::Form};
+use crate::{Model, Source, Store, subject::Form};
 use cluster::{NodeIndex, compose::Containers};
 use futures_util::future::join_all;
 use std::{collections::BTreeMap, path::PathBuf};
@@ -39,6 +39,12 @@ impl Store {
             }
             Form::Compose(compose) => identity.files.clone_from(&compose.files),
             Form::Pods(pods) => identity.images = pods.set.images().to_vec(),
+        }
+        for workload in &self.workloads {
+            identity.files.extend(workload.model.iter().flat_map(Model::files));
+            if let Source::Model(_, generator) = &workload.source {
+                identity.files.extend(generator.files());
+            }
         }
         if let Some(containers) = &self.containers {
             self.add_containers(containers, &mut identity).await;

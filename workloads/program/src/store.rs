@@ -63,7 +63,7 @@ pub struct Store {
     /// Why they do not run beside their nodes.
     pub(crate) adapters_note: OnceLock<String>,
     /// At least one. They run side by side.
-    workloads: Vec<Chosen>,
+    pub(crate) workloads: Vec<Chosen>,
     seed: u64,
     /// Holds the logs and the journal.
     folder: PathBuf,

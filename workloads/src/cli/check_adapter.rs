@@ -129,6 +129,11 @@ pub(super) fn check_adapter(args: &CheckAdapterArgs) -> Result<u8, Failure> {
         }
         Ok::<(), Failure>(())
     })?;
+    let names = subject.system_file().map(|(file, _)| file.tables().names()).unwrap_or_default();
+    for name in names.iter().filter(|name| args.workload.is_empty() && name.parse::<WorkloadName>().is_err())
+    {
+        print(&format!("note: {name} was not checked, since its requests come from a model\n"))?;
+    }
     let (status, verdict) = tally.verdict();
     print(&format!("\nlogs: {}\n{verdict}\n", folder.display()))?;
     Ok(status)

@@ -53,7 +53,8 @@ fn broken_model_gives_no_verdict() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     write_model(dir, "pass");
-    expect(dir, &format!("{RUN} --nodes 1 --out run"), 0, "--model m.py");
+    let text = expect(dir, &format!("{RUN} --nodes 1 --out run"), 0, "--model m.py");
+    assert!(text.contains("/m.py (sha256:"), "{text}");
     expect(dir, "check run", 3, "name it with --model");
     expect(dir, "check run --model m.py", 0, "judged by the model m.py");
     expect(dir, "check run --model absent.py", 2, "no such file");
@@ -98,6 +99,23 @@ fn workload_of_a_model_is_judged_in_runs_and_benchmarks() {
         write_model(dir, method);
         expect(dir, &format!("{RUN} --nodes 2 --must-recover"), 3, part);
     }
+}
+
+#[test]
+fn bank_with_debt_may_overdraw_but_keeps_its_total() {
+    if without_python() {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("w.toml"), "[bank-with-debt]").unwrap();
+    let run = "run --nodes 1 --time-limit 2s --seed 1 --program @broken_node.py";
+    for (flags, status, part) in [
+        ("--workload-file w.toml --out run -- transfer-overdraws", 0, "--workload bank-with-debt"),
+        ("-w bank-with-debt -- transfer-only-debits", 1, "wrong-total in bank-with-debt"),
+    ] {
+        expect(dir.path(), &format!("{run} {flags}"), status, part);
+    }
+    expect(dir.path(), "check run --spec bank", 1, "overdrawn account");
 }
 
 /// Overlapping calls on a register with values below 3, after a write and a read. Some reads are wrong.

@@ -43,6 +43,12 @@ impl Model {
         &self.text
     }
 
+    /// The paths that may be its files: the whole text, and each word of a command.
+    pub fn files(&self) -> Vec<PathBuf> {
+        let words = self.text.split_whitespace().chain([self.text()]);
+        words.filter(|_| ready::text(&self.text).is_none()).map(|word| self.folder.join(word)).collect()
+    }
+
     /// The name of a ready model, or else [`Model::NAME`].
     pub fn judged_as(&self) -> &'static str {
         ready::ready_models().map(|(name, _)| name).find(|name| *name == self.text).unwrap_or(Model::NAME)

@@ -6,6 +6,7 @@ use super::{
     generated::Generated,
 };
 use crate::model::Model;
+use checker::workloads::BANK_WITH_DEBT;
 use serde_json::json;
 
 /// Where the requests come from.
@@ -34,6 +35,7 @@ impl Chosen {
     pub fn name(&self) -> &'static str {
         match self.source {
             Source::BuiltIn(GSet) if !self.levels.is_empty() => "set",
+            Source::BuiltIn(_) if self.mix.allows_debt => BANK_WITH_DEBT,
             Source::BuiltIn(name) => name.name(),
             Source::Model(name, _) => name,
         }
@@ -48,6 +50,7 @@ impl Chosen {
         let built_in = match self.built_in() {
             Some(GSet | Broadcast) if !self.levels.is_empty() => "set",
             Some(GCounter | PnCounter) if !self.levels.is_empty() => "linearizable-counter",
+            Some(_) if self.mix.allows_debt => BANK_WITH_DEBT,
             name => name.map_or(Model::NAME, WorkloadName::judged_as),
         };
         self.model.as_ref().map_or(built_in, Model::judged_as)

@@ -5,7 +5,7 @@ use crate::{
     model::{Model, ready_models},
     toml_file::{self, SystemError, unknown},
 };
-use checker::isolation::levels::STRONGEST;
+use checker::{isolation::levels::STRONGEST, workloads::BANK_WITH_DEBT};
 use serde::{
     Deserialize, Deserializer,
     de::{DeserializeSeed, Error as _, MapAccess, Visitor},
@@ -63,7 +63,8 @@ impl Tables {
     pub fn choose(&self, name: &str) -> Option<Chosen> {
         let model = |text: &Option<String>| text.as_ref().map(|text| Model::new(text, &self.folder));
         if let Ok(built_in) = name.parse() {
-            let mix = self.built_in.0.get(&built_in).cloned().unwrap_or_default();
+            let mut mix = self.built_in.0.get(&built_in).cloned().unwrap_or_default();
+            mix.allows_debt |= name == BANK_WITH_DEBT;
             let levels = Vec::from_iter((name == "set" || mix.is_linearizable).then_some(STRONGEST));
             return Some(Chosen { model: model(&mix.model), levels, ..Chosen::new(built_in, mix) });
         }
@@ -97,6 +98,7 @@ impl<'de> Visitor<'de> for Tables {
         while let Some(name) = tables.next_key::<String>()? {
             let mut mix = tables.next_value_seed(Table(&name))?;
             mix.is_linearizable = name == "set";
+            mix.allows_debt = name == BANK_WITH_DEBT;
             let earlier = match name.parse() {
                 Ok(name) => self.built_in.0.insert(name, mix),
                 Err(_) => self.of_models.insert(name.clone().leak(), mix),

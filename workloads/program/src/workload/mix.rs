@@ -60,6 +60,9 @@ pub struct Mix {
     /// Whether the table is named `set`, which promises more than `g-set`.
     #[serde(skip)]
     pub(super) is_linearizable: bool,
+    /// Whether the workload or its table is named `bank-with-debt`.
+    #[serde(skip)]
+    pub(super) allows_debt: bool,
     /// A setting of `--load` that the workload lacks.
     #[serde(skip)]
     pub(super) needless: Option<&'static str>,

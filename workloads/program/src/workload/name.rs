@@ -9,6 +9,7 @@ use checker::{
     Options,
     isolation::levels::STRONGEST,
     online::{Check, Lists, Registers},
+    workloads::BANK_WITH_DEBT,
 };
 use serde::{Deserialize, Deserializer, de::Error as _};
 use std::{fmt, str::FromStr};
@@ -137,7 +138,7 @@ impl FromStr for WorkloadName {
     fn from_str(text: &str) -> Result<WorkloadName, String> {
         let text = text.parse().ok().and_then(workload::WorkloadName::protocol_name).unwrap_or(text);
         let found = WorkloadName::ALL.into_iter().find(|workload| workload.name() == text);
-        found.ok_or_else(|| {
+        found.or((text == BANK_WITH_DEBT).then_some(WorkloadName::Bank)).ok_or_else(|| {
             let names = WorkloadName::ALL.map(WorkloadName::name).join(", ");
             format!("programs have no workload `{text}`; there are {names}")
         })

@@ -6,7 +6,7 @@ use crate::{
     runner::identity,
 };
 use futures_util::future::join_all;
-use program::Identity;
+use program::{Identity, Model};
 use std::time::Duration;
 
 const STATUS_LIMIT: Duration = Duration::from_secs(2);
@@ -14,8 +14,13 @@ const STATUS_LIMIT: Duration = Duration::from_secs(2);
 const OF_PLACE: [&str; 5] = ["name", "urls", "initial-cluster", "data-dir", "trace"];
 
 /// `cluster` is `None` for a store that the run did not start.
-pub(super) async fn notes(cluster: Option<&Cluster>, members: &[Member]) -> Vec<String> {
+pub(super) async fn notes(
+    cluster: Option<&Cluster>,
+    members: &[Member],
+    model: Option<&Model>,
+) -> Vec<String> {
     let mut found = Identity::default();
+    found.files = model.map(Model::files).unwrap_or_default();
     let Some(cluster) = cluster else {
         found.versions = join_all(members.iter().map(version)).await.into_iter().flatten().collect();
         return identity::notes(found, None).await;

@@ -102,7 +102,7 @@ impl Store for EtcdStore {
         stop: &Flag,
     ) -> Option<Box<dyn Running>> {
         let (cluster, members) = stop.run_until_cancelled(self.reach(spec, collected, progress)).await??;
-        let notes = super::identity::notes(cluster.as_deref(), &members).await;
+        let notes = super::identity::notes(cluster.as_deref(), &members, spec.model.as_ref()).await;
         lock(collected).notes.extend(notes);
         let mut users = None;
         if let Some(started) = cluster.as_ref().filter(|_| self.auth) {
