@@ -69,7 +69,10 @@ impl Reference for Conditional {
             "delete" => return vec![(ok(()), Vec::new())],
             _ => {
                 next.push(request.value["value"].clone());
-                if self.version(&next) == version && next.last() != written.last() {
+                // A new value has neither the version of the old one nor that of an absent register.
+                if [version, self.version(&[])].contains(&self.version(&next))
+                    && next.last() != written.last()
+                {
                     return Vec::new();
                 }
                 ok((self.spec == "etag-register").then(|| json!({"version": self.version(&next)})))

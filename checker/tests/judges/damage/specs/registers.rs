@@ -120,9 +120,10 @@ fn transact(registers: &Registers, steps: &Value) -> Vec<(Outcome, Registers)> {
     vec![(ok(steps), registers)]
 }
 
-/// Beside the steps of its request, a transaction without a result looks like one that found nothing.
+/// Beside the steps of its request, a transaction or a read without a result looks like one that found nothing.
 fn lacks_an_answer(ops: &[Op]) -> bool {
-    ops.iter().any(|op| op.outcome == ok(()))
+    let mut steps = ops.iter().filter_map(|op| op.answer()?.as_array()).flatten();
+    ops.iter().any(|op| op.outcome == ok(())) || steps.any(|step| *step == json!(["r", step[1]]))
 }
 
 pub struct MultiRegister;
