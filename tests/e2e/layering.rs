@@ -28,7 +28,8 @@ pub const CRATES: &[(&str, &[&str])] = &[
     // The dependency is behind a feature that is disabled in this workspace.
     ("assay-checker", &["assay-model"]),
     ("assay-workload", &["assay-proto", "assay-checker"]),
-    ("assay-cluster", &["assay-proto", "assay-checker", "assay-held-port"]),
+    ("assay-supervisor", &[]),
+    ("assay-cluster", &["assay-proto", "assay-checker", "assay-held-port", "assay-supervisor"]),
     ("assay-load", &["assay-proto", "assay-checker", "assay-http2", "assay-tls", "assay-store"]),
     ("assay-harness", &["assay-checker", "assay-cluster"]),
     ("assay-program", &["assay-checker", "assay-workload", "assay-cluster", "assay-harness"]),
@@ -47,6 +48,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "assay-workload",
             "assay-cluster",
             "assay-harness",
+            "assay-supervisor",
             "assay-load",
             "assay-program",
             "assay-sim",

@@ -19,6 +19,7 @@ mod traces;
 mod trial;
 mod usage;
 mod viewer;
+mod virtual_time;
 mod words;
 mod workers;
 

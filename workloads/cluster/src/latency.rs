@@ -3,7 +3,9 @@
 //! It has its own shaper, which gets the packets after the rules of faults. So it adds to packet faults, is not in their
 //! counters, and stays when they are healed.
 
-use crate::{ClusterError, Disturbance, Link, netns::Lab, task::erased, testbed::Testbed};
+use crate::{
+    ClusterError, Disturbance, Link, netns::Lab, supervised, task::erased, testbed::Testbed, virtual_time,
+};
 use std::{
     collections::BTreeMap,
     io,
@@ -30,6 +32,9 @@ impl Testbed {
     ) -> Result<Option<impl Send + use<>>, ClusterError> {
         if delays.is_empty() {
             return Ok(None);
+        }
+        if virtual_time::is_chosen() {
+            return supervised::delay_links(delays).map(|()| None);
         }
         let (shaper, start) = (Lab::start_delays(delays).await?, Instant::now());
         let mut unproved: Vec<Link> = delays.keys().copied().collect();

@@ -3,13 +3,19 @@
 use crate::{
     ClusterError, Kind, Node, NodeIndex,
     address::Address,
-    disk::Disk,
+    disk::{Disk, mount_point},
     local::Plain,
     netns::{self, Clients, Lab, Why},
+    supervised::Supervised,
     testbed::{Hosts, Layout},
+    virtual_time,
 };
 use nix::sys::statvfs::statvfs;
-use std::{fs, io, path::Path, sync::Arc};
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 /// Free disk space, in bytes, that a run needs for histories, logs and data of a few minutes.
 const DISK_FREE_MIN: u64 = 512 << 20;
@@ -36,7 +42,7 @@ pub(crate) fn make_folder(dir: &Path) -> Result<(), ClusterError> {
 }
 
 /// A disk in `dir` for each node if they are `wanted`. Their mounts must disappear with the run's namespaces.
-pub(crate) async fn make_disks(wanted: bool, dir: &Path, nodes: usize) -> Result<Vec<Disk>, ClusterError> {
+async fn make_disks(wanted: bool, dir: &Path, nodes: usize) -> Result<Vec<Disk>, ClusterError> {
     if wanted && !netns::entered() {
         return Err(ClusterError::Namespaces(Why::NotEntered));
     }
@@ -45,6 +51,25 @@ pub(crate) async fn make_disks(wanted: bool, dir: &Path, nodes: usize) -> Result
         disks.push(Disk::make(dir, node).await?);
     }
     Ok(disks)
+}
+
+/// Hosts whose links can be cut, with these client ports.
+pub(crate) async fn make_network(
+    ports: Vec<u16>,
+    clients: Clients,
+    dir: &Path,
+    has_disks: bool,
+) -> Result<Arc<dyn Hosts>, ClusterError> {
+    if virtual_time::is_chosen() {
+        return Ok(Arc::new(Supervised::build(ports, dir, has_disks).await?));
+    }
+    let disks = make_disks(has_disks, dir, ports.len()).await?;
+    Ok(Arc::new(Lab::build(ports, clients, disks).await?))
+}
+
+/// The data folder of a node, if it has a disk in `dir`.
+pub(crate) fn data_on_disk(hosts: &dyn Hosts, dir: &Path, node: NodeIndex) -> Option<PathBuf> {
+    hosts.has_disk(node).then(|| mount_point(dir, node).join("data"))
 }
 
 /// Creates a host with an address of its own for each client port in `ports`: a network namespace, in which the node's
@@ -61,22 +86,21 @@ pub async fn lay_out(
     disks: bool,
 ) -> Result<Layout, ClusterError> {
     make_folder(dir)?;
-    let disks = make_disks(disks, dir, ports.len()).await?;
     let hosts: Arc<dyn Hosts> = match kind {
-        Kind::Netns => {
-            let ports = ports.iter().map(|port| port.unwrap_or_default()).collect();
-            Arc::new(Lab::build(ports, Clients::Beside, disks).await?)
-        }
-        Kind::Local => {
+        Kind::Local if !virtual_time::is_chosen() => {
             netns::raise_loopback().await?;
-            Arc::new(Plain::new(disks)?)
+            Arc::new(Plain::new(make_disks(disks, dir, ports.len()).await?)?)
+        }
+        Kind::Netns | Kind::Local => {
+            let ports = ports.iter().map(|port| port.unwrap_or_default()).collect();
+            make_network(ports, Clients::Beside, dir, disks).await?
         }
         Kind::Compose => return Err(ClusterError::Spec("containers are no hosts for processes".to_owned())),
     };
     let node = |(index, port): (NodeIndex, &Option<u16>)| -> Node {
         let client_url =
             port.map(|port| format!("tcp://{}:{port}", hosts.address(index))).unwrap_or_default();
-        let data = hosts.disk(index).map(Disk::data);
+        let data = data_on_disk(&*hosts, dir, index);
         Address { index, client_url, peer_url: String::new(), peer_listen_url: String::new(), data }
             .into_node(dir)
     };

@@ -37,11 +37,15 @@ pub mod relay;
 pub mod remote;
 mod shape;
 mod spec;
+mod subnet;
+mod supervised;
 mod system;
 #[doc(hidden)]
 pub mod task;
 pub mod testbed;
 mod tool;
+#[doc(hidden)]
+pub mod virtual_time;
 
 pub use ability::{Ability, Lack};
 #[expect(deprecated, reason = "released names")]

@@ -44,7 +44,11 @@ impl Place {
         Place::new(name, move || setns(namespace, CloneFlags::CLONE_NEWNET).map_err(io::Error::from))
     }
 
-    fn new(name: &str, settle: impl FnOnce() -> io::Result<()> + Send + 'static) -> io::Result<Place> {
+    /// `settle` runs first on the new thread.
+    pub(super) fn new(
+        name: &str,
+        settle: impl FnOnce() -> io::Result<()> + Send + 'static,
+    ) -> io::Result<Place> {
         let (jobs, inbox) = mpsc::channel::<Job>();
         let (report, settled) = mpsc::channel();
         thread::Builder::new().name(name.to_owned()).spawn(move || {

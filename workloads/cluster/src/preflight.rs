@@ -1,6 +1,6 @@
 //! Finds out which abilities this machine gives to a kind of cluster.
 
-use super::{Ability, Kind, Lack, System, clocks, disk, netns};
+use super::{Ability, Kind, Lack, System, clocks, disk, netns, virtual_time};
 use std::{env, fs, path::Path};
 
 impl Ability {
@@ -8,6 +8,7 @@ impl Ability {
     /// `netns` cluster, the process must have entered its namespaces.
     pub fn lack(self, kind: Kind, system: &System) -> Option<Lack> {
         match (self, system) {
+            _ if virtual_time::is_chosen() => self.lack_of_hosts(kind),
             (Ability::TimeOfDay, System::Etcd { .. }) if kind != Kind::Compose => {
                 Lack::always("libfaketime does not reach a program in Go, such as etcd; clock-monotonic does")
             }
@@ -24,6 +25,10 @@ impl Ability {
         let never = |text: &str| Lack::always(text);
         let not_here = |text: String| Some(Lack { text, of_machine: true });
         match (self, kind) {
+            (Ability::SlowDisks, _) if virtual_time::is_chosen() => {
+                never("virtual disks have no throttle; use syscall-slow-sync")
+            }
+            _ if virtual_time::is_chosen() => None,
             (Ability::ClientLinks, Kind::Netns | Kind::Compose) => None,
             (Ability::ClientLinks, Kind::Local) => {
                 never("clients of a local cluster connect directly; use --cluster netns or compose")

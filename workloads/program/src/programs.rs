@@ -4,7 +4,8 @@ use crate::{Program, connections::Connections, network::Network};
 use async_trait::async_trait;
 use cluster::{
     Ability, ClusterError, Hindrance, Kind, Lack, Link, Node, NodeIndex, Probe, netns,
-    testbed::{Database, Disk, Hosts, Launch, Limits, Need, Port, Traffic, View},
+    testbed::{Database, Disk, Hosts, Launch, Limits, Need, Port, Traffic, View, Work},
+    virtual_time,
 };
 use std::{collections::BTreeMap, fs, io, net::IpAddr, path::Path, process::Command, sync::Arc};
 use tokio::process::Child;
@@ -21,6 +22,7 @@ pub(crate) fn lack(need: Need) -> Option<Lack> {
         Need::Hosts(Ability::Packets) => {
             Lack::always("programs send no packets; use `message`, --latency, --loss and --duplication")
         }
+        Need::Hosts(ability) if virtual_time::is_chosen() => ability.lack_of_hosts(Kind::Netns),
         // The mounts must disappear with the run's namespaces.
         Need::Hosts(ability @ (Ability::Disks | Ability::SlowDisks)) => ability
             .lack_of_hosts(Kind::Netns)
@@ -129,5 +131,17 @@ impl Hosts for Routed {
 
     fn disk(&self, node: NodeIndex) -> Option<&Disk> {
         self.hosts.disk(node)
+    }
+
+    fn has_disk(&self, node: NodeIndex) -> bool {
+        self.hosts.has_disk(node)
+    }
+
+    async fn delegate(
+        &self,
+        node: NodeIndex,
+        work: &Work,
+    ) -> Option<Result<serde_json::Value, ClusterError>> {
+        self.hosts.delegate(node, work).await
     }
 }

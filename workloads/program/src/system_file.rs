@@ -340,7 +340,9 @@ impl SystemFile {
 
             Need::Members => add(self.leave.is_some(), "`join` and `leave`"),
             Need::Upgrade => add(self.upgrade.is_some(), "[upgrade]"),
-            Need::Hosts(Ability::TimeOfDay) => add(self.clock.is_some(), "`clock`"),
+            Need::Hosts(Ability::TimeOfDay) => {
+                add(self.clock.is_some() || cluster::virtual_time::is_chosen(), "`clock`")
+            }
             Need::Custom(name) => {
                 match CustomName::new(name).and_then(|own| self.custom_faults.get(&OwnFault(own))) {
                     Some(own) if matches!(own.target(), Target::Leader | Target::Follower) => {

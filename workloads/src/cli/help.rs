@@ -17,9 +17,9 @@ Exit status: 0 valid, 1 anomaly, 2 wrong usage, 3 unknown.";
 /// For each command, the flags that `-h` shows (all if there are none), and the arguments of its examples.
 #[rustfmt::skip]
 const SUMMARIES: &[(&str, &str, &str)] = &[
-    ("run", "store etcd-bin program system-file compose-file nodes workload model time-limit rate seed replay faults out",
+    ("run", "store etcd-bin program system-file compose-file nodes workload model time-limit rate seed replay virtual-time faults out",
      "--store etcd --etcd-bin /usr/bin --faults kill-leader; --store redis; --program ./node.py --workload lin-kv --faults partition"),
-    ("search", "store etcd-bin program system-file workload faults nodes time-limit seed out vary keep-going",
+    ("search", "store etcd-bin program system-file workload faults nodes time-limit seed virtual-time out vary keep-going",
      "--program ./node.py; --store redis --time-limit 10m"),
     ("test", "bin workload node-count time-limit rate concurrency nemesis latency topology availability log-stderr",
      "-w echo --bin ./echo.py --node-count 1 --time-limit 10"),
@@ -53,7 +53,8 @@ const RUN: Groups = &[
     ),
     (
         "Load",
-        "workload workload-file generator load time-limit rate concurrency deadline impatient seed profile scenario replay",
+        "workload workload-file generator load time-limit rate concurrency deadline impatient seed profile scenario replay \
+         virtual-time schedule stop-at",
     ),
     ("Faults", "faults fault-time overlap rough fault-at upgrade-from latency loss duplication"),
     ("Other machines", "on hosts ssh-config context image storage-class"),

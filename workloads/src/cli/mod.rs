@@ -40,6 +40,7 @@ mod workers;
 use crate::{
     cluster::compose,
     failure::{ANOMALY, Failure, UNKNOWN, USAGE},
+    virtual_time,
 };
 use checker::render::visible;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
@@ -127,6 +128,9 @@ enum Command {
     /// Do a part of the work of a command with --on.
     #[command(hide = true)]
     Worker,
+    /// Execute a run below the supervisor of virtual time.
+    #[command(hide = true)]
+    Supervise(virtual_time::SuperviseArgs),
     /// Monitor a run in containers.
     #[command(hide = true, name = compose::WATCHDOG)]
     Watchdog { compose: String, project: String },
@@ -170,6 +174,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Manual) => help::manual(definition()),
         Some(Command::Agent { wait }) => remote::agent(wait),
         Some(Command::Machine) => containers::machine(),
+        Some(Command::Supervise(args)) => virtual_time::supervise(&args),
         Some(Command::Worker) => workers::worker(),
         Some(Command::Watchdog { compose, project }) => containers::watch(&compose, &project),
     };

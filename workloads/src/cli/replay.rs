@@ -4,6 +4,7 @@ use super::stores::WITH_ETCD_API;
 use crate::{
     cluster::faults::PlanFile,
     report::{self, Results},
+    virtual_time::plan_folder,
     words::unquote,
 };
 use std::path::Path;
@@ -42,7 +43,7 @@ pub(super) fn plan_file(folder: &Path) -> Result<PlanFile, String> {
                 None => error,
             }
         }),
-        _ => PlanFile::read(folder),
+        _ => PlanFile::read(&plan_folder(folder)),
     }
 }
 

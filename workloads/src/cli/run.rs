@@ -29,6 +29,7 @@ use crate::{
     cluster::compose,
     report::{self, Conclusion, Results},
     runner::{self, RunError, Stop},
+    virtual_time,
 };
 pub(super) use args::{Profile, RunArgs};
 pub(super) use bench::SharedFlags;
@@ -62,11 +63,17 @@ pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
     }
     let args = &args;
     let (baseline, mut notes) = (args.baseline()?, Vec::new());
+    if args.virtual_time {
+        cluster::virtual_time::choose();
+    }
     let tested = open(args, &mut notes)?;
     let (faults, _) = args.faults(&*tested, &mut Vec::new())?;
     unused.extend(effects::Resolved::of_run(args, &*tested, faults.clone())?.check()?);
     if let Some(status) = tested.enter(args, &faults, program)? {
         return Ok(status);
+    }
+    if args.virtual_time && supervisor::is_supervised() {
+        return supervised(args, &Setting { tested, notes, baseline, program: program.to_owned() });
     }
     effects::print_notes(&unused);
     notes.append(&mut unused);
@@ -81,6 +88,14 @@ pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
         containers::leave();
     }
     outcome
+}
+
+/// Does the one run that the process above the supervisor has planned, and has made the folder and the notes for.
+fn supervised(args: &RunArgs, setting: &Setting) -> Result<u8, Failure> {
+    let mut run = setting.run(args, args.seed.unwrap_or_default(), args.out.clone().unwrap_or_default())?;
+    run.spec.notes.clear();
+    log();
+    with_runtime(async |stop| carry_out(run, stop).await.map(|_| 0))
 }
 
 /// Does the run as often as `--test-count` says, or until it is not valid.
@@ -115,7 +130,15 @@ fn once(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, Failure> {
             }
             let dir = out::make(top.map(|top| top.join(&name)).as_deref().or(args.out.as_deref()), &name)?;
             run.spec.out.clone_from(&dir);
-            let results = carry_out(run, stop.clone()).await?;
+            let _ = writeln!(std::io::stderr(), "seed {seed}, results in {}", dir.display());
+            if let Some((earlier, event)) = args.replay.as_ref().zip(args.stop_at) {
+                return virtual_time::stop_replay(&*run.store, &run.spec, earlier, event, &stop).await;
+            }
+            let results = if args.virtual_time {
+                virtual_time::run(&*run.store, &run.spec, args.replay.as_deref(), &stop).await?
+            } else {
+                carry_out(run, stop.clone()).await?
+            };
             tell_ci(&report::summary(&results));
             print_results(args, &results, &dir)?;
             verdicts.push((name, results.verdict));
@@ -174,7 +197,7 @@ pub(super) fn with_runtime<T>(work: impl AsyncFnOnce(Stop) -> Result<T, Failure>
 /// Executes one run.
 async fn carry_out(Run { store, spec }: Run, stop: Stop) -> Result<report::Results, Failure> {
     let dir = spec.out.clone();
-    let _ = writeln!(std::io::stderr(), "seed {}, results in {}", spec.seed, dir.display());
+
     runner::run_store(store, spec, stop).await.map_err(|error| match error {
         RunError::Usage(text) => {
             // Only empty folders are removed. The log of a server that did not start tells why.

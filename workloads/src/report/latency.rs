@@ -41,6 +41,13 @@ impl Latencies {
     }
 }
 
+impl Percentiles {
+    /// One of its times for a table, or a dash if nothing was measured.
+    pub(super) fn cell(self, ms: f64) -> String {
+        if self.count == 0 { "-".to_owned() } else { format!("{ms:.1}") }
+    }
+}
+
 #[expect(clippy::cast_precision_loss, reason = "times are far below 2^52 µs")]
 fn to_ms(us: u64) -> f64 {
     us as f64 / 1000.0

@@ -57,4 +57,5 @@ pub use summary::{FILE as SUMMARY, summary};
 pub(crate) use summary::{escape as escape_markdown, percent};
 pub(crate) use text::paint;
 pub use text::{text, workload_text};
+pub(crate) use time::parse as parse_time;
 pub use time::{file_stamp, rfc3339, rfc3339_ms};

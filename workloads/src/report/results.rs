@@ -22,6 +22,8 @@ pub const VERSION: u32 = 1;
 pub const FILE: &str = "results.json";
 /// The start of the notes that name the tested version, image, files and settings.
 pub(crate) const TESTED: &str = "tested ";
+/// The `cluster` of a run with `--virtual-time`.
+const VIRTUAL: &str = "virtual time";
 
 /// The verdict of a run, a workload or a check. Several verdicts combine to the worst of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
@@ -276,6 +278,21 @@ impl Anomaly {
 }
 
 impl Results {
+    /// Computing takes no time in such a run, so its latencies are dropped.
+    pub(crate) fn mark_virtual(&mut self) {
+        VIRTUAL.clone_into(&mut self.run.cluster);
+        self.notes.push("all times are virtual, and no measurements".to_owned());
+        for workload in &mut self.workloads {
+            workload.service.clear();
+            workload.punctual.clear();
+            workload.response = Percentiles::default();
+        }
+    }
+
+    pub(crate) fn is_virtual(&self) -> bool {
+        self.run.cluster == VIRTUAL
+    }
+
     /// Of the anomalies like the first one, that with the smallest witness.
     pub(crate) fn clearest_anomaly(&self) -> Option<(&str, &Check, &Anomaly)> {
         let (workload, _, first) = self.anomalies().next()?;

@@ -42,8 +42,9 @@ fn write(out: &mut String, results: &Results, dir: &Path, colour: bool) -> fmt::
         let (name, time, verdict) = (&workload.name, workload.response, paint(workload.verdict, colour));
         writeln!(
             out,
-            "{name:width$}{ok:>9}{fail:>7}{info:>7}{:>9.1}{:>9.1}  {verdict}",
-            time.p50_ms, time.p99_ms
+            "{name:width$}{ok:>9}{fail:>7}{info:>7}{:>9}{:>9}  {verdict}",
+            time.cell(time.p50_ms),
+            time.cell(time.p99_ms)
         )?;
     }
     write_faults(out, results)?;

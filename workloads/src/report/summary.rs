@@ -112,7 +112,7 @@ fn row(out: &mut String, workload: Option<&WorkloadResult>, check: &Check) -> fm
     let Some(workload) = workload else { return writeln!(out, " | | | | |") };
     let sum = workload.counts.values().fold(super::Counts::default(), |sum, counts| sum.plus(*counts));
     let p = workload.response;
-    writeln!(out, " {} | {} | {} | {:.1} | {:.1} |", sum.ok, sum.fail, sum.info, p.p50_ms, p.p99_ms)
+    writeln!(out, " {} | {} | {} | {} | {} |", sum.ok, sum.fail, sum.info, p.cell(p.p50_ms), p.cell(p.p99_ms))
 }
 
 fn faults(out: &mut String, faults: &[FaultResult]) -> fmt::Result {

@@ -26,7 +26,7 @@ pub fn file_stamp(time: SystemTime) -> String {
 
 /// Parses a time from logs or results as seconds since 1970. The format is `2026-01-31T09:15:00.125Z`, with any number
 /// of decimals, and optionally an offset such as `+01:00` instead of `Z`. Returns `None` for other formats.
-pub(super) fn parse(text: &str) -> Option<f64> {
+pub(crate) fn parse(text: &str) -> Option<f64> {
     let bytes = text.as_bytes();
     let number = |from: usize, to: usize| -> Option<u64> { text.get(from..to)?.parse().ok() };
     let separators = [(4, b'-'), (7, b'-'), (10, b'T'), (13, b':'), (16, b':')];

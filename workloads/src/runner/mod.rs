@@ -40,7 +40,7 @@ pub(crate) use judge::draw;
 pub use judge::{conclude, judge};
 pub(crate) use protocol::ProtocolStore;
 pub use run::RunError;
-pub(crate) use run::{plans, run_store};
+pub(crate) use run::{plan_file, plans, run_store, write_results};
 pub(crate) use spec::{Recorded, RunSpec};
 pub(crate) use started::{Evidence, Started};
 pub use stop::Stop;

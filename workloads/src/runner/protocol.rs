@@ -89,7 +89,7 @@ impl Store for ProtocolStore {
         progress: &Progress,
         stop: &Flag,
     ) -> Option<Box<dyn Running>> {
-        let (subject, folder, faults) = (&self.subject, spec.out.join("nodes"), spec.faults_to_inject());
+        let (subject, folder, faults) = (&self.subject, spec.out.join("nodes"), spec.faults_to_prepare());
         let names = subject.nodes()[..subject.members()].to_vec();
         progress.phase(&format!("starting {} nodes of {}", names.len(), subject.name()), Vec::new());
         let url = if subject.is_program() { "its standard input" } else { "its adapter" };

@@ -80,8 +80,15 @@ pub(crate) async fn run_store(store: Arc<dyn Store>, spec: RunSpec, stop: Stop) 
     }
     progress.phase("checking", Vec::new());
     let mut results = skeleton(&*store, &spec, &collected, started);
+    results.run.duration_s = start.elapsed().as_secs_f64();
+    let is_virtual = spec.schedule.is_some();
+    // The budgets of the checks are real time, on which the earlier instants mean nothing.
+    let _progress = (!is_virtual).then_some(progress);
+    if is_virtual {
+        supervisor::Request::Release.send::<()>().map_err(RunError::Report)?;
+    }
     // If the checks crash this process, there is still a report.
-    if !spec.is_round {
+    if !spec.is_round && !is_virtual {
         write_early(&spec.out, &results, &[]);
     }
     let cancel = checker::Cancel::default();
@@ -103,23 +110,31 @@ pub(crate) async fn run_store(store: Arc<dyn Store>, spec: RunSpec, stop: Stop) 
         let sentence = "the run was interrupted: faults are healed and all processes ended";
         results.doubt(Doubt::new(DoubtKind::Interrupted, sentence));
     }
+    if is_virtual {
+        // The process above the supervisor completes the results.
+        return report::write(&spec.out, &results).map(|()| results).map_err(RunError::Report);
+    }
     results.run.duration_s = start.elapsed().as_secs_f64();
     if let Some((baselines, tolerance)) = &spec.baseline
         && !stop.is_stopped()
     {
         results.add_check(report::compare_all(&results, baselines, *tolerance));
     }
+    write_results(&spec, &results, &stop).map(|()| results).map_err(RunError::Report)
+}
+
+/// Writes the results, and the report if there is something to see.
+pub(crate) fn write_results(spec: &RunSpec, results: &Results, stop: &Stop) -> io::Result<()> {
     if spec.is_round
         && (results.verdict == Conclusion::Valid
             || stop.is_stopped() && results.verdict == Conclusion::Unknown)
     {
-        return report::write(&spec.out, &results).map(|()| results).map_err(RunError::Report);
+        return report::write(&spec.out, results);
     }
     if results.verdict == Conclusion::Valid {
         remove_data(&spec.out.join("nodes"));
     }
-    report::write_all(&spec.out, &results).map_err(RunError::Report)?;
-    Ok(results)
+    report::write_all(&spec.out, results)
 }
 
 /// Removes the nodes' data, which is large and useless if nothing is wrong. Their logs stay.
@@ -181,6 +196,13 @@ pub(crate) fn plans(store: &dyn Store, spec: &RunSpec) -> Result<Vec<Plan>, Stri
     ))
 }
 
+/// The flags of a run with these plans.
+pub(crate) fn plan_file(spec: &RunSpec, plans: &[Plan]) -> PlanFile {
+    let mut file = PlanFile::new(spec.args.clone());
+    (1..).zip(plans).for_each(|(phase, plan)| file.plan(phase, plan));
+    file
+}
+
 /// Starts the store, and refuses faults that its hosts could not prove.
 pub(super) async fn start_store(
     store: &dyn Store,
@@ -190,7 +212,7 @@ pub(super) async fn start_store(
     stop: &Stop,
 ) -> Option<Box<dyn Running>> {
     let running = store.start(spec, collected, progress, stop.flag()).await?;
-    let cuts = spec.faults_to_inject().iter().any(|fault| fault.needs().contains(&Need::Links));
+    let cuts = spec.faults_to_prepare().iter().any(|fault| fault.needs().contains(&Need::Links));
     if let Some(testbed) = running.testbed().filter(|_| cuts)
         && let Err(error) = testbed.check_links().await
     {
@@ -223,7 +245,7 @@ async fn body(
     };
     // Even a run without a phase can be repeated from its folder.
     phases.write_plan();
-    let yardstick = (!spec.is_round).then(|| Yardstick::start(&spec.out));
+    let yardstick = (!spec.is_round && spec.schedule.is_none()).then(|| Yardstick::start(&spec.out));
     let all_phases = async {
         for ((number, workloads), plan) in (1..).zip(store.phases()).zip(plans) {
             if stop.is_stopped() {

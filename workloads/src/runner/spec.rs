@@ -57,6 +57,8 @@ pub(crate) struct RunSpec {
     /// The same for a third of the client processes.
     pub impatient: Option<Duration>,
     pub seed: u64,
+    /// On virtual time, which order of threads the seed gets; `None` on real time.
+    pub schedule: Option<u64>,
     /// Output folder of the run. It exists and is empty.
     pub out: PathBuf,
     /// Command that repeats the run, and its arguments.
@@ -83,6 +85,12 @@ pub(crate) struct RunSpec {
 }
 
 impl RunSpec {
+    /// On virtual time, a run without some of its faults must begin exactly as with them.
+    pub(crate) fn faults_to_prepare(&self) -> Vec<Fault> {
+        let possible = self.faults.iter().filter(|_| self.schedule.is_some());
+        possible.chain(self.faults_to_inject()).collect()
+    }
+
     pub(crate) fn faults_to_inject(&self) -> Vec<Fault> {
         match &self.replay {
             Some(file) => file.lines.iter().map(|line| line.planned.fault).collect(),

@@ -20,7 +20,9 @@ impl NoVerdict {
         let malformed = malformed(results);
         let kind = match results.verdict {
             Conclusion::Valid => return None,
-            _ if is_overloaded && only_timed_out && malformed.is_none() => "overloaded-machine",
+            _ if is_overloaded && !results.is_virtual() && only_timed_out && malformed.is_none() => {
+                "overloaded-machine"
+            }
             Conclusion::Anomaly => return None,
             Conclusion::Unknown => {
                 let unread = find(DoubtKind::NotSettled).filter(|_| find(DoubtKind::NotHealed).is_none());

@@ -5,6 +5,7 @@
 //! ```
 
 mod doubt;
+mod handover;
 mod outcome;
 pub(crate) mod promise;
 mod render;
@@ -18,6 +19,7 @@ use crate::{
     runner::Stop,
     shrink::run::{Effort, Shrinker},
     trial::{self, Order, Pool, Width},
+    virtual_time::{exactness, plan_folder},
 };
 use doubt::NoVerdict;
 use outcome::Finding;
@@ -46,6 +48,8 @@ pub(crate) struct Search {
     /// For all findings together.
     pub(crate) shrink_time: Duration,
     pub(crate) keeps_going: bool,
+    /// Whether findings are then looked for on virtual time, for half of `shrink_time`.
+    pub(crate) hands_over: bool,
     pub(crate) width: Width,
     pub(crate) out: PathBuf,
     pub(crate) stop: Stop,
@@ -78,6 +82,15 @@ impl Search {
         for finding in outcome.findings.iter_mut().filter(|_| !budget.is_zero()) {
             if let Err(failure) = self.shrink(finding, budget) {
                 say(&format!("{} is not shrunk: {failure}", finding.kind));
+            }
+            if self.hands_over && !self.stop.is_stopped() {
+                say(&format!("looking for {} on virtual time, where it would repeat exactly", finding.kind));
+                handover::hand_over(
+                    finding,
+                    &self.out,
+                    Pool::new(self.width.on_virtual_time(), &self.stop),
+                    budget / 2,
+                );
             }
         }
         self.note_gaps(outcome);
@@ -159,10 +172,14 @@ impl Search {
             first.display()
         ));
         let results = report::read(&first)?;
-        let file = PlanFile::read(&first).map_err(Failure::Unknown)?;
+        let file = PlanFile::read(&plan_folder(&first)).map_err(Failure::Unknown)?;
         let effort = Effort { tries: 2, budget, width: self.width };
         let mut shrinker = Shrinker::new(&results, &file, first.join("shrink"), effort, &self.stop);
-        (finding.came_again, finding.replays) = shrinker.count_failures(REPLAYS)?;
+        (finding.came_again, finding.replays) = match exactness(&results) {
+            // The round has replayed itself.
+            Some((true, _)) => (1, 1),
+            Some((false, _)) | None => shrinker.count_failures(REPLAYS)?,
+        };
         if finding.came_again > 0 {
             shrinker.shrink()?;
         }
@@ -178,6 +195,8 @@ impl Search {
                 faults,
                 operations,
                 first: finding.first.clone(),
+                exactness: finding.exactness.take(),
+                exact: None,
                 ..*finding
             };
         }

@@ -3,6 +3,7 @@
 use crate::{
     report::{self, Conclusion, Results, figures},
     runner::ASSERTIONS,
+    virtual_time::exactness,
 };
 use serde::{Deserialize, Serialize};
 use std::{
@@ -48,6 +49,9 @@ pub(super) struct Finding {
     /// Replays of the first run, and those among them that showed it again.
     pub(super) replays: u32,
     pub(super) came_again: u32,
+    /// Whether it repeats exactly, as a sentence; and for a search in real time, the run that shows it on virtual time.
+    pub(super) exactness: Option<String>,
+    pub(super) exact: Option<PathBuf>,
     /// The faults of the smallest run, and their number in the first.
     pub(super) faults: Vec<String>,
     pub(super) faults_at_first: usize,
@@ -146,6 +150,7 @@ impl Outcome {
             self.group(Finding {
                 first: below.join(&finding.first),
                 smallest: below.join(&finding.smallest),
+                exact: finding.exact.as_ref().map(|run| below.join(run)),
                 ..finding
             });
         }
@@ -203,6 +208,8 @@ impl Finding {
             smallest: folder,
             replays: 0,
             came_again: 0,
+            exactness: exactness(results).map(|(_, note)| note.to_owned()),
+            exact: None,
             faults_at_first: faults.len(),
             faults,
             operations: results.total().total(),

@@ -152,6 +152,8 @@ impl Outcome {
 impl Finding {
     fn rows(&self, out: &Path, program: &str) -> Vec<Row> {
         let run = out.join(&self.smallest);
+        let replay =
+            |run: &Path| format!("{} run --replay {}", quote(program), quote(&run.to_string_lossy()));
         let mut faults = Counts::new();
         add(&mut faults, self.faults.iter().map(|name| (name.clone(), 1)));
         let faults = if faults.is_empty() { "none".to_owned() } else { list(&faults) };
@@ -175,8 +177,10 @@ impl Finding {
         rows.extend([
             ("faults", faults),
             ("report", run.join(report::PAGE).display().to_string()),
-            ("repeat", format!("{} run --replay {}", quote(program), quote(&run.to_string_lossy()))),
+            ("repeat", replay(&run)),
         ]);
+        rows.extend(self.exactness.clone().map(|note| ("replay", note)));
+        rows.extend(self.exact.as_ref().map(|run| ("exactly", replay(&out.join(run)))));
         rows
     }
 }

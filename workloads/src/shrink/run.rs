@@ -1,7 +1,7 @@
 //! Reduces a failing run to the parts that are needed for the failure.
 //!
 //! A candidate is a run with fewer workloads, faults, operations or processes, or less time. It is executed again,
-//! several times if necessary, because real clusters are not deterministic. It replaces the run if it fails with an
+//! several times if necessary, unless it is on virtual time. It replaces the run if it fails with an
 //! anomaly of the same kind. Faults are removed in halves, then in quarters, and so on down to single ones (Zeller and
 //! Hildebrandt, delta debugging).
 
@@ -11,6 +11,7 @@ use crate::{
     report::{Conclusion, DoubtKind, Results, WorkloadResult},
     runner::Stop,
     trial::{self, Order, Pool, Width},
+    virtual_time::exactness,
 };
 use harness::duration;
 use std::{
@@ -123,6 +124,14 @@ fn alone(whole: &Candidate, results: &Results, workload: &WorkloadResult) -> Can
     }
 }
 
+/// The run without all that began after its anomaly. On virtual time, that leaves the events before it as they were.
+fn until_anomaly(whole: &Candidate, results: &Results) -> Option<Candidate> {
+    let [_, end_s] = results.clearest_anomaly()?.2.span_s.filter(|_| whole.workloads.len() == 1)?;
+    let time = whole.time.min(Duration::from_secs(end_s.ceil() as u64).max(TIME_MIN));
+    let lines = whole.lines.iter().filter(|line| (line.planned.start_ms as f64) < end_s * 1e3);
+    Some(Candidate { lines: lines.cloned().collect(), time, ..whole.clone() })
+}
+
 pub(crate) struct Shrinker {
     tries: u32,
     /// If it is set, each try is printed too.
@@ -135,7 +144,7 @@ pub(crate) struct Shrinker {
     /// Each run is tagged with the index of its candidate.
     pool: Pool<usize>,
     whole: Candidate,
-    /// Each failing workload alone.
+    /// Each failing workload alone, and the run up to its anomaly.
     starts: Vec<Candidate>,
     /// The smallest failing candidate, and the folder and results of its run.
     best: Candidate,
@@ -152,9 +161,10 @@ impl Shrinker {
         stop: &Stop,
     ) -> Shrinker {
         let whole = whole(results, file);
+        let is_exact = results.is_virtual() && exactness(results).is_none_or(|(is_exact, _)| is_exact);
         let failing = results.workloads.iter().filter(|workload| workload.verdict == Conclusion::Anomaly);
         Shrinker {
-            tries: effort.tries,
+            tries: if is_exact { 1 } else { effort.tries },
             on_smaller: None,
             folder,
             header: file.header.args.clone(),
@@ -164,6 +174,7 @@ impl Shrinker {
             pool: Pool::new(effort.width, stop),
             starts: failing
                 .map(|workload| alone(&whole, results, workload))
+                .chain(until_anomaly(&whole, results).filter(|_| is_exact))
                 .filter(|one| *one != whole)
                 .collect(),
             best: whole.clone(),

@@ -29,6 +29,11 @@ pub(crate) struct Width {
 
 impl Width {
     pub(crate) const ONE: Width = Width { runs: Some(1), bytes_each: 0 };
+
+    /// Such a run never waits, so it takes a whole core.
+    pub(crate) fn on_virtual_time(self) -> Width {
+        Width { runs: self.runs.or(thread::available_parallelism().ok().map(usize::from)), ..self }
+    }
 }
 
 pub(super) struct Machine {

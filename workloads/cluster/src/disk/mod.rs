@@ -37,6 +37,10 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Name of the file that fills a full disk.
 const FILLER: &str = "filler";
 
+pub(crate) fn mount_point(folder: &Path, node: NodeIndex) -> PathBuf {
+    folder.join(format!("{node}.disk"))
+}
+
 /// The disk of a node.
 #[derive(Debug)]
 pub struct Disk {
@@ -51,7 +55,7 @@ pub struct Disk {
 impl Disk {
     /// Creates a disk with an empty file system in `nI.disk.img`, and mounts it at `nI.disk`.
     pub(crate) async fn make(folder: &Path, node: NodeIndex) -> Result<Disk, ClusterError> {
-        let mount = folder.join(format!("{node}.disk"));
+        let mount = mount_point(folder, node);
         let disk = Disk {
             node,
             image: folder.join(format!("{node}.disk.img")),
@@ -183,18 +187,22 @@ impl Disk {
         self.throttle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Tries to write a file, and returns the system's error.
     pub(crate) fn trial(&self) -> std::io::Result<()> {
-        let path = self.mount.join("trial");
-        let file = File::create(&path);
-        let tried = file.and_then(|mut file| {
-            std::io::Write::write_all(&mut file, &[0; 8192])?;
-            file.sync_all()
-        });
-        // After a failed test there may be no file, or it cannot be removed.
-        let _ = fs::remove_file(path);
-        tried
+        try_write(&self.mount)
     }
+}
+
+/// Tries to write a file in a folder, and returns the system's error.
+pub(crate) fn try_write(folder: &Path) -> std::io::Result<()> {
+    let path = folder.join("trial");
+    let file = File::create(&path);
+    let tried = file.and_then(|mut file| {
+        std::io::Write::write_all(&mut file, &[0; 8192])?;
+        file.sync_all()
+    });
+    // After a failed test there may be no file, or it cannot be removed.
+    let _ = fs::remove_file(path);
+    tried
 }
 
 /// Works on the files of a node without holding up the load. `doing` and the node's name describe an error.

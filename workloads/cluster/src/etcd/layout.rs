@@ -4,12 +4,11 @@ use crate::{
     ClusterError, Kind, Node, NodeIndex, SERVER_ARGV0, Spec, System,
     address::Address,
     compose::Fleet,
-    disk::Disk,
-    layout::{make_disks, make_folder},
+    layout::{data_on_disk, make_folder, make_network},
     local::Loopback,
-    netns::{Clients, Lab},
+    netns::Clients,
     remote::{self, Order, Site},
-    testbed::{Hosts, Layout},
+    testbed::Layout,
 };
 use std::{
     io,
@@ -26,15 +25,15 @@ pub(super) async fn lay_out(spec: &Spec, first: &System) -> Result<(Layout, Stri
     let nodes = |all: Vec<Address>| all.into_iter().map(|address| address.into_node(&spec.dir)).collect();
     let mut layout = match spec.kind {
         Kind::Netns => {
-            let disks = make_disks(spec.disks, &spec.dir, spec.nodes).await?;
-            let lab = Lab::build(vec![CLIENT_PORT; spec.nodes], Clients::InHub, disks).await?;
+            let lab =
+                make_network(vec![CLIENT_PORT; spec.nodes], Clients::InHub, &spec.dir, spec.disks).await?;
             let address = |index| {
                 let url = |port| url(lab.address(index), port);
-                let (client_url, data) = (url(CLIENT_PORT), lab.disk(index).map(Disk::data));
+                let (client_url, data) = (url(CLIENT_PORT), data_on_disk(&*lab, &spec.dir, index));
                 Address { index, client_url, peer_url: url(PEER_PORT), peer_listen_url: url(PEER_PORT), data }
             };
             let nodes = nodes((0..spec.nodes).map(NodeIndex).map(address).collect());
-            Layout::of_processes(Arc::new(lab), nodes)
+            Layout::of_processes(lab, nodes)
         }
         Kind::Local => {
             let (loopback, addresses) = Loopback::build(spec.nodes, spec.direct).await?;

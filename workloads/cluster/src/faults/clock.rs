@@ -128,6 +128,10 @@ impl Definition for ClockChange {
             ClockTrouble::Forward | ClockTrouble::Back | ClockTrouble::Strobe => {
                 testbed.set_time_of_day(node, seconds)?;
                 let proof = tells(&testbed, node, seconds).await.map_err(FaultError::NotProved);
+                if matches!(proof, Ok(None)) {
+                    testbed.set_time_of_day(node, 0)?;
+                    return Ok(None);
+                }
                 let proof = proof.map(|told| json!({node.to_string(): {"tells_s_off": told}}));
                 let strobe = (trouble == ClockTrouble::Strobe).then(|| strobe(scene, node, seconds));
                 (Moved::TimeOfDay { node, strobe }, proof)
@@ -142,15 +146,19 @@ impl Definition for ClockChange {
     }
 }
 
-/// Waits until a member reports a time with this offset in seconds. Returns the reported offset.
-async fn tells(testbed: &Testbed, node: NodeIndex, seconds: i64) -> Result<i64, String> {
+/// Waits until a member reports a time with this offset in seconds. Returns the reported offset; `None` if the server
+/// never reads the time of day.
+async fn tells(testbed: &Testbed, node: NodeIndex, seconds: i64) -> Result<Option<i64>, String> {
     let start = Instant::now();
     loop {
-        let told = testbed.time_of_day_off(node).await;
+        let told = testbed.clock_reading(node).await;
         match told {
-            Ok(off) if (off - seconds as f64).abs() <= TOLERANCE_S => return Ok(off.round() as i64),
+            Ok(Some(off)) if (off - seconds as f64).abs() <= TOLERANCE_S => {
+                return Ok(Some(off.round() as i64));
+            }
             Ok(_) | Err(_) if start.elapsed() <= EFFECT_TIMEOUT => sleep(Duration::from_millis(50)).await,
-            Ok(off) => return Err(format!("{node} tells a time {off:.1} s off, not {seconds} s")),
+            Ok(None) => return Ok(None),
+            Ok(Some(off)) => return Err(format!("{node} tells a time {off:.1} s off, not {seconds} s")),
             Err(error) => return Err(format!("{node} does not tell the time: {error}")),
         }
     }

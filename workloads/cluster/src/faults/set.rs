@@ -1,7 +1,7 @@
 //! Sets of faults, as `--faults` names them.
 
-use super::{Family, Fault, UnknownFault};
-use crate::{Lack, testbed::Need};
+use super::{Effect, Family, Fault, UnknownFault};
+use crate::{Lack, testbed::Need, virtual_time};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The requested faults.
@@ -45,7 +45,7 @@ impl FaultSet {
         let (mut lacks, mut possible, mut left_out) = (BTreeMap::new(), BTreeSet::new(), Vec::new());
         for fault in self.0 {
             let lack = |need| lacks.entry(need).or_insert_with(|| lack(need)).clone();
-            match fault.needs().into_iter().find_map(lack) {
+            match fault.needs().into_iter().find_map(lack).or_else(|| lack_on_virtual_time(fault)) {
                 Some(lack) => left_out.push((fault, lack)),
                 None => drop(possible.insert(fault)),
             }
@@ -80,6 +80,12 @@ impl FaultSet {
     pub fn families(&self) -> BTreeSet<Family> {
         self.iter().map(Fault::family).collect()
     }
+}
+
+fn lack_on_virtual_time(fault: Fault) -> Option<Lack> {
+    let is_lacking =
+        virtual_time::is_chosen() && matches!(fault, Fault::Packet(Effect::Reorder | Effect::Duplicate));
+    Lack::always("virtual time carries streams, not single packets; use packet-delay").filter(|_| is_lacking)
 }
 
 impl FromIterator<Fault> for FaultSet {

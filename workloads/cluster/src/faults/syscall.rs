@@ -21,6 +21,7 @@ use super::{
 use crate::{
     Ability, Armed, Failpoint, NodeIndex, Tampering,
     testbed::{Need, RENAMES, SYNCS, WRITES},
+    virtual_time,
 };
 use rand::RngExt;
 use serde_json::{Value, json};
@@ -146,7 +147,8 @@ fn draw(scene: &mut Scene, call: Call) -> Tampering {
 async fn prove(scene: &Scene, node: NodeIndex, call: Call, armed: &Armed) -> Result<Value, FaultError> {
     let start = Instant::now();
     loop {
-        if call == Call::StuckSync {
+        // strace reports a call only when it returns.
+        if call == Call::StuckSync && !virtual_time::is_chosen() {
             if let Some(thread) = stuck_thread(&armed.pids).await {
                 return Ok(json!({node.to_string(): {"pid": armed.pid, "thread_stands_still": thread}}));
             }

@@ -2,7 +2,6 @@
 
 use super::{
     Why,
-    addresses::{HUB, address},
     enter::entered,
     rules::{self, PROBE_PORT},
     shaper::Shaper,
@@ -13,6 +12,7 @@ use crate::{
     iptables,
     place::Place,
     probe::Responder,
+    subnet::{HUB, address},
     testbed::{Hosts, Port},
     tool::{run, run_in},
 };

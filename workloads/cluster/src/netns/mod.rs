@@ -7,7 +7,7 @@
 //! kernel module that only root can load.)
 //!
 //! Addresses: the hub is 10.99.0.1, node `nI` is 10.99.0.(10+I).
-mod addresses;
+
 mod enter;
 mod lab;
 mod payload;
@@ -15,7 +15,7 @@ mod rules;
 mod shaper;
 
 pub use crate::netns_error::Why;
-pub(super) use addresses::address;
+pub(super) use crate::subnet::address;
 pub(super) use enter::entered;
 #[doc(hidden)]
 pub use enter::set_apart;

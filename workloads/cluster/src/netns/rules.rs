@@ -1,7 +1,9 @@
 //! Converts blocked links to iptables rules in a separate chain.
 
-use super::addresses::{HUB, address, node_at};
-use crate::{Block, Hindrance, Link, NodeIndex, iptables};
+use crate::{
+    Block, Hindrance, Link, NodeIndex, iptables,
+    subnet::{HUB, address, node_at},
+};
 use std::{
     collections::BTreeMap,
     net::{IpAddr, Ipv4Addr},

@@ -3,10 +3,11 @@
 //! The kernel passes packets to this program through a queue (NFQUEUE), because not every kernel has netem. The program
 //! returns them later, or drops them. Duplicates are sent from a raw socket of the hub.
 
-use super::{addresses::node_at, rules::QUEUE};
+use super::rules::QUEUE;
 use crate::{
     ClusterError, Disturbance, Disturbed, Link,
     shape::{Fate, Lane},
+    subnet::node_at,
 };
 use nfq::{Message, Queue, Verdict};
 use nix::sys::socket::{

@@ -2,12 +2,20 @@
 //! them.
 //!
 //! strace attaches to the process and stops it at every system call, so the program is slower while a failpoint is
-//! armed. Only calls on the selected files are affected. Source: strace(1), "Tampering".
+//! armed. Only calls on the selected files are affected. Source: strace(1), "Tampering". On virtual time, the supervisor
+//! takes the place of strace.
 
 use super::Testbed;
-use crate::{ClusterError, NodeIndex, ProcessState, disk::files, task::erased};
+use crate::{
+    ClusterError, NodeIndex, ProcessState,
+    disk::files,
+    subnet::address,
+    task::erased,
+    virtual_time::{self, ask},
+};
 use checker::sort::SharedSort;
 use std::{fs, path::PathBuf, process::Stdio, time::Duration};
+use supervisor::{Action, Request};
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
     process::{Child, Command},
@@ -69,6 +77,16 @@ pub struct Failpoint {
 }
 
 impl Failpoint {
+    fn request(&self, node: NodeIndex, files: Vec<PathBuf>) -> Request {
+        let action = match self.tampering {
+            Tampering::Delay(delay) => Action::Delay(delay),
+            Tampering::Error(_) => Action::Fail,
+            Tampering::Kill => Action::Kill,
+        };
+        let calls = self.calls.split(',').map(str::to_owned).collect();
+        Request::Arm(supervisor::Failpoint { host: address(node), calls, files, when: self.when, action })
+    }
+
     /// The arguments for strace.
     fn expressions(&self) -> [String; 2] {
         let tampering = match self.tampering {
@@ -82,11 +100,29 @@ impl Failpoint {
     }
 }
 
+#[derive(Debug)]
+enum Tracer {
+    Strace {
+        process: Child,
+        trace: PathBuf,
+    },
+    /// With the number of the failpoint.
+    Supervisor(usize),
+}
+
+impl Drop for Tracer {
+    fn drop(&mut self) {
+        if let Tracer::Supervisor(number) = *self {
+            // It fails only after the run.
+            let _ = ask::<()>(&Request::Disarm(number));
+        }
+    }
+}
+
 /// An active failpoint. It detaches from the process when dropped.
 #[derive(Debug)]
 pub struct Armed {
-    strace: Child,
-    trace: PathBuf,
+    tracer: Tracer,
     /// The files on which calls are affected; empty for all files.
     pub files: Vec<PathBuf>,
     /// The process to which strace is attached.
@@ -122,6 +158,10 @@ impl Testbed {
         if scope != Scope::Any && files.is_empty() {
             let what = if scope == Scope::Connections { "connection" } else { "file in its data folder" };
             return Err(doing()(std::io::Error::other(format!("it has no {what}"))));
+        }
+        if virtual_time::is_chosen() {
+            let tracer = Tracer::Supervisor(ask(&failpoint.request(index, files.clone()))?);
+            return Ok(Armed { tracer, files, pid, pids });
         }
         let trace = node.log.with_extension(format!("strace-{pid}"));
         // Removes the trace of an earlier failpoint in this process, which has already been evaluated.
@@ -162,7 +202,7 @@ impl Testbed {
         }
         // strace also reports new threads, so its output must be read continuously.
         tokio::spawn(erased(async move { while let Ok(Some(_)) = said.next_line().await {} }));
-        Ok(Armed { strace, trace, files, pid, pids })
+        Ok(Armed { tracer: Tracer::Strace { process: strace, trace }, files, pid, pids })
     }
 
     /// The names are those of /proc, with which strace compares them: without links and dots.
@@ -194,7 +234,10 @@ impl Testbed {
 impl Armed {
     /// Lines of the trace about calls that were affected, or are currently delayed.
     pub fn effects(&self) -> Vec<String> {
-        let text = fs::read_to_string(&self.trace).unwrap_or_default();
+        let text = match &self.tracer {
+            Tracer::Strace { trace, .. } => fs::read_to_string(trace).unwrap_or_default(),
+            Tracer::Supervisor(number) => return ask(&Request::Hits(*number)).unwrap_or_default(),
+        };
         let told = |line: &&str| {
             ["(DELAYED)", "(INJECTED)", "killed by SIGKILL"].iter().any(|mark| line.contains(mark))
         };
@@ -203,7 +246,8 @@ impl Armed {
 
     /// The last call in the trace, with its arguments.
     pub(crate) fn last_call(&self) -> Option<String> {
-        let text = fs::read_to_string(&self.trace).ok()?;
+        let Tracer::Strace { trace, .. } = &self.tracer else { return self.effects().pop() };
+        let text = fs::read_to_string(trace).ok()?;
         let mut lines = text.lines().filter_map(|line| Some(line.split_once(' ')?.1.trim()));
         let call = lines.rfind(|line| line.starts_with(char::is_alphabetic))?;
         Some(call.trim_end_matches([' ', '=', '?']).to_owned())
@@ -220,15 +264,19 @@ impl Armed {
     /// The same, for a caller that then reads the complete trace.
     pub(crate) async fn detach(&mut self) -> Result<(), ClusterError> {
         let doing = || ClusterError::io("ending strace");
-        if let Some(pid) = self.strace.id() {
+        let strace = match &mut self.tracer {
+            Tracer::Strace { process, .. } => process,
+            Tracer::Supervisor(number) => return ask(&Request::Disarm(*number)),
+        };
+        if let Some(pid) = strace.id() {
             let pid = nix::unistd::Pid::from_raw(i32::try_from(pid).expect("the kernel's process ids fit"));
             // An error means that strace has already ended with the process.
             let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGTERM);
         }
-        match timeout(STRACE_TIMEOUT, self.strace.wait()).await {
+        match timeout(STRACE_TIMEOUT, strace.wait()).await {
             Ok(ended) => ended.map(drop).map_err(doing()),
             // strace can hang if it is interrupted while the threads of a process end.
-            Err(_) => self.strace.kill().await.map_err(doing()),
+            Err(_) => strace.kill().await.map_err(doing()),
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::{Database, Hosts, Launch, Port, Process, Server};
 use crate::{
     Block, ClusterError, Crash, Cuts, Disturbed, Ended, Hindrance, Link, Node, NodeIndex, Probe,
-    ProcessState, clocks, disk::work::Storage, process::log_tail,
+    ProcessState, clocks, disk::work::Storage, process::log_tail, virtual_time,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -136,10 +136,16 @@ impl Testbed {
     fn launch(&self, node: &Node) -> Result<Launch, ClusterError> {
         self.storages[node.index.0].note_start();
         let mut launch = self.database.launch(node)?;
+        let extra_uptime = lock(&self.uptimes).get(&node.index).copied();
+        if virtual_time::is_chosen() {
+            supervisor::Request::Serve { extra_uptime: extra_uptime.unwrap_or_default() }
+                .send_from(&mut launch.command);
+            return Ok(launch);
+        }
         if self.has_clocks {
             clocks::follow_file(&mut launch.command, node)?;
         }
-        if let Some(&by) = lock(&self.uptimes).get(&node.index) {
+        if let Some(by) = extra_uptime {
             clocks::begin_later(&mut launch.command, by);
         }
         Ok(launch)

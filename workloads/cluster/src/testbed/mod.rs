@@ -15,6 +15,8 @@ mod resources;
 mod script;
 mod traffic;
 
+#[doc(hidden)]
+pub use crate::disk::work::Work;
 pub use crate::{
     disk::Disk,
     process::{last_lines, log_arrivals},

@@ -18,6 +18,7 @@ use crate::{
     report,
     runner::{Deployment, RATE_PER_S},
     scenario::Scenario,
+    virtual_time::StopAt,
     workload::TxnRevisions,
 };
 use clap::ValueEnum;
@@ -104,6 +105,16 @@ pub(in crate::cli) struct RunArgs {
     /// Repeat the run in this folder. It gets the same seed, faults and targets; additional flags take precedence.
     #[arg(long, value_name = "DIR")]
     pub(in crate::cli) replay: Option<PathBuf>,
+    /// Run on a virtual clock, so that a seed repeats exactly. It needs x86-64 Linux, and no root for any fault.
+    #[arg(long)]
+    pub(super) virtual_time: bool,
+    /// Keep the seed's operations and faults, but draw another order of threads and other random bytes [default: 0].
+    #[arg(long, value_name = "N")]
+    pub(super) schedule: Option<u64>,
+    /// Stop a replay on virtual time, and leave the nodes for a debugger: at `anomaly`, at call:N or answer:N of the operation
+    /// #N, or at a time.
+    #[arg(long, value_name = "EVENT", requires = "replay")]
+    pub(super) stop_at: Option<StopAt>,
     /// Named combination of workloads and faults; `assay list` shows which bugs each one catches. --workload replaces
     /// its workloads.
     #[arg(long, value_name = "NAME", conflicts_with = "faults")]

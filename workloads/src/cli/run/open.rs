@@ -3,7 +3,7 @@
 use super::{RunArgs, etcd::EtcdApi, program_args::ProgramArgs, store::StoreUnderTest};
 use crate::{
     cli::{ClusterArg, Failure},
-    cluster::{Kind, netns, remote::Site},
+    cluster::{Kind, netns, remote::Site, virtual_time},
     runner::Deployment,
 };
 use cluster::task::WaitFor;
@@ -63,6 +63,8 @@ fn with_etcd_api(args: &RunArgs, notes: &mut Vec<String>) -> Result<EtcdApi, Fai
 /// Selects the kind of cluster. If it needs namespaces, this process moves into them.
 pub(in crate::cli) fn kind(arg: ClusterArg, notes: &mut Vec<String>) -> Result<Kind, Failure> {
     match arg {
+        // The supervisor makes the namespaces.
+        _ if virtual_time::is_chosen() => return Ok(Kind::Netns),
         ClusterArg::Local => return Ok(Kind::Local),
         ClusterArg::Compose => return Ok(Kind::Compose),
         ClusterArg::Ssh | ClusterArg::Kubernetes => {
@@ -187,6 +189,13 @@ pub(in crate::cli) fn system(
 ) -> Result<Subject, Failure> {
     set_variables(&mut file, variables)?;
     let kind = if file.image.is_some() && cluster == ClusterArg::Auto {
+        if virtual_time::is_chosen() {
+            return Err(Failure::Usage(format!(
+                "--virtual-time does not reach into containers, and {} has an `image`; if its programs are on this machine \
+                 too, add --cluster netns",
+                name.display()
+            )));
+        }
         Kind::Compose
     } else {
         kind(cluster, notes)?

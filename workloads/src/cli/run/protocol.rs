@@ -87,7 +87,7 @@ impl StoreUnderTest for Subject {
             return statefulset::dry_run(self, &self.scope(args)?.of_protocol, faults).map(Some);
         }
         // The mounts of disks must disappear with the run.
-        if self.is_program() && faults.iter().any(Fault::needs_disks) {
+        if self.is_program() && !args.virtual_time && faults.iter().any(Fault::needs_disks) {
             netns::enter()
                 .map_err(|why| Failure::Usage(format!("--faults: disks need namespaces: {why}")))?;
         }

@@ -19,6 +19,7 @@ pub(super) fn words(args: &RunArgs, tested: &dyn StoreUnderTest, seed: u64) -> V
         (args.allow_compaction, "--allow-compaction"),
         (args.trace, "--trace"),
         (args.auth, "--auth"),
+        (args.virtual_time, "--virtual-time"),
         (args.must_recover, "--must-recover"),
     ];
     // Each run of a series draws the missing flags from its own seed.
@@ -44,6 +45,7 @@ pub(super) fn words(args: &RunArgs, tested: &dyn StoreUnderTest, seed: u64) -> V
         ("impatient", args.impatient.map(duration::format)),
         ("baseline", args.baseline.as_ref().map(|folder| folder.display().to_string())),
         ("baseline-tolerance", args.baseline.is_some().then(|| args.baseline_tolerance.to_string())),
+        ("schedule", args.schedule.map(|number| number.to_string())),
         ("seed", Some(seed.to_string())),
     ];
     let pair = |(flag, value): (&str, String)| [format!("--{flag}"), value];

@@ -26,7 +26,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(300);
 const NOT_OF_RUNS: [&str; 7] =
     ["--vary", "--jobs", "--shrink-time", "--out", "--rough", "--fault-at", "--fault-time"];
 /// The flags of `run` that the help shows, each with its text here.
-const SHOWN: [(&str, &str); 13] = [
+const SHOWN: [(&str, &str); 14] = [
     ("program", "Search a program that speaks Maelstrom's protocol"),
     ("system_file", "Search the store that this file describes; `assay init` writes one"),
     ("store", "Search assay, etcd, or a ready store of `assay list`"),
@@ -41,6 +41,7 @@ const SHOWN: [(&str, &str); 13] = [
     ("time_limit", "Time for all rounds [default: 5m]"),
     ("on", "Spread the rounds over workers: local:N, ssh:A,B,C or kubernetes:N"),
     ("seed", "Seed of all random choices [default: a new one]"),
+    ("virtual_time", "Search on a virtual clock, so that findings repeat exactly"),
     ("out", "Folder for the results [default: store/search/TIME]"),
     ("format", "Output format"),
 ];
@@ -101,6 +102,9 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
         out = out::make(run.out.as_deref(), "search")?;
         workers::rounds(&mut crew, &without(&typed, &OF_COORDINATOR), (seed, &out), &mut outcome, &stop)?;
     } else {
+        if run.virtual_time {
+            cluster::virtual_time::choose();
+        }
         let tested = open(run, &mut Vec::new())?;
         let mut space = space(run, &*tested, &args.vary)?;
         print_notes(&[unused, Resolved::of_search(run, &*tested, &space)?.check()?].concat());
@@ -121,6 +125,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
             time_limit,
             shrink_time: args.shrink_time,
             keeps_going: args.keep_going,
+            hands_over: !run.virtual_time && tested.properties().runs_side_by_side,
             width,
             out: out.clone(),
             stop,

@@ -77,7 +77,7 @@ impl Setting {
         let unrepeatable = Resolved::of_run(args, tested, faults.clone())?.unrepeatable();
         let repeat = |args: &RunArgs| without(&words(args, tested, seed), &unrepeatable);
         let in_full = repeat(&args.in_full());
-        let spec = RunSpec {
+        let mut spec = RunSpec {
             faults,
             required,
             faults_named: args.names_faults(tested),
@@ -96,6 +96,7 @@ impl Setting {
             deadline: args.deadline(),
             impatient: args.impatient,
             seed,
+            schedule: args.virtual_time.then_some(args.schedule.unwrap_or(0)),
             out,
             command: command(&self.program, &repeat(args)),
             args: in_full,
@@ -104,12 +105,20 @@ impl Setting {
             baseline,
             availability: args.maelstrom.availability,
             may_be_brief: args.maelstrom.is_strict,
-            online: !args.no_online && model.is_none(),
+            online: !args.no_online && !args.virtual_time && model.is_none(),
             model: model.as_ref().map(user_model::tried).transpose()?,
             quiet: false,
             is_terse: args.is_terse(),
         };
         runner::plans(&*store, &spec).map_err(Failure::Usage)?;
+        if args.virtual_time
+            && let Some(file) = spec.replay.take()
+        {
+            // The supervised run always gets a plan. If that follows from the seed, the run is paced and judged as a first one.
+            let is_drawn = runner::plans(&*store, &spec)
+                .is_ok_and(|plans| runner::plan_file(&spec, &plans).lines == file.lines);
+            spec.replay = (!is_drawn).then_some(file);
+        }
         Ok(Run { store, spec })
     }
 

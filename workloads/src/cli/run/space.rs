@@ -168,5 +168,6 @@ pub(super) fn width(
         return Err(Failure::Usage("--jobs: the rounds would share their hosts; leave it out".to_owned()));
     }
     let bytes_each = PROCESS_BYTES + node_bytes.unwrap_or(PROCESS_BYTES) * tested.members() as u64;
-    Ok(Width { runs: jobs.or((!runs_side_by_side).then_some(1)), bytes_each })
+    let width = Width { runs: jobs.or((!runs_side_by_side).then_some(1)), bytes_each };
+    Ok(if args.virtual_time { width.on_virtual_time() } else { width })
 }

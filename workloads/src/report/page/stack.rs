@@ -149,7 +149,7 @@ fn charts(results: &Results, series: &Series, end_s: f64) -> Markup {
     ];
     html! {
         (chart_row("op/s", &throughput, Scale::Linear, &results.faults, end_s))
-        (chart_row("ms", &latencies, Scale::Log, &results.faults, end_s))
+        @if !results.is_virtual() { (chart_row("ms", &latencies, Scale::Log, &results.faults, end_s)) }
     }
 }
 

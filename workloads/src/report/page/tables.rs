@@ -35,13 +35,13 @@ fn workload(workload: &WorkloadResult) -> Markup {
                 @let p = workload.service.get(f).copied().unwrap_or_default();
                 tr {
                     td { (f) } td.n { (counts.ok) } td.n { (counts.fail) } td.n { (counts.info) }
-                    @for ms in [p.p50_ms, p.p90_ms, p.p99_ms, p.p999_ms, p.max_ms] { td.n { (format!("{ms:.1}")) } }
+                    @for ms in [p.p50_ms, p.p90_ms, p.p99_ms, p.p999_ms, p.max_ms] { td.n { (p.cell(ms)) } }
                 }
             }
             @let p = workload.response;
             tr {
                 td colspan="4" { "response time: from when due" }
-                @for ms in [p.p50_ms, p.p90_ms, p.p99_ms, p.p999_ms, p.max_ms] { td.n { (format!("{ms:.1}")) } }
+                @for ms in [p.p50_ms, p.p90_ms, p.p99_ms, p.p999_ms, p.max_ms] { td.n { (p.cell(ms)) } }
             }
         } }
         @if !workload.errors.is_empty() {

@@ -84,7 +84,7 @@ impl RunningEtcd {
         };
         let mut scope = Scope::default();
         scope.alone = self.store.workloads.len() == 1;
-        scope.fixed_members = !self.spec.faults_to_inject().iter().any(changes_members);
+        scope.fixed_members = !self.spec.faults_to_prepare().iter().any(changes_members);
         scope.has_auth = self.users.is_some();
         scope
     }

@@ -176,7 +176,7 @@ impl EtcdStore {
         spec.tuning = self.tuning;
         // Proxies would be in every figure of a benchmark.
         spec.direct = run.recorded != Recorded::All && run.faults.is_empty();
-        etcd::prepare(&mut spec, run.faults_to_inject());
+        etcd::prepare(&mut spec, run.faults_to_prepare());
         lock(collected).system = Some(system.to_string());
         let started =
             Cluster::start_on(placement.site(), spec, self.upgrade_from.as_ref().unwrap_or(system).clone())

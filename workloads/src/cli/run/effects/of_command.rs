@@ -183,6 +183,23 @@ const STORE: &[Rule<RunArgs>] = &[
 
 const HOSTS: &[Rule<RunArgs>] = &[
     Rule {
+        flags: "--virtual-time",
+        severity: Impossible,
+        when: |args| {
+            brings_hosts(args)
+                || args.cluster == ClusterArg::Compose
+                || args.remote.is_named(args.cluster)
+                || !args.endpoints.is_empty()
+        },
+        text: "it needs processes that the run starts on this machine, not containers or other hosts",
+    },
+    Rule {
+        flags: "--virtual-time",
+        severity: Impossible,
+        when: |_| !cfg!(target_arch = "x86_64"),
+        text: "it needs an x86-64 processor; leave it out",
+    },
+    Rule {
         flags: "--cluster",
         severity: Impossible,
         when: |args| !chooses_hosts(args) && args.cluster != ClusterArg::Auto,
@@ -257,6 +274,18 @@ const HOSTS: &[Rule<RunArgs>] = &[
 ];
 
 const OTHER_FLAGS: &[Rule<RunArgs>] = &[
+    Rule {
+        flags: "--schedule --stop-at",
+        severity: Impossible,
+        when: |args| !args.virtual_time,
+        text: "it is for a run with --virtual-time",
+    },
+    Rule {
+        flags: "--baseline",
+        severity: Impossible,
+        when: |args| args.virtual_time,
+        text: "virtual time has no latencies to compare; leave out one of them",
+    },
     Rule {
         flags: "--workload",
         severity: Misleading,

@@ -218,6 +218,7 @@ impl Outcome {
                 spec.may_be_brief,
                 &spec.baseline,
                 spec.is_round,
+                spec.schedule,
             ));
             let tested: &dyn Any = &*setting.tested;
             match tested.downcast_ref() {

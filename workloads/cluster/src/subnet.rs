@@ -1,10 +1,10 @@
-//! The addresses of the hub and the nodes.
+//! The addresses of the hub and the nodes, in network namespaces and on virtual time.
 
 use crate::{NodeIndex, Spec};
 use std::net::Ipv4Addr;
 
 /// The hub's address.
-pub(super) const HUB: Ipv4Addr = Ipv4Addr::new(10, 99, 0, 1);
+pub const HUB: Ipv4Addr = Ipv4Addr::new(10, 99, 0, 1);
 
 /// The address of a node.
 pub(crate) fn address(node: NodeIndex) -> Ipv4Addr {
@@ -13,7 +13,7 @@ pub(crate) fn address(node: NodeIndex) -> Ipv4Addr {
 }
 
 /// The node that has this address.
-pub(super) fn node_at(ip: Ipv4Addr) -> Option<NodeIndex> {
+pub fn node_at(ip: Ipv4Addr) -> Option<NodeIndex> {
     let index = NodeIndex(usize::from(ip.octets()[3]).checked_sub(11)?);
     (index.number() <= Spec::NODES_MAX && address(index) == ip).then_some(index)
 }

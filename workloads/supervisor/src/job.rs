@@ -1,0 +1,43 @@
+//! The input and the result of a supervised command.
+
+use crate::Host;
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeSet, path::PathBuf, time::Duration};
+
+/// The time of day at the start, since 1970: 2026-01-01T00:00:00Z.
+pub const EPOCH: Duration = Duration::from_secs(1_767_225_600);
+
+#[derive(Clone, Debug)]
+pub struct Job {
+    pub seed: u64,
+    /// The host of the command. All other hosts must be in the same class A network.
+    pub host: Host,
+    /// The file that gets an [`Event`](crate::Event) for each system call that takes time.
+    pub trace: PathBuf,
+    /// The time since the start at which the servers are left stopped and untraced, for a debugger.
+    pub stop_at: Option<Duration>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Outcome {
+    /// The command's exit status, or 128 plus its fatal signal; `None` after [`Job::stop_at`].
+    pub status: Option<i32>,
+    pub simulated: Duration,
+    /// The number of events in the trace, and their hash.
+    pub calls: u64,
+    pub hash: u64,
+    /// A feature of the kernel that a process was refused right before it failed.
+    pub fatal_refusal: Option<String>,
+    /// Files that kept unsynced data through a power loss, because they were mapped into memory for writing.
+    pub mapped: BTreeSet<PathBuf>,
+    pub stopped: Vec<Stopped>,
+}
+
+/// A process of a server that waits for a debugger.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Stopped {
+    pub host: Host,
+    /// In the supervisor's pid namespace.
+    pub pid: i32,
+    pub name: String,
+}

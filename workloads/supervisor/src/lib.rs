@@ -1,0 +1,35 @@
+//! Runs a tree of unchanged Linux programs on virtual time. A seed decides the clock, all randomness and the order of threads.
+//!
+//! A part of the program `assay`, and not meant to be used alone. It knows nothing of stores or checks. The supervised command
+//! divides its processes into hosts, and breaks their links, disks and clocks, through `Request`s.
+#![cfg(target_os = "linux")]
+#![doc(hidden)]
+#![cfg_attr(not(target_arch = "x86_64"), expect(dead_code, reason = "only the machine answers requests"))]
+
+mod job;
+#[cfg(target_arch = "x86_64")]
+mod machine;
+mod request;
+mod trace;
+
+pub use job::{EPOCH, Job, Outcome, Stopped};
+pub use request::{
+    Action, Counts, DiskState, Effect, Failpoint, Host, PROBE_PORT, Request, Rule, is_supervised,
+};
+use std::{io, process::Command};
+pub use trace::{Event, first_difference};
+
+/// Runs `command` until it ends. The caller must have a single thread, and be root in pid and network namespaces of its own,
+/// which end with it.
+///
+/// # Errors
+/// If the kernel refuses to trace, or a program cannot run on virtual time. The text has the cause and the remedy.
+pub fn supervise(job: &Job, command: Command) -> io::Result<Outcome> {
+    #[cfg(target_arch = "x86_64")]
+    return machine::Machine::start(job, command)?.run(job);
+    #[cfg(not(target_arch = "x86_64"))]
+    {
+        drop((job, command));
+        Err(io::Error::other(format!("it needs an x86-64 processor, not {}", std::env::consts::ARCH)))
+    }
+}

@@ -1,0 +1,158 @@
+//! The trapped system calls with their handlers, and the handlers that only describe the machine.
+
+use super::{
+    clock::SECOND,
+    state::{Call, Machine, Step},
+    sys::fail,
+    tracee::Unit,
+};
+use crate::request;
+use nix::libc::{self, *};
+use rand::Rng;
+use std::io;
+
+/// What programs see of the machine, in bytes. Half of the memory is free.
+pub const MEMORY: u64 = 16 << 30;
+const FREE_DISK: u64 = 4 << 30;
+
+/// When a call stops its thread. It takes time, enters the trace and may end the thread's turn, unless it is free.
+#[derive(Clone, Copy)]
+pub enum Trap {
+    Timed,
+    /// Work on files is free, so that a cache file or a longer search path does not change the schedule.
+    Free,
+    /// Free on regular files.
+    TimedOnStreams,
+    /// Conditions on the argument with this index.
+    IfAnyBit(usize, i32),
+    IfEither(usize, [i32; 2]),
+}
+
+pub type Handler = fn(&mut Machine, &mut Call) -> io::Result<Step>;
+
+/// The most frequent ones come first.
+pub const CALLS: &[(&[i64], Trap, Handler)] = &[
+    (&[SYS_futex], Trap::Timed, Machine::futex),
+    (&[SYS_read, SYS_readv], Trap::TimedOnStreams, Machine::receive),
+    (&[SYS_write, SYS_writev, SYS_pwrite64, SYS_pwritev], Trap::TimedOnStreams, Machine::send),
+    (&[SYS_recvfrom, SYS_recvmsg], Trap::Timed, Machine::receive),
+    (&[SYS_sendto, SYS_sendmsg], Trap::Timed, Machine::send),
+    // Go and libuv often call it without a timeout. Their loops read the clock, so time passes.
+    (&[SYS_epoll_pwait], Trap::IfAnyBit(3, -1), Machine::epoll_wait),
+    (&[SYS_epoll_wait, SYS_epoll_pwait2], Trap::Timed, Machine::epoll_wait),
+    (&[SYS_poll, SYS_ppoll], Trap::Timed, Machine::poll),
+    (&[SYS_select, SYS_pselect6], Trap::Timed, Machine::select),
+    (&[SYS_nanosleep, SYS_clock_nanosleep], Trap::Timed, Machine::sleep),
+    (&[SYS_sched_yield], Trap::Timed, |_, _| Ok(Step::Return(0))),
+    (&[SYS_open, SYS_openat, SYS_creat], Trap::Free, Machine::open),
+    (&[SYS_fsync, SYS_fdatasync, SYS_syncfs, SYS_sync, SYS_msync], Trap::Timed, Machine::sync),
+    (&[SYS_truncate, SYS_ftruncate, SYS_fallocate], Trap::Free, Machine::resize),
+    (&[SYS_rename, SYS_renameat, SYS_renameat2], Trap::Timed, Machine::rename),
+    (&[SYS_unlink, SYS_unlinkat, SYS_rmdir], Trap::Free, Machine::remove),
+    (
+        &[SYS_mkdir, SYS_mkdirat, SYS_link, SYS_linkat, SYS_symlink, SYS_symlinkat],
+        Trap::Free,
+        Machine::create,
+    ),
+    (&[SYS_mmap], Trap::IfAnyBit(3, MAP_SHARED), Machine::map),
+    (&[SYS_socket], Trap::Timed, Machine::socket),
+    (&[SYS_bind], Trap::Timed, Machine::bind),
+    (&[SYS_listen], Trap::Timed, Machine::listen),
+    (&[SYS_connect], Trap::Timed, Machine::connect),
+    (&[SYS_accept, SYS_accept4], Trap::Timed, Machine::accept),
+    (&[SYS_getsockname, SYS_getpeername], Trap::Free, Machine::socket_address),
+    (&[SYS_getsockopt, SYS_setsockopt], Trap::Free, Machine::socket_option),
+    (&[SYS_wait4, SYS_waitid], Trap::Timed, Machine::wait_for_child),
+    (&[SYS_flock, SYS_semop, SYS_semtimedop, SYS_msgsnd, SYS_msgrcv], Trap::Timed, Machine::lock),
+    (&[SYS_fcntl], Trap::IfEither(1, [F_SETLKW, F_OFD_SETLKW]), Machine::lock),
+    (&[SYS_exit, SYS_exit_group], Trap::Timed, Machine::exit),
+    (&[SYS_kill], Trap::Timed, Machine::kill),
+    (&[SYS_tkill, SYS_tgkill, SYS_rt_sigqueueinfo, SYS_rt_tgsigqueueinfo], Trap::Timed, Machine::kill_one),
+    (&[SYS_pause, SYS_rt_sigsuspend, SYS_rt_sigtimedwait], Trap::Timed, Machine::wait_for_signal),
+    (&[SYS_signalfd, SYS_signalfd4], Trap::Timed, Machine::signalfd),
+    (&[SYS_alarm, SYS_setitimer, SYS_getitimer], Trap::Timed, Machine::alarm),
+    (&[SYS_timerfd_create, SYS_timer_create], Trap::Timed, Machine::create_timer),
+    (&[SYS_timerfd_settime, SYS_timerfd_gettime], Trap::Timed, Machine::use_timer),
+    (&[SYS_timer_settime, SYS_timer_gettime, SYS_timer_delete], Trap::Timed, Machine::use_timer),
+    (&[SYS_prctl], Trap::IfEither(0, [request::OPTION, PR_SET_PDEATHSIG]), Machine::prctl),
+    (&[SYS_getrandom], Trap::Timed, |machine, call| machine.fill_random(call, call.args[0], call.args[1])),
+    (&[SYS_clock_gettime, SYS_gettimeofday, SYS_time, SYS_times], Trap::Timed, Machine::describe),
+    (&[SYS_getrusage, SYS_sysinfo, SYS_getcpu, SYS_sched_getaffinity], Trap::Timed, Machine::describe),
+    (&[SYS_statfs, SYS_fstatfs], Trap::Free, Machine::describe_disk),
+    (&[SYS_sched_setaffinity, SYS_sync_file_range, SYS_timer_getoverrun], Trap::Free, |_, _| {
+        Ok(Step::Return(0))
+    }),
+    // Runtimes fall back on older calls for these.
+    (&[SYS_sendfile, SYS_splice], Trap::Free, |_, _| fail(EINVAL)),
+    (&[SYS_rseq, SYS_pidfd_open, SYS_pidfd_send_signal, SYS_copy_file_range], Trap::Free, |_, _| {
+        fail(ENOSYS)
+    }),
+    (&[SYS_openat2, SYS_preadv2, SYS_pwritev2, SYS_futex_waitv], Trap::Free, |_, _| fail(ENOSYS)),
+    (&[SYS_sendmmsg, SYS_recvmmsg], Trap::Free, |machine, call| {
+        machine.refuse(call, "sendmmsg and recvmmsg", ENOSYS)
+    }),
+    (&[SYS_io_uring_setup], Trap::Free, |machine, call| machine.refuse(call, "io_uring", ENOSYS)),
+    (&[SYS_io_setup], Trap::Free, |machine, call| machine.refuse(call, "Linux AIO", ENOSYS)),
+    (&[SYS_ptrace], Trap::Free, |machine, call| machine.refuse(call, "ptrace", EPERM)),
+];
+
+/// A program's own seccomp filter may trap further calls.
+pub fn lookup(number: i64) -> (Trap, Handler) {
+    let found = CALLS.iter().find(|(numbers, ..)| numbers.contains(&number));
+    found.map_or((Trap::Free, |_, _| fail(ENOSYS)), |(_, trap, handler)| (*trap, *handler))
+}
+
+impl Machine {
+    pub fn fill_random(&mut self, call: &Call, address: u64, length: u64) -> io::Result<Step> {
+        // The kernel's limit. Source: getrandom(2).
+        let mut bytes = vec![0; length.min(32 << 20) as usize];
+        self.entropy.fill_bytes(&mut bytes);
+        call.memory().write(address, &bytes).map(|()| Step::Return(bytes.len() as i64))
+    }
+
+    /// The machine has one core, on which computing takes no time.
+    fn describe(&mut self, call: &mut Call) -> io::Result<Step> {
+        let [first, second, third, ..] = call.args;
+        let memory = call.memory();
+        let uptime = self.clock.read(CLOCK_MONOTONIC);
+        let mut result = 0;
+        match call.number {
+            libc::SYS_clock_gettime => {
+                memory.write_time(second, self.clock.read(call.int(0)), Unit::Timespec)?
+            }
+            libc::SYS_gettimeofday => {
+                memory.write_time(first, self.clock.read(CLOCK_REALTIME), Unit::Timeval)?;
+                memory.write_words(second, [0])?;
+            }
+            libc::SYS_time => {
+                result = self.clock.read(CLOCK_REALTIME) / SECOND;
+                memory.write(first, &result.to_ne_bytes())?;
+            }
+            libc::SYS_times => {
+                result = uptime / (SECOND / 100);
+                memory.write(first, &[0; size_of::<tms>()])?;
+            }
+            libc::SYS_getrusage => memory.write_words(second, [0; 18])?,
+            libc::SYS_sysinfo => {
+                let seconds = (uptime / SECOND) as u64;
+                memory.write_words(first, [seconds, 0, 0, 0, MEMORY, MEMORY / 2, 0, 0, 0, 0, 1, 0, 0, 1])?;
+            }
+            libc::SYS_getcpu => memory.write(first, &[0; 4]).and(memory.write(second, &[0; 4]))?,
+            _ => {
+                result = 8;
+                memory.write_words(third, [1])?;
+            }
+        }
+        Ok(Step::Return(result))
+    }
+
+    /// The free space is constant unless the real disk has less.
+    fn describe_disk(&mut self, call: &mut Call) -> io::Result<Step> {
+        self.execute(call)?;
+        let [kind, block, _, _, available] = call.memory().read_words(call.args[1])?;
+        let most = FREE_DISK / block.max(1);
+        let free = available.min(most);
+        call.memory().write_words(call.args[1], [kind, block, most, free, free, most, most])?;
+        Ok(Step::Pass)
+    }
+}

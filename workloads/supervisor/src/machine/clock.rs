@@ -1,0 +1,118 @@
+//! The virtual clock, in memory that every process shares with the supervisor. Times are in ns since the start.
+#![expect(unsafe_code, reason = "machine code, and shared memory")]
+
+use super::sys;
+use crate::EPOCH;
+use nix::libc;
+use std::{
+    io,
+    mem::offset_of,
+    sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed},
+};
+
+pub const MICROSECOND: i64 = 1000;
+pub const MILLISECOND: i64 = 1000 * MICROSECOND;
+pub const SECOND: i64 = 1000 * MILLISECOND;
+pub const NEVER: i64 = i64::MAX;
+/// Cost of a reading, so that no two are equal.
+pub const READ: i64 = 50;
+
+const PAGE: usize = 4096;
+/// The address of the vDSO in every process: below the libraries, and in the range that sanitizers leave to the program.
+pub const VDSO: u64 = 0x7e90_0000_0000;
+/// The address of a zero byte.
+pub const EMPTY_STRING: u64 = VDSO + PAGE as u64 - 1;
+/// Readings between two stops. A loop that only watches the clock must let other threads run.
+const FREE_READS: i64 = 1000;
+/// Programs subtract durations from the monotonic clock, so it does not start at zero.
+const UPTIME: i64 = 100_000 * SECOND;
+const TIMES_OF_DAY: u32 = 1 << libc::CLOCK_REALTIME
+    | 1 << libc::CLOCK_REALTIME_COARSE
+    | 1 << libc::CLOCK_REALTIME_ALARM
+    | 1 << libc::CLOCK_TAI;
+
+#[repr(C)]
+struct Shared {
+    now: AtomicI64,
+    free_reads: AtomicI64,
+    /// What the clocks of the running process show at time 0.
+    uptime: AtomicI64,
+    time_of_day: AtomicI64,
+    has_read_time_of_day: AtomicBool,
+}
+
+std::arch::global_asm!(
+    include_str!("vdso.s"),
+    page = const PAGE,
+    read_ns = const READ,
+    times_of_day = const TIMES_OF_DAY,
+    now = const offset_of!(Shared, now),
+    free_reads = const offset_of!(Shared, free_reads),
+    uptime = const offset_of!(Shared, uptime),
+    time_of_day = const offset_of!(Shared, time_of_day),
+    has_read_time_of_day = const offset_of!(Shared, has_read_time_of_day),
+);
+
+unsafe extern "C" {
+    safe static ASSAY_VDSO: [u8; PAGE];
+}
+
+pub struct Clock {
+    /// The id of the memory, for `shmat`.
+    pub segment: u64,
+    shared: &'static Shared,
+}
+
+impl Clock {
+    pub fn new() -> io::Result<Clock> {
+        let (segment, start) = sys::share_memory(2 * PAGE)?;
+        // SAFETY: the two pages are new, zeroed and never detached.
+        let shared = unsafe {
+            start.cast::<[u8; PAGE]>().write(ASSAY_VDSO);
+            &*start.add(PAGE).cast()
+        };
+        Ok(Clock { segment, shared })
+    }
+
+    pub fn now(&self) -> i64 {
+        self.shared.now.load(Relaxed)
+    }
+
+    pub fn advance(&self, by: i64) {
+        self.shared.now.store(self.now() + by, Relaxed);
+    }
+
+    /// Sets the clocks for the process that runs next.
+    pub fn shift(&self, uptime: i64, time_of_day: i64) {
+        self.shared.uptime.store(UPTIME + uptime, Relaxed);
+        self.shared.time_of_day.store(EPOCH.as_nanos() as i64 + time_of_day, Relaxed);
+        self.shared.has_read_time_of_day.store(false, Relaxed);
+    }
+
+    /// What a clock of the running process shows at time 0. Clocks of CPU time run like the monotonic one.
+    pub fn origin(&self, clock: i32) -> i64 {
+        if TIMES_OF_DAY.unbounded_shr(clock.cast_unsigned()) & 1 == 0 {
+            return self.shared.uptime.load(Relaxed);
+        }
+        self.shared.has_read_time_of_day.store(true, Relaxed);
+        self.shared.time_of_day.load(Relaxed)
+    }
+
+    pub fn read(&self, clock: i32) -> i64 {
+        self.origin(clock) + self.now()
+    }
+
+    pub fn has_read_time_of_day(&self) -> bool {
+        self.shared.has_read_time_of_day.load(Relaxed)
+    }
+
+    /// Returns whether the earlier ones were used up.
+    pub fn grant_reads(&self) -> bool {
+        self.shared.free_reads.swap(FREE_READS, Relaxed) < 0
+    }
+
+    /// Makes every reading a system call.
+    pub fn deny_reads(&self) {
+        self.shared.free_reads.store(0, Relaxed);
+    }
+}

@@ -1,0 +1,249 @@
+//! Lets threads run to their next stop, and follows their starts and ends.
+
+use super::{
+    clock::{MILLISECOND, NEVER, VDSO},
+    state::{Call, Machine, On, Process, Step, Thread, TimerKind, Wait},
+    sys::{self, Pid, fail},
+    tracee::Tracee,
+};
+use nix::libc::{self, user_regs_struct};
+use rand::RngExt;
+use std::{io, path::Path};
+
+/// Results with which the kernel restarts an interrupted call. Source: Linux, include/linux/errno.h.
+const ERESTARTSYS: i32 = 512;
+const ERESTARTNOHAND: i32 = 514;
+/// The code segment of 64-bit programs.
+const USER_CS: u64 = 0x33;
+/// The two bytes of the instruction `syscall`.
+const SYSCALL: u64 = 0x050f;
+/// Time between two tries to get a lock of the kernel.
+const LOCK_RETRY: i64 = 5 * MILLISECOND;
+/// A server that fails so soon after a refusal probably needs the feature.
+const REFUSAL_EFFECT: i64 = 100 * MILLISECOND;
+
+impl Machine {
+    /// Returns the status of the thread's next stop, or `ESRCH` if it ends.
+    pub fn resume(&mut self, tid: Pid, request: impl Into<i64>, signal: i32) -> io::Result<i32> {
+        let pid = self.thread(tid)?.pid;
+        // It fails if the thread was killed from outside. Its end is reported next.
+        let _ = sys::ptrace(request, tid, 0, signal as u64);
+        while self.threads.contains_key(&tid) {
+            match self.next_stop(tid)? {
+                Some((stopped, status)) if stopped == tid => return Ok(status),
+                // A thread that starts a program takes over the id of its process.
+                Some((stopped, status)) if stopped == pid && status >> 16 == libc::PTRACE_EVENT_EXEC => {
+                    let thread = self.threads.remove(&tid);
+                    self.threads.extend(thread.map(|thread| (pid, thread)));
+                    self.on_exec(pid)?;
+                }
+                Some(_) | None => {}
+            }
+        }
+        fail(libc::ESRCH)
+    }
+
+    /// Waits for one report of the kernel, and returns it if it is a stop.
+    fn next_stop(&mut self, running: Pid) -> io::Result<Option<(Pid, i32)>> {
+        if let Some(complaint) = self.watchdog.complaint(running, self.clock.now()) {
+            let &mut Thread { pid, host, .. } = self.thread(running)?;
+            return Err(io::Error::other(format!(
+                "a thread of `{}` on {host} {complaint}",
+                Tracee(pid).name()
+            )));
+        }
+        let (tid, status) = match sys::wait() {
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => return Ok(None),
+            report => report.map_err(sys::fatal("waiting for a thread"))?,
+        };
+        self.watchdog.note_stop();
+        self.stamp_modified();
+        if !libc::WIFSTOPPED(status) {
+            return self.on_end(tid, status).map(|()| None);
+        }
+        if !self.threads.contains_key(&tid) {
+            self.unclaimed.insert(tid);
+        }
+        Ok(Some((tid, status)))
+    }
+
+    /// Has the kernel execute a call that does not block, and returns its result.
+    pub fn execute(&mut self, call: &Call) -> io::Result<u64> {
+        self.resume(call.tid, libc::PTRACE_SYSCALL, 0)?;
+        match sys::registers(call.tid)?.rax as i64 {
+            error @ -4095..0 => fail(-error as i32),
+            result => Ok(result as u64),
+        }
+    }
+
+    /// The same for another call in its place. The handler must then answer, which restores the registers.
+    pub fn substitute(&mut self, call: &Call, number: i64, [rdi, rsi, rdx]: [u64; 3]) -> io::Result<u64> {
+        sys::set_registers(
+            call.tid,
+            &user_regs_struct { orig_rax: number as u64, rdi, rsi, rdx, ..call.registers },
+        )?;
+        self.execute(call)
+    }
+
+    /// Executes a call of which only the kernel knows whether it blocks. With a pending interrupt, it returns instead.
+    fn attempt(&mut self, call: &Call, retry_at: i64) -> io::Result<Step> {
+        sys::ptrace(libc::PTRACE_INTERRUPT, call.tid, 0, 0)?;
+        let Err(error) = self.execute(call) else { return Ok(Step::Pass) };
+        match error.raw_os_error() {
+            Some(ERESTARTSYS..=ERESTARTNOHAND) => {}
+            Some(libc::EINTR) => {
+                sys::set_registers(
+                    call.tid,
+                    &user_regs_struct { rax: -ERESTARTNOHAND as u64, ..call.registers },
+                )?;
+            }
+            _ => return Err(error),
+        }
+        if self.has_signal(call, None)? { Ok(Step::Pass) } else { Step::wait(retry_at, On::Restart) }
+    }
+
+    pub fn lock(&mut self, call: &mut Call) -> io::Result<Step> {
+        if call.number == libc::SYS_semtimedop && call.args[3] != 0 {
+            return self.refuse(call, "semtimedop", libc::ENOSYS);
+        }
+        self.attempt(call, self.clock.now() + LOCK_RETRY)
+    }
+
+    pub fn wait_for_child(&mut self, call: &mut Call) -> io::Result<Step> {
+        let options = call.int(if call.number == libc::SYS_wait4 { 2 } else { 3 });
+        if options & libc::WNOHANG == 0 { self.attempt(call, NEVER) } else { Ok(Step::Pass) }
+    }
+
+    pub fn on_clone(&mut self, tid: Pid, is_vfork: bool) -> io::Result<()> {
+        let child = sys::new_thread(tid)?;
+        while !self.unclaimed.remove(&child) {
+            self.next_stop(tid)?;
+            self.thread(tid)?;
+        }
+        let &mut Thread { mut pid, host, .. } = self.thread(tid)?;
+        if !Path::new(&format!("/proc/{pid}/task/{child}")).exists() {
+            let process = Process::new(child, tid, self.process(pid)?.extra_uptime)?;
+            self.processes.insert(child, process);
+            pid = child;
+        }
+        self.threads.insert(child, Thread::new(pid, host));
+        self.thread(tid)?.wait = is_vfork.then_some(Wait { deadline: NEVER, on: On::Vfork(child) });
+        Ok(())
+    }
+
+    fn end_vfork(&mut self, pid: Pid) {
+        for thread in self.threads.values_mut() {
+            thread.wait.take_if(|wait| matches!(wait.on, On::Vfork(child) if child == pid));
+        }
+    }
+
+    /// Gives a new program the virtual vDSO, and seeded bytes for its hash keys. Source: getauxval(3).
+    pub fn on_exec(&mut self, pid: Pid) -> io::Result<()> {
+        self.resume(pid, libc::PTRACE_SYSCALL, 0)?;
+        self.end_vfork(pid);
+        self.timers.retain(|timer| timer.pid != pid || !matches!(timer.kind, TimerKind::Posix { .. }));
+        let memory = Tracee(pid);
+        let start = sys::registers(pid)?;
+        if start.cs != USER_CS || self.attach_clock(pid, &start)? != VDSO {
+            return Err(io::Error::other(format!(
+                "`{}` cannot get the virtual clock; it must be a 64-bit program, and stay in its IPC namespace",
+                memory.name()
+            )));
+        }
+        // The stack holds the number of arguments, two lists that end with zero, and then the auxiliary vector.
+        let mut address = start.rsp + 8;
+        for _ in 0..2 {
+            while memory.read_words(address)? != [0] {
+                address += 8;
+            }
+            address += 8;
+        }
+        loop {
+            match memory.read_words(address)? {
+                [libc::AT_NULL, _] => return Ok(()),
+                [libc::AT_SYSINFO_EHDR, _] => memory.write_words(address + 8, [VDSO])?,
+                [libc::AT_RANDOM, bytes] => memory.write(bytes, &self.entropy.random::<[u8; 16]>())?,
+                _ => {}
+            }
+            address += 16;
+        }
+    }
+
+    /// Runs `shmat` in place of the program's first instruction, and returns its result.
+    fn attach_clock(&mut self, pid: Pid, start: &user_regs_struct) -> io::Result<u64> {
+        let [code] = Tracee(pid).read_words(start.rip)?;
+        sys::ptrace(libc::PTRACE_POKETEXT, pid, start.rip, SYSCALL)?;
+        let [rax, rdi, rsi, rdx] = [libc::SYS_shmat as u64, self.clock.segment, VDSO, libc::SHM_EXEC as u64];
+        sys::set_registers(pid, &user_regs_struct { rax, rdi, rsi, rdx, ..*start })?;
+        // It stops at the entry and at the exit. A new program has no handlers, so a signal runs no code in between.
+        for _ in 0..2 {
+            let mut signal = 0;
+            while signal != libc::SIGTRAP | 0x80 {
+                signal = libc::WSTOPSIG(self.resume(pid, libc::PTRACE_SYSCALL, signal)?);
+            }
+        }
+        let result = sys::registers(pid)?.rax;
+        sys::ptrace(libc::PTRACE_POKETEXT, pid, start.rip, code)?;
+        sys::set_registers(pid, start).map(|()| result)
+    }
+
+    pub fn exit(&mut self, call: &mut Call) -> io::Result<Step> {
+        if call.number == libc::SYS_exit && self.threads_of(call.pid).count() > 1 {
+            // The kernel would report the end of the first thread only after all others.
+            return if call.tid == call.pid { Step::wait(NEVER, On::Time) } else { Ok(Step::Pass) };
+        }
+        sys::ptrace(libc::PTRACE_CONT, call.tid, 0, 0)?;
+        self.reap(call.pid).map(|()| Step::Pass)
+    }
+
+    /// Waits until all threads of a dying process have ended.
+    pub fn reap(&mut self, pid: Pid) -> io::Result<()> {
+        while self.threads.contains_key(&pid) {
+            self.next_stop(pid)?;
+        }
+        Ok(())
+    }
+
+    pub fn note_status(&mut self, tid: Pid, status: i32) {
+        if tid == self.root {
+            let code = if libc::WIFEXITED(status) {
+                libc::WEXITSTATUS(status)
+            } else {
+                128 + libc::WTERMSIG(status)
+            };
+            self.outcome.status = Some(code);
+        }
+    }
+
+    fn on_end(&mut self, tid: Pid, status: i32) -> io::Result<()> {
+        self.note_status(tid, status);
+        let Some(Thread { pid, .. }) = self.threads.remove(&tid) else { return Ok(()) };
+        // The kernel has changed the futex on which another thread may join this one.
+        self.threads_of(pid).for_each(Thread::wake);
+        if tid == pid {
+            let was_server = self.is_server(pid);
+            let creator = self.processes.remove(&pid).and_then(|process| self.threads.get(&process.creator));
+            // A parent that ignores SIGCHLD leaves no zombie to ask.
+            let parent =
+                creator.map_or_else(|| Tracee(pid).status(["PPid"], 10)[0] as Pid, |thread| thread.pid);
+            self.timers.retain(|timer| timer.pid != pid);
+            let is_recent =
+                |(asker, time): (Pid, i64)| asker == pid && self.clock.now() < time + REFUSAL_EFFECT;
+            if let Some(((_, feature), _)) = self.refusals.iter().find(|(_, refusal)| is_recent(**refusal))
+                && was_server
+                && ![0, libc::SIGKILL].contains(&status)
+            {
+                self.outcome.fatal_refusal = Some((*feature).to_owned());
+            }
+            self.end_vfork(pid);
+            self.queue_signal(parent, libc::SIGCHLD);
+            self.note_signal(parent, None);
+        } else if libc::WIFSIGNALED(status) {
+            self.reap(pid)?;
+        }
+        let orphans =
+            self.processes.iter().filter(|(_, child)| child.creator == tid && child.death_signal != 0);
+        let orphans: Vec<_> = orphans.map(|(pid, child)| (*pid, child.death_signal)).collect();
+        orphans.into_iter().try_for_each(|(pid, signal)| self.signal(pid, signal))
+    }
+}

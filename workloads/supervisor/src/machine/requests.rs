@@ -1,0 +1,86 @@
+//! Executes the requests of supervised programs.
+
+use super::{
+    disk::Disk,
+    state::{Armed, Call, HostClock, Machine, Step, Thread},
+    sys::{fail, fatal},
+};
+use crate::{DiskState, Request};
+use nix::libc;
+use serde_json::{Value, json};
+use std::{collections::BTreeMap, io, time::Duration};
+
+const REQUEST_BYTES_MAX: u64 = 16 << 20;
+
+impl Machine {
+    pub fn prctl(&mut self, call: &mut Call) -> io::Result<Step> {
+        if call.int(0) == libc::PR_SET_PDEATHSIG {
+            // The kernel would end the process at a moment of its own.
+            let signal @ 0..=64 = call.int(1) else { return fail(libc::EINVAL) };
+            self.process(call.pid)?.death_signal = signal;
+            return Ok(Step::Return(0));
+        }
+        let [_, address, length, answer_address, room, _] = call.args;
+        let mut request = vec![0; length.min(REQUEST_BYTES_MAX) as usize];
+        call.memory().read_into(address, &mut request)?;
+        let Ok(request) = serde_json::from_slice(&request) else { return fail(libc::EINVAL) };
+        let answer = self.on_request(call, request)?.to_string();
+        if answer.len() as u64 <= room {
+            call.memory().write(answer_address, answer.as_bytes())?;
+        }
+        Ok(Step::Return(answer.len() as i64))
+    }
+
+    fn on_request(&mut self, call: &Call, request: Request) -> io::Result<Value> {
+        match request {
+            Request::Ping => {}
+            Request::Join(host) => {
+                self.hosts.entry(host).or_default();
+                self.thread(call.tid)?.host = host;
+            }
+            Request::Serve { extra_uptime } => {
+                self.process(call.pid)?.extra_uptime = Some(extra_uptime.as_nanos() as i64)
+            }
+            Request::Uptime { pid } => {
+                return Ok(json!(self.process(pid)?.extra_uptime.map(|ns| Duration::from_nanos(ns as u64))));
+            }
+            Request::SetClock { host, offset_s } => {
+                self.hosts.insert(host, HostClock { offset_s, was_read: false });
+                // Deadlines that are a time of day have moved.
+                self.threads.values_mut().filter(|thread| thread.host == host).for_each(Thread::wake);
+            }
+            Request::ClockReading(host) => {
+                return Ok(json!(
+                    self.hosts.get(&host).filter(|clock| clock.was_read).map(|clock| clock.offset_s)
+                ));
+            }
+            Request::SetRules { layer, rules } => self.network.set_rules(layer, rules),
+            Request::Counts { layer } => {
+                let counts = &self.network.links.layers.entry(layer).or_default().counts;
+                return Ok(counts.iter().map(|([from, to], counts)| json!([from, to, counts])).collect());
+            }
+            Request::Mount(host, root) => _ = self.disks.insert(host, Disk::new(&root)?),
+            Request::Sync(host) => self.disks.get_mut(&host).into_iter().for_each(Disk::sync_all),
+            Request::SetDisk(host, state) => {
+                let Some(disk) = self.disks.get_mut(&host) else { return fail(libc::ENODEV) };
+                disk.state = state;
+                if state == DiskState::Off {
+                    disk.lose_power().map_err(fatal("taking back unsynced changes"))?;
+                    self.outcome.mapped.extend(disk.mapped.values().cloned());
+                }
+            }
+            Request::Arm(failpoint) => {
+                self.failpoints.push(Armed {
+                    failpoint: Some(failpoint),
+                    counts: BTreeMap::new(),
+                    hits: Vec::new(),
+                });
+                return Ok(json!(self.failpoints.len() - 1));
+            }
+            Request::Disarm(number) => self.disarm(number),
+            Request::Hits(number) => return Ok(json!(self.failpoints.get(number).map(|armed| &armed.hits))),
+            Request::Release => self.is_released = true,
+        }
+        Ok(Value::Null)
+    }
+}

@@ -1,0 +1,86 @@
+//! Notices on the real clock that virtual time has stopped.
+
+use super::{
+    clock::MILLISECOND,
+    sys::{self, Pid},
+    tracee::Tracee,
+};
+use nix::libc;
+use std::{
+    io,
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
+};
+
+/// CPU time that a thread may use between two stops. Real time would depend on the load of the machine.
+const SPIN_S: u64 = 5;
+/// Time that a thread may sleep in the kernel, other than for the disk.
+const BLOCKED_S: u32 = 3;
+/// In this time, the virtual clock must advance by `PROGRESS_MIN`.
+const STANDSTILL_S: u32 = 60;
+const PROGRESS_MIN: i64 = 10 * MILLISECOND;
+/// The unit of CPU time in `/proc`, on x86-64.
+const TICKS_PER_S: u64 = 100;
+
+static HAS_TICKED: AtomicBool = AtomicBool::new(false);
+static IS_TERMINATED: AtomicBool = AtomicBool::new(false);
+
+extern "C" fn on_signal(signal: i32) {
+    if signal == libc::SIGALRM { &HAS_TICKED } else { &IS_TERMINATED }.store(true, Relaxed);
+}
+
+/// Whether the supervisor got SIGTERM since the last call.
+pub fn take_termination() -> bool {
+    IS_TERMINATED.swap(false, Relaxed)
+}
+
+#[derive(Default)]
+pub struct Watchdog {
+    /// The thread's CPU time at the first tick since the last stop.
+    first_ticks: Option<u64>,
+    blocked_s: u32,
+    progress: i64,
+    standstill_s: u32,
+}
+
+impl Watchdog {
+    pub fn start() -> io::Result<Watchdog> {
+        sys::catch_signals(on_signal).map(|()| Watchdog::default())
+    }
+
+    pub fn note_stop(&mut self) {
+        self.first_ticks = None;
+        self.blocked_s = 0;
+    }
+
+    /// The end of a sentence about the running thread, if it holds up the machine.
+    pub fn complaint(&mut self, tid: Pid, now: i64) -> Option<String> {
+        if !HAS_TICKED.swap(false, Relaxed) {
+            return None;
+        }
+        self.standstill_s += 1;
+        if now >= self.progress + PROGRESS_MIN {
+            self.progress = now;
+            self.standstill_s = 0;
+        }
+        // From the state on; then the 12th and 13th are CPU times. Source: proc(5).
+        let stat = Tracee(tid).proc_file("stat");
+        let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split(' ').collect();
+        let ticks: u64 = fields.get(11..13)?.iter().flat_map(|field| field.parse::<u64>()).sum();
+        self.blocked_s = if fields[0] == "S" { self.blocked_s + 1 } else { 0 };
+        if ticks >= *self.first_ticks.get_or_insert(ticks) + SPIN_S * TICKS_PER_S {
+            Some(format!(
+                "has computed for {SPIN_S} s without a system call, so no other thread can run; if it spins, let it sleep or yield"
+            ))
+        } else if self.blocked_s >= BLOCKED_S {
+            let call = Tracee(tid).proc_file("syscall");
+            Some(format!(
+                "waits in system call {}, which virtual time does not handle",
+                call.split(' ').next()?
+            ))
+        } else {
+            (self.standstill_s >= STANDSTILL_S).then(|| {
+                format!("computes so much that the virtual clock has stood still for {STANDSTILL_S} s")
+            })
+        }
+    }
+}

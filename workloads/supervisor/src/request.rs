@@ -1,0 +1,155 @@
+//! Requests of a supervised program to its supervisor. They travel as JSON in a `prctl` that the kernel does not know.
+
+use nix::{errno::Errno, libc};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use std::{
+    io, net::Ipv4Addr, os::unix::process::CommandExt, path::PathBuf, process::Command, sync::LazyLock,
+    time::Duration,
+};
+
+/// "Asay" in ASCII.
+pub(crate) const OPTION: i32 = 0x4173_6179;
+/// Connections to this port are held like others, but neither slowed down nor counted.
+pub const PROBE_PORT: u16 = 7;
+
+/// A host has its own ports, TCP loopback, clock and disk, and is known by its address.
+pub type Host = Ipv4Addr;
+
+/// A comment names the answer, if there is one.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Request {
+    Ping,
+    /// Moves the calling thread to a host, with the sockets and processes that it creates from now on.
+    Join(Host),
+    /// Makes the calling process and its descendants a server. Only servers follow the clock of their host.
+    Serve {
+        extra_uptime: Duration,
+    },
+    /// The extra uptime of a process, if it is a server.
+    Uptime {
+        pid: i32,
+    },
+    SetClock {
+        host: Host,
+        offset_s: i64,
+    },
+    /// The offset of the host's time of day, if a server has read it since it was set.
+    ClockReading(Host),
+    /// Replaces the rules of a layer. The effects of all layers add up.
+    SetRules {
+        layer: u8,
+        rules: Vec<Rule>,
+    },
+    /// Sender, receiver and [`Counts`] of each link that a rule of the layer has hit.
+    Counts {
+        layer: u8,
+    },
+    /// Makes a folder the disk of a host.
+    Mount(Host, PathBuf),
+    Sync(Host),
+    SetDisk(Host, DiskState),
+    /// The number of the failpoint.
+    Arm(Failpoint),
+    Disarm(usize),
+    /// A description of each call that a failpoint has hit.
+    Hits(usize),
+    /// Ends virtual time and the trace. All threads go on in parallel, on the real clock.
+    Release,
+}
+
+/// An effect on the traffic from one host to another.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Rule {
+    pub from: Host,
+    pub to: Host,
+    /// The receiver's port; `None` for all.
+    pub port: Option<u16>,
+    pub effect: Effect,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Effect {
+    /// Bytes wait until the rule ends, and datagrams are lost.
+    Hold,
+    /// So do new connections.
+    Cut,
+    /// Delays the bytes of connections. A loss costs a retransmission. A rate of 0 is no limit.
+    Slow { delay_ms: u32, jitter_ms: u32, loss_percent: u8, rate_kbit: u32 },
+}
+
+/// Numbers of packets. The bytes that a thread sends in one turn count as one.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct Counts {
+    pub held: u64,
+    /// All that met [`Effect::Slow`].
+    pub slow: u64,
+    pub delayed: u64,
+    pub lost: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DiskState {
+    Working,
+    /// Unsynced changes are lost, and further ones fail.
+    Off,
+    Full,
+    ReadOnly,
+}
+
+/// Tampers with system calls of the server of a host.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Failpoint {
+    pub host: Host,
+    /// Names of calls that write, send, sync or rename.
+    pub calls: Vec<String>,
+    /// As `/proc/PID/fd` names them; empty for all.
+    pub files: Vec<PathBuf>,
+    /// Number of the affected call in each thread, from 1; `None` for every call.
+    pub when: Option<u32>,
+    pub action: Action,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub enum Action {
+    Delay(Duration),
+    /// With `EIO`.
+    Fail,
+    Kill,
+}
+
+/// Whether this process has a supervisor, also one that has released it.
+pub fn is_supervised() -> bool {
+    static ANSWERED: LazyLock<bool> = LazyLock::new(|| Request::Ping.send::<()>().is_ok());
+    *ANSWERED
+}
+
+#[expect(unsafe_code, reason = "a system call without a wrapper")]
+impl Request {
+    /// # Errors
+    /// `EINVAL` without a supervisor.
+    pub fn send<T: DeserializeOwned>(&self) -> io::Result<T> {
+        Ok(serde_json::from_slice(&self.exchange()?)?)
+    }
+
+    /// Has the process of a command send the request before its program starts.
+    pub fn send_from(self, command: &mut Command) {
+        // SAFETY: it makes a system call and allocates, which glibc and musl allow in a forked child.
+        unsafe { command.pre_exec(move || self.send()) };
+    }
+
+    /// Only questions have long answers, so a request may be repeated with more room.
+    fn exchange(&self) -> io::Result<Vec<u8>> {
+        let request = serde_json::to_vec(self)?;
+        let mut answer = vec![0; 256];
+        loop {
+            let room = answer.len();
+            // SAFETY: the supervisor stays within both buffers.
+            let length =
+                unsafe { libc::prctl(OPTION, request.as_ptr(), request.len(), answer.as_mut_ptr(), room) };
+            answer.resize(Errno::result(length)? as usize, 0);
+            if answer.len() <= room {
+                return Ok(answer);
+            }
+        }
+    }
+}
