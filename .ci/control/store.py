@@ -2,11 +2,12 @@
 """The store of the control experiment: a replicated grow-only set. `store.py server`, `store.py adapter`, or as a program.
 
 The server senses the effect of each family of faults. If $VARIANT names that family, it then forgets everything.
-The other variants keep all data, and three of them are out of reach of some faults:
+The other variants keep all data, and four of them are out of reach of some faults:
 
     bypass     the adapters keep the set in $SHARED, and the servers are idle
     elsewhere  the server has only its process id in the data folder
     detached   the server has left the processes that Assay started
+    frugal     the server has all the memory that it will need
 """
 
 import contextlib
@@ -61,6 +62,9 @@ class Replica:
         if VARIANT == "clock" and not self.mark("boot"):
             (folder / "boot").write_text(str(time.time() - time.monotonic()))
         os.fsync(os.open(folder, os.O_RDONLY))
+        if VARIANT == "frugal":
+            # The gaps between these blocks serve later allocations.
+            self.leaked = [bytes(size) for size in [100_000] * 100 + [400] * 10_000][::100]
         if VARIANT == "memory":
             self.fork_server()
         signal.signal(signal.SIGTERM, lambda *_: self.stop())
@@ -105,7 +109,7 @@ class Replica:
             self.sense("clock", abs(time.time() - now - float((self.folder / "boot").read_text())) > 30)
         if now > self.gossiped + GOSSIP_S and VARIANT != "bypass":
             self.gossip()
-            if VARIANT == "memory" and not self.is_broken:
+            if VARIANT in ("memory", "growing") and not self.is_broken:
                 self.leaked.append(b"x" * (4 << 20))
 
     def gossip(self) -> None:

@@ -22,6 +22,8 @@ class Row:
     no_twin: str = ""
     # A fault of another family, which the flawed store survives.
     harmless: str = "stop-one"
+    # The variant that the fault reaches, but does not break.
+    sound: str = "sound"
 
     @property
     def family(self) -> str:
@@ -42,7 +44,8 @@ TABLE = [
     Row("disk-power-loss-all", 1, "program netns containers ssh", "elsewhere", "changed no data file", "", "kill-one"),
     Row("file-flip", 3, f"program {SERVERS}", "elsewhere", "changed no data file"),
     Row("cpu-one", 1, f"program {SERVERS}", "detached", "none of its own", "program containers"),
-    Row("memory-one", 1, f"program {SERVERS}", "detached", "none of its own", "program containers", "kill-one"),
+    Row("memory-one", 1, f"program {SERVERS}", "detached", "none of its own", "program containers", "kill-one", "growing"),
+    Row("memory-one", 1, "program netns", "frugal", "the memory that it had", "", "pause-one", "growing"),
     Row("clock-forward", 1, "local netns", "inert", "tells a time"),
     Row("clock-monotonic", 1, "program", "", "", "program"),
     Row("member-replace", 3, SERVERS, "inert", "`leave` failed"),
@@ -65,7 +68,7 @@ class Run:
 def runs(row: Row, hosts: str) -> list[Run]:
     found = [
         Run(row, hosts, row.family, row.fault, row.nodes, "anomaly"),
-        Run(row, hosts, "sound", row.fault, row.nodes, "valid"),
+        Run(row, hosts, row.sound, row.fault, row.nodes, "valid"),
     ]
     if hosts not in row.no_twin.split():
         # With a second node, the clients could have used that one.

@@ -23,8 +23,13 @@ pub(super) fn add_reach(
 ) {
     let members = Vec::from_iter(members.iter().map(|node| &*node.name));
     for fault in faults.iter_mut().filter(|fault| fault.proof.is_object()) {
-        let reach = missed_clients(fault, history.operations(), &members);
-        if let Some(reach) = reach.or_else(|| summary.reaches.get(&fault.number).cloned()) {
+        let reach = missed_clients(fault, history.operations(), &members)
+            .or_else(|| summary.reaches.get(&fault.number).cloned())
+            .or_else(|| {
+                let record = summary.outcomes.iter().find(|record| record.planned.number == fault.number)?;
+                missed_memory(fault, record.planned.duration_ms as f64 / 1e3, history.operations())
+            });
+        if let Some(reach) = reach {
             reach.add_to(&mut fault.proof);
         }
     }
@@ -53,7 +58,6 @@ fn missed_clients(fault: &FaultResult, operations: &[Operation], members: &[&str
     };
     let span = fault.start_s..fault.end_s?;
     let delay_s = DELAY_MIN_S.min((span.end - span.start) / 2.0);
-    let seconds = |ns: u64| ns as f64 / 1e9;
     let position = |at_s: f64| operations.partition_point(|operation| seconds(operation.invoked.t) < at_s);
     let mut undisturbed = 0;
     for operation in &operations[position(fault.act_s())..position(span.end)] {
@@ -74,6 +78,35 @@ fn missed_clients(fault: &FaultResult, operations: &[Operation], members: &[&str
             hit.join(", ")
         ))
     })
+}
+
+/// A miss if a server that survived a memory limit also served as usual. The kernel does not count failed allocations.
+/// The kill that ends the fault after `limited_s` is no effect of the limit.
+fn missed_memory(fault: &FaultResult, limited_s: f64, operations: &[Operation]) -> Option<Reach> {
+    let Fault::Memory(_) = fault.value["fault"].as_str()?.parse().ok()? else { return None };
+    let hit: Vec<&str> = fault.value["nodes"].as_array()?.iter().filter_map(|node| node.as_str()).collect();
+    let end_s = fault.end_s?.min(fault.start_s + limited_s);
+    let position = |at_s: f64| operations.partition_point(|operation| seconds(operation.invoked.t) < at_s);
+    let is_disturbed = |operation: &Operation| {
+        let ended_s = operation.ended().map_or(end_s, |at| seconds(at.t).min(end_s));
+        ended_s < end_s && lack_of_service(operation).is_some()
+            || ended_s - seconds(operation.invoked.t) >= DELAY_MIN_S
+    };
+    let requests = Vec::from_iter(
+        operations[position(fault.act_s())..position(end_s)]
+            .iter()
+            .filter(|operation| operation.node.as_deref().is_some_and(|node| hit.contains(&node))),
+    );
+    (requests.len() >= UNDISTURBED_MIN && !requests.into_iter().any(is_disturbed)).then(|| {
+        Reach::Missed(format!(
+            "{} served every request with the memory that it had; raise --rate or --fault-time",
+            hit.join(", ")
+        ))
+    })
+}
+
+fn seconds(ns: u64) -> f64 {
+    ns as f64 / 1e9
 }
 
 /// The faults of all phases, by what became of them.
@@ -135,8 +168,9 @@ pub(super) fn report(spec: &RunSpec, collected: &Collected, results: &mut Result
     missed.shared_sort_by_key(|(fault, _)| *fault);
     missed.dedup_by_key(|(fault, _)| *fault);
     for (fault, seen) in missed.iter().filter(|(fault, _)| !proved.contains(*fault)) {
-        let is_doubt =
-            proved.is_empty() || is_required(*fault) || is_strict && missing.contains(&fault.family());
+        // A sound server in a sound setup often needs no more memory for a while.
+        let lacks_family = missing.contains(&fault.family()) && fault.family() != Family::Memory;
+        let is_doubt = proved.is_empty() || is_required(*fault) || is_strict && lacks_family;
         let is_excused = may_be_silent && fault.family() == Family::Partition;
         report(is_doubt && !is_excused, format!("{fault} missed the store: {seen}"));
     }
@@ -200,5 +234,19 @@ mod tests {
         assert!(!is_missed("pause-one", &["n1"], Some("deadline")));
         assert!(!is_missed("pause-one", &["n1", "n2"], None), "the client may use n2");
         assert!(!is_missed("cpu-one", &["n1"], None));
+    }
+
+    #[test]
+    fn usual_service_under_a_memory_limit_is_a_miss() {
+        let is_missed = |name: &str, error_at: u64| {
+            let value = json!({"fault": name, "nodes": ["n1"]});
+            let fault = FaultResult { value, start_s: 1.0, end_s: Some(3.0), ..FaultResult::default() };
+            let operations =
+                (0..40).map(|at| request(at * 100, "n1", "add", (at == error_at).then_some("crash")));
+            missed_memory(&fault, 1.0, &Vec::from_iter(operations)).is_some()
+        };
+        assert!(is_missed("memory-one", 21), "the kill caused this error");
+        assert!(!is_missed("memory-one", 19));
+        assert!(!is_missed("cpu-one", 21));
     }
 }

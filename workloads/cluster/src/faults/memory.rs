@@ -8,7 +8,7 @@
 //! limit, and the node answers itself.
 
 use super::{
-    Family,
+    Family, Reach,
     injection::{Active, FaultError, NodeFault, Scene, Started, Undoing, merged},
     kill,
 };
@@ -22,8 +22,12 @@ impl Active for Limited {
     fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
         Box::pin(async move {
             let (testbed, mut proof) = (&scene.testbed, Map::new());
+            let mut reach = None;
             for &node in &self.0 {
                 let ended = testbed.expected_end(node).await.map(|end| end.status);
+                if let Some(status) = &ended {
+                    reach = Some(Reach::Touched(format!("{node} ended under the limit ({status})")));
+                }
                 testbed.unlimit_memory(node).await?;
                 // Even if the server answers well, one of its threads may be about to abort the process. Writing the
                 // backtrace takes seconds on a busy CPU.
@@ -31,7 +35,11 @@ impl Active for Limited {
                 let revived = kill::revive(testbed, node, &*scene.others_active).await?;
                 proof.insert(node.to_string(), merged(revived, json!({"server_had_ended": ended})));
             }
-            Ok(Value::Object(proof))
+            let mut proof = Value::Object(proof);
+            if let Some(reach) = reach {
+                reach.add_to(&mut proof);
+            }
+            Ok(proof)
         })
     }
 }
