@@ -22,4 +22,5 @@ mod store;
 mod system_file;
 mod user_models;
 mod verdict;
+mod virtual_time;
 mod workers;

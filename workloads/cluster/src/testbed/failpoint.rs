@@ -103,7 +103,7 @@ impl Failpoint {
 #[derive(Debug)]
 enum Tracer {
     Strace {
-        process: Child,
+        process: Box<Child>,
         trace: PathBuf,
     },
     /// With the number of the failpoint.
@@ -202,7 +202,7 @@ impl Testbed {
         }
         // strace also reports new threads, so its output must be read continuously.
         tokio::spawn(erased(async move { while let Ok(Some(_)) = said.next_line().await {} }));
-        Ok(Armed { tracer: Tracer::Strace { process: strace, trace }, files, pid, pids })
+        Ok(Armed { tracer: Tracer::Strace { process: Box::new(strace), trace }, files, pid, pids })
     }
 
     /// The names are those of /proc, with which strace compares them: without links and dots.

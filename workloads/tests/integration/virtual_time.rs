@@ -1,0 +1,135 @@
+//! `--virtual-time`: exact replay, its proof, and the programs that it cannot carry.
+
+use crate::program::without_python;
+use serde_json::Value;
+use std::{
+    fs,
+    io::{BufRead, BufReader},
+    os::unix::fs::PermissionsExt,
+    process::{Command, Stdio},
+    time::{Duration, Instant},
+};
+use tempfile::TempDir;
+
+/// A set on one node. It runs the code in `FIRST` at its start, and syncs its log if `SYNC` is set.
+const NODE: &str = r#"#!/usr/bin/env python3
+import json, os, random, sys, time
+exec(os.environ.get("FIRST", ""))
+path = os.environ["ASSAY_DATA_DIR"] + "/log"
+log = open(path, "a")
+for line in sys.stdin:
+    message = json.loads(line)
+    body = message["body"]
+    answer = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
+    time.sleep(random.random() / 1000)
+    if body["type"] == "read":
+        answer["value"] = [json.loads(entry) for entry in open(path)]
+    elif body["type"] == "add":
+        print(json.dumps(body["element"]), file=log, flush=True)
+        if "SYNC" in os.environ:
+            os.fsync(log)
+    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": answer}), flush=True)
+"#;
+const POWER_LOSS: &str = "--virtual-time --program ./node.py -w g-set --nodes 1 --faults disk-power-loss \
+    --time-limit 5s --rate 30 --seed 1";
+
+struct Folder(TempDir);
+
+impl Folder {
+    fn new() -> Option<Folder> {
+        if without_python() || !cfg!(target_arch = "x86_64") || cluster::netns::available().is_err() {
+            eprintln!("SKIPPED: these tests need Python, x86-64 and namespaces");
+            return None;
+        }
+        let folder = tempfile::tempdir().unwrap();
+        // A shim of a version manager would start dozens of processes for each node.
+        let python =
+            Command::new("python3").args(["-c", "import sys; print(sys.executable)"]).output().unwrap();
+        let node = NODE.replace("/usr/bin/env python3\n", &String::from_utf8_lossy(&python.stdout));
+        fs::write(folder.path().join("node.py"), node).unwrap();
+        fs::set_permissions(folder.path().join("node.py"), fs::Permissions::from_mode(0o755)).unwrap();
+        Some(Folder(folder))
+    }
+
+    fn command(&self, words: &str) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
+        command.current_dir(&self.0).arg("run").args(words.split(' '));
+        command
+    }
+
+    /// The run must end with this status, and print this text.
+    fn expect(&self, words: &str, first: &str, status: i32, text: &str) {
+        let output = self.command(words).env("FIRST", first).output().unwrap();
+        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(output.status.code() == Some(status) && printed.contains(text), "{words}:\n{printed}");
+    }
+
+    fn read(&self, path: &str) -> String {
+        fs::read_to_string(self.0.path().join(path)).unwrap()
+    }
+}
+
+#[test]
+fn cluster_repeats_under_faults_and_another_schedule_differs() {
+    let Some(folder) = Folder::new() else { return };
+    let run =
+        "--virtual-time -w register --faults kill-leader,partition-leader --time-limit 6s --rate 50 --seed 1";
+    folder.expect(&format!("{run} --out a"), "", 0, "on virtual time");
+    folder.expect("--replay a", "", 0, "note: exact: the replayed run");
+    folder.expect("--replay a --schedule 1 --out b", "", 0, "--schedule 1");
+    assert!(folder.read("a/register/history.jsonl") != folder.read("b/register/history.jsonl"));
+    let results: Value = serde_json::from_str(&folder.read("a/results.json")).unwrap();
+    assert_eq!(results["workloads"][0]["response"]["count"], 0, "virtual latencies are no measurements");
+}
+
+#[test]
+fn power_loss_takes_only_unsynced_writes() {
+    let Some(folder) = Folder::new() else { return };
+    folder.expect(POWER_LOSS, "", 1, "note: exact: a second run");
+    let synced = &format!("{POWER_LOSS} --env SYNC=1");
+    folder.expect(synced, "", 0, "valid");
+    let maps = "import mmap; f = open(os.environ['ASSAY_DATA_DIR'] + '/m', 'w+'); f.truncate(9); mmap.mmap(f.fileno(), 9)";
+    folder.expect(synced, maps, 3, "/m into memory");
+}
+
+#[test]
+fn input_from_outside_is_not_exact_and_keeps_the_verdict() {
+    let Some(folder) = Folder::new() else { return };
+    let leak = "os.path.exists('seen') and time.sleep(0.1); open('seen', 'w')";
+    folder.expect(POWER_LOSS, leak, 1, "note: not exact: a second run first differs");
+}
+
+#[test]
+fn program_that_cannot_run_gets_the_cause_and_no_anomaly() {
+    let Some(folder) = Folder::new() else { return };
+    let run = &format!("{POWER_LOSS} --must-recover");
+    folder.expect(run, "while True: pass", 3, "without a system call");
+    folder.expect(run, "os.mkfifo('fifo'); open('fifo')", 3, "does not handle");
+    folder.expect(run, "import socket; socket.socket(socket.AF_INET6)", 3, "has no IPv6");
+}
+
+#[test]
+fn stopped_node_is_free_for_a_debugger_and_ends_with_the_command() {
+    let Some(folder) = Folder::new() else { return };
+    folder.expect(&format!("{POWER_LOSS} --out a"), "", 1, "anomaly");
+    let mut replay = folder
+        .command("--replay a --stop-at answer:5")
+        .env("FIRST", "")
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let lines = BufReader::new(replay.stdout.take().unwrap()).lines().map(Result::unwrap);
+    let printed = Vec::from_iter(lines.take_while(|line| !line.starts_with("Ctrl-C")));
+    let pid = printed.iter().find_map(|line| line.split("gdb -p ").nth(1)).unwrap_or("none");
+    let becomes = |wanted: fn(&str) -> bool| {
+        let deadline = Instant::now() + Duration::from_secs(60);
+        std::iter::repeat_with(|| std::thread::sleep(Duration::from_millis(10)))
+            .take_while(|()| Instant::now() < deadline)
+            .any(|()| wanted(&fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default()))
+    };
+    let was_stopped = becomes(|status| status.contains("T (stopped)") && status.contains("TracerPid:\t0"));
+    replay.kill().unwrap();
+    replay.wait().unwrap();
+    assert!(was_stopped && printed[0].contains("after the same"), "{printed:?}");
+    assert!(becomes(str::is_empty), "process {pid} stays");
+}
