@@ -38,7 +38,7 @@ stores! {
     "patroni": "can-fail-over.sh" "schema.sql";
     "postgresql": "schema.sql";
     "rabbitmq": "holds.sh";
-    "redis";
+    "redis": "torn-multi.sh";
     "redis-cluster";
     "redis-sentinel";
     "zookeeper";

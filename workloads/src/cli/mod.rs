@@ -50,6 +50,7 @@ use output::{Format, colour, log, print, print_json};
 use std::{
     ffi::OsString,
     io::{self, Write},
+    path::PathBuf,
     process::ExitCode,
 };
 
@@ -130,7 +131,7 @@ enum Command {
     Worker,
     /// Execute a run below the supervisor of virtual time.
     #[command(hide = true)]
-    Supervise(virtual_time::SuperviseArgs),
+    Supervise { folder: PathBuf, seed: u64, stop_at_ns: Option<u64> },
     /// Monitor a run in containers.
     #[command(hide = true, name = compose::WATCHDOG)]
     Watchdog { compose: String, project: String },
@@ -174,7 +175,9 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Manual) => help::manual(definition()),
         Some(Command::Agent { wait }) => remote::agent(wait),
         Some(Command::Machine) => containers::machine(),
-        Some(Command::Supervise(args)) => virtual_time::supervise(&args),
+        Some(Command::Supervise { folder, seed, stop_at_ns }) => {
+            virtual_time::supervise(&folder, seed, stop_at_ns)
+        }
         Some(Command::Worker) => workers::worker(),
         Some(Command::Watchdog { compose, project }) => containers::watch(&compose, &project),
     };

@@ -21,7 +21,7 @@ pub(crate) use proof::exactness;
 pub(crate) use record::plan_folder;
 use std::path::Path;
 pub(crate) use stop_at::{StopAt, stop_replay};
-pub(crate) use supervise::{SuperviseArgs, supervise};
+pub(crate) use supervise::supervise;
 
 /// Does a complete run, and writes its results and its report. `replayed` is the folder of `--replay`.
 pub(crate) async fn run(

@@ -12,21 +12,9 @@ use nix::{
     mount::{MsFlags, mount},
     sys::{prctl::set_pdeathsig, signal::Signal},
 };
-use std::{
-    env, fs, io,
-    path::{Path, PathBuf},
-    process::Command,
-    time::Duration,
-};
+use std::{env, fs, io, path::Path, process::Command, time::Duration};
 
-#[derive(Debug, clap::Args)]
-pub(crate) struct SuperviseArgs {
-    folder: PathBuf,
-    seed: u64,
-    stop_at_ns: Option<u64>,
-}
-
-pub(crate) fn supervise(args: &SuperviseArgs) -> Result<u8, Failure> {
+pub(crate) fn supervise(folder: &Path, seed: u64, stop_at_ns: Option<u64>) -> Result<u8, Failure> {
     // The end of this process takes the namespaces with it, and so every traced or stopped process.
     set_pdeathsig(Signal::SIGKILL).map_err(io::Error::from)?;
     netns::enter().map_err(|why| {
@@ -35,14 +23,14 @@ pub(crate) fn supervise(args: &SuperviseArgs) -> Result<u8, Failure> {
         ))
     })?;
     let failed = |error| Failure::Unknown(format!("--virtual-time: {error}"));
-    mount_folders(&args.folder)
+    mount_folders(folder)
         .map_err(|error| failed(io::Error::other(format!("mounting its folders: {error}"))))?;
     let run = Path::new(MOUNT);
     let variables = environment::variables();
     let mut command = Command::new(env::current_exe()?);
     command.args(["run", "--out", MOUNT, "--replay"]).arg(run.join(FOLDER)).env_clear().envs(&variables);
-    let stop_at = args.stop_at_ns.map(Duration::from_nanos);
-    let job = supervisor::Job { seed: args.seed, host: HUB, trace: run.join(TRACE), stop_at };
+    let stop_at = stop_at_ns.map(Duration::from_nanos);
+    let job = supervisor::Job { seed, host: HUB, trace: run.join(TRACE), stop_at };
     let record = Record {
         v: VERSION,
         outcome: supervisor::supervise(&job, command).map_err(failed)?,

@@ -3,7 +3,6 @@
 //! A part of the program `assay`, and not meant to be used alone. It knows nothing of stores or checks. The supervised command
 //! divides its processes into hosts, and breaks their links, disks and clocks, through `Request`s.
 #![cfg(target_os = "linux")]
-#![doc(hidden)]
 #![cfg_attr(not(target_arch = "x86_64"), expect(dead_code, reason = "only the machine answers requests"))]
 
 mod job;
@@ -12,11 +11,14 @@ mod machine;
 mod request;
 mod trace;
 
+#[doc(hidden)]
 pub use job::{EPOCH, Job, Outcome, Stopped};
+#[doc(hidden)]
 pub use request::{
     Action, Counts, DiskState, Effect, Failpoint, Host, PROBE_PORT, Request, Rule, is_supervised,
 };
 use std::{io, process::Command};
+#[doc(hidden)]
 pub use trace::{Event, first_difference};
 
 /// Runs `command` until it ends. The caller must have a single thread, and be root in pid and network namespaces of its own,
@@ -24,6 +26,7 @@ pub use trace::{Event, first_difference};
 ///
 /// # Errors
 /// If the kernel refuses to trace, or a program cannot run on virtual time. The text has the cause and the remedy.
+#[doc(hidden)]
 pub fn supervise(job: &Job, command: Command) -> io::Result<Outcome> {
     #[cfg(target_arch = "x86_64")]
     return machine::Machine::start(job, command)?.run(job);
