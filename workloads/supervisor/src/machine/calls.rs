@@ -11,7 +11,7 @@ use nix::libc::{self, *};
 use rand::Rng;
 use std::io;
 
-/// What programs see of the machine, in bytes. Half of the memory is free.
+/// The sizes that programs see, in bytes. Half of the memory is free.
 pub const MEMORY: u64 = 16 << 30;
 const FREE_DISK: u64 = 4 << 30;
 

@@ -35,7 +35,7 @@ const TIMES_OF_DAY: u32 = 1 << libc::CLOCK_REALTIME
 struct Shared {
     now: AtomicI64,
     free_reads: AtomicI64,
-    /// What the clocks of the running process show at time 0.
+    /// The running process's clock readings at time 0.
     uptime: AtomicI64,
     time_of_day: AtomicI64,
     has_read_time_of_day: AtomicBool,
@@ -89,7 +89,7 @@ impl Clock {
         self.shared.has_read_time_of_day.store(false, Relaxed);
     }
 
-    /// What a clock of the running process shows at time 0. Clocks of CPU time run like the monotonic one.
+    /// The running process's reading of a clock at time 0. Clocks of CPU time run like the monotonic one.
     pub fn origin(&self, clock: i32) -> i64 {
         if TIMES_OF_DAY.unbounded_shr(clock.cast_unsigned()) & 1 == 0 {
             return self.shared.uptime.load(Relaxed);

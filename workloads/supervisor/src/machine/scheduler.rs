@@ -15,11 +15,11 @@ use rand::{RngExt, seq::IndexedRandom};
 use std::{io, time::Duration};
 
 const CALL_COST: i64 = 2 * MICROSECOND;
-/// One of so many calls ends the turn before it is handled.
+/// Odds that a timed call ends the turn before it is handled.
 const PREEMPT_ONE_IN: u32 = 10;
-/// A thread that makes so many calls without waiting probably polls. Each further one then takes a millisecond.
+/// Limit of calls without a wait. A thread beyond it probably polls, so each further call takes a millisecond.
 const BUSY_CALLS_MAX: u32 = 5000;
-/// After so many free calls in a turn, the next one is timed.
+/// Limit of free calls in a turn. The next one is timed.
 const FREE_CALLS_MAX: u32 = 20_000;
 /// The virtual processor has 3 GHz.
 const CYCLES_PER_NS: i64 = 3;
