@@ -22,9 +22,9 @@
 x-machine: &machine
   image: "${HARNESS_IMAGE:-assay-harness:dev}"
   command: [machine]
-  # For the rules of its own network, and to clear a volume that a server has written as another user.
+  # For the rules of its own network, the port of probes, and to clear a volume that a server has written as another user.
   cap_drop: [ALL]
-  cap_add: [NET_ADMIN, DAC_OVERRIDE]
+  cap_add: [NET_ADMIN, NET_BIND_SERVICE, DAC_OVERRIDE]
   labels: &labels {assay.owner: "${ASSAY_OWNER:-compose}"}
   stop_grace_period: 2s
   restart: "no"

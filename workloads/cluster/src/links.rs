@@ -124,7 +124,7 @@ impl Cuts {
 }
 
 /// Result of a probe: a few bytes sent over a link on a new connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Probe {
     /// The bytes arrived.

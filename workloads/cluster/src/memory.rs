@@ -7,7 +7,7 @@
 use super::ClusterError;
 use nix::libc;
 use serde::{Deserialize, Serialize};
-use std::{fs, io};
+use std::{fs, io, os::unix::fs::MetadataExt, thread};
 
 /// A memory limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,8 +51,30 @@ fn data_segment(pid: u32) -> io::Result<u64> {
 }
 
 /// Sets a new limit for a process if `new` is given, and returns the old one.
-#[expect(unsafe_code, reason = "nix has no call for other processes")]
+///
+/// Root in a container lacks CAP_SYS_RESOURCE. Its real ids must then be those of the process, so a thread takes them.
+#[expect(unsafe_code, reason = "the C library would change the ids of all threads")]
 fn exchange(pid: u32, new: Option<libc::rlimit>) -> io::Result<libc::rlimit> {
+    let as_owner = move || {
+        if let Ok(process) = fs::metadata(format!("/proc/{pid}")) {
+            // SAFETY: the calls take only numbers. If they fail, `prlimit` does too.
+            unsafe {
+                libc::syscall(libc::SYS_setresgid, process.gid(), -1, -1);
+                libc::syscall(libc::SYS_setresuid, process.uid(), -1, -1);
+            }
+        }
+        prlimit(pid, new)
+    };
+    match prlimit(pid, new) {
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+            thread::Builder::new().spawn(as_owner)?.join().unwrap_or(Err(error))
+        }
+        outcome => outcome,
+    }
+}
+
+#[expect(unsafe_code, reason = "nix has no call for other processes")]
+fn prlimit(pid: u32, new: Option<libc::rlimit>) -> io::Result<libc::rlimit> {
     let pid = i32::try_from(pid).map_err(io::Error::other)?;
     let new = new.as_ref().map_or(std::ptr::null(), std::ptr::from_ref);
     let mut old = libc::rlimit { rlim_cur: 0, rlim_max: 0 };

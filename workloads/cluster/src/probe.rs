@@ -22,7 +22,7 @@ use tokio::{
 
 /// Time limit of a probe, for connecting and for the data each. The first retransmission of a lost packet comes after
 /// 200 ms (payload) or 1 s (handshake). Without loss, a busy machine takes tens of milliseconds.
-const PROBE_TIMEOUT: Duration = Duration::from_millis(300);
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_millis(300);
 /// Pause before another try to accept a connection.
 pub(super) const ACCEPT_RETRY: Duration = Duration::from_millis(10);
 

@@ -49,7 +49,7 @@ impl Scripts {
         let user = |node: &Node| {
             let name = file.role(node.index, layout.members).user;
             if placement.site().is_some() {
-                return Ok(name.map(|name| RunAs::OnHost(name.to_owned())));
+                return Ok(Some(RunAs::OnHost(name.unwrap_or_default().to_owned())));
             }
             let Some(name) = name.filter(|_| geteuid().is_root() && !placement.is(Kind::Compose)) else {
                 return Ok(None);
@@ -87,7 +87,7 @@ impl Scripts {
     /// The same for the node's host, if that is another machine and the file was not written for containers.
     pub(crate) fn adapter_on_host(&self, node: NodeIndex) -> Option<Script> {
         (self.placement.site().is_some() && self.file.image.is_none())
-            .then(|| self.of_fault(node, &self.file.adapter))
+            .then(|| self.script(node, &self.file.adapter))
     }
 
     /// Why a node's host cannot run its adapter. One that can ends well when it gets no input, or goes on waiting.

@@ -464,7 +464,8 @@ async fn lay_out_on(
     let nodes = file.roles(members).map(|role| (role.name, Vec::from_iter(role.port))).collect();
     let files =
         named_files::find(file).map_err(|error| setting(format!("{}: {error}", file.path.display())))?;
-    let order = Order { nodes, disks, files, ..Order::default() };
+    let users = file.roles(members).map(|role| role.user.map(str::to_owned)).collect();
+    let order = Order { nodes, users, disks, files, ..Order::default() };
     remote::lay_out(site, &order, folder).await.map_err(setting)
 }
 

@@ -62,7 +62,6 @@ impl Crew {
         for (index, (place, command)) in commands.into_iter().enumerate() {
             let name = format!("worker {} ({place})", index + 1);
             let link = crew.runtime.wait_for(async { Link::open(command, index, sender.clone()) });
-            let link = link.map_err(|error| Failure::Unknown(format!("{name} cannot start: {error}")))?;
             crew.workers.push(Worker { name, link, lost: None });
         }
         first(crew.gather((0..crew.len()).collect(), stop, |_, _, _| {}))?;

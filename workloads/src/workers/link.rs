@@ -1,9 +1,8 @@
 //! The coordinator's end of the stream to one worker.
 
 use super::protocol::{GREETING_START, HEARTBEAT, Report, SILENCE_MAX, greeting};
-use cluster::task::erased;
+use cluster::{remote::Login, task::erased};
 use std::{
-    io,
     process::Stdio,
     sync::{
         Arc,
@@ -43,11 +42,7 @@ pub(super) struct Link {
 
 impl Link {
     /// Starts a command that carries the streams of `assay worker`. Must be called in a runtime.
-    pub(super) fn open(
-        mut command: Command,
-        worker: usize,
-        messages: mpsc::Sender<Message>,
-    ) -> io::Result<Link> {
+    pub(super) fn open(mut command: Command, worker: usize, messages: mpsc::Sender<Message>) -> Link {
         // In a group of its own, Ctrl-C does not reach it, and the coordinator can still fetch results.
         command
             .stdin(Stdio::piped())
@@ -55,44 +50,74 @@ impl Link {
             .stderr(Stdio::piped())
             .process_group(0)
             .kill_on_drop(true);
-        let mut child = command.spawn()?;
-        let ((lines, unsent), received_bytes) = (mpsc::unbounded_channel(), Arc::default());
-        tokio::spawn(erased(write(child.stdin.take().expect("it is a pipe"), unsent)));
-        let reader = tokio::spawn(erased(read(child, worker, messages, Arc::clone(&received_bytes))));
-        Ok(Link { lines, received_bytes, reader })
+        let (lines, unsent) = mpsc::unbounded_channel();
+        let received_bytes = Arc::<AtomicU64>::default();
+        let bytes = Arc::clone(&received_bytes);
+        let reader = tokio::spawn(erased(async move {
+            let why = carry(command, unsent, worker, &messages, &bytes).await;
+            let _ = messages.send(Message { worker, arrived: Instant::now(), report: Err(why) }).await;
+        }));
+        Link { lines, received_bytes, reader }
     }
 }
 
 async fn write(mut input: ChildStdin, mut lines: mpsc::UnboundedReceiver<String>) {
-    let mut next = Some(greeting());
-    while let Some(line) = next
+    while let Some(line) = timeout(HEARTBEAT, lines.recv()).await.unwrap_or(Some(String::new()))
         && input.write_all((line + "\n").as_bytes()).await.is_ok()
-    {
-        next = timeout(HEARTBEAT, lines.recv()).await.unwrap_or(Some(String::new()));
+    {}
+}
+
+/// Runs the command, and returns why the worker is lost.
+async fn carry(
+    mut command: Command,
+    lines: mpsc::UnboundedReceiver<String>,
+    worker: usize,
+    messages: &mpsc::Sender<Message>,
+    bytes: &AtomicU64,
+) -> String {
+    let mut login = Login::begin().await;
+    let (child, mut output, complaints) = loop {
+        if lines.is_closed() {
+            return "it is no longer needed".to_owned();
+        }
+        let mut child = match command.spawn() {
+            Ok(child) => child,
+            Err(error) => return format!("it cannot start: {error}"),
+        };
+        let complaints = tokio::spawn(erased(last_lines(child.stderr.take().expect("it is a pipe"))));
+        let mut output = BufReader::new(child.stdout.take().expect("it is a pipe"));
+        let mut input = child.stdin.take().expect("it is a pipe");
+        // A command that has ended explains the reason in its output.
+        let _ = input.write_all((greeting() + "\n").as_bytes()).await;
+        let Err(why) = greet(&mut output).await else {
+            tokio::spawn(erased(write(input, lines)));
+            break (child, output, complaints);
+        };
+        let why = explain(why, child, complaints).await;
+        if !login.retries(&why).await {
+            return why;
+        }
+    };
+    drop(login);
+    let mut report = Report::Done;
+    loop {
+        // Without a receiver the coordinator is ending, and only waits for the end of the stream.
+        let _ = messages.send(Message { worker, arrived: Instant::now(), report: Ok(report) }).await;
+        report = match next_report(&mut output, bytes).await {
+            Ok(report) => report,
+            Err(why) => return explain(why, child, complaints).await,
+        };
     }
 }
 
-async fn read(mut child: Child, worker: usize, messages: mpsc::Sender<Message>, bytes: Arc<AtomicU64>) {
-    let complaints = tokio::spawn(erased(last_lines(child.stderr.take().expect("it is a pipe"))));
-    let mut output = BufReader::new(child.stdout.take().expect("it is a pipe"));
-    let mut next = greet(&mut output).await.map(|()| Report::Done);
-    let why = loop {
-        match next {
-            // Without a receiver the coordinator is ending, and only waits for the end of the stream.
-            Ok(report) => {
-                drop(messages.send(Message { worker, arrived: Instant::now(), report: Ok(report) }).await)
-            }
-            Err(why) => break why,
-        }
-        next = next_report(&mut output, &bytes).await;
-    };
+/// Ends the command, and adds its last errors to `why`.
+async fn explain(why: String, mut child: Child, complaints: JoinHandle<Vec<String>>) -> String {
     // A command that has closed its output gets a moment to say why.
     if timeout(HEARTBEAT, child.wait()).await.is_err() {
         let _ = child.kill().await;
     }
     let complaints = timeout(HEARTBEAT, complaints).await.ok().and_then(Result::ok).unwrap_or_default();
-    let why = if complaints.is_empty() { why } else { format!("{why} ({})", complaints.join("; ")) };
-    let _ = messages.send(Message { worker, arrived: Instant::now(), report: Err(why) }).await;
+    if complaints.is_empty() { why } else { format!("{why} ({})", complaints.join("; ")) }
 }
 
 async fn greet(output: &mut (impl AsyncBufRead + Unpin)) -> Result<(), String> {
@@ -159,7 +184,7 @@ mod tests {
             let (sender, mut messages) = mpsc::channel(8);
             let mut command = Command::new("sh");
             command.args(["-c", &script]);
-            let _link = Link::open(command, 0, sender).unwrap();
+            let _link = Link::open(command, 0, sender);
             for _ in 0..reports {
                 assert!(matches!(messages.recv().await.unwrap().report, Ok(Report::Done)), "{script}");
             }

@@ -6,10 +6,9 @@ use super::{
     protocol::{HEARTBEAT, Order, Report, SILENCE_MAX, greeting, send_line},
 };
 use crate::failure::Failure;
+use cluster::remote::Folder;
 use std::{
-    fs::Permissions,
     io,
-    os::unix::fs::PermissionsExt,
     path::Path,
     sync::{
         Arc,
@@ -31,10 +30,8 @@ pub(crate) fn serve() -> Result<(), Failure> {
         .spawn(move || io::stdin().lines().map_while(Result::ok).try_for_each(|line| line_tx.send(line)))?;
     let first = lines.recv_timeout(GREETING_LIMIT).unwrap_or_default();
     // It may hold a client's private key.
-    let folder =
-        tempfile::Builder::new().prefix("assay-worker-").permissions(Permissions::from_mode(0o700)).tempdir();
-    let folder =
-        folder.map_err(|error| Failure::Usage(format!("no folder for the worker: {error}; set TMPDIR")))?;
+    let folder = Folder::create(&std::env::temp_dir())
+        .map_err(|error| Failure::Usage(format!("no folder for the worker: {error}; set TMPDIR")))?;
     send_line(&greeting());
     if first != greeting() {
         return Err(Failure::Usage(

@@ -7,7 +7,7 @@ use crate::{
     },
     failure::Failure,
 };
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::future::try_join_all;
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
@@ -19,8 +19,6 @@ use tokio::process::Command;
 /// The hidden subcommand.
 const WORKER: &str = "worker";
 const WORKERS_MAX: usize = 1000;
-/// Number of hosts to which the program is copied at the same time.
-const INSTALLS_MAX: usize = 8;
 
 /// The value of `--on`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,6 +32,15 @@ pub(crate) enum On {
 }
 
 impl On {
+    /// The further machines with workers; `None` if they are not known in advance.
+    pub(crate) fn hosts(&self) -> Option<Vec<String>> {
+        match self {
+            On::Local(_) => Some(Vec::new()),
+            On::Ssh(hosts) => Some(hosts.clone()),
+            On::Kubernetes(_) => None,
+        }
+    }
+
     pub(crate) fn count(&self) -> usize {
         match self {
             On::Local(count) | On::Kubernetes(count) => *count,
@@ -120,8 +127,7 @@ async fn over_ssh(hosts: &[String], config: Option<&Path>) -> Result<Commands, R
         Ok::<_, RemoteError>((host, (shell.install_assay().await?, shell)))
     };
     let distinct: BTreeSet<&str> = hosts.iter().map(String::as_str).collect();
-    let installs = stream::iter(distinct).map(install).buffer_unordered(INSTALLS_MAX);
-    let installed: BTreeMap<&str, (String, Shell)> = installs.try_collect().await?;
+    let installed = BTreeMap::from_iter(try_join_all(distinct.into_iter().map(install)).await?);
     let command = |host: &String| {
         let (program, shell) = &installed[host.as_str()];
         (host.clone(), shell.command([program, WORKER]).into())

@@ -3,6 +3,7 @@
 //! Requests contain no API version, so the engine uses its own. The calls used here have not changed since API version
 //! 1.24. Source: Docker Engine API reference.
 
+use super::frames::Frames;
 use crate::ClusterError;
 use crate::task::erased;
 use http_body_util::{BodyExt, Full};
@@ -17,7 +18,11 @@ use std::{
     path::PathBuf,
     time::Duration,
 };
-use tokio::{net::UnixStream, time::timeout};
+use tokio::{
+    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
+    net::UnixStream,
+    time::timeout,
+};
 
 /// Path of the engine's socket in the harness's container.
 const SOCKET: &str = "/var/run/docker.sock";
@@ -364,6 +369,36 @@ impl Engine {
         Ok(checked(answer).await?.into_body())
     }
 
+    /// Starts a script for `sh` in a container. Returns its output, with the errors, and its input.
+    pub(super) async fn exec(
+        &self,
+        container: &str,
+        script: &str,
+    ) -> Result<(impl AsyncRead + use<>, impl AsyncWrite + use<>), EngineError> {
+        let command = json!({"Cmd": ["sh", "-c", script], "AttachStdin": true, "AttachStdout": true, "AttachStderr": true});
+        let made: WithId = parsed(
+            &self.exchange(Method::POST, &format!("/containers/{container}/exec"), Some(&command)).await?,
+        )?;
+        let attach = async {
+            let mut answer =
+                self.send(Method::POST, &format!("/exec/{}/start", made.id), Some(&json!({}))).await?;
+            if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
+                answer = checked(answer).await?;
+            }
+            hyper::upgrade::on(answer).await.map_err(lost)
+        };
+        let (mut framed, input) = tokio::io::split(TokioIo::new(within(ANSWER_TIMEOUT, attach).await?));
+        let mut buffer = vec![0; 16 << 10];
+        let (output, mut plain) = tokio::io::duplex(buffer.len());
+        tokio::spawn(erased(async move {
+            let mut frames = Frames::default();
+            while let Ok(read @ 1..) = framed.read(&mut buffer).await
+                && plain.write_all(&frames.take(&buffer[..read])).await.is_ok()
+            {}
+        }));
+        Ok((output, input))
+    }
+
     /// Pulls an image from its registry.
     pub(super) async fn pull(&self, image: &str) -> Result<(), EngineError> {
         // Without a tag, the engine would pull all versions.
@@ -412,9 +447,14 @@ impl Engine {
             .map_err(|e| EngineError::Unreachable(format!("{}: {e}", self.socket.display())))?;
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(lost)?;
         // The task ends with the response's body, where errors are reported.
-        tokio::spawn(erased(connection));
+        tokio::spawn(erased(connection.with_upgrades()));
         let body = body.map(Value::to_string).unwrap_or_default();
-        let request = Request::builder()
+        let mut request = Request::builder();
+        if path.starts_with("/exec/") {
+            // The connection then carries the command's streams.
+            request = request.header("connection", "Upgrade").header("upgrade", "tcp");
+        }
+        let request = request
             .method(method)
             .uri(path)
             .header("host", "docker")

@@ -4,48 +4,35 @@ use super::{
     engine::{Engine, Inspection},
     inside::inside,
     labels,
-    protocol::{Ask, Response},
-    remote_rules::{RemoteRules, ask_once},
+    machine::Machine,
     server,
 };
 use crate::{
-    Block, ClusterError, Hindrance, Link, Node, NodeIndex, Probe, System,
+    ClusterError, Hindrance, Link, Node, NodeIndex, Probe, System,
     address::Address,
-    task::erased,
+    remote::{End, Network},
     testbed::{self, Hosts},
 };
 use async_trait::async_trait;
+use futures_util::future::try_join_all;
 use std::{
     collections::BTreeMap,
     fs, io,
-    net::{IpAddr, Ipv4Addr},
+    net::IpAddr,
     path::PathBuf,
     process::Command,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::Arc,
     time::{Duration, Instant},
 };
-use tokio::{process::Child, task::JoinSet, time::sleep};
+use tokio::{process::Child, time::sleep};
 
 /// Maximum number of nodes: docker-compose.yml defines this many machines.
 pub const NODES_MAX: usize = 5;
 
-/// Time limit until all machines answer. Compose starts them before the harness.
+/// Time limit until all machines run. Compose starts them before the harness.
 const MACHINES_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A container that holds a node's network and disk.
-#[derive(Clone, Debug)]
-pub(super) struct Machine {
-    /// The node's name.
-    pub(super) node: String,
-    /// The container's id.
-    pub(super) id: String,
-    /// The container's name.
-    pub(super) name: String,
-    pub(super) address: Ipv4Addr,
-}
+const CLIENT_PORT: u16 = 2379;
 
 /// The machines of a run.
 #[derive(Debug)]
@@ -54,10 +41,7 @@ pub(crate) struct Fleet {
     project: String,
     owner: String,
     machines: Vec<Machine>,
-    rules: Vec<Arc<RemoteRules>>,
-    probes: AtomicU64,
-    /// The harness's own address, which clients use.
-    own: Ipv4Addr,
+    network: Network,
 }
 
 impl Fleet {
@@ -80,14 +64,11 @@ impl Fleet {
         for index in (0..nodes).map(NodeIndex) {
             machines.push(find(&engine, &project, index).await?);
         }
-        for machine in &machines {
-            empty(machine).await?;
-        }
         let addresses = machines.iter().enumerate().map(|(index, machine)| {
             let peer_url = format!("http://{}:2380", machine.address);
             Address {
                 index: NodeIndex(index),
-                client_url: format!("http://{}:2379", machine.address),
+                client_url: format!("http://{}:{CLIENT_PORT}", machine.address),
                 peer_listen_url: peer_url.clone(),
                 peer_url,
                 // A path on the machine's disk, which is not visible in this container.
@@ -95,14 +76,18 @@ impl Fleet {
             }
         });
         let addresses = addresses.collect();
-        let rules_of = |machine: &Machine| Arc::new(RemoteRules::new(machine.node.clone(), machine.address));
-        let rules = machines.iter().map(rules_of).collect();
         let owner = own.label(labels::OWNER).unwrap_or("compose").to_owned();
         let own = own.address().ok_or_else(|| {
             ClusterError::Spec("the harness's container must be on just one network, the nodes'".to_owned())
         })?;
-        let probes = AtomicU64::new(0);
-        Ok((Fleet { engine, project, owner, machines, rules, probes, own }, addresses))
+        let ends = machines.iter().map(|machine| async {
+            machine.clear_disk(&engine).await?;
+            let mut end = End::new(Arc::new(machine.start_agent(&engine).await?), vec![CLIENT_PORT]);
+            end.direct_from = Some(own.into());
+            Ok::<End, ClusterError>(end)
+        });
+        let network = Network::join(try_join_all(Vec::from_iter(ends)).await?).await?;
+        Ok((Fleet { engine, project, owner, machines, network }, addresses))
     }
 
     /// The version that a system's program reports, run from the image that the servers use.
@@ -134,64 +119,28 @@ impl Hosts for Fleet {
         Err(io::Error::other("a node of this cluster is a container"))
     }
 
-    /// Installs the given hindrances, atomically on each machine, and on all machines in parallel.
     async fn apply(&self, all: &Hindrance) -> Result<(), ClusterError> {
-        if !all.disturbed.is_empty() {
-            return Err(ClusterError::Spec("such a cluster cannot delay or lose packets".to_owned()));
-        }
-        let mut changes = JoinSet::new();
-        for (index, remote) in self.rules.iter().enumerate() {
-            let into = all.links.iter().filter(|(link, _)| link.to.0 == index);
-            let mut rules: BTreeMap<Ipv4Addr, Block> =
-                into.map(|(link, &block)| (self.machines[link.from.0].address, block)).collect();
-            if all.unreachable.contains(&NodeIndex(index)) {
-                // The harness controls the machine through another port, which stays open.
-                rules.insert(self.own, Block::ClientPort);
-            }
-            let remote = Arc::clone(remote);
-            changes.spawn(erased(async move { remote.block(&rules).await }));
-        }
-        // All machines are changed, even if one fails.
-        changes.join_all().await.into_iter().collect()
+        self.network.apply(all).await
     }
 
-    /// Number of dropped packets per link since the machines started.
     async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {
-        let mut dropped = BTreeMap::new();
-        for (to, remote) in self.rules.iter().enumerate() {
-            for (address, packets) in remote.dropped().await? {
-                let from = self.machines.iter().position(|machine| machine.address == address);
-                dropped.extend(from.map(|from| (Link::new(NodeIndex(from), NodeIndex(to)), packets)));
-            }
-        }
-        Ok(dropped)
+        self.network.dropped().await
     }
 
-    /// Clears a machine's disk.
     async fn wipe(&self, node: &Node) -> Result<(), ClusterError> {
-        empty(&self.machines[node.index.0]).await
+        self.machines[node.index.0].clear_disk(&self.engine).await
     }
 
-    /// Sends a few bytes from one machine to another.
     async fn probe(&self, link: Link) -> Result<Probe, ClusterError> {
-        let number = self.probes.fetch_add(1, Ordering::Relaxed);
-        let (from, to) = (self.machines[link.from.0].address, self.machines[link.to.0].address);
-        let probe = async {
-            if !is(ask_once(from, Ask::Send { to, number }).await?)? {
-                return Ok(Probe::NotConnected);
-            }
-            let arrived = is(ask_once(to, Ask::Arrived(number)).await?)?;
-            Ok(if arrived { Probe::Arrived } else { Probe::Lost })
-        };
-        probe.await.map_err(ClusterError::io(format!("probing {link}")))
+        self.network.probe(link).await
     }
-}
 
-fn is(answer: Response) -> io::Result<bool> {
-    match answer {
-        Response::Is(yes) => Ok(yes),
-        Response::Failed(message) => Err(io::Error::other(message)),
-        other => Err(io::Error::other(format!("an answer to another question: {other:?}"))),
+    async fn lost(&self) -> ClusterError {
+        self.network.lost().await.into()
+    }
+
+    async fn remove(&self) -> Vec<String> {
+        self.network.end().await
     }
 }
 
@@ -237,30 +186,5 @@ async fn find(engine: &Engine, project: &str, index: NodeIndex) -> Result<Machin
             });
         }
         sleep(Duration::from_millis(100)).await;
-    }
-}
-
-/// Waits for a machine to answer, and clears its disk.
-async fn empty(machine: &Machine) -> Result<(), ClusterError> {
-    let begin = Instant::now();
-    loop {
-        let error = match ask_once(machine.address, Ask::Clear).await {
-            Ok(Response::Done) => return Ok(()),
-            Ok(Response::Failed(message)) => {
-                return Err(ClusterError::io(format!("emptying the disk of {}", machine.node))(
-                    io::Error::other(message),
-                ));
-            }
-            Ok(other) => io::Error::other(format!("an answer to another question: {other:?}")),
-            Err(error) => error,
-        };
-        if begin.elapsed() > MACHINES_TIMEOUT {
-            return Err(ClusterError::Docker {
-                doing: format!("waiting for the machine of {}", machine.node),
-                message: error.to_string(),
-                remedy: format!("see `docker logs {}`", machine.name),
-            });
-        }
-        sleep(Duration::from_millis(50)).await;
     }
 }

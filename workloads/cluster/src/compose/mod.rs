@@ -4,8 +4,8 @@
 //! Compose creates a [machine], which holds the node's address, disk and firewall rules. The harness creates a server,
 //! which shares the machine's network and disk. The harness itself runs in a container on the same network, so that
 //! nothing outside connects to a node: after a docker network is removed, packets to its addresses would leave by the
-//! default route. The harness kills, pauses and starts servers through docker's socket, and asks machines to cut links
-//! and send probes.
+//! default route. The harness kills, pauses and starts servers through docker's socket, and starts an agent in each
+//! machine, which cuts links and sends probes.
 //!
 //! Every firewall rule is in a machine's own network namespace. It disappears with the machine, or as soon as the
 //! harness is silent. The host is not changed, except by docker itself.
@@ -23,9 +23,6 @@ mod images;
 mod inside;
 mod labels;
 mod machine;
-mod protocol;
-mod remote_rules;
-mod rules;
 mod server;
 
 #[expect(deprecated, reason = "a released name")]
@@ -33,6 +30,8 @@ pub use compat::Services;
 pub use containers::{Containers, Replica, Setup};
 pub(super) use fleet::Fleet;
 pub use fleet::NODES_MAX;
+#[doc(hidden)]
+pub use host::sweep;
 pub use host::{Front, WATCHDOG, free_subnet, watch};
 #[doc(hidden)]
 pub use images::server_image;

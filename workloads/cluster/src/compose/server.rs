@@ -3,16 +3,19 @@
 use super::{
     container::{Container, Origin},
     engine::{Engine, EngineError},
-    fleet::Machine,
     frames::Frames,
     images::Image,
     labels::PROJECT,
+    machine::Machine,
 };
 use crate::{ClusterError, System, system::version_in, testbed::Launcher};
 use async_trait::async_trait;
 use http_body_util::BodyExt;
 use serde_json::json;
 use std::collections::BTreeMap;
+
+/// The user and the group of a server. Its image may have no `/etc/passwd`.
+const NOBODY: &str = "65534:65534";
 
 /// Creates the container of a server from its command.
 #[derive(Debug)]
@@ -54,6 +57,7 @@ impl Origin for OnMachine {
                 "Image": self.image.name,
                 "Entrypoint": [self.image.program],
                 "Cmd": arguments,
+                "User": NOBODY,
                 "Labels": self.labels,
                 "HostConfig": {
                     "NetworkMode": format!("container:{}", self.machine),

@@ -49,6 +49,17 @@ impl Throttle {
         &OWNER.get_or_init(|| env::var(Throttle::VARIABLE).map_or_else(|_| own(), |prefix| (prefix, None))).0
     }
 
+    /// The groups of the process with this prefix of marks, each with a command that removes it.
+    pub(crate) fn removals(mark: &str) -> impl Iterator<Item = (String, String)> {
+        let start = format!("{PREFIX}{mark}");
+        let entries = root().into_iter().flat_map(fs::read_dir).flatten().flatten();
+        entries.filter(move |entry| entry.file_name().to_string_lossy().starts_with(&start)).map(|entry| {
+            let group = entry.path().display().to_string();
+            let remove = format!("rmdir {}", crate::tool::quoted(&group));
+            (group, format!("{remove} || {{ sleep 2; {remove}; }}"))
+        })
+    }
+
     /// Why control groups cannot be used here; `None` if they can.
     pub(crate) fn lack() -> Option<String> {
         match root() {

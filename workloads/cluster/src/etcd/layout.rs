@@ -61,7 +61,14 @@ pub(super) async fn lay_out_on(
     programs.dedup();
     programs.retain(|(program, _)| Some(program) != own.as_ref());
     let nodes = (0..spec.nodes).map(|node| (NodeIndex(node).to_string(), vec![CLIENT_PORT])).collect();
-    let order = Order { nodes, disks: spec.disks, may_connect_directly: true, programs, files: Vec::new() };
+    let order = Order {
+        nodes,
+        disks: spec.disks,
+        may_connect_directly: true,
+        programs,
+        peer_ports: vec![PEER_PORT],
+        ..Order::default()
+    };
     let mut layout = remote::lay_out(site, &order, &spec.dir).await?;
     for node in &mut layout.nodes {
         node.client_url = url(layout.hosts.client_address(node.index), CLIENT_PORT);

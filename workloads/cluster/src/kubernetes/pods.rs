@@ -66,7 +66,7 @@ impl Pods {
         let no_links =
             refusal.or(agent.powers().no_links.as_ref().map(|lack| format!("in the image {image}, {lack}")));
         let no_disks = Some("a disk would need a privileged pod; use --cluster ssh or netns".to_owned());
-        pods.powers = Powers { no_links, no_slow_disks: no_disks.clone(), no_disks };
+        pods.powers = Powers { no_links, no_slow_disks: no_disks.clone(), no_disks, ..Powers::default() };
         Ok(pods)
     }
 

@@ -22,4 +22,4 @@ pub use enter::set_apart;
 pub use enter::{available, enter};
 pub(super) use lab::{Clients, Lab, raise_loopback};
 pub(super) use payload::available as payload_available;
-pub(super) use shaper::available as packets_available;
+pub(super) use shaper::{Shaper, available as packets_available};

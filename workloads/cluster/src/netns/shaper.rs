@@ -1,7 +1,7 @@
 //! Delays, drops, reorders and duplicates packets.
 //!
 //! The kernel passes packets to this program through a queue (NFQUEUE), because not every kernel has netem. The program
-//! returns them later, or drops them. Duplicates are sent from a raw socket of the hub.
+//! returns them later, or drops them. Duplicates are sent from a raw socket.
 
 use super::rules::QUEUE;
 use crate::{
@@ -37,15 +37,18 @@ const QUEUE_LENGTH: u32 = 8192;
 
 /// The thread that delays packets. It ends when this is dropped, and releases all waiting packets.
 #[derive(Debug)]
-pub(crate) struct Shaper {
-    shared: Arc<Shared>,
+pub(crate) struct Shaper<K = Link> {
+    shared: Arc<Shared<K>>,
     thread: Option<JoinHandle<()>>,
 }
 
-#[derive(Debug, Default)]
-struct Shared {
-    disturbed: Mutex<BTreeMap<Link, Disturbance>>,
-    counts: Mutex<BTreeMap<Link, Disturbed>>,
+/// The lane of a packet, from its sender and its receiver.
+type LaneOf<K> = fn(Ipv4Addr, Ipv4Addr) -> Option<K>;
+
+#[derive(Debug)]
+struct Shared<K> {
+    disturbed: Mutex<BTreeMap<K, Disturbance>>,
+    counts: Mutex<BTreeMap<K, Disturbed>>,
     ended: AtomicBool,
 }
 
@@ -61,8 +64,15 @@ pub(crate) fn available() -> io::Result<()> {
 }
 
 impl Shaper {
-    /// Starts to process a queue of this process's network namespace.
+    /// Starts to process a queue of the hub.
     pub(super) fn start(number: u16) -> Result<Shaper, ClusterError> {
+        Shaper::with_lanes(number, link_of)
+    }
+}
+
+impl<K: Copy + Ord + Send + 'static> Shaper<K> {
+    /// Starts to process a queue of this process's network namespace.
+    pub(crate) fn with_lanes(number: u16, lane_of: LaneOf<K>) -> Result<Shaper<K>, ClusterError> {
         let open = || -> io::Result<(Queue, OwnedFd)> {
             let mut queue = Queue::open()?;
             queue.bind(number)?;
@@ -74,7 +84,8 @@ impl Shaper {
         };
         let taking = || ClusterError::io("taking packets out of the kernel's queue");
         let (queue, raw) = open().map_err(taking())?;
-        let shared = Arc::<Shared>::default();
+        let shared =
+            Arc::new(Shared { disturbed: Mutex::default(), counts: Mutex::default(), ended: false.into() });
         let worker = Worker {
             queue,
             raw,
@@ -82,23 +93,24 @@ impl Shaper {
             lanes: BTreeMap::new(),
             waiting: BTreeMap::new(),
             arrivals: 0,
+            lane_of,
         };
         let thread = thread::Builder::new().name("shaper".into()).spawn(move || worker.run(number));
         Ok(Shaper { shared, thread: Some(thread.map_err(taking())?) })
     }
 
     /// Sets the disturbances of all links, from the next packet on.
-    pub(super) fn shape(&self, disturbed: &BTreeMap<Link, Disturbance>) {
+    pub(crate) fn shape(&self, disturbed: &BTreeMap<K, Disturbance>) {
         lock(&self.shared.disturbed).clone_from(disturbed);
     }
 
     /// Counters of all packets so far.
-    pub(crate) fn counts(&self) -> BTreeMap<Link, Disturbed> {
+    pub(crate) fn counts(&self) -> BTreeMap<K, Disturbed> {
         lock(&self.shared.counts).clone()
     }
 }
 
-impl Drop for Shaper {
+impl<K> Drop for Shaper<K> {
     fn drop(&mut self) {
         self.shared.ended.store(true, Ordering::Relaxed);
         if let Some(thread) = self.thread.take() {
@@ -108,17 +120,18 @@ impl Drop for Shaper {
     }
 }
 
-struct Worker {
+struct Worker<K> {
     queue: Queue,
     raw: OwnedFd,
-    shared: Arc<Shared>,
-    lanes: BTreeMap<Link, Lane>,
+    shared: Arc<Shared<K>>,
+    lane_of: LaneOf<K>,
+    lanes: BTreeMap<K, Lane>,
     /// Waiting packets, ordered by release time and then by arrival.
     waiting: BTreeMap<(Instant, u64), (Message, bool)>,
     arrivals: u64,
 }
 
-impl Worker {
+impl<K: Copy + Ord> Worker<K> {
     fn run(mut self, number: u16) {
         // A fixed seed suffices: the selection of packets cannot be repeated anyway, because it depends on the kernel's
         // timing.
@@ -142,7 +155,7 @@ impl Worker {
     fn take_in(&mut self, message: Message, rng: &mut ChaCha8Rng) {
         self.arrivals += 1;
         let now = Instant::now();
-        let link = link_of(message.get_payload());
+        let link = addresses(message.get_payload()).and_then(|(from, to)| (self.lane_of)(from, to));
         let disturbance = link.and_then(|link| lock(&self.shared.disturbed).get(&link).copied());
         let (Some(link), Some(disturbance)) = (link, disturbance) else {
             // Its rule has just been removed.
@@ -201,8 +214,7 @@ fn addresses(packet: &[u8]) -> Option<(Ipv4Addr, Ipv4Addr)> {
     Some((four(12)?.into(), four(16)?.into()))
 }
 
-fn link_of(packet: &[u8]) -> Option<Link> {
-    let (from, to) = addresses(packet)?;
+fn link_of(from: Ipv4Addr, to: Ipv4Addr) -> Option<Link> {
     Some(Link::new(node_at(from)?, node_at(to)?))
 }
 
@@ -213,6 +225,7 @@ mod tests {
 
     #[test]
     fn a_packet_tells_its_link() {
+        let link_of = |packet: &[u8]| addresses(packet).and_then(|(from, to)| link_of(from, to));
         let mut packet = vec![0x45; 20];
         packet[12..16].copy_from_slice(&[10, 99, 0, 11]);
         packet[16..20].copy_from_slice(&[10, 99, 0, 13]);

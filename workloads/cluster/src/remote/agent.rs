@@ -1,7 +1,7 @@
 //! The harness's end of the stream to an agent.
 
 use super::{
-    RemoteError, Shell,
+    Leftover, Login, RemoteError, Shell,
     install::marked,
     protocol::{Facts, GREETING, PING_INTERVAL, Request, SILENCE_LIMIT, Threads, VERSION},
     shell::{ANSWER_LIMIT, pipes},
@@ -14,21 +14,30 @@ use h2::client::SendRequest;
 use serde::de::DeserializeOwned;
 use std::{io, net::SocketAddr, time::Duration};
 use tokio::{
-    io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader},
+    io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader},
+    process::Child,
     sync::watch,
     task::JoinSet,
     time::{sleep, timeout},
 };
 
-/// Starts the program `$1` as the agent, through sudo if that needs no password.
+/// Starts the program `$1` as the agent, through sudo if that needs no password. The login's variables are kept if sudo's
+/// rules allow it. Even `-E` replaces `PATH`, and the C library hides the other two from a setuid program.
 const START: &str = concat!(
     r#"echo "assay-connection ${SSH_CONNECTION:-}"; export PATH="$PATH:/usr/sbin:/sbin"; "#,
-    r#"test "$(id -u)" -ne 0 && sudo -n "$1" --version >/dev/null 2>&1 && exec sudo -n "$1" agent; exec "$1" agent"#,
+    r#"test "$(id -u)" -ne 0 && sudo -n "$1" --version </dev/null >/dev/null 2>&1 || exec "$1" agent; "#,
+    r#"for keep in -EH -H; do sudo -n $keep env true </dev/null 2>/dev/null && exec sudo -n $keep env "PATH=$PATH" "#,
+    r#"${TMPDIR:+"TMPDIR=$TMPDIR"} ${LD_LIBRARY_PATH:+"LD_LIBRARY_PATH=$LD_LIBRARY_PATH"} "$1" agent; done; "#,
+    r#"test -z "${TMPDIR:-}" || echo "assay-loses TMPDIR"; exec sudo -n "$1" agent"#,
 );
 /// Maximum size of what a login prints before the agent starts, and of the error output that is kept.
-const NOISE_BYTES_MAX: usize = 64 << 10;
+const NOISE_BYTES_MAX: usize = 1 << 20;
 /// Time for the last words of a command whose output has ended.
 const LAST_WORDS: Duration = Duration::from_millis(500);
+
+type Output = Box<dyn AsyncRead + Send + Unpin>;
+/// Standard input, output and error of a command.
+type Streams = (Box<dyn AsyncWrite + Send + Unpin>, Output, Output);
 
 /// A running agent. It heals its host and ends when this is dropped.
 #[derive(Debug)]
@@ -37,6 +46,7 @@ pub struct Agent {
     pub(crate) facts: Facts,
     /// The client's and the server's end of the SSH connection, as the host sees them.
     pub(crate) connection: Option<(SocketAddr, SocketAddr)>,
+    pub(super) loses_tmpdir: bool,
     _tasks: JoinSet<()>,
 }
 
@@ -54,8 +64,25 @@ impl Agent {
     /// # Errors
     /// If the host does not answer, or the program speaks another protocol.
     pub async fn start(shell: &Shell, program: &str) -> Result<Agent, RemoteError> {
-        let mut child = shell.spawn(START, &[program])?;
-        let (stdin, stdout, mut stderr) = pipes(&mut child);
+        let mut login = Login::begin().await;
+        loop {
+            let mut child = shell.spawn(START, &[program])?;
+            let (stdin, stdout, stderr) = pipes(&mut child);
+            let streams: Streams = (Box::new(stdin), Box::new(stdout), Box::new(stderr));
+            match Agent::attach(shell, program, streams, Some(child)).await {
+                Err(error) if login.retries(&error.cause).await => {}
+                outcome => return outcome,
+            }
+        }
+    }
+
+    /// Takes over an agent that has been started. `child` carries the streams.
+    pub(crate) async fn attach(
+        shell: &Shell,
+        program: &str,
+        (stdin, stdout, mut stderr): Streams,
+        child: Option<Child>,
+    ) -> Result<Agent, RemoteError> {
         let (mut stdout, mut said) = (BufReader::new(stdout), Vec::new());
         let preamble = tokio::select! {
             preamble = timeout(ANSWER_LIMIT, read_preamble(&mut stdout)) => preamble.map_err(|_| shell.silence())?,
@@ -101,7 +128,8 @@ impl Agent {
             drop(child);
         }));
         let facts = line.open(&Request::Hello, b"").await?.0;
-        Ok(Agent { line, facts, connection: ssh_connection(&preamble), _tasks: tasks })
+        let loses_tmpdir = marked(&preamble, "assay-loses").is_some();
+        Ok(Agent { line, loses_tmpdir, facts, connection: ssh_connection(&preamble), _tasks: tasks })
     }
 
     /// The host, as the user named it.
@@ -124,6 +152,20 @@ impl Agent {
     /// If it is lost, or something remains.
     pub async fn end(&self) -> Result<(), RemoteError> {
         self.call(&Request::End).await
+    }
+
+    /// Lists what dead agents have left on the host, and removes it if asked.
+    ///
+    /// # Errors
+    /// If the agent is lost, or of an earlier release.
+    pub async fn sweep(&self, removes: bool) -> Result<Vec<Leftover>, RemoteError> {
+        let found: Vec<Leftover> = self.call(&Request::Sweep { removes }).await?;
+        Ok(found.into_iter().map(|leftover| Leftover { place: self.host().to_owned(), ..leftover }).collect())
+    }
+
+    /// Removes leftovers, which would disturb a run.
+    pub(crate) async fn heal(&self) {
+        self.sweep(true).await.iter().flatten().for_each(Leftover::warn);
     }
 
     pub(crate) async fn freeze(&self, container: &str, is_fatal: bool) -> Result<Threads, RemoteError> {
@@ -199,7 +241,7 @@ impl Line {
 async fn read_preamble(stdout: &mut BufReader<impl AsyncRead + Unpin>) -> String {
     let (mut limited, mut text) = (stdout.take(NOISE_BYTES_MAX as u64), String::new());
     let mut line = Vec::new();
-    while !line.starts_with(GREETING.as_bytes()) {
+    while !String::from_utf8_lossy(&line).contains(GREETING) {
         line.clear();
         let Ok(1..) = limited.read_until(b'\n', &mut line).await else { break };
         text += &String::from_utf8_lossy(&line);
@@ -234,7 +276,7 @@ mod tests {
 
     #[tokio::test]
     async fn other_programs_and_versions_are_named() {
-        let error = error_of("echo Welcome; echo assay-agent-protocol 7").await;
+        let error = error_of("printf Welcome; echo assay-agent-protocol 7").await;
         assert!(
             error.starts_with("a: assay speaks version 7 of the agent's protocol, not 1; put"),
             "{error}"

@@ -28,6 +28,13 @@ impl Host {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).1
     }
 
+    /// Makes the agent listen on these ports and no others. Returns those that it could open.
+    pub(super) async fn listen(&self, ports: &[u16]) -> Vec<u16> {
+        let addresses = ports.iter().map(|&port| SocketAddr::new(self.address(), port)).collect();
+        // An earlier release does not know the request, and a lost agent fails the next one too.
+        self.agent().call(&Request::Listen(addresses)).await.unwrap_or_default()
+    }
+
     /// Connects from this host to a port of `other`, which may be the same.
     pub(crate) async fn knock(&self, other: &Host, port: u16) -> Result<Port, RemoteError> {
         self.agent().call(&Request::Knock(SocketAddr::new(other.address(), port))).await

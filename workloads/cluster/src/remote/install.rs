@@ -1,32 +1,43 @@
-//! Copies programs to a host. They stay in `~/.cache/assay/programs`, by their checksums, until a week after their last use.
+//! Copies programs to a host. They stay in `~/.cache/assay/programs`, by their checksums, until a week after their last use
+//! or until `assay clean`.
 
 use super::{RemoteError, Shell};
 use std::{
+    collections::BTreeSet,
     env::consts::ARCH,
     fs,
     path::{Path, PathBuf},
 };
 use tokio::sync::OnceCell;
 
-const CACHE: &str = r#"cache="${XDG_CACHE_HOME:-$HOME/.cache}/assay/programs"; file="$cache/$1/$2"; "#;
+/// Calls the function `visit` with each place for copies as `$cache`. Later ones stand in for a home that is read-only or
+/// `noexec`. Another user may have taken their names.
+const CACHES: &str = concat!(
+    r#"is_own() { test -O "$cache" && test ! -L "$cache"; }; shared="assay-programs-$(id -u)"; "#,
+    r#"for cache in "${XDG_CACHE_HOME:-$HOME/.cache}/assay/programs" "${TMPDIR:-/var/tmp}/$shared" "/tmp/$shared"; "#,
+    r#"do visit "$@"; done; true"#,
+);
 
 /// `$1` is the checksum, `$2` the name. Lines have marks, because a login may print others.
 const LOOK: &str = concat!(
     r#"echo "assay-machine $(uname -sm)"; "#,
     r#"if own=$(command -v "$2"); then echo "assay-own $own"; "#,
     r#"case $(sha256sum <"$own") in "$1"*) echo "assay-same $own";; esac; fi; "#,
-    r#"if test -x "$file"; then touch "$cache/$1"; echo "assay-same $file"; fi"#,
+    r#"visit() { is_own && test -x "$cache/$1/$2" && touch "$cache/$1" && echo "assay-same $cache/$1/$2"; }; "#,
 );
 
 /// `$3` is the size. Under its final name a file is always whole.
 const COPY: &str = concat!(
-    r#"set -e; umask 022; folder="$cache/$1"; mkdir -p "$folder" 2>/dev/null || folder=$(mktemp -d); "#,
-    r#"find "$cache" -mindepth 1 -maxdepth 1 -mtime +7 -exec rm -rf {} + 2>/dev/null || true; "#,
-    r#"part=$(mktemp "$folder/part.XXXXXX"); trap 'rm -f "$part"' EXIT; head -c "$3" >"$part"; "#,
-    r#"test "$(wc -c <"$part")" -eq "$3"; chmod 755 "$part"; "#,
-    r#"if "$part" --version >/dev/null 2>"$part.why"; then mv "$part" "$folder/$2"; echo "assay-same $folder/$2"; "#,
-    r#"else echo "assay-fails $(tail -n 1 "$part.why")"; fi; rm -f "$part.why""#,
+    r#"umask 022; visit() { folder="$cache/$1"; "#,
+    r#"{ mkdir -p "$cache" && is_own && mkdir -p "$folder" && part=$(mktemp "$folder/part.XXXXXX"); } 2>/dev/null || return; "#,
+    r#"echo : >"$part"; chmod 755 "$part"; "$part" 2>/dev/null || { rm "$part"; rmdir "$folder" "$cache"; return; }; "#,
+    r#"find "$cache" -mindepth 1 -maxdepth 1 -mtime +7 -exec rm -rf {} + 2>/dev/null; "#,
+    r#"set -e; trap 'rm -f "$part"' EXIT; head -c "$3" >"$part"; test "$(wc -c <"$part")" -eq "$3"; "#,
+    r#"if why=$("$part" --version 2>&1); then mv "$part" "$folder/$2"; echo "assay-same $folder/$2"; "#,
+    r#"else echo "assay-fails $(echo "$why" | tail -n 1)"; fi; exit; }; "#,
 );
+
+const LIST: &str = r#"visit() { is_own && echo "assay-cache $cache"; }; "#;
 
 /// A program of this machine.
 struct Program {
@@ -90,8 +101,14 @@ impl Shell {
         }
     }
 
+    /// The folders that hold copies.
+    pub(super) async fn caches(&self) -> Result<BTreeSet<String>, RemoteError> {
+        let listed = self.run(&format!("{LIST}{CACHES}"), &[], b"").await?;
+        Ok(listed.lines().filter_map(|line| marked(line, "assay-cache")).collect())
+    }
+
     async fn provide(&self, program: &Program, name: &str) -> Result<Found, RemoteError> {
-        let seen = self.run(&format!("{CACHE}{LOOK}"), &[&program.checksum, name], b"").await?;
+        let seen = self.run(&format!("{LOOK}{CACHES}"), &[&program.checksum, name], b"").await?;
         let (machine, own) = (marked(&seen, "assay-machine").unwrap_or_default(), marked(&seen, "assay-own"));
         if let Some(path) = marked(&seen, "assay-same") {
             return Ok(Found::Same(path));
@@ -105,18 +122,18 @@ impl Shell {
         let bytes =
             fs::read(&program.path).map_err(|error| self.error(format!("reading `{name}`: {error}"), ""))?;
         let arguments = [&program.checksum, name, &bytes.len().to_string()];
-        let copied = self.run(&format!("{CACHE}{COPY}"), &arguments, &bytes).await.map_err(|error| {
+        let copied = self.run(&format!("{COPY}{CACHES}"), &arguments, &bytes).await.map_err(|error| {
             self.error(format!("copying `{name}`: {}", error.cause), "make room in the host's ~/.cache")
         })?;
-        let why = marked(&copied, "assay-fails").unwrap_or_default();
+        let why = marked(&copied, "assay-fails").unwrap_or_else(|| "~/.cache and the temporary folders are read-only or `noexec`, and XDG_CACHE_HOME names no other".to_owned());
         let unfit = Found::Unfit { cause: format!("the copy of `{name}` does not run there: {why}"), own };
         Ok(marked(&copied, "assay-same").map_or(unfit, Found::Same))
     }
 }
 
-/// The rest of the first line that begins with the word `mark`.
+/// The rest of the first line that has the word `mark`. A login may print text without ending its line.
 pub(super) fn marked(output: &str, mark: &str) -> Option<String> {
-    output.lines().find_map(|line| line.strip_prefix(mark)?.strip_prefix(' ')).map(str::to_owned)
+    output.lines().find_map(|line| line.split_once(mark)?.1.strip_prefix(' ')).map(str::to_owned)
 }
 
 #[cfg(test)]

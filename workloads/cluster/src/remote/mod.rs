@@ -1,14 +1,17 @@
-//! Nodes on other machines: SSH hosts and pods. A part of the program `assay`, without a promise of compatibility.
+//! Nodes on other machines: SSH hosts, pods and containers. A part of the program `assay`, without a promise of compatibility.
 //!
 //! A [`Shell`] runs commands on a host. One of them is the agent ([`serve`]), this same program, which does everything else
 //! there for as long as its input stays open; [`Agent`] is the harness's end of that stream. A [`Site`] provides hosts, and
 //! [`lay_out`] makes them the [`Hosts`](crate::testbed::Hosts) of a testbed.
 
+mod access;
 mod agent;
 mod error;
 mod host;
 mod hosts;
 mod install;
+mod leftover;
+mod login;
 mod network;
 mod protocol;
 mod server;
@@ -23,10 +26,13 @@ pub use agent::Agent;
 pub use error::RemoteError;
 pub use host::Host;
 pub use hosts::{Order, lay_out};
+pub use leftover::Leftover;
+pub use login::Login;
+pub(crate) use network::End;
 pub use network::Network;
 pub use protocol::Powers;
 pub(crate) use protocol::Threads;
-pub use service::{serve, wait_for_agent};
+pub use service::{Folder, serve, sweep_here, wait_for_agent};
 pub use shell::Shell;
 pub use site::{Seat, Site};
 pub use ssh::SshHosts;

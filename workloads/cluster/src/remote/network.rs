@@ -2,13 +2,11 @@
 
 use super::{
     Agent, Host, RemoteError,
-    protocol::{Request, Rule},
+    protocol::{PROBE_PORT, Request, Rule},
     tunnel,
 };
 use crate::{
-    Block, ClusterError, Hindrance, Link, NodeIndex, Probe,
-    address::own_address,
-    iptables,
+    Block, ClusterError, Disturbed, Hindrance, Link, NodeIndex, Probe, iptables,
     local::loopback_address,
     task::erased,
     testbed::{Port, lock},
@@ -18,12 +16,12 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     net::{IpAddr, SocketAddr},
     sync::{Arc, Mutex},
-    time::Instant,
+    time::{Duration, Instant},
 };
-use tokio::task::JoinSet;
+use tokio::{task::JoinSet, time::sleep};
 
-/// The port of the discard service. A host refuses or accepts a connection there; both show that packets pass.
-const DISCARD_PORT: u16 = 9;
+/// Time between two readings of the counters of disturbed links.
+const COUNTER_POLL: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
 pub struct Network {
@@ -34,17 +32,25 @@ pub struct Network {
     owners: Mutex<BTreeMap<IpAddr, NodeIndex>>,
     /// Lost probes to a port of the store. The rules count their one packet as the store's.
     lost_probes: Mutex<BTreeMap<Link, u64>>,
+    /// Whether the agents listen for probes with payload, as they do while a link is cut one way.
+    has_receivers: Mutex<bool>,
+    /// Reads the counters while a link is disturbed.
+    counting: Mutex<JoinSet<()>>,
     _tunnels: JoinSet<()>,
 }
 
-#[derive(Debug)]
-struct End {
-    host: Arc<Host>,
+#[derive(Clone, Debug)]
+pub(crate) struct End {
+    pub(super) host: Arc<Host>,
     /// The ports for clients, the main one first.
-    ports: Vec<u16>,
+    pub(super) ports: Vec<u16>,
+    /// The ports for other nodes, if they are known.
+    pub(super) peer_ports: Vec<u16>,
     /// This machine's address, if clients connect directly.
-    direct_from: Option<IpAddr>,
+    pub(crate) direct_from: Option<IpAddr>,
     probe_port: u16,
+    /// The latest counters by sender; `None` before the first disturbance.
+    disturbed: Arc<Mutex<Option<BTreeMap<IpAddr, Disturbed>>>>,
 }
 
 impl Network {
@@ -53,17 +59,15 @@ impl Network {
     /// # Errors
     /// If an agent is lost, or a port of a tunnel is taken.
     pub async fn open(hosts: Vec<Arc<Host>>, ports: Vec<Vec<u16>>) -> Result<Network, RemoteError> {
-        Network::open_with(hosts, ports, false).await
+        join_all(Vec::from_iter(hosts.iter().map(|host| async { host.agent().heal().await }))).await;
+        Network::join(hosts.into_iter().zip(ports).map(|(host, ports)| End::new(host, ports)).collect()).await
     }
 
-    /// The same, but with `may_be_direct` only where this machine does not reach the ports.
-    pub(super) async fn open_with(
-        hosts: Vec<Arc<Host>>,
-        ports: Vec<Vec<u16>>,
-        may_be_direct: bool,
-    ) -> Result<Network, RemoteError> {
-        let ends = hosts.iter().zip(ports).map(|(host, ports)| End::find(host, ports, &hosts, may_be_direct));
-        let (ends, mut tunnels) = (try_join_all(ends).await?, JoinSet::new());
+    /// The same, with tunnels only to the hosts that clients do not reach directly.
+    pub(crate) async fn join(mut ends: Vec<End>) -> Result<Network, RemoteError> {
+        let hosts: Vec<Arc<Host>> = ends.iter().map(|end| Arc::clone(&end.host)).collect();
+        try_join_all(Vec::from_iter(ends.iter_mut().map(|end| end.choose_probe_port(&hosts)))).await?;
+        let mut tunnels = JoinSet::new();
         for (node, end) in ends.iter().enumerate().filter(|(_, end)| end.direct_from.is_none()) {
             for &port in &end.ports {
                 let near = SocketAddr::new(loopback_address(NodeIndex(node)), port);
@@ -82,6 +86,8 @@ impl Network {
             spared,
             owners: Mutex::default(),
             lost_probes: Mutex::default(),
+            has_receivers: Mutex::default(),
+            counting: Mutex::default(),
             _tunnels: tunnels,
         })
     }
@@ -132,23 +138,50 @@ impl Network {
     /// # Errors
     /// The first failure.
     pub async fn apply(&self, all: &Hindrance) -> Result<(), ClusterError> {
-        if !all.disturbed.is_empty() || all.links.values().any(|block| *block == Block::Payload) {
-            return Err(ClusterError::Spec("agents drop whole links only".to_owned()));
+        let is_one_way = all.links.values().any(|block| *block == Block::Payload);
+        if std::mem::replace(&mut *lock(&self.has_receivers), is_one_way) != is_one_way {
+            let ports = is_one_way.then_some(PROBE_PORT);
+            join_all(Vec::from_iter(self.ends.iter().map(|end| end.host.listen(ports.as_slice())))).await;
         }
-        let senders = if all.links.is_empty() { Vec::new() } else { self.senders().await };
+        *lock(&self.counting) = JoinSet::new();
+        let senders =
+            if all.links.is_empty() && all.disturbed.is_empty() { Vec::new() } else { self.senders().await };
         let change = async |(to, end): (usize, &End)| {
             let cuts_ipv6 = end.host.agent().facts.cuts_ipv6 || end.host.address().is_ipv6();
             let mut rules = BTreeSet::new();
             for (link, block) in all.links.iter().filter(|(link, _)| link.to.0 == to) {
                 let port = end.ports.first().copied().filter(|_| *block == Block::ClientPort);
                 let addresses = senders[link.from.0].iter().filter(|from| cuts_ipv6 || from.is_ipv4());
-                rules.extend(addresses.map(|&from| Rule { from, port }));
+                let is_payload_only = *block == Block::Payload && end.host.agent().powers().matches_payload;
+                rules.extend(addresses.map(|&from| Rule { from, port, is_payload_only }));
             }
             if all.unreachable.contains(&NodeIndex(to)) {
                 let from = end.direct_from.unwrap_or(end.host.address());
-                rules.extend(end.ports.iter().map(|&port| Rule { from, port: Some(port) }));
+                rules.extend(end.ports.iter().map(|&port| Rule {
+                    from,
+                    port: Some(port),
+                    is_payload_only: false,
+                }));
             }
-            end.host.agent().call::<()>(&Request::Block { rules, spared: self.spared.clone() }).await
+            let mut disturbed = BTreeMap::new();
+            for (link, disturbance) in all.disturbed.iter().filter(|(link, _)| link.to.0 == to) {
+                let addresses = senders[link.from.0].iter().filter(|from| from.is_ipv4());
+                disturbed.extend(addresses.map(|&from| (from, *disturbance)));
+            }
+            if !disturbed.is_empty() {
+                lock(&end.disturbed).get_or_insert_default();
+                let end = end.clone();
+                lock(&self.counting).spawn(erased(async move {
+                    while end.read_counters().await.is_ok() {
+                        sleep(COUNTER_POLL).await;
+                    }
+                }));
+            }
+            end.host
+                .agent()
+                .call::<()>(&Request::Block { rules, spared: self.spared.clone(), disturbed })
+                .await?;
+            end.read_counters().await
         };
         let begun = Instant::now();
         let changes = join_all(Vec::from_iter(self.ends.iter().enumerate().map(&change))).await;
@@ -160,8 +193,14 @@ impl Network {
     /// If the sender's agent is lost.
     pub async fn probe(&self, link: Link) -> Result<Probe, ClusterError> {
         let to = &self.ends[link.to.0];
+        // The proof of a disturbance's end compares the counters before and after a probe.
+        to.read_counters().await?;
+        if *lock(&self.has_receivers) {
+            let probe = Request::Probe(SocketAddr::new(to.host.address(), PROBE_PORT));
+            return Ok(self.host(link.from).agent().call(&probe).await?);
+        }
         let port = self.host(link.from).knock(&to.host, to.probe_port).await?;
-        if to.probe_port != DISCARD_PORT && !answers(port) {
+        if to.probe_port != PROBE_PORT && !answers(port) {
             *lock(&self.lost_probes).entry(link).or_default() += 1;
         }
         Ok(if answers(port) { Probe::Arrived } else { Probe::NotConnected })
@@ -186,6 +225,23 @@ impl Network {
         Ok(all)
     }
 
+    /// The counters of disturbed links, as they were last read.
+    pub fn disturbed(&self) -> BTreeMap<Link, Disturbed> {
+        let mut all = BTreeMap::<Link, Disturbed>::new();
+        for (to, end) in self.ends.iter().enumerate() {
+            for (from, count) in lock(&end.disturbed).iter().flatten() {
+                let Some(&from) = lock(&self.owners).get(from) else { continue };
+                let sum = all.entry(Link::new(from, NodeIndex(to))).or_default();
+                sum.packets += count.packets;
+                sum.delayed += count.delayed;
+                sum.lost += count.lost;
+                sum.reordered += count.reordered;
+                sum.duplicated += count.duplicated;
+            }
+        }
+        all
+    }
+
     /// Waits until one of the present agents is lost.
     pub async fn lost(&self) -> RemoteError {
         select_all(self.agents().into_iter().map(|agent| Box::pin(async move { agent.lost().await }))).await.0
@@ -205,33 +261,43 @@ impl Network {
 }
 
 impl End {
-    async fn find(
-        host: &Arc<Host>,
-        ports: Vec<u16>,
-        all: &[Arc<Host>],
-        may_be_direct: bool,
-    ) -> Result<End, RemoteError> {
-        // Behind a proxy, the node's address may name a stranger's machine here. From a node, partitions would hit clients.
-        let mut direct_from =
-            host.agent().connection.filter(|_| may_be_direct).and_then(|(client, server)| {
-                let is_plain = server.ip() == host.address() && own_address(server.ip()) == Some(client.ip());
-                (is_plain && all.iter().all(|node| node.address() != client.ip())).then_some(client.ip())
-            });
-        for &port in &ports {
-            if direct_from.is_some()
-                && !answers(Port::of(tokio::net::TcpStream::connect((host.address(), port))).await)
+    pub(crate) fn new(host: Arc<Host>, ports: Vec<u16>) -> End {
+        End {
+            host,
+            ports,
+            peer_ports: Vec::new(),
+            direct_from: None,
+            probe_port: PROBE_PORT,
+            disturbed: Arc::default(),
+        }
+    }
+
+    /// Takes the first port that no firewall hides. Some stores count connections without a request against the sender, so
+    /// their ports come last.
+    async fn choose_probe_port(&mut self, all: &[Arc<Host>]) -> Result<(), RemoteError> {
+        for port in [&[PROBE_PORT][..], &self.peer_ports, &self.ports].concat() {
+            let knocks = Vec::from_iter(all.iter().map(|other| other.knock(&self.host, port)));
+            if try_join_all(knocks).await?.into_iter().all(answers) {
+                self.probe_port = port;
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    async fn read_counters(&self) -> Result<(), RemoteError> {
+        if lock(&self.disturbed).is_some() {
+            let read: BTreeMap<IpAddr, Disturbed> = self.host.agent().call(&Request::Disturbed).await?;
+            let packets =
+                |all: &BTreeMap<IpAddr, Disturbed>| all.values().map(|count| count.packets).sum::<u64>();
+            // Replies may overtake each other.
+            if let Some(known) =
+                lock(&self.disturbed).as_mut().filter(|known| packets(known) < packets(&read))
             {
-                direct_from = None;
+                *known = read;
             }
         }
-        // Some stores count connections without a request against the sender, so their port is the second choice.
-        let mut probe_port = DISCARD_PORT;
-        for other in all {
-            if probe_port == DISCARD_PORT && !answers(other.knock(host, DISCARD_PORT).await?) {
-                probe_port = ports.first().copied().unwrap_or(DISCARD_PORT);
-            }
-        }
-        Ok(End { host: Arc::clone(host), ports, direct_from, probe_port })
+        Ok(())
     }
 }
 

@@ -2,9 +2,9 @@
 //! provides independent streams with flow control. Each stream begins with one [`Request`] and its reply, as a line of JSON
 //! each. A reply is `{"Ok": VALUE}` or `{"Err": TEXT}`. Some requests or replies are followed by plain bytes.
 //!
-//! No message holds a time of day, so the hosts' clocks do not matter.
+//! No message holds a time of day, so the hosts' clocks do not matter. Later releases add requests, and fields with defaults.
 
-use crate::{ProcessState, disk::work::Work};
+use crate::{Disturbance, ProcessState, disk::work::Work};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::{
@@ -21,6 +21,9 @@ pub(super) const VERSION: u32 = 1;
 pub(super) const PING_INTERVAL: Duration = Duration::from_secs(1);
 /// Time without a message after which each end gives the other up.
 pub(super) const SILENCE_LIMIT: Duration = Duration::from_secs(6);
+
+/// The port of the discard service. A host refuses or accepts a connection there; both show that packets pass.
+pub(super) const PROBE_PORT: u16 = 9;
 
 /// The comment of each request gives the value of its reply.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -39,7 +42,19 @@ pub(crate) enum Request {
         /// The addresses of its server. The agents of other runs cannot have them at the same time.
         #[serde(default)]
         reserved: Vec<SocketAddr>,
+        /// The user of the server and the adapter, if the agent is root.
+        #[serde(default)]
+        user: Option<String>,
+        /// Programs on the host that this user must be able to run.
+        #[serde(default)]
+        programs: Vec<PathBuf>,
     },
+    /// The [`Leftover`](super::Leftover)s of other agents.
+    Sweep {
+        removes: bool,
+    },
+    /// Whether another run has a node or a worker on the host.
+    IsBusy,
     /// Writes the bytes after the request to a file below the working directory of scripts.
     File {
         path: PathBuf,
@@ -53,6 +68,9 @@ pub(crate) enum Request {
         user: Option<String>,
         limit: Duration,
         is_logged: bool,
+        /// Whether it runs as the user of [`Request::Prepare`].
+        #[serde(default)]
+        is_of_server: bool,
     },
     /// [`ServerReply`]. `expects_end` applies before the action.
     Server {
@@ -76,7 +94,18 @@ pub(crate) enum Request {
     Block {
         rules: BTreeSet<Rule>,
         spared: BTreeSet<u16>,
+        /// By the sender's IPv4 address.
+        #[serde(default)]
+        disturbed: BTreeMap<IpAddr, Disturbance>,
     },
+    /// [`Disturbed`](crate::Disturbed) since the start, by the sender.
+    Disturbed,
+    /// Whether the server's other ports are closed too.
+    Fence(Fence),
+    /// The ports that could be opened. Replaces the agent's listeners, which receive probes.
+    Listen(Vec<SocketAddr>),
+    /// [`Probe`](crate::Probe). Sends payload to such a listener.
+    Probe(SocketAddr),
     /// The store's dropped packets since the start, by their sender.
     Dropped,
     /// [`Port`](crate::testbed::Port).
@@ -92,6 +121,13 @@ pub(crate) enum Request {
     Release {
         container: String,
     },
+}
+
+/// Closes ports to all machines but some.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Fence {
+    pub(crate) ports: Vec<SocketAddr>,
+    pub(crate) admitted: BTreeSet<IpAddr>,
 }
 
 /// The threads of a container, as `/proc` shows them.
@@ -121,6 +157,9 @@ pub(crate) struct Paths {
     pub(crate) data: PathBuf,
     /// The agent's program under the name that makes it Assay's server.
     pub(crate) server: PathBuf,
+    /// The new paths of the programs; `None` from an agent that ignores them and the user.
+    #[serde(default)]
+    pub(crate) programs: Option<Vec<PathBuf>>,
 }
 
 /// For each kind of fault, why an agent cannot inject it.
@@ -129,13 +168,20 @@ pub struct Powers {
     pub no_links: Option<String>,
     pub no_disks: Option<String>,
     pub no_slow_disks: Option<String>,
+    /// Whether it can cut a link one way, and prove that.
+    #[serde(default)]
+    pub matches_payload: bool,
+    #[serde(default)]
+    pub queues_packets: bool,
 }
 
-/// Drops the packets that arrive from an address: all, or those to a TCP port.
+/// Drops the packets that arrive from an address: all, those to a TCP port, or those with payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Rule {
     pub(crate) from: IpAddr,
     pub(crate) port: Option<u16>,
+    #[serde(default)]
+    pub(crate) is_payload_only: bool,
 }
 
 /// The two processes of a node.

@@ -1,12 +1,12 @@
 //! Runs commands on another machine, through a program of the user's: `ssh` or `kubectl exec`.
 
-use super::RemoteError;
-use crate::process::last_lines;
+use super::{Login, RemoteError};
+use crate::{process::last_lines, tool::quoted};
 use std::{
     ffi::OsString,
     io,
     os::unix::process::CommandExt,
-    path::Path,
+    path::{Path, PathBuf},
     process::{Command, Stdio},
     time::Duration,
 };
@@ -21,18 +21,31 @@ pub(super) const ANSWER_LIMIT: Duration = Duration::from_secs(30);
 /// Size of such a part, and of the output that is kept, in bytes.
 const CHUNK: usize = 1 << 20;
 
-/// Nothing may wait for a terminal, or come between the two ends of the stream. Source: ssh_config(5).
-const SSH_OPTIONS: [&str; 5] =
-    ["BatchMode=yes", "ConnectTimeout=10", "RequestTTY=no", "RemoteCommand=none", "ClearAllForwardings=yes"];
+/// Nothing may wait for a terminal, or come between the two ends of the stream. No session may depend on another one as
+/// its master, and a failure must tell its cause. Source: ssh_config(5).
+const SSH_OPTIONS: [&str; 8] = [
+    "BatchMode=yes",
+    "ConnectTimeout=10",
+    "RequestTTY=no",
+    "RemoteCommand=none",
+    "ClearAllForwardings=yes",
+    "PermitLocalCommand=no",
+    "ControlMaster=no",
+    "LogLevel=ERROR",
+];
 
 /// Words of OpenSSH's messages, each with the remedy.
-const SSH_REMEDIES: [(&str, &str); 6] = [
+const SSH_REMEDIES: [(&str, &str); 7] = [
     ("IDENTIFICATION HAS CHANGED", "the host's key is not the known one; verify it, and correct known_hosts"),
     ("Host key verification failed", "the host's key is unknown; log in once with `ssh`, and verify it"),
     ("Permission denied (", "Assay cannot ask for a password; add a key to the host and to `ssh-agent`"),
     ("Could not resolve", "check the name, or add it to the SSH configuration"),
     ("connect to host", "check that the host runs, and that `ssh` reaches it"),
     ("Can't open user config", "check --ssh-config"),
+    (
+        "_exchange_identification",
+        "the SSH server drops new connections; check its `MaxStartups` and the way to it",
+    ),
 ];
 
 /// A way to run commands on one host.
@@ -42,12 +55,18 @@ pub struct Shell {
     prefix: Vec<OsString>,
     /// Whether the words reach a login shell, which splits them again.
     is_ssh: bool,
+    config: Option<PathBuf>,
 }
 
 impl Shell {
     /// `prefix` is a command line that runs the words after it as they are, such as `kubectl exec -i POD --`.
     pub fn new(name: &str, prefix: impl IntoIterator<Item = impl Into<OsString>>) -> Shell {
-        Shell { name: name.to_owned(), prefix: prefix.into_iter().map(Into::into).collect(), is_ssh: false }
+        Shell {
+            name: name.to_owned(),
+            prefix: prefix.into_iter().map(Into::into).collect(),
+            is_ssh: false,
+            config: None,
+        }
     }
 
     /// A host as `ssh` takes it, with the user's configuration or with the file `config`.
@@ -64,16 +83,22 @@ impl Shell {
         prefix.extend(config.into_iter().flat_map(|config| ["-F".into(), config.into()]));
         prefix.extend(SSH_OPTIONS.into_iter().flat_map(|option| ["-o".into(), option.into()]));
         prefix.extend(["--".into(), host.into()]);
-        Ok(Shell { name: host.to_owned(), prefix, is_ssh: true })
+        Ok(Shell { name: host.to_owned(), prefix, is_ssh: true, config: config.map(Path::to_owned) })
     }
 
     pub fn name(&self) -> &str {
         &self.name
     }
 
+    /// The command that removes leftovers from an SSH host.
+    pub(super) fn clean_command(&self) -> Option<String> {
+        let config =
+            self.config.as_ref().map(|file| format!(" --ssh-config {}", quoted(&file.to_string_lossy())));
+        self.is_ssh.then(|| format!("assay clean --hosts {}{}", self.name, config.unwrap_or_default()))
+    }
+
     /// The command that runs these words on the host. It has pipes for all three streams, and Ctrl-C does not reach it.
     pub fn command(&self, words: impl IntoIterator<Item = impl AsRef<str>>) -> Command {
-        let quoted = |word: &str| format!("'{}'", word.replace('\'', r"'\''"));
         let word = |word: &str| if self.is_ssh { quoted(word) } else { word.to_owned() };
         let mut command = Command::new(&self.prefix[0]);
         command.args(&self.prefix[1..]).args(words.into_iter().map(|one| word(one.as_ref())));
@@ -98,6 +123,16 @@ impl Shell {
         arguments: &[&str],
         input: &[u8],
     ) -> Result<String, RemoteError> {
+        let mut login = Login::begin().await;
+        loop {
+            match self.run_once(script, arguments, input).await {
+                Err(error) if login.retries(&error.cause).await => {}
+                outcome => return outcome,
+            }
+        }
+    }
+
+    async fn run_once(&self, script: &str, arguments: &[&str], input: &[u8]) -> Result<String, RemoteError> {
         let mut child = self.spawn(script, arguments)?;
         let (mut stdin, stdout, stderr) = pipes(&mut child);
         let (mut output, mut said) = (Vec::new(), Vec::new());
@@ -153,12 +188,19 @@ mod tests {
     async fn words_pass_a_login_shell_as_data() {
         // Like sshd, this joins the words and gives them to a shell.
         let prefix = ["sh", "-c", r#"exec sh -c "$*""#, "sh"].map(OsString::from).to_vec();
-        let shell = Shell { name: "a".to_owned(), prefix, is_ssh: true };
+        let shell = Shell { name: "a".to_owned(), prefix, is_ssh: true, config: None };
         let word = "it's $(echo x) `y`; \\ \"z\" *";
         assert_eq!(shell.run(r#"printf %s "$1"; cat"#, &[word], b"!").await.unwrap(), format!("{word}!"));
         let error =
             shell.run("echo Host key verification failed. >&2; exit 255", &[], b"").await.unwrap_err();
         assert!(error.to_string().starts_with("a: Host key verification failed; the host's key is unknown"));
+    }
+
+    #[tokio::test]
+    async fn dropped_login_is_retried() {
+        let folder = tempfile::tempdir().unwrap();
+        let script = r#"if mkdir "$1/tried"; then echo kex_exchange_identification: reset >&2; exit 255; fi"#;
+        Shell::new("a", ["env"]).run(script, &[folder.path().to_str().unwrap()], b"").await.unwrap();
     }
 
     #[test]

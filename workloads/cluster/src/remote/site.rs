@@ -20,13 +20,41 @@ pub trait Site: Send + Sync + Debug {
     /// Provides a host for each node of one run.
     async fn reserve(&self, nodes: usize) -> Result<Vec<Seat>, ClusterError>;
 
+    /// The seat of a second agent, for the host's network, if the first lacks the rights for rules.
+    fn network_seat(&self, _seat: &Seat) -> Option<Seat> {
+        None
+    }
+
+    /// Whether only the agents keep strangers from the servers.
+    fn is_exposed(&self) -> bool {
+        false
+    }
+
+    /// Admits clients on these SSH hosts; without names, on any machine.
+    fn admit(&self, _hosts: Option<Vec<String>>) {}
+
+    /// Their addresses; `None` for any.
+    async fn guests(&self) -> Result<Option<Vec<IpAddr>>, ClusterError> {
+        Ok(Some(Vec::new()))
+    }
+
     /// Why the hosts cannot meet a need.
     fn lack(&self, need: Need) -> Option<Lack> {
-        let Powers { no_links, no_disks, no_slow_disks } = self.powers();
+        let Powers { no_links, no_disks, no_slow_disks, matches_payload, queues_packets } = self.powers();
+        let unless =
+            |works: &bool, text: &str| no_links.clone().or_else(|| (!works).then(|| text.to_owned()));
         let text = match need {
             Need::Links | Need::Hosts(Ability::ClientLinks) => no_links,
             Need::Hosts(Ability::Disks) => no_disks,
             Need::Hosts(Ability::SlowDisks) => no_slow_disks,
+            Need::Hosts(Ability::Payload) => &unless(
+                matches_payload,
+                "every host needs the kernel module xt_bpf, and TCP port 9 open to the other nodes",
+            ),
+            Need::Hosts(Ability::Packets) => &unless(
+                queues_packets,
+                "every host needs IPv4, NFQUEUE, the capability NET_RAW, and TCP port 9 open to the other nodes",
+            ),
             Need::Hosts(_) => {
                 return Lack::always("only nodes on this machine get that fault; use --cluster netns");
             }

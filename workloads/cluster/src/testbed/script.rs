@@ -38,7 +38,7 @@ pub enum RunAs {
     User(User),
     /// In a user namespace. Its files belong to root, so the user needs no access to the folders of the run.
     Mapped(User),
-    /// A name that the agent of another machine looks up, if it runs as root.
+    /// A name that the agent of another machine looks up, if it runs as root. Empty for the default user.
     OnHost(String),
 }
 
@@ -67,7 +67,7 @@ impl Script {
 
     pub(crate) fn user_on_host(&self) -> Option<String> {
         match &self.user {
-            Some(RunAs::OnHost(name)) => Some(name.clone()),
+            Some(RunAs::OnHost(name)) => Some(name.clone()).filter(|name| !name.is_empty()),
             Some(RunAs::User(_) | RunAs::Mapped(_)) | None => None,
         }
     }

@@ -71,6 +71,9 @@ impl BenchArgs {
     /// The store, and that of `--vs`. The process may move into namespaces, so no thread may have started.
     pub(super) fn setups(&self) -> Result<(Setup, Option<Setup>), Failure> {
         let site = self.remote.site(self.cluster)?;
+        if let Some((site, on)) = site.as_ref().zip(self.of_workers.on.as_ref()) {
+            site.admit(on.hosts());
+        }
         let first = match self.of_program.subject() {
             Some(_) => self.behind_protocol(self.of_program.clone())?,
             // The store is in this process, so there is nothing to start.

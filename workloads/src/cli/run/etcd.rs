@@ -125,7 +125,9 @@ impl StoreUnderTest for EtcdApi {
     }
 
     fn delays(&self, args: &RunArgs) -> Result<Delays, Failure> {
-        args.of_program.latency.of_members(self.members(), || self.lack(Need::Hosts(Ability::Packets)))
+        args.of_program.latency.of_members(self.members(), self.deployment.placement(), || {
+            self.lack(Need::Hosts(Ability::Packets))
+        })
     }
 
     fn parse_faults(&self, names: &str) -> Result<FaultSet, UnknownFault> {

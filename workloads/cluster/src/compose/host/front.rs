@@ -7,14 +7,14 @@
 use super::{
     super::{images::Image, inside},
     docker::{Compose, docker, docker_beside},
-    fresh_image,
-    owner::{self, Owner},
+    fresh_image, leftovers,
+    owner::Owner,
     project::Project,
     shared,
     subnet::{self, Subnet},
     watchdog::Watchdog,
 };
-use crate::{ClusterError, System};
+use crate::{ClusterError, System, remote::Leftover, tool::quoted};
 use nix::sys::statvfs::statvfs;
 use std::{
     env,
@@ -76,7 +76,7 @@ impl Front {
         }
         enough_disk().await?;
         let owner = Owner::own()?;
-        owner::sweep(&owner).await?;
+        leftovers::sweep(true).await?.iter().for_each(Leftover::warn);
         fs::create_dir_all(&self.store)
             .map_err(ClusterError::io(format!("creating {}", self.store.display())))?;
 
@@ -278,11 +278,6 @@ async fn enough_disk() -> Result<(), ClusterError> {
         message: format!("only {} MiB are free, of {} that a run may need", free >> 20, DISK_FREE_MIN >> 20),
         remedy: "make room (docker system prune)".to_owned(),
     })
-}
-
-/// Quotes a word so that compose parses it as one word.
-fn quoted(word: &str) -> String {
-    format!("'{}'", word.replace('\'', "'\\''"))
 }
 
 #[cfg(test)]

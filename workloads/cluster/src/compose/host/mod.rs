@@ -2,6 +2,7 @@
 mod docker;
 mod fresh_image;
 mod front;
+mod leftovers;
 mod owner;
 mod project;
 mod shared;
@@ -11,6 +12,7 @@ mod watchdog;
 pub(super) use docker::{Compose, docker};
 pub use front::Front;
 pub(super) use front::socket;
+pub use leftovers::sweep;
 pub(super) use project::Project;
 pub use subnet::free_subnet;
 pub(super) use watchdog::Watchdog;

@@ -1,6 +1,5 @@
-//! The owner (a process) of containers, networks and volumes, and the removal of leftovers after it has ended.
+//! The owner (a process) of containers, networks and volumes.
 
-use super::{super::labels::OWNER, docker::docker};
 use crate::ClusterError;
 use std::{fs, io};
 
@@ -34,7 +33,7 @@ impl Owner {
         format!("{}/{}/{}/{}", self.boot, self.namespace, self.pid, self.start_ticks)
     }
 
-    fn parse(label: &str) -> Option<Owner> {
+    pub(super) fn parse(label: &str) -> Option<Owner> {
         let mut parts = label.split('/');
         let owner = Owner {
             boot: parts.next()?.to_owned(),
@@ -47,7 +46,7 @@ impl Owner {
 
     /// Whether the process has definitely ended. The daemon and its containers are on this machine, so another boot id
     /// means an earlier boot. Nothing is certain for a pid namespace that is not visible here.
-    fn is_gone(&self, own: &Owner) -> bool {
+    pub(super) fn is_gone(&self, own: &Owner) -> bool {
         self.boot != own.boot
             || self.namespace == own.namespace && start_ticks(self.pid) != Some(self.start_ticks)
     }
@@ -64,33 +63,6 @@ fn start_ticks(pid: u32) -> Option<u64> {
         return None;
     }
     fields.nth(18)?.parse().ok()
-}
-
-/// Removes the leftovers of earlier runs that were killed. Containers of running processes and those from manual use of
-/// compose are not touched.
-///
-/// # Errors
-/// If one of them cannot be removed.
-pub(super) async fn sweep(own: &Owner) -> Result<(), ClusterError> {
-    let gone = |label: &str| Owner::parse(label).is_some_and(|owner| owner.is_gone(own));
-    // Networks and volumes can be removed only after the containers that use them.
-    for (kind, name, remove) in [
-        ("container", "{{.ID}}", &["rm", "--force", "--volumes"][..]),
-        ("network", "{{.ID}}", &["rm"]),
-        ("volume", "{{.Name}}", &["rm", "--force"]),
-    ] {
-        let all = if kind == "container" { &["ls", "--all"][..] } else { &["ls"] };
-        let filter = format!("label={OWNER}");
-        let format = format!("{name}\t{{{{.Label \"{OWNER}\"}}}}");
-        let listed = docker([&[kind], all, &["--filter", &filter, "--format", &format]].concat()).await?;
-        let labelled = listed.lines().filter_map(|line| line.split_once('\t'));
-        let left: Vec<&str> = labelled.filter(|(_, label)| gone(label)).map(|(id, _)| id).collect();
-        if !left.is_empty() {
-            tracing::warn!(kind, count = left.len(), "removing what a killed run has left");
-            docker([&[kind], remove, &left].concat()).await?;
-        }
-    }
-    Ok(())
 }
 
 #[cfg(test)]

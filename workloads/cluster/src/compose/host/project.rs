@@ -3,6 +3,7 @@
 use super::{
     super::labels::{COMPOSE_PROJECT, PROJECT},
     docker::{Compose, docker},
+    owner::Owner,
 };
 use crate::ClusterError;
 use nix::{
@@ -17,6 +18,10 @@ use std::{
     path::{Path, PathBuf},
     time::{SystemTime, UNIX_EPOCH},
 };
+
+const FOLDERS: &str = "/var/tmp";
+/// The file in a project's folder that names its [`Owner`]. The containers of a user's file have no label for that.
+const OWNER_FILE: &str = "owner";
 
 /// A compose project.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,8 +69,24 @@ impl Project {
 
     /// The folder for files that end with the project, such as disks. It is not below the run's folder: containers often mount a folder
     /// above that one, and would keep each other's disks in use.
-    fn folder(&self) -> PathBuf {
-        Path::new("/var/tmp").join(&self.name)
+    pub(super) fn folder(&self) -> PathBuf {
+        Path::new(FOLDERS).join(&self.name)
+    }
+
+    /// Records this process as the owner.
+    pub(super) fn claim(&self) -> Result<(), ClusterError> {
+        let file = self.make_folder()?.join(OWNER_FILE);
+        fs::write(&file, Owner::own()?.label())
+            .map_err(ClusterError::io(format!("writing {}", file.display())))
+    }
+
+    /// The projects of this user, each with the label of its owner.
+    pub(super) fn claimed() -> impl Iterator<Item = (Project, String)> {
+        let entries = fs::read_dir(FOLDERS).into_iter().flatten().flatten();
+        entries.filter(|entry| is_own(&entry.path())).filter_map(|entry| {
+            let project = Project::from_words("plugin", entry.file_name().to_str()?)?;
+            Some((project, fs::read_to_string(entry.path().join(OWNER_FILE)).ok()?))
+        })
     }
 
     /// Creates that folder, unless this user has done so.

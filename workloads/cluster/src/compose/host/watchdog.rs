@@ -1,6 +1,6 @@
 //! Monitors the front process. If it is killed, the watchdog stops the faults and removes the whole project.
 //!
-//! Links reopen without the watchdog as soon as the harness has ended: see [`machine`](super::super::machine()).
+//! Links reopen without the watchdog as soon as the harness has ended, since the agents end with it.
 
 use super::{docker::docker, project::Project};
 use crate::ClusterError;
@@ -32,6 +32,9 @@ pub(in super::super) struct Watchdog(Child);
 impl Watchdog {
     /// Starts a watchdog for a project.
     pub(in super::super) fn post(project: &Project) -> Result<Watchdog, ClusterError> {
+        if let Err(error) = project.claim() {
+            tracing::warn!(%error, "`assay clean` may not find this run's containers");
+        }
         let mut command = Command::new("/proc/self/exe");
         command
             .arg0(env::args_os().next().unwrap_or_else(|| "assay".into()))

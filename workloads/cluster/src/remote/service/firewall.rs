@@ -1,138 +1,199 @@
-//! The agent's own chain of iptables, at the head of `INPUT`. It exists from the first fault on links to the agent's end.
+//! The agent's rules: they cut and disturb links, and keep strangers from the server.
 
-use super::super::protocol::Rule;
-use crate::{
-    Block, ClusterError,
-    iptables::{self, DISCOVERY, PROBE_PORTS},
-    preflight::on_path,
-    process::{Cleanup, mark_prefix},
-    tool::run,
+use super::{
+    super::protocol::{Fence, PROBE_PORT, Powers, Rule},
+    chain::{self, CUTS, Chain, FENCE, Purpose, QUEUE},
+    presence,
 };
+use crate::{
+    Block, ClusterError, Disturbance, Disturbed,
+    iptables::{self, DISCOVERY, PAYLOAD, PROBE_PORTS},
+    netns::Shaper,
+    preflight::on_path,
+    process::mark_prefix,
+};
+use nix::unistd::{Gid, geteuid};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-    process::Command,
+    net::{IpAddr, Ipv4Addr, TcpListener},
 };
 
-/// Removes the chain `$0`, and fails if it remains.
-const REMOVE: &str = concat!(
-    r#"for tool in iptables ip6tables; do $tool -w -F "$0"; while $tool -w -D INPUT -j "$0"; do :; done; "#,
-    r#"$tool -w -X "$0"; ! $tool -w -S "$0" || exit; done"#,
-);
-
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Firewall {
-    chain: String,
-    /// The rules in force, for each program that has the chain: `iptables` or `ip6tables`.
-    rules: BTreeMap<&'static str, Vec<Rule>>,
+    /// By purpose and program. Each exists from its first rule to the agent's end.
+    chains: BTreeMap<(Purpose, &'static str), Chain>,
     /// The counters of rules that have been replaced.
     dropped: BTreeMap<IpAddr, u64>,
-    /// Removes the chain even if the agent is killed.
-    cleanup: Option<Cleanup>,
+    /// Its lanes are the senders' addresses.
+    shaper: Option<Shaper<IpAddr>>,
 }
 
 impl Firewall {
-    pub(super) fn new() -> Firewall {
-        let chain = format!("ASSAY-{:08x}", crc32c::crc32c(mark_prefix().as_bytes()));
-        Firewall { chain, rules: BTreeMap::new(), dropped: BTreeMap::new(), cleanup: None }
+    /// The powers over links.
+    pub(super) async fn powers() -> Powers {
+        let no_links = Firewall::lack().await;
+        let mut powers = Powers::default();
+        if no_links.is_none() {
+            powers.matches_payload = TcpListener::bind((Ipv4Addr::LOCALHOST, PROBE_PORT)).is_ok()
+                && chain::supports(&format!("-m bpf --bytecode \"{PAYLOAD}\"")).await;
+            powers.queues_packets = start_shaper().is_ok() && chain::supports("-j NFQUEUE").await;
+        }
+        Powers { no_links, ..powers }
     }
 
-    /// Why this process cannot cut links.
-    pub(super) async fn lack() -> Option<String> {
-        if !nix::unistd::geteuid().is_root() {
+    async fn lack() -> Option<String> {
+        if !geteuid().is_root() {
             return Some("cutting links needs root, or sudo without a password".to_owned());
         }
         if !on_path("iptables-restore") {
             return Some("there is no program `iptables`; install it".to_owned());
         }
-        let refusal = list("iptables", "INPUT").await.err()?;
+        let refusal = chain::check(chain::tools().await[0]).await.err()?;
         Some(format!("cutting links needs the capability NET_ADMIN: {refusal}"))
     }
 
     pub(super) async fn cuts_ipv6() -> bool {
-        list("ip6tables", "INPUT").await.is_ok()
+        chain::check(chain::tools().await[1]).await.is_ok()
     }
 
-    /// Replaces the rules, atomically for each address family.
+    /// Replaces the rules of a purpose: those for IPv4, and those for IPv6.
+    async fn set(&mut self, purpose: Purpose, rules: [Vec<String>; 2]) -> Result<(), ClusterError> {
+        for (tool, rules) in chain::tools().await.into_iter().zip(rules) {
+            if self.chains.get(&(purpose, tool)).map_or(!rules.is_empty(), |chain| chain.rules != rules) {
+                let chain = self.chains.entry((purpose, tool)).or_insert_with(|| Chain::new(tool, purpose));
+                let listed = chain.set(rules).await?;
+                iptables::add(&mut self.dropped, listed.lines().filter_map(counter));
+            }
+        }
+        Ok(())
+    }
+
     pub(super) async fn block(
         &mut self,
-        all: BTreeSet<Rule>,
+        all: &BTreeSet<Rule>,
         spared: &BTreeSet<u16>,
     ) -> Result<(), ClusterError> {
-        for (tool, is_v4) in [("iptables", true), ("ip6tables", false)] {
-            let rules: Vec<Rule> = all.iter().copied().filter(|rule| rule.from.is_ipv4() == is_v4).collect();
-            let present = self.rules.get(tool);
-            if present.map_or(rules.is_empty(), |present| *present == rules) {
-                continue;
-            }
-            // Another program may have removed the chain, or the jump to it.
-            let listed = self.listed(tool).await?;
-            let text = render(&self.chain, &rules, spared, !listed.contains(&format!(" -j {}", self.chain)));
-            self.cleanup.get_or_insert_with(|| Cleanup::new(REMOVE, &self.chain));
-            run(Command::new(format!("{tool}-restore")).args(["-w", "-n"]), &text).await?;
-            self.rules.insert(tool, rules);
-            iptables::add(&mut self.dropped, listed.lines().filter_map(|line| counter(&self.chain, line)));
+        self.set(CUTS, [true, false].map(|is_v4| cuts(all, spared, is_v4))).await
+    }
+
+    pub(super) async fn disturb(
+        &mut self,
+        senders: &BTreeMap<IpAddr, Disturbance>,
+        spared: &BTreeSet<u16>,
+    ) -> Result<(), ClusterError> {
+        let mut rules = Vec::new();
+        if !senders.is_empty() {
+            self.shaper = Some(self.shaper.take().map_or_else(start_shaper, Ok)?);
+            // Probes skip the queue, so that a slow link does not pass for a cut one. Duplicates arrive on `lo`.
+            rules.extend(spared.iter().chain([&PROBE_PORT]).flat_map(spare));
+            let enqueue =
+                |from| format!("! -i lo -s {from} -j NFQUEUE --queue-num {} --queue-bypass", queue());
+            rules.extend(senders.keys().map(enqueue));
+        }
+        if let Some(shaper) = &self.shaper {
+            shaper.shape(senders);
+        }
+        self.set(QUEUE, [rules, Vec::new()]).await
+    }
+
+    pub(super) fn disturbed(&self) -> BTreeMap<IpAddr, Disturbed> {
+        self.shaper.as_ref().map(Shaper::counts).unwrap_or_default()
+    }
+
+    /// Closes the fence's ports, and those of all processes in `group`. Returns whether the kernel could do the second.
+    pub(super) async fn fence(&mut self, fence: &Fence, group: Option<Gid>) -> Result<bool, ClusterError> {
+        let has_ipv6 = Firewall::cuts_ipv6().await;
+        let rules = |group| {
+            [
+                fence_rules(fence, group, true),
+                if has_ipv6 { fence_rules(fence, group, false) } else { Vec::new() },
+            ]
+        };
+        if group.is_some() && self.set(FENCE, rules(group)).await.is_ok() {
+            return Ok(true);
+        }
+        self.set(FENCE, rules(None)).await.map(|()| false)
+    }
+
+    /// Sets up the fence again after a firewall's manager has removed it.
+    pub(super) async fn repair_fence(&mut self) -> Result<(), ClusterError> {
+        for (_, chain) in self.chains.iter_mut().filter(|((purpose, _), _)| *purpose == FENCE) {
+            chain.repair().await?;
         }
         Ok(())
     }
 
     pub(super) async fn dropped(&self) -> Result<BTreeMap<IpAddr, u64>, ClusterError> {
         let mut all = self.dropped.clone();
-        for (tool, _) in self.rules.iter().filter(|(_, rules)| !rules.is_empty()) {
-            let listed = self.listed(tool).await?;
-            iptables::check_in_force(&listed, &self.chain)?;
-            iptables::add(&mut all, listed.lines().filter_map(|line| counter(&self.chain, line)));
+        for ((purpose, _), chain) in &self.chains {
+            if *purpose == CUTS && !chain.rules.is_empty() {
+                let listed = chain.listed().await?;
+                iptables::check_in_force(&listed, &presence::name())?;
+                iptables::add(&mut all, listed.lines().filter_map(counter));
+            }
         }
         Ok(all)
     }
 
-    pub(super) async fn remove(&mut self) -> Result<(), ClusterError> {
-        if self.cleanup.is_some() {
-            run(Command::new("sh").args(["-c", REMOVE, &self.chain]), "").await?;
-            (self.cleanup, self.rules) = Default::default();
+    /// Removes the chains of these purposes, even if one fails.
+    pub(super) async fn remove(&mut self, purposes: &[Purpose]) -> Result<(), ClusterError> {
+        let mut outcome = Ok(());
+        for key in Vec::from_iter(self.chains.keys().copied().filter(|key| purposes.contains(&key.0))) {
+            let removed = self.chains[&key].remove().await;
+            outcome = outcome.and(removed.map(|()| drop(self.chains.remove(&key))));
         }
-        Ok(())
-    }
-
-    /// The rules of `INPUT`, and of the chain if it exists. A host may have very many other chains.
-    async fn listed(&self, tool: &str) -> Result<String, ClusterError> {
-        let (input, own) = tokio::join!(list(tool, "INPUT"), list(tool, &self.chain));
-        Ok(input? + &own.unwrap_or_default())
+        self.shaper = None;
+        outcome
     }
 }
 
-async fn list(tool: &str, chain: &str) -> Result<String, ClusterError> {
-    run(Command::new(tool).args(["-w", "-v", "-S", chain]), "").await
+/// Other programs of a host take the low numbers.
+fn queue() -> u16 {
+    presence::number(mark_prefix()) as u16 | 0x8000
 }
 
-/// Input for `iptables-restore -n`. Naming the chain clears it.
-fn render(chain: &str, rules: &[Rule], spared: &BTreeSet<u16>, is_new: bool) -> String {
-    let spare = |port| ["--dport", "--sport"].map(|side| format!("-p tcp {side} {port} -j RETURN"));
+fn start_shaper() -> Result<Shaper<IpAddr>, ClusterError> {
+    Shaper::with_lanes(queue(), |from, _| Some(from.into()))
+}
+
+fn spare(port: &u16) -> [String; 2] {
+    ["--dport", "--sport"].map(|side| format!("-p tcp {side} {port} -j RETURN"))
+}
+
+fn cuts(all: &BTreeSet<Rule>, spared: &BTreeSet<u16>, is_v4: bool) -> Vec<String> {
     let drop = |rule: &Rule| match rule.port {
         Some(port) => iptables::drops(rule.from, None, Block::ClientPort, port, PROBE_PORTS),
-        // A floating address may move to this host during the fault.
-        None => iptables::drops(rule.from, None, Block::Packets, 0, PROBE_PORTS)
-            .iter()
-            .map(|rule| format!("! -i lo {rule}"))
-            .collect(),
+        None => {
+            let block = if rule.is_payload_only { Block::Payload } else { Block::Packets };
+            let drops = iptables::drops(rule.from, None, block, 0, PROBE_PORTS);
+            // A floating address may move to this host during the fault.
+            drops.iter().map(|rule| format!("! -i lo {rule}")).collect()
+        }
     };
-    let discovery =
-        DISCOVERY.into_iter().filter(|_| rules.iter().any(|rule| rule.from.is_ipv6())).map(str::to_owned);
-    let all = spared
-        .iter()
-        .flat_map(spare)
-        .filter(|_| !rules.is_empty())
-        .chain(discovery)
-        .chain(rules.iter().flat_map(drop));
-    let lines: String = all.map(|rule| format!("-A {chain} {rule}\n")).collect();
-    let jump = if is_new { format!("-I INPUT 1 -j {chain}\n") } else { String::new() };
-    format!("*filter\n:{chain} - [0:0]\n{lines}{jump}COMMIT\n")
+    let drops: Vec<String> = all.iter().filter(|rule| rule.from.is_ipv4() == is_v4).flat_map(drop).collect();
+    if drops.is_empty() {
+        return drops;
+    }
+    let discovery = DISCOVERY.into_iter().filter(|_| !is_v4).map(str::to_owned);
+    spared.iter().flat_map(spare).chain(discovery).chain(drops).collect()
 }
 
-/// Reads a line such as `-A ASSAY-1 -s 10.0.0.1/32 -p udp -c 41 2460 -j DROP`.
-fn counter(chain: &str, line: &str) -> Option<(IpAddr, u64)> {
+/// Drops the server's half of the TCP handshake, since only outgoing packets have an owner. So the fence also closes ports
+/// that no system file names. Source: iptables-extensions(8).
+fn fence_rules(fence: &Fence, group: Option<Gid>, is_v4: bool) -> Vec<String> {
+    let passing = ["! -p tcp", "-p tcp ! --tcp-flags SYN,ACK SYN,ACK", "-o lo"].map(str::to_owned);
+    let admitted = fence.admitted.iter().filter(|to| to.is_ipv4() == is_v4).map(|to| format!("-d {to}"));
+    let ports = fence.ports.iter().filter(|port| port.is_ipv4() == is_v4);
+    let closed = ports.map(|port| format!("-s {} -p tcp --sport {}", port.ip(), port.port()));
+    let owned = group.map(|group| format!("-m owner --gid-owner {group} --suppl-groups"));
+    let returns = passing.into_iter().chain(admitted).map(|rule| rule + " -j RETURN");
+    returns.chain(closed.chain(owned).map(|rule| rule + " -j DROP")).collect()
+}
+
+/// Reads a line such as `-A ASSAY-1 -s 10.0.0.1/32 -p udp -c 41 2460 -j DROP`, if it is of this agent's cuts.
+fn counter(line: &str) -> Option<(IpAddr, u64)> {
     let after = |flag| line.split(' ').skip_while(|word| *word != flag).nth(1);
-    if after("-A")? != chain || !iptables::is_of_store(line) {
+    if after("-A")? != presence::name() || !iptables::is_of_store(line) {
         return None;
     }
     Some((after("-s")?.split('/').next()?.parse().ok()?, after("-c")?.parse().ok()?))
@@ -145,12 +206,13 @@ mod tests {
     #[test]
     fn ssh_passes_before_any_rule_drops() {
         let from: IpAddr = "10.0.0.1".parse().unwrap();
-        let text = render("C", &[Rule { from, port: None }], &[22].into(), true);
-        let spared = "-A C -p tcp --dport 22 -j RETURN\n-A C -p tcp --sport 22 -j RETURN\n";
-        assert!(text.starts_with(&format!("*filter\n:C - [0:0]\n{spared}")), "{text}");
-        assert!(text.ends_with("-A C ! -i lo -s 10.0.0.1 -j DROP\n-I INPUT 1 -j C\nCOMMIT\n"), "{text}");
-        assert_eq!(render("C", &[], &[22].into(), false), "*filter\n:C - [0:0]\nCOMMIT\n");
-        assert_eq!(counter("C", "-A C -s 10.0.0.1/32 -p udp -c 41 2460 -j DROP"), Some((from, 41)));
-        assert_eq!(counter("C", "-A C -p tcp -m tcp --dport 22 -c 5 9 -j RETURN"), None);
+        let all = [Rule { from, port: None, is_payload_only: false }].into();
+        let rules = cuts(&all, &[22].into(), true);
+        assert_eq!(rules[..2], ["-p tcp --dport 22 -j RETURN", "-p tcp --sport 22 -j RETURN"]);
+        assert_eq!(rules.last().unwrap(), "! -i lo -s 10.0.0.1 -j DROP");
+        assert!(cuts(&all, &[22].into(), false).is_empty());
+        let counted = |rule| counter(&format!("-A {} {rule}", presence::name()));
+        assert_eq!(counted("-s 10.0.0.1/32 -p udp -c 41 2460 -j DROP"), Some((from, 41)));
+        assert_eq!(counted("-p tcp -m tcp --dport 22 -c 5 9 -j RETURN"), None);
     }
 }

@@ -1,10 +1,17 @@
 //! The agent: does what the harness asks on its input, and leaves nothing behind when that ends or falls silent.
 
+mod account;
+mod chain;
 mod firewall;
+mod folder;
 mod freezer;
+mod home;
 mod keeper;
 mod node;
+mod presence;
+mod probes;
 mod requests;
+mod sweep;
 
 use super::{
     protocol::{GREETING, SILENCE_LIMIT, VERSION},
@@ -12,6 +19,8 @@ use super::{
 };
 use crate::ClusterError;
 use crate::task::{WaitFor, erased};
+pub(super) use account::DEFAULT_USER;
+pub use folder::Folder;
 pub use keeper::wait_for_agent;
 use requests::Service;
 use std::{
@@ -22,6 +31,7 @@ use std::{
     sync::Arc,
     thread,
 };
+pub use sweep::sweep_here;
 use tokio::{
     signal::unix::{SignalKind, signal},
     task::JoinSet,
@@ -35,8 +45,11 @@ use tokio::{
 pub fn serve() -> Result<(), ClusterError> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     let runtime = runtime.map_err(ClusterError::io("starting the agent"))?;
+    let _name = presence::hold(&presence::name()).map_err(ClusterError::io("naming the agent"))?;
+    let _sudo = presence::die_if_stopped().map_err(ClusterError::io("starting a thread"))?;
     let outcome = runtime.wait_for(async {
-        let service = Arc::new(Service::new());
+        let service = Arc::new(Service::default());
+        tokio::spawn(erased(Arc::clone(&service).keep_fence()));
         let served = converse(&service).await.map_err(ClusterError::io("talking to the harness"));
         service.end().await.and(served)
     });

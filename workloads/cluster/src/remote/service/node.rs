@@ -1,6 +1,11 @@
 //! The node of an agent: its folder, its server, its adapter and its scripts.
 
-use super::super::protocol::{Action, Paths, Role, ServerReply};
+use super::{
+    super::protocol::{Action, Paths, Role, ServerReply},
+    account::Account,
+    home::Home,
+    presence,
+};
 use crate::{
     ClusterError, Node, NodeIndex, ProcessState, SERVER_ARGV0,
     address::Address,
@@ -9,20 +14,17 @@ use crate::{
         work::{Storage, Work},
     },
     local::Plain,
-    process::Cleanup,
-    testbed::{Hosts, Launch, Process, RunAs, Script, Server},
+    testbed::{Hosts, Launch, Process, Script, Server},
 };
-use nix::unistd::{User, geteuid, mkdtemp};
 use serde_json::{Value, json};
 use std::{
     collections::BTreeMap,
     env,
-    fs::{self, File, Permissions},
+    fs::{self, File},
     io::{self, Read, Seek, SeekFrom},
     net::SocketAddr,
-    os::linux::net::SocketAddrExt,
-    os::unix::{self, fs::PermissionsExt, net::UnixDatagram, process::CommandExt},
-    path::{Component, Path, PathBuf},
+    os::unix::net::UnixDatagram,
+    path::{Path, PathBuf},
     process::Command,
     sync::{Arc, Mutex as StdMutex, PoisonError},
     time::{Duration, Instant},
@@ -33,11 +35,11 @@ use tokio::{
     time::sleep,
 };
 
-/// Removes the folder `$0` after the agent was killed. The server and the disk go first.
-const REMOVE: &str = r#"sleep 2; rm -rf "$0""#;
 /// Time between two looks at the log, and the longest wait for news.
 const LOG_POLL: Duration = Duration::from_millis(10);
 const LOG_WAIT: Duration = Duration::from_secs(2);
+/// PostgreSQL and etcd want no other.
+const DATA_MODE: u32 = 0o700;
 
 #[derive(Debug)]
 pub(super) struct OwnNode {
@@ -50,59 +52,8 @@ pub(super) struct OwnNode {
     hosts: Plain,
     storage: Arc<Storage>,
     disk: Mutex<Option<Disk>>,
-    folder: Folder,
+    pub(super) home: Home,
     reservations: Mutex<Vec<UnixDatagram>>,
-}
-
-/// The only folder in which the agent writes.
-#[derive(Debug)]
-struct Folder {
-    path: PathBuf,
-    _cleanup: Cleanup,
-}
-
-impl Folder {
-    /// `/tmp` is often in memory, where a sync does nothing.
-    fn create() -> Result<Folder, ClusterError> {
-        let parent = env::var_os("TMPDIR").map_or_else(|| PathBuf::from("/var/tmp"), PathBuf::from);
-        let create = || {
-            let path = mkdtemp(&parent.join("assay-XXXXXX"))?;
-            let folder = Folder { _cleanup: Cleanup::new(REMOVE, &path), path };
-            fs::create_dir(folder.files())?;
-            // Servers may run as other users.
-            [&folder.path, &folder.files()]
-                .iter()
-                .try_for_each(|path| fs::set_permissions(path, Permissions::from_mode(0o711)))?;
-            let own = env::current_exe()?;
-            for link in ["assay", SERVER_ARGV0].map(|name| folder.path.join(name)) {
-                fs::hard_link(&own, &link).or_else(|_| unix::fs::symlink(&own, &link))?;
-            }
-            Ok(folder)
-        };
-        create().map_err(ClusterError::io(format!(
-            "creating a folder in {} (TMPDIR names another)",
-            parent.display()
-        )))
-    }
-
-    /// The working directory of scripts.
-    fn files(&self) -> PathBuf {
-        self.path.join("files")
-    }
-
-    fn remove(&self) -> Result<(), ClusterError> {
-        match fs::remove_dir_all(&self.path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            removed => removed.map_err(ClusterError::io(format!("removing {}", self.path.display()))),
-        }
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        // Only a node that could not be created still has it, and that error is the one to report.
-        let _ = self.remove();
-    }
 }
 
 impl OwnNode {
@@ -110,29 +61,54 @@ impl OwnNode {
         name: String,
         has_disk: bool,
         addresses: &[SocketAddr],
+        account: Option<Account>,
     ) -> Result<OwnNode, ClusterError> {
         let reservations = Mutex::new(addresses.iter().map(reserve).collect::<Result<_, _>>()?);
-        let (folder, index) = (Folder::create()?, NodeIndex(0));
-        let disk = if has_disk { Some(Disk::make(&folder.path, index).await?) } else { None };
+        if let Some(account) = &account {
+            account.check().await?;
+        }
+        let home = Home::create(account)?;
+        let index = NodeIndex(0);
+        let disk = if has_disk { Some(Disk::make(&home.data, index).await?) } else { None };
+        let data = disk.as_ref().map_or_else(|| home.of_server().join("data"), Disk::data);
+        let made =
+            home.hand_over(&data.with_file_name(""), 0o711).and_then(|()| home.make_folder(&data, DATA_MODE));
+        made.map_err(ClusterError::io(format!("creating {}", data.display())))?;
+        if let Some(disk) = &disk {
+            disk.sync().await?;
+        }
         let (client_url, peer_url, peer_listen_url) = Default::default();
-        let address =
-            Address { index, client_url, peer_url, peer_listen_url, data: disk.as_ref().map(Disk::data) };
-        let node = Node { name, ..address.into_node(&folder.path) };
+        let address = Address { index, client_url, peer_url, peer_listen_url, data: Some(data) };
+        let node = Node { name, ..address.into_node(&home.data) };
         Ok(OwnNode {
             storage: Storage::of(&node),
-            adapter: (Node { log: folder.path.join("adapter.log"), ..node.clone() }, Mutex::default()),
+            adapter: (Node { log: home.data.join("adapter.log"), ..node.clone() }, Mutex::default()),
             pipes: Arc::default(),
             node,
             server: Mutex::default(),
             hosts: Plain::new(Vec::new())?,
             disk: Mutex::new(disk),
-            folder,
+            home,
             reservations,
         })
     }
 
-    pub(super) fn paths(&self) -> Paths {
-        Paths { data: self.node.data.clone(), server: self.folder.path.join(SERVER_ARGV0) }
+    /// Puts this program and others within the reach of the server's user.
+    pub(super) async fn offer(&self, others: &[PathBuf]) -> Result<Paths, ClusterError> {
+        let own = env::current_exe().map_err(ClusterError::io("finding the agent's program"))?;
+        let own = self.home.offer(&own, Path::new("assay")).await?;
+        let server = self.home.offer(&own, Path::new(SERVER_ARGV0)).await?;
+        let mut programs = Vec::new();
+        for (number, program) in others.iter().enumerate() {
+            let name = Path::new(&format!("bin{number}")).join(program.file_name().unwrap_or_default());
+            programs.push(self.home.offer(program, &name).await?);
+        }
+        Ok(Paths { data: self.node.data.clone(), server, programs: Some(programs) })
+    }
+
+    /// The server's user. The harness of an earlier release names it in each request.
+    pub(super) fn account(&self, named: Option<String>) -> Result<Option<Account>, ClusterError> {
+        if self.home.account.is_some() { Ok(self.home.account.clone()) } else { Account::find(named) }
     }
 
     pub(super) async fn remove(&self) -> Result<(), ClusterError> {
@@ -140,12 +116,15 @@ impl OwnNode {
         let killed = killed.and(self.adapter.1.lock().await.kill(&self.adapter.0).await);
         self.disk.lock().await.take();
         self.reservations.lock().await.clear();
-        killed.and(self.folder.remove())
+        killed.and(self.home.remove())
     }
 
     pub(super) async fn wipe(&self) -> Result<(), ClusterError> {
         self.storage.note_wipe();
-        self.hosts.wipe(&self.node).await
+        self.hosts.wipe(&self.node).await?;
+        self.home
+            .make_folder(&self.node.data, DATA_MODE)
+            .map_err(ClusterError::io("creating the data folder"))
     }
 
     pub(super) async fn work(&self, work: Work) -> Result<Value, ClusterError> {
@@ -153,28 +132,24 @@ impl OwnNode {
         self.storage.execute(work, disk.as_ref(), async { self.server.lock().await.pids() }).await
     }
 
-    pub(super) fn store(&self, path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
-        if !path.components().all(|part| matches!(part, Component::Normal(_))) {
-            return Err(io::Error::other("it is outside the agent's folder"));
-        }
-        let path = self.folder.files().join(path);
-        fs::create_dir_all(path.parent().unwrap_or(&path))?;
-        fs::write(&path, content)?;
-        fs::set_permissions(&path, Permissions::from_mode(mode & 0o777))
-    }
-
     pub(super) async fn run(
         &self,
         text: String,
         variables: BTreeMap<String, String>,
-        user: Option<String>,
+        account: Option<Account>,
         limit: Duration,
         is_logged: bool,
-    ) -> Result<Result<String, String>, ClusterError> {
-        let (folder, variables, user) = (self.folder.files(), self.with_program(variables), find_user(user)?);
+    ) -> Result<String, String> {
+        let variables = self.complete(variables, account.as_ref());
         let log = is_logged.then(|| self.node.log.clone());
-        let script = Script { text, variables, folder, user: user.map(RunAs::User), limit, log };
-        Ok(self.hosts.run(self.node.index, &script).await)
+        let script = Script { text, variables, folder: self.home.files(), user: None, limit, log };
+        let spawn = |mut command| {
+            if let Some(account) = &account {
+                account.apply(&mut command);
+            }
+            self.hosts.spawn(self.node.index, command)
+        };
+        script.run(spawn).await
     }
 
     fn process(&self, role: Role) -> (&Node, &Mutex<Process>) {
@@ -188,8 +163,21 @@ impl OwnNode {
         self.pipes.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
-    fn with_program(&self, mut variables: BTreeMap<String, String>) -> BTreeMap<String, String> {
-        variables.insert("ASSAY".to_owned(), self.folder.path.join("assay").display().to_string());
+    /// Adds the variables that only the host knows. The folders of the login may be closed to another user.
+    fn complete(
+        &self,
+        mut variables: BTreeMap<String, String>,
+        account: Option<&Account>,
+    ) -> BTreeMap<String, String> {
+        let text = |path: PathBuf| path.display().to_string();
+        variables.insert("ASSAY".to_owned(), text(self.home.programs.join("assay")));
+        if let Some(Account { name, .. }) = account.filter(|account| !account.uid.is_root()) {
+            let values =
+                [text(self.home.of_server()), text(self.home.temporary()), name.clone(), name.clone()];
+            for (variable, value) in ["HOME", "TMPDIR", "USER", "LOGNAME"].into_iter().zip(values) {
+                variables.entry(variable.to_owned()).or_insert(value);
+            }
+        }
         variables
     }
 
@@ -209,12 +197,13 @@ impl OwnNode {
             Action::ExpectedEnd => json!(server.expected_end().await),
             Action::Crashes => json!(server.crashes(node).await),
             Action::Start { words, variables, user } => {
-                let (user, variables) = (find_user(user)?, self.with_program(variables));
+                let account = self.account(user)?;
+                let variables = self.complete(variables, account.as_ref());
                 let launch = || {
                     let mut command = Command::new(words.first().map_or("", String::as_str));
-                    command.args(words.iter().skip(1)).envs(&variables).current_dir(self.folder.files());
-                    if let Some(user) = &user {
-                        command.gid(user.gid.as_raw()).uid(user.uid.as_raw());
+                    command.args(words.iter().skip(1)).envs(&variables).current_dir(self.home.files());
+                    if let Some(account) = &account {
+                        account.apply(&mut command);
                     }
                     let (mut launch, pipes) = (Launch::from(command), Arc::clone(&self.pipes));
                     match role {
@@ -264,23 +253,12 @@ impl OwnNode {
     }
 }
 
-/// Keeps other runs from an address while its server starts or is down. An abstract socket belongs to the network namespace, like
-/// the port, and disappears with the agent. Source: unix(7).
+/// Keeps other runs from an address while its server starts or is down.
 fn reserve(address: &SocketAddr) -> Result<UnixDatagram, ClusterError> {
-    let name = unix::net::SocketAddr::from_abstract_name(format!("assay-{address}"));
-    name.and_then(|name| UnixDatagram::bind_addr(&name)).map_err(|error| match error.kind() {
+    presence::hold(&format!("assay-{address}")).map_err(|error| match error.kind() {
         io::ErrorKind::AddrInUse => ClusterError::Spec(format!(
             "another run of Assay uses {address}; wait for its end, or take another port or other hosts"
         )),
         _ => ClusterError::io(format!("reserving {address}"))(error),
     })
-}
-
-/// The user for a server that must not run as root. An agent that is not root keeps its own.
-fn find_user(name: Option<String>) -> Result<Option<User>, ClusterError> {
-    let find = |name: String| {
-        let text = format!("there is no user `{name}`; install the server, or name another `user`");
-        User::from_name(&name).ok().flatten().ok_or(ClusterError::Spec(text))
-    };
-    name.filter(|_| geteuid().is_root()).map(find).transpose()
 }

@@ -5,46 +5,75 @@ use super::{
         protocol::{Facts, Powers, Request},
         stream::{self, Stream},
     },
+    account::Account,
+    chain::{CUTS, FENCE, QUEUE},
     firewall::Firewall,
     freezer::{Freezer, await_release, of_container},
     node::OwnNode,
+    probes,
+    sweep::{is_busy, sweep_here},
 };
-use crate::{ClusterError, disk::Throttle, preflight::no_loop_devices, testbed::Port};
+use crate::{ClusterError, disk::Throttle, preflight::no_loop_devices, task::erased, testbed::Port};
 use serde::Serialize;
 use serde_json::Value;
 use std::{
     io,
     net::{IpAddr, SocketAddr},
     sync::Arc,
+    time::Duration,
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
+    net::{TcpListener, TcpStream},
     process::{ChildStdin, ChildStdout},
     sync::{Mutex, OnceCell},
+    task::JoinSet,
+    time::sleep,
 };
 
-#[derive(Debug)]
+/// Time between two looks whether the fence still stands.
+const FENCE_POLL: Duration = Duration::from_secs(2);
+
+#[derive(Debug, Default)]
 pub(super) struct Service {
     firewall: Mutex<Firewall>,
     /// The agent of a pod that exists has none, and needs no writable folder.
     node: OnceCell<OwnNode>,
     freezer: Mutex<Option<Freezer>>,
+    listeners: Mutex<JoinSet<()>>,
 }
 
 impl Service {
-    pub(super) fn new() -> Service {
-        Service { firewall: Mutex::new(Firewall::new()), node: OnceCell::new(), freezer: Mutex::default() }
+    pub(super) async fn keep_fence(self: Arc<Self>) {
+        loop {
+            sleep(FENCE_POLL).await;
+            // After an error, the next round tries again.
+            let _ = self.firewall.lock().await.repair_fence().await;
+        }
     }
 
-    /// Heals the links first, since that is what others wait for. It may be called repeatedly.
+    async fn listen(&self, addresses: Vec<SocketAddr>) -> Vec<u16> {
+        let mut listeners = self.listeners.lock().await;
+        listeners.shutdown().await;
+        let mut open = Vec::new();
+        for address in addresses {
+            if let Ok(listener) = TcpListener::bind(address).await {
+                listeners.spawn(erased(probes::receive(listener)));
+                open.push(address.port());
+            }
+        }
+        open
+    }
+
+    /// Heals the links first, since that is what others wait for. The fence outlives the server. It may be called repeatedly.
     pub(super) async fn end(&self) -> Result<(), ClusterError> {
         self.freezer.lock().await.take();
-        let healed = self.firewall.lock().await.remove().await;
-        match self.node.get() {
-            Some(node) => healed.and(node.remove().await),
-            None => healed,
+        let mut firewall = self.firewall.lock().await;
+        let mut healed = firewall.remove(&[CUTS, QUEUE]).await;
+        if let Some(node) = self.node.get() {
+            healed = healed.and(node.remove().await);
         }
+        healed.and(firewall.remove(&[FENCE]).await)
     }
 
     /// Answers the request on a stream, or returns the stream if it asks for the end.
@@ -74,9 +103,20 @@ impl Service {
             Request::Hello => json(facts().await),
             Request::Addresses => json(addresses()),
             Request::Ping | Request::End | Request::Connect(_) | Request::Talk => Value::Null,
-            Request::Block { rules, spared } => {
-                self.firewall.lock().await.block(rules, &spared).await.map(json)?
+            Request::Block { rules, spared, disturbed } => {
+                let mut firewall = self.firewall.lock().await;
+                firewall.block(&rules, &spared).await?;
+                firewall.disturb(&disturbed, &spared).await.map(json)?
             }
+            Request::Disturbed => json(self.firewall.lock().await.disturbed()),
+            Request::Fence(fence) => {
+                let group = self.node.get().and_then(|node| node.home.account.as_ref()?.tag);
+                json(self.firewall.lock().await.fence(&fence, group).await?)
+            }
+            Request::Listen(addresses) => json(self.listen(addresses).await),
+            Request::Probe(address) => json(probes::send(address).await),
+            Request::Sweep { removes } => json(sweep_here(removes).await),
+            Request::IsBusy => json(is_busy()),
             Request::Dropped => json(self.firewall.lock().await.dropped().await?),
             Request::Knock(address) => json(Port::of(TcpStream::connect(address)).await),
             Request::Freeze { container, is_fatal } => {
@@ -91,8 +131,11 @@ impl Service {
                 let threads = await_release(of_container(&container)).await;
                 json(threads.map_err(ClusterError::io("looking at the store's container"))?)
             }
-            Request::Prepare { name, disk, reserved } => {
-                json(self.node.get_or_try_init(|| OwnNode::create(name, disk, &reserved)).await?.paths())
+            Request::Prepare { name, disk, reserved, user, programs } => {
+                let account = Account::find(user)?;
+                let node =
+                    self.node.get_or_try_init(|| OwnNode::create(name, disk, &reserved, account)).await?;
+                json(node.offer(&programs).await?)
             }
             Request::File { path, mode, bytes } => {
                 let mut content = Vec::new();
@@ -102,12 +145,14 @@ impl Service {
                     .await
                     .map_err(ClusterError::io("receiving a file"))?;
                 node()?
+                    .home
                     .store(&path, mode, &content)
                     .map(json)
                     .map_err(ClusterError::io(format!("writing {}", path.display())))?
             }
-            Request::Script { text, variables, user, limit, is_logged } => {
-                json(node()?.run(text, variables, user, limit, is_logged).await?)
+            Request::Script { text, variables, user, limit, is_logged, is_of_server } => {
+                let account = if is_of_server { node()?.account(user)? } else { Account::find(user)? };
+                json(node()?.run(text, variables, account, limit, is_logged).await)
             }
             Request::Server { role, expects_end, action } => {
                 json(node()?.act(role, expects_end, action).await?)
@@ -144,7 +189,7 @@ async fn facts() -> Facts {
     Facts {
         addresses,
         cuts_ipv6: Firewall::cuts_ipv6().await,
-        powers: Powers { no_links: Firewall::lack().await, no_disks, no_slow_disks },
+        powers: Powers { no_disks, no_slow_disks, ..Firewall::powers().await },
     }
 }
 

@@ -4,7 +4,7 @@ use crate::{
     cli::Failure,
     cluster::{Ability, Delays, Disturbance, Lack, Link, NodeIndex, testbed::Need},
 };
-use program::{Conditions, Latency, Subject};
+use program::{Conditions, Latency, Placement, Subject};
 use std::{fmt, str::FromStr, time::Duration};
 
 /// The one-way latency between nodes, such as `2ms,n1+n2/n3=40ms`.
@@ -96,7 +96,8 @@ impl Latencies {
         match subject.is_program() {
             true if self.rules.is_empty() => Ok(Delays::new()),
             true => Err(refusal("groups are for servers; give a --program one latency, such as 10ms")),
-            false => self.delays(subject.nodes(), || subject.lack(Need::Hosts(Ability::Packets))),
+            false => self
+                .delays(subject.nodes(), subject.placement(), || subject.lack(Need::Hosts(Ability::Packets))),
         }
     }
 
@@ -104,12 +105,22 @@ impl Latencies {
     pub(in crate::cli) fn of_members(
         &self,
         members: usize,
+        placement: Option<&Placement>,
         lack: impl FnOnce() -> Option<Lack>,
     ) -> Result<Delays, Failure> {
-        self.delays(&Vec::from_iter((0..members).map(|at| NodeIndex(at).to_string())), lack)
+        self.delays(&Vec::from_iter((0..members).map(|at| NodeIndex(at).to_string())), placement, lack)
     }
 
-    fn delays(&self, nodes: &[String], lack: impl FnOnce() -> Option<Lack>) -> Result<Delays, Failure> {
+    fn delays(
+        &self,
+        nodes: &[String],
+        placement: Option<&Placement>,
+        lack: impl FnOnce() -> Option<Lack>,
+    ) -> Result<Delays, Failure> {
+        let lack = || match placement.and_then(Placement::site) {
+            Some(_) => Lack::always("only nodes on this machine get a steady delay; use --cluster netns"),
+            None => lack(),
+        };
         if let Some(lack) = (!self.is_zero()).then(lack).flatten() {
             return Err(refusal(&format!(
                 "the packets between these nodes cannot be delayed: {}",
@@ -172,7 +183,7 @@ mod tests {
         ] {
             let latencies = parse(text);
             assert_eq!(parse(&latencies.to_string()), latencies);
-            let delays = latencies.of_members(3, || None).unwrap();
+            let delays = latencies.of_members(3, None, || None).unwrap();
             let delay = |(from, to): (usize, usize)| {
                 delays
                     .get(&Link::new(NodeIndex(from), NodeIndex(to)))
@@ -206,9 +217,11 @@ mod tests {
             ("exponential:5ms", None, "constant or uniform"),
             ("5ms", Lack::always("no queues"), "no queues"),
         ] {
-            let Err(Failure::Usage(error)) = parse(text).of_members(3, || lack) else { panic!("{text}") };
+            let Err(Failure::Usage(error)) = parse(text).of_members(3, None, || lack) else {
+                panic!("{text}")
+            };
             assert!(error.contains(why), "{text}: {error}");
         }
-        assert!(parse("0ms").of_members(3, || Lack::always("no queues")).is_ok());
+        assert!(parse("0ms").of_members(3, None, || Lack::always("no queues")).is_ok());
     }
 }
