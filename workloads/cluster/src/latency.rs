@@ -4,7 +4,8 @@
 //! counters, and stays when they are healed.
 
 use crate::{
-    ClusterError, Disturbance, Link, netns::Lab, supervised, task::erased, testbed::Testbed, virtual_time,
+    ClusterError, Disturbance, Disturbed, Link, netns::Lab, supervised, task::erased, testbed::Testbed,
+    virtual_time,
 };
 use std::{
     collections::BTreeMap,
@@ -34,9 +35,22 @@ impl Testbed {
             return Ok(None);
         }
         if virtual_time::is_chosen() {
-            return supervised::delay_links(delays).map(|()| None);
+            supervised::delay_links(delays, Some(supervisor::PROBE_PORT))?;
+            self.prove_delays(delays, &|| supervised::disturbed(supervised::LATENCY)).await?;
+            return supervised::delay_links(delays, None).map(|()| None);
         }
-        let (shaper, start) = (Lab::start_delays(delays).await?, Instant::now());
+        let shaper = Lab::start_delays(delays).await?;
+        self.prove_delays(delays, &|| shaper.counts()).await?;
+        Lab::exempt_probes().await?;
+        Ok(Some(shaper))
+    }
+
+    async fn prove_delays(
+        self: &Arc<Self>,
+        delays: &Delays,
+        counts: &(dyn Fn() -> BTreeMap<Link, Disturbed> + Sync),
+    ) -> Result<(), ClusterError> {
+        let start = Instant::now();
         let mut unproved: Vec<Link> = delays.keys().copied().collect();
         loop {
             let mut probes = JoinSet::new();
@@ -45,9 +59,9 @@ impl Testbed {
                 probes.spawn(erased(async move { testbed.probe(link).await }));
             }
             probes.join_all().await.into_iter().try_for_each(|probe| probe.map(drop))?;
-            let counts = shaper.counts();
+            let counts = counts();
             unproved.retain(|link| counts.get(link).is_none_or(|count| count.delayed == 0));
-            let Some(link) = unproved.first() else { break };
+            let Some(link) = unproved.first() else { return Ok(()) };
             if start.elapsed() > PROOF_TIMEOUT {
                 return Err(ClusterError::io(format!("probing {link}"))(io::Error::other(
                     "no packet was delayed",
@@ -55,7 +69,5 @@ impl Testbed {
             }
             sleep(Duration::from_millis(20)).await;
         }
-        Lab::exempt_probes().await?;
-        Ok(Some(shaper))
     }
 }

@@ -27,7 +27,7 @@ use tokio::{net::TcpSocket, process::Child};
 
 /// Layers of rules.
 const FAULTS: u8 = 0;
-const LATENCY: u8 = 1;
+pub(crate) const LATENCY: u8 = 1;
 
 #[derive(Debug)]
 pub(crate) struct Supervised {
@@ -105,17 +105,11 @@ impl Hosts for Supervised {
     }
 
     async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {
-        Ok(counts()?.map(|(link, counts)| (link, counts.held)).collect())
+        Ok(counts(FAULTS)?.map(|(link, counts)| (link, counts.held)).collect())
     }
 
     fn disturbed(&self) -> BTreeMap<Link, Disturbed> {
-        let convert = |Counts { slow, delayed, lost, .. }| Disturbed {
-            packets: slow,
-            delayed,
-            lost,
-            ..Disturbed::default()
-        };
-        counts().into_iter().flatten().map(|(link, counts)| (link, convert(counts))).collect()
+        disturbed(FAULTS)
     }
 
     fn has_disk(&self, node: NodeIndex) -> bool {
@@ -130,8 +124,7 @@ impl Hosts for Supervised {
             OnDisk::Sync => ask(&Request::Sync(address(node))),
             OnDisk::CutPower => set(DiskState::Off),
             OnDisk::Replug | OnDisk::Unfill => set(DiskState::Working),
-            // It takes no filler.
-            OnDisk::Fill => set(DiskState::Full).map(|_| json!(0)),
+            OnDisk::Fill => set(DiskState::Full),
             OnDisk::MakeReadOnly => set(DiskState::ReadOnly),
             OnDisk::Trial => Ok(json!(disk::try_write(folder).err().map(|error| error.to_string()))),
             OnDisk::Slow { .. } | OnDisk::Time { .. } | OnDisk::SpeedUp => Err(no_disk()),
@@ -139,9 +132,23 @@ impl Hosts for Supervised {
     }
 }
 
-/// The delays stay until the run ends.
-pub(crate) fn delay_links(delays: &BTreeMap<Link, Disturbance>) -> Result<(), ClusterError> {
-    ask(&Request::SetRules { layer: LATENCY, rules: delays.iter().map(slow).collect() })
+/// The delays stay until the next call. With a `port`, they apply only to that.
+pub(crate) fn delay_links(
+    delays: &BTreeMap<Link, Disturbance>,
+    port: Option<u16>,
+) -> Result<(), ClusterError> {
+    let rules = delays.iter().map(|delay| Rule { port, ..slow(delay) });
+    ask(&Request::SetRules { layer: LATENCY, rules: rules.collect() })
+}
+
+pub(crate) fn disturbed(layer: u8) -> BTreeMap<Link, Disturbed> {
+    let convert = |Counts { slow, delayed, lost, .. }| Disturbed {
+        packets: slow,
+        delayed,
+        lost,
+        ..Disturbed::default()
+    };
+    counts(layer).into_iter().flatten().map(|(link, counts)| (link, convert(counts))).collect()
 }
 
 fn slow((link, disturbance): (&Link, &Disturbance)) -> Rule {
@@ -150,8 +157,8 @@ fn slow((link, disturbance): (&Link, &Disturbance)) -> Rule {
     Rule { from: address(link.from), to: address(link.to), port: None, effect }
 }
 
-fn counts() -> Result<impl Iterator<Item = (Link, Counts)>, ClusterError> {
-    let all: Vec<(Host, Host, Counts)> = ask(&Request::Counts { layer: FAULTS })?;
+fn counts(layer: u8) -> Result<impl Iterator<Item = (Link, Counts)>, ClusterError> {
+    let all: Vec<(Host, Host, Counts)> = ask(&Request::Counts { layer })?;
     Ok(all
         .into_iter()
         .filter_map(|(from, to, counts)| Some((Link::new(node_at(from)?, node_at(to)?), counts))))

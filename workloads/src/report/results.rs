@@ -286,6 +286,9 @@ impl Results {
             workload.service.clear();
             workload.punctual.clear();
             workload.response = Percentiles::default();
+            for check in &mut workload.checks {
+                check.counts.retain(|name, _| !name.ends_with("_ms"));
+            }
         }
     }
 

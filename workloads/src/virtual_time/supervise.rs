@@ -5,7 +5,10 @@ use super::{
     record::{FOLDER, MOUNT, Record, TRACE, VERSION},
 };
 use crate::{
-    cluster::{netns, virtual_time::HUB},
+    cluster::{
+        netns,
+        virtual_time::{HUB, node_at},
+    },
     failure::Failure,
 };
 use nix::{
@@ -22,7 +25,8 @@ pub(crate) fn supervise(folder: &Path, seed: u64, stop_at_ns: Option<u64>) -> Re
             "--virtual-time needs user, pid, mount and network namespaces, and in a container --privileged: {why}"
         ))
     })?;
-    let failed = |error| Failure::Unknown(format!("--virtual-time: {error}"));
+    let failed =
+        |error: io::Error| Failure::Unknown(format!("--virtual-time: {}", name_nodes(&error.to_string())));
     mount_folders(folder)
         .map_err(|error| failed(io::Error::other(format!("mounting its folders: {error}"))))?;
     let run = Path::new(MOUNT);
@@ -45,6 +49,14 @@ pub(crate) fn supervise(folder: &Path, seed: u64, stop_at_ns: Option<u64>) -> Re
             None => std::thread::park(),
         }
     }
+}
+
+/// The supervisor knows hosts only by their addresses.
+fn name_nodes(message: &str) -> String {
+    let name = |word: &str| {
+        word.parse().ok().and_then(node_at).map_or_else(|| word.to_owned(), |node| node.to_string())
+    };
+    Vec::from_iter(message.split(' ').map(name)).join(" ")
 }
 
 fn mount_folders(run: &Path) -> io::Result<()> {

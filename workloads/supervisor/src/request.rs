@@ -9,7 +9,7 @@ use std::{
 
 /// "Asay" in ASCII.
 pub(crate) const OPTION: i32 = 0x4173_6179;
-/// Connections to this port are held like others, but neither slowed down nor counted.
+/// Connections to this port are held like others, but slowed down and counted only by a rule that names it.
 pub const PROBE_PORT: u16 = 7;
 
 /// A host has its own ports, TCP loopback, clock and disk, and is known by its address.

@@ -20,7 +20,7 @@ log = open(path, "a")
 for line in sys.stdin:
     message = json.loads(line)
     body = message["body"]
-    answer = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
+    answer = {**body, "type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
     time.sleep(random.random() / 1000)
     if body["type"] == "read":
         answer["value"] = [json.loads(entry) for entry in open(path)]
@@ -29,6 +29,21 @@ for line in sys.stdin:
         if "SYNC" in os.environ:
             os.fsync(log)
     print(json.dumps({"src": message["dest"], "dest": message["src"], "body": answer}), flush=True)
+"#;
+/// Two servers send each other numbered datagrams, and log their delays and gaps.
+const PING: &str = r#"
+import select, socket
+own = socket.socket(type=socket.SOCK_DGRAM)
+own.bind((os.environ["IP"], 7000))
+[peer] = set(os.environ["IPS"].split()) - {os.environ["IP"]}
+last = None
+for number in range(10**6):
+    own.sendto(json.dumps([number, time.time()]).encode(), (peer, 7000))
+    due = time.time() + 0.05
+    while select.select([own], [], [], max(0, due - time.time()))[0]:
+        got, sent = json.loads(own.recv(99))
+        print(f"took {time.time() - sent:.2f} s", "after a gap" if last and got > last + 1 else "", flush=True)
+        last = got
 "#;
 const POWER_LOSS: &str = "--virtual-time --program ./node.py -w g-set --nodes 1 --faults disk-power-loss \
     --time-limit 5s --rate 30 --seed 1";
@@ -93,6 +108,18 @@ fn power_loss_takes_only_unsynced_writes() {
 }
 
 #[test]
+fn datagrams_are_delayed_and_lost() {
+    let Some(folder) = Folder::new() else { return };
+    let system = "port = 7000\nready = 'true'\nstart = 'exec ./node.py'\nadapter = 'FIRST= ASSAY_DATA_DIR=. ./node.py'";
+    fs::write(folder.0.path().join("udp.toml"), system).unwrap();
+    let run = "--virtual-time --system-file udp.toml -w echo --nodes 2 --concurrency 2 --latency 30ms \
+        --faults packet-loss --time-limit 10s --rate 20 --seed 1 --out a";
+    folder.expect(run, PING, 0, "valid");
+    let log = folder.read("a/nodes/n1.log");
+    assert!(log.contains("took 0.03 s after a gap"), "{log}");
+}
+
+#[test]
 fn input_from_outside_is_not_exact_and_keeps_the_verdict() {
     let Some(folder) = Folder::new() else { return };
     let leak = "os.path.exists('seen') and time.sleep(0.1); open('seen', 'w')";
@@ -103,7 +130,7 @@ fn input_from_outside_is_not_exact_and_keeps_the_verdict() {
 fn program_that_cannot_run_gets_the_cause_and_no_anomaly() {
     let Some(folder) = Folder::new() else { return };
     let run = &format!("{POWER_LOSS} --must-recover");
-    folder.expect(run, "while True: pass", 3, "without a system call");
+    folder.expect(run, "while True: pass", 3, "on n1 has computed for 5 s without a system call");
     folder.expect(run, "os.mkfifo('fifo'); open('fifo')", 3, "does not handle");
     folder.expect(run, "import socket; socket.socket(socket.AF_INET6)", 3, "has no IPv6");
 }

@@ -135,7 +135,10 @@ async fn start(
             testbed.on_disk::<()>(node, OnDisk::CutPower).await?;
         }
         DiskTrouble::Full => {
-            proof = json!({"filled_bytes": testbed.on_disk::<u64>(node, OnDisk::Fill).await?})
+            // A virtual disk takes no filler.
+            if let Some(bytes) = testbed.on_disk::<Option<u64>>(node, OnDisk::Fill).await? {
+                proof = json!({"filled_bytes": bytes});
+            }
         }
         DiskTrouble::ReadOnly => make_read_only(testbed, node).await?,
         DiskTrouble::Slow => return slow(testbed, node, writes_per_s).await,

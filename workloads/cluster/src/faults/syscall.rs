@@ -153,7 +153,8 @@ async fn prove(scene: &Scene, node: NodeIndex, call: Call, armed: &Armed) -> Res
                 return Ok(json!({node.to_string(): {"pid": armed.pid, "thread_stands_still": thread}}));
             }
         } else if let Some(told) = armed.effects().last() {
-            return Ok(json!({node.to_string(): {"pid": armed.pid, "strace": told}}));
+            let tracer = if virtual_time::is_chosen() { "supervisor" } else { "strace" };
+            return Ok(json!({node.to_string(): {"pid": armed.pid, tracer: told}}));
         }
         if start.elapsed() > scene.patience() {
             let state = scene.testbed.state(node).await;

@@ -49,11 +49,16 @@ impl Links {
         Links { layers: BTreeMap::new(), busy_until: BTreeMap::new(), rng }
     }
 
+    fn rules(&self, route: Route) -> impl Iterator<Item = &Rule> {
+        self.layers.values().flat_map(|layer| &layer.rules).filter(move |rule| route.meets(rule))
+    }
+
     fn has(&self, route: Route, effect: Effect) -> bool {
-        self.layers
-            .values()
-            .flat_map(|layer| &layer.rules)
-            .any(|rule| route.meets(rule) && rule.effect == effect)
+        self.rules(route).any(|rule| rule.effect == effect)
+    }
+
+    pub fn has_rule(&self, route: Route) -> bool {
+        self.rules(route).next().is_some()
     }
 
     pub fn holds(&self, route: Route) -> bool {
@@ -66,13 +71,26 @@ impl Links {
         cut.map(|route| self.send(route, 0, now)).is_none()
     }
 
-    /// Counts a packet, and returns when it arrives unless it is held.
+    /// Counts a packet of TCP, and returns when it arrives unless it is held.
     pub fn send(&mut self, route: Route, bytes: usize, now: i64) -> i64 {
+        let (arrival, losses) = self.transmit(route, bytes, now, RETRANSMISSIONS_MAX);
+        arrival + (RETRANSMISSION << losses) - RETRANSMISSION
+    }
+
+    /// The same for UDP; `None` if it is lost.
+    pub fn send_datagram(&mut self, route: Route, bytes: usize, now: i64) -> Option<i64> {
+        let (arrival, losses) = self.transmit(route, bytes, now, 1);
+        (losses == 0 && !self.holds(route)).then_some(arrival)
+    }
+
+    /// Returns the time of arrival without a loss, and the number of losses in a row.
+    fn transmit(&mut self, route: Route, bytes: usize, now: i64, losses_max: u32) -> (i64, u32) {
+        let mut losses = 0;
         let mut arrival =
             now + if route.hosts[0] == route.hosts[1] { 0 } else { self.rng.random_range(LATENCY) };
-        for Layer { rules, counts } in self.layers.values_mut().filter(|_| !route.ports.contains(&PROBE_PORT))
-        {
-            let Some(rule) = rules.iter().find(|rule| route.meets(rule)) else { continue };
+        let applies = |rule: &&Rule| rule.port == Some(PROBE_PORT) || !route.ports.contains(&PROBE_PORT);
+        for Layer { rules, counts } in self.layers.values_mut() {
+            let Some(rule) = rules.iter().filter(applies).find(|rule| route.meets(rule)) else { continue };
             let counts = counts.entry(route.hosts).or_default();
             let Effect::Slow { delay_ms, jitter_ms, loss_percent, rate_kbit } = rule.effect else {
                 counts.held += 1;
@@ -89,13 +107,11 @@ impl Links {
             arrival += (i64::from(delay_ms) + self.rng.random_range(-jitter..=jitter)) * MILLISECOND;
             counts.slow += 1;
             counts.delayed += u64::from(arrival > undisturbed);
-            for earlier in
-                (0..RETRANSMISSIONS_MAX).take_while(|_| self.rng.random_range(0..100) < loss_percent)
-            {
-                arrival += RETRANSMISSION << earlier;
+            while losses < losses_max && self.rng.random_range(0..100) < loss_percent {
+                losses += 1;
                 counts.lost += 1;
             }
         }
-        arrival
+        (arrival, losses)
     }
 }

@@ -8,6 +8,7 @@
 
 mod calls;
 mod clock;
+mod datagrams;
 mod descriptor;
 mod disk;
 mod failpoints;

@@ -97,8 +97,11 @@ impl Machine {
         }
         if let Some(timeout @ 1..) = timeout {
             call.memory().write_time(address, 0, unit)?;
-            self.resume(call.tid, libc::PTRACE_SYSCALL, 0)?;
-            call.memory().write_time(address, call.began + timeout - self.clock.now(), unit)?;
+            // Only a rest of the timeout takes a second stop.
+            if let rest @ 1.. = call.began + timeout - self.clock.now() {
+                self.resume(call.tid, libc::PTRACE_SYSCALL, 0)?;
+                call.memory().write_time(address, rest, unit)?;
+            }
         }
         Ok(Step::Pass)
     }

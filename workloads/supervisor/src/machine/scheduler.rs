@@ -33,7 +33,7 @@ impl Machine {
                 self.signal(self.root, libc::SIGTERM)?;
             }
             let next = self.fire_timers()?.min(self.network.advance(self.clock.now())?);
-            let next = next.min(self.find_runnable(&mut runnable)?);
+            let next = next.min(self.deliver_datagrams()).min(self.find_runnable(&mut runnable)?);
             match runnable.choose(&mut self.schedule) {
                 Some(&tid) => ignore_ended(self.turn(tid))?,
                 None if next == NEVER => return Err(io::Error::other("all threads wait without a timeout")),

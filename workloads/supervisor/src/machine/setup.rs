@@ -61,6 +61,7 @@ impl Machine {
             hosts: BTreeMap::from([(job.host, Default::default())]),
             disks: BTreeMap::new(),
             sockets: BTreeMap::new(),
+            datagrams: BTreeMap::new(),
             timers: Vec::new(),
             failpoints: Vec::new(),
             refusals: BTreeMap::new(),

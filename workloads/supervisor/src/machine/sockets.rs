@@ -1,4 +1,4 @@
-//! Makes the Unix sockets of the network look like TCP over IPv4. UDP has no timers, so it stays the kernel's.
+//! Makes the Unix sockets of the network look like TCP over IPv4.
 
 use super::{
     descriptor::Descriptor,
@@ -15,7 +15,7 @@ use std::{
 
 const UNBOUND: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
 
-fn read_address(call: &Call, address: u64) -> io::Result<SocketAddrV4> {
+pub fn read_address(call: &Call, address: u64) -> io::Result<SocketAddrV4> {
     match call.memory().read::<8>(address)? {
         [family, 0, high, low, ip @ ..] if family == libc::AF_INET as u8 => {
             Ok(SocketAddrV4::new(ip.into(), u16::from_be_bytes([high, low])))
@@ -49,7 +49,7 @@ fn is_own_host(address: SocketAddrV4) -> bool {
 }
 
 impl Machine {
-    fn inet(&mut self, file: &Descriptor) -> Option<&mut InetSocket> {
+    pub fn inet(&mut self, file: &Descriptor) -> Option<&mut InetSocket> {
         self.sockets.get_mut(&file.stat.st_ino).filter(|_| file.is(libc::S_IFSOCK))
     }
 
@@ -110,7 +110,7 @@ impl Machine {
         Ok(Step::Pass)
     }
 
-    fn route(&mut self, file: &Descriptor, remote: SocketAddrV4) -> io::Result<Route> {
+    pub fn route(&mut self, file: &Descriptor, remote: SocketAddrV4) -> io::Result<Route> {
         let &mut InetSocket { host, local, .. } = self.ensure_bound(file, UNBOUND)?;
         let to = if is_own_host(remote) { host } else { *remote.ip() };
         if !self.hosts.contains_key(&to) {
@@ -187,22 +187,5 @@ impl Machine {
             [libc::IPPROTO_TCP, libc::TCP_INFO] => fail(libc::ENOPROTOOPT),
             _ => write_sized(call, 3, &[0; 4]),
         }
-    }
-
-    /// Whether the call sends a datagram over a blocked link.
-    pub fn loses_datagram(&mut self, call: &Call, file: &Descriptor) -> io::Result<bool> {
-        let Some(&mut InetSocket { is_tcp: false, remote, .. }) = self.inet(file) else { return Ok(false) };
-        let [address] = match call.number {
-            libc::SYS_sendto => [call.args[4]],
-            libc::SYS_sendmsg => call.memory().read_words(call.args[1])?,
-            _ => [0],
-        };
-        let Some(remote) = read_address(call, address).ok().or(remote) else { return Ok(false) };
-        let route = self.route(file, remote)?;
-        let is_lost = self.network.links.holds(route);
-        if is_lost {
-            self.network.links.send(route, 0, self.clock.now());
-        }
-        Ok(is_lost)
     }
 }

@@ -40,6 +40,8 @@ pub struct Machine {
     pub disks: BTreeMap<Host, Disk>,
     pub sockets: BTreeMap<Inode, InetSocket>,
     pub network: Network,
+    /// By their times of arrival.
+    pub datagrams: BTreeMap<i64, Vec<Datagram>>,
     pub timers: Vec<Timer>,
     pub failpoints: Vec<Armed>,
     /// The process and the time at which each host was first refused a feature.
@@ -117,6 +119,15 @@ pub struct InetSocket {
     pub is_tcp: bool,
     pub local: SocketAddrV4,
     pub remote: Option<SocketAddrV4>,
+}
+
+/// It holds no copy of the sender's socket, which would keep the port from a restarted server.
+pub struct Datagram {
+    pub pid: Pid,
+    pub descriptor: u64,
+    pub inode: Inode,
+    pub to: SocketAddrV4,
+    pub payload: Vec<u8>,
 }
 
 /// A socket that is connected to itself, and stands in for a `timerfd` or a `signalfd`.

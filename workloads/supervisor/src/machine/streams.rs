@@ -69,7 +69,7 @@ impl Machine {
         if file.is(libc::S_IFREG) {
             return self.write_file(call, file);
         }
-        if self.loses_datagram(call, &file)? {
+        if self.takes_datagram(call, &file)? {
             return Ok(Step::Return(length(&buffers(call)?) as i64));
         }
         if file.is(libc::S_IFCHR) || flags(call) & libc::MSG_DONTWAIT != 0 || !file.blocks()? {
