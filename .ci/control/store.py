@@ -205,7 +205,9 @@ def server() -> None:
     if VARIANT == "detached":
         detach()
     address, port = os.environ["IP"], int(os.environ["PORT"])
-    peers = set(os.environ.get("IPS", "").split())
+    # A pod returns with another address, which its peers learn from its gossip.
+    known = Path(os.environ["DATA"], "peers")
+    peers = set((known.read_text() if known.exists() else os.environ.get("IPS", "")).split())
     datagrams = socket.socket(type=socket.SOCK_DGRAM)
     datagrams.bind((address, port))
 
@@ -213,6 +215,11 @@ def server() -> None:
         for peer in peers - {address}:
             with contextlib.suppress(OSError):
                 datagrams.sendto(json.dumps(body).encode(), (peer, port))
+
+    def meet(others: list[str]) -> None:
+        if "IPS" not in os.environ and not peers.issuperset(others):
+            peers.update(others)
+            known.write_text(" ".join(peers))
 
     replica = Replica(os.environ["NODE"], Path(os.environ["DATA"]), send)
     listener = socket.create_server((address, port))
@@ -224,14 +231,16 @@ def server() -> None:
             if source is sys.stdin:
                 return
             if source is datagrams:
-                replica.on_gossip(json.loads(datagrams.recv(1 << 16)))
+                gossip, (sender, _) = datagrams.recvfrom(1 << 16)
+                meet([sender])
+                replica.on_gossip(json.loads(gossip))
             elif source is listener:
                 sources.append(listener.accept()[0])
             else:
                 sources.remove(source)
                 with source, contextlib.suppress(ConnectionError, ValueError):
                     body = json.loads(source.recv(1 << 16))
-                    peers.update(body.get("peers", []))
+                    meet(body.get("peers", []))
                     status = {"address": address, "time": time.time()}
                     source.sendall(json.dumps(replica.on_request(body) if "type" in body else status).encode())
 

@@ -18,7 +18,7 @@ class Row:
     twin: str
     reason: str
     # The hosts that can have no such twin: every answer of a program comes from the process that is hit, and no process
-    # leaves a container.
+    # leaves a container. `delete` never takes all pods.
     no_twin: str = ""
     # A fault of another family, which the flawed store survives.
     harmless: str = "stop-one"
@@ -51,7 +51,7 @@ TABLE = [
     Row("member-replace", 3, SERVERS, "inert", "`leave` failed"),
     Row("upgrade-rolling", 1, SERVERS, "inert", "the same version"),
     Row("custom-switch", 1, SERVERS, "inert", "`prove` failed"),
-    Row("delete-one", 1, "statefulset", "bypass", UNNOTICED, "", "kill-one"),
+    Row("delete-one", 2, "statefulset", "", "", "statefulset", "kill-one"),
 ]
 
 

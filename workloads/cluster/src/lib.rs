@@ -22,6 +22,7 @@ mod iptables;
 pub mod kubernetes;
 mod latency;
 mod layout;
+mod leftovers;
 mod links;
 pub mod local;
 mod memory;
@@ -55,6 +56,8 @@ pub use etcd::{Cluster, MemberStatus};
 #[doc(hidden)]
 pub use latency::Delays;
 pub use layout::lay_out;
+#[doc(hidden)]
+pub use leftovers::sweep_this_machine;
 pub use links::{Block, Cuts, Disturbance, Disturbed, Hindrance, Link, Probe};
 pub use memory::MemoryLimit;
 pub use process::{Crash, Ended, ProcessState, is_panic};

@@ -1,6 +1,12 @@
-//! The pods of a StatefulSet that exists, each behind an adapter on this machine.
+//! Stores in pods: a StatefulSet with adapters on this machine, and the rights for a system file.
 
-use cluster::{NodeIndex, kubernetes::StatefulSet, testbed::Hosts};
+use crate::SystemFile;
+use cluster::{
+    NodeIndex,
+    faults::{Family, FaultSet},
+    kubernetes::{Rights, StatefulSet},
+    testbed::Hosts,
+};
 use std::{path::PathBuf, process::Command, time::Duration};
 
 /// Default length of a fault. A pod needs some seconds to return, and the next fault would wait for that.
@@ -21,5 +27,22 @@ impl Pods {
         command.env("NODE", &self.set.pods()[node.0]).env("NUMBER", node.number().to_string());
         command.env("IP", &all[node.0]).env("IPS", all.join(" "));
         command
+    }
+}
+
+impl SystemFile {
+    /// The least rights for the store's pods under a value of `--faults`.
+    #[doc(hidden)]
+    pub fn rights_of_pods(&self, names: &str) -> Rights {
+        // Only root can become another user.
+        if self.roles(1).any(|role| role.user.is_some_and(|user| user != "nobody")) {
+            return Rights::Root;
+        }
+        let own = self.own_faults();
+        let custom = |name: &str| {
+            let name = format!("{}-{name}", Family::Custom);
+            own.iter().find(|fault| fault.to_string() == name).map(|fault| vec![*fault])
+        };
+        Rights::for_faults(&FaultSet::parse(names, &own, custom).unwrap_or_default())
     }
 }

@@ -34,6 +34,7 @@ const SUMMARIES: &[(&str, &str, &str)] = &[
     ("shrink", "", "store/latest"),
     ("report", "", "store/latest"),
     ("serve", "", "--listen 127.0.0.1:9000"),
+    ("clean", "", "--dry-run; --hosts db1,db2,db3; --context staging"),
     ("list", "", "--store redis; --format json"),
     ("model", "config search threads time-limit seed walks out replay", "--config standard"),
     ("sim", "seed seeds first on threads workload out", "--seeds 1000; --seed 7"),

@@ -6,6 +6,7 @@ mod access;
 mod bench;
 mod check;
 mod check_adapter;
+mod clean;
 mod cluster_arg;
 mod compare;
 mod containers;
@@ -101,6 +102,8 @@ enum Command {
     Report(report::ReportArgs),
     /// Browse the stored runs in a web page.
     Serve(serve::ServeArgs),
+    /// Remove what killed runs have left: processes, rules, containers and pods.
+    Clean(clean::CleanArgs),
     /// Show the available stores, workloads, faults and clusters.
     List(list::ListArgs),
     /// Model-check the Raft core, exhaustively within bounds or by random walks.
@@ -165,6 +168,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Shrink(args)) => shrink::shrink(&args),
         Some(Command::Report(args)) => report::report(&args),
         Some(Command::Serve(args)) => serve::serve(&args),
+        Some(Command::Clean(args)) => clean::clean(&args),
         Some(Command::List(args)) => list::list(&args),
         Some(Command::Model(args)) => model::model(&args),
         Some(Command::Sim(args)) => sim::sim(&args),

@@ -3,11 +3,14 @@
 use super::{ClusterArg, Failure};
 use crate::cluster::{
     ClusterError,
-    kubernetes::{Kubectl, Pods},
+    etcd::fault_names,
+    faults::FaultSet,
+    kubernetes::{Kubectl, Pods, Rights},
     remote::{Site, SshHosts, serve, wait_for_agent},
 };
 use checker::render::visible;
 use cluster::task::WaitFor;
+use program::SystemFile;
 use std::{
     fmt::Display,
     io::{self, Write},
@@ -33,9 +36,21 @@ pub(super) struct RemoteArgs {
     /// Class of the volumes of --cluster kubernetes [default: a folder on the disk of each pod's node].
     #[arg(long, value_name = "CLASS")]
     pub(super) storage_class: Option<String>,
+    /// Follows from other flags.
+    #[arg(skip)]
+    pub(super) rights: Rights,
 }
 
 impl RemoteArgs {
+    /// The same flags, with the least rights for the pods of a store under a value of `--faults`. Wrong names are reported later.
+    pub(super) fn for_faults(&self, names: &str, has_latency: bool, file: Option<&SystemFile>) -> RemoteArgs {
+        let rights = file.map_or_else(
+            || Rights::for_faults(&FaultSet::parse(names, &[], fault_names).unwrap_or_default()),
+            |file| file.rights_of_pods(names),
+        );
+        RemoteArgs { rights: if has_latency { rights.max(Rights::Links) } else { rights }, ..self.clone() }
+    }
+
     /// Reaches the hosts of a kind of cluster; `None` for the kinds on this machine.
     pub(super) fn site(&self, cluster: ClusterArg) -> Result<Option<Arc<dyn Site>>, Failure> {
         let usage = |text: &str| Err(Failure::Usage(text.to_owned()));
@@ -61,13 +76,21 @@ impl RemoteArgs {
             None => Kubectl::current_context().await?,
         };
         let pods =
-            Pods::survey(&Kubectl::connect(&context).await?, image, self.storage_class.clone()).await?;
+            Pods::survey(&Kubectl::connect(&context).await?, image, self.storage_class.clone(), self.rights)
+                .await?;
         let _ = writeln!(
             io::stderr(),
             "pods in the namespace {} of the context {}",
             pods.namespace(),
             visible(&context)
         );
+        if let Err(error) = pods.isolate().await {
+            let _ = writeln!(
+                io::stderr(),
+                "note: other pods may reach the servers: {}",
+                visible(&error.to_string())
+            );
+        }
         Ok(pods)
     }
 

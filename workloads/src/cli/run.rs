@@ -13,6 +13,7 @@ mod program;
 mod program_args;
 mod protocol;
 mod repeat;
+mod rights;
 mod search;
 mod series;
 mod setting;
@@ -52,6 +53,7 @@ pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
     let mut unused = effects::check_command(args)?;
     let mut args = args.clone().in_plain_flags()?;
     args.bounds()?;
+    args.choose_rights_of_pods()?;
     if let Some(site) = args.of_workers.site(&args.remote)? {
         effects::print_notes(&unused);
         return series::soak_on_workers(&args, &site, program);

@@ -4,7 +4,8 @@
 //! for the process that syncs. The groups are outside the run's namespaces, so a [`Cleanup`] removes those of a
 //! harness that was killed. Source: Linux, Documentation/admin-guide/cgroup-v{1/blkio-controller,2}.rst.
 
-use crate::process::{Cleanup, mark_prefix};
+use crate::process::{Cleanup, has_ended, mark_prefix};
+use nix::unistd::Pid;
 use std::{
     env, fs, io,
     path::{Path, PathBuf},
@@ -57,6 +58,16 @@ impl Throttle {
             let group = entry.path().display().to_string();
             let remove = format!("rmdir {}", crate::tool::quoted(&group));
             (group, format!("{remove} || {{ sleep 2; {remove}; }}"))
+        })
+    }
+
+    /// The removals of the groups whose harness has ended, if they hold no other processes than these.
+    pub(crate) fn abandoned(orphans: &[Pid]) -> impl Iterator<Item = (String, String)> {
+        let is_orphan = |pid: &str| orphans.iter().any(|orphan| orphan.to_string() == pid);
+        Throttle::removals("").filter(move |(group, _)| {
+            group.split_once(PREFIX).is_some_and(|(_, mark)| has_ended(mark, u64::MAX))
+                && fs::read_to_string(format!("{group}/cgroup.procs"))
+                    .is_ok_and(|all| all.lines().all(is_orphan))
         })
     }
 

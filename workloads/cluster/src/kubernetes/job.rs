@@ -1,18 +1,19 @@
 //! An Indexed Job whose pods each run one command on a stream from the harness.
 
-use super::{Kubectl, waiting::text};
+use super::{
+    Kubectl,
+    namespace::START_TIME,
+    template::{WORKER, security_context},
+    waiting::text,
+};
 use crate::ClusterError;
 use checker::sort::SharedSort;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::process::Command;
 
-/// Name of the Job and of its container.
-const NAME: &str = "worker";
 /// Time limit for all pods to start, which includes pulling the image.
 const START_LIMIT: Duration = Duration::from_secs(180);
-/// The user `nobody`.
-const USER: u32 = 65534;
 
 impl Kubectl {
     /// Starts `count` pods that run `words`. Returns the name of each in the order of their indexes, with the command that
@@ -27,7 +28,7 @@ impl Kubectl {
         count: usize,
     ) -> Result<Vec<(String, Command)>, ClusterError> {
         self.create(&[job(image, words, count)]).await?;
-        let mut pods = self.await_pods(&format!("app={NAME}"), count, START_LIMIT).await?;
+        let mut pods = self.await_pods(&format!("app={WORKER}"), count, START_LIMIT).await?;
         let index = |pod: &Value| {
             text(&pod["metadata"]["annotations"]["batch.kubernetes.io/job-completion-index"])
                 .parse::<usize>()
@@ -37,7 +38,7 @@ impl Kubectl {
         pods.dedup_by_key(|pod| index(pod));
         let attach = |pod: &Value| {
             let name = text(&pod["metadata"]["name"]);
-            (name.to_owned(), self.command(&["attach", "--stdin", "--quiet", name, "--container", NAME]))
+            (name.to_owned(), self.command(&["attach", "--stdin", "--quiet", name, "--container", WORKER]))
         };
         Ok(pods.iter().map(attach).collect())
     }
@@ -45,16 +46,16 @@ impl Kubectl {
 
 /// Its pods meet the Pod Security level `restricted`.
 fn job(image: &str, words: &[&str], count: usize) -> Value {
-    let labels = json!({ "app": NAME });
+    let labels = json!({ "app": WORKER });
     let container = json!({
-        "name": NAME,
+        "name": WORKER,
         "image": image,
         "command": words,
         "stdin": true,
         "stdinOnce": true,
         "workingDir": "/tmp",
         "volumeMounts": [{ "name": "tmp", "mountPath": "/tmp" }],
-        "securityContext": { "allowPrivilegeEscalation": false, "capabilities": { "drop": ["ALL"] } },
+        "securityContext": security_context(&[]),
     });
     let pod = json!({
         "containers": [container],
@@ -63,7 +64,7 @@ fn job(image: &str, words: &[&str], count: usize) -> Value {
         // Process 1 ignores SIGTERM.
         "terminationGracePeriodSeconds": 1,
         "automountServiceAccountToken": false,
-        "securityContext": { "runAsNonRoot": true, "runAsUser": USER, "seccompProfile": { "type": "RuntimeDefault" } },
+        "enableServiceLinks": false,
         "topologySpreadConstraints": [{
             "maxSkew": 1,
             "topologyKey": "kubernetes.io/hostname",
@@ -74,12 +75,13 @@ fn job(image: &str, words: &[&str], count: usize) -> Value {
     json!({
         "apiVersion": "batch/v1",
         "kind": "Job",
-        "metadata": { "name": NAME },
+        "metadata": { "name": WORKER },
         "spec": {
             "completionMode": "Indexed",
             "completions": count,
             "parallelism": count,
             "backoffLimitPerIndex": 0,
+            "ttlSecondsAfterFinished": START_TIME.as_secs(),
             "template": { "metadata": { "labels": labels }, "spec": pod },
         },
     })

@@ -1,6 +1,6 @@
 //! Runs the user's `kubectl`, and explains its errors.
 
-use crate::{ClusterError, Tool};
+use crate::{ClusterError, Tool, tool};
 use serde_json::Value;
 use std::{io, process::Stdio, time::Duration};
 use tokio::{io::AsyncWriteExt, process::Command, time::timeout};
@@ -10,9 +10,27 @@ const LIMIT: Duration = Duration::from_secs(30);
 
 const UNKNOWN_CONTEXT: &str = "`kubectl config get-contexts` lists the names for --context";
 const UNREACHABLE: &str = "the API server is unreachable; check the context's address and your network";
+const POLICY: &str = "a policy of the cluster refuses this; ask for an exception, or choose other faults";
+
+/// The usual values of flags for which a user's kuberc may have other defaults, by command. `KUBERC=off` would also lift the user's
+/// policy for credential plugins. Source: Kubernetes, "Kubectl user preferences".
+const PINNED: [(&str, &str); 8] = [
+    ("attach", "--tty=false"),
+    ("create", "--dry-run=none --output= --edit=false --save-config=false"),
+    ("delete", "--dry-run=none --interactive=false"),
+    ("exec", "--tty=false"),
+    ("get", "--output= --all-namespaces=false --watch=false --show-labels=false --sort-by="),
+    ("logs", "--all-containers=false --prefix=false --previous=false --timestamps=false"),
+    ("replace", "--dry-run=none --output= --force=false"),
+    ("wait", "--all-namespaces=false"),
+];
 
 /// Parts of kubectl's messages that the user must act on, each with the remedy. The first match counts.
-const REFUSALS: [(&str, &str); 6] = [
+const REFUSALS: [(&str, &str); 10] = [
+    ("disruption budget", "let the budget allow one more pod to be down, or leave out the fault `delete`"),
+    ("denied request", POLICY),
+    ("denied the request", POLICY),
+    ("security context constraint", POLICY),
     ("context was not found", UNKNOWN_CONTEXT),
     ("error: context \"", UNKNOWN_CONTEXT),
     (
@@ -73,7 +91,34 @@ impl Kubectl {
 
     /// The whole command line for these arguments, the program first.
     pub fn words(&self, arguments: &[&str]) -> Vec<String> {
+        let (own, of_container) =
+            arguments.split_at(arguments.iter().take_while(|word| **word != "--").count());
+        let is_open = |flag: &&str| own.iter().all(|word| word.split('=').next() != flag.split('=').next());
+        let pinned = PINNED.iter().filter(|(command, _)| own.first() == Some(command));
+        let pinned: Vec<&str> = pinned.flat_map(|(_, flags)| flags.split(' ')).filter(is_open).collect();
+        self.after_prefix(&[own, &pinned, of_container].concat())
+    }
+
+    /// The command as a user would type it.
+    pub(super) fn line(&self, arguments: &[&str]) -> String {
+        quoted(&self.after_prefix(arguments))
+    }
+
+    fn after_prefix(&self, arguments: &[&str]) -> Vec<String> {
         self.prefix.iter().cloned().chain(arguments.iter().map(|&word| word.to_owned())).collect()
+    }
+
+    /// The flags that name the context and the namespace, which `assay` takes too.
+    pub(super) fn flags(&self) -> String {
+        quoted(&self.prefix[1..])
+    }
+
+    /// The flag `--raw` for a subresource of a pod. After a dry run, the API server keeps nothing.
+    pub(super) fn pod_path(&self, pod: &str, part: &str, is_dry: bool) -> String {
+        let namespace =
+            self.prefix.iter().find_map(|flag| flag.strip_prefix("--namespace=")).unwrap_or_default();
+        let query = if is_dry { "?dryRun=All" } else { "" };
+        format!("--raw=/api/v1/namespaces/{namespace}/pods/{pod}/{part}{query}")
     }
 
     /// The command line that runs the words after it in a container, with standard input.
@@ -84,8 +129,8 @@ impl Kubectl {
     /// The command for these arguments. It has its own process group, so that Ctrl-C lets the harness clean up.
     pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.prefix[0]);
-        command.args(&self.prefix[1..]).args(arguments).process_group(0).kill_on_drop(true);
-        tracing::debug!(command = self.words(arguments).join(" "), "running");
+        command.args(&self.words(arguments)[1..]).process_group(0).kill_on_drop(true);
+        tracing::debug!(command = self.line(arguments), "running");
         command
     }
 
@@ -116,7 +161,7 @@ impl Kubectl {
         let write = async move { stdin.write_all(input.as_bytes()).await.ok() };
         let ended = timeout(limit, async { tokio::join!(write, child.wait_with_output()).1 }).await;
         let late = |_| Err(io::Error::other(format!("no answer in {} s; {UNREACHABLE}", limit.as_secs())));
-        let command = self.words(arguments).join(" ");
+        let command = self.line(arguments);
         match ended.unwrap_or_else(late) {
             Ok(output) if output.status.success() => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
             Ok(output) => Err(explain(command, &String::from_utf8_lossy(&output.stderr))),
@@ -131,7 +176,7 @@ impl Kubectl {
             "" => Ok(Value::Null),
             output => serde_json::from_str(output).map_err(|error| {
                 let message = format!("its output is not JSON: {error}");
-                ClusterError::Tool(Tool { command: self.words(&arguments).join(" "), message })
+                ClusterError::Tool(Tool { command: self.line(&arguments), message })
             }),
         }
     }
@@ -148,6 +193,16 @@ impl Kubectl {
         // The API server validates them. kubectl would first download its schemas.
         self.run(&["create", "--validate=false", "--filename=-"], &list.to_string()).await.map(drop)
     }
+}
+
+/// The words as a line for a shell.
+pub(super) fn quoted(words: &[String]) -> String {
+    let quote = |word: &String| {
+        let is_plain =
+            word.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_./:,=@".contains(letter));
+        if is_plain { word.clone() } else { tool::quoted(word) }
+    };
+    words.iter().map(quote).collect::<Vec<_>>().join(" ")
 }
 
 /// The error for a command that printed `stderr`. It is a usage error if the user must change something.

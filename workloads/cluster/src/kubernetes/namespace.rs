@@ -1,21 +1,31 @@
 //! A namespace of the run's own, which does not outlive the run.
 
-use super::Kubectl;
-use crate::{ClusterError, process::Cleanup};
-use serde_json::json;
+use super::{
+    Kubectl,
+    kubectl::quoted,
+    template::{NODE, WORKER},
+    waiting::{items, text},
+};
+use crate::{ClusterError, process::Cleanup, testbed::lock};
+use serde_json::{Value, json};
 use std::{
     hash::{BuildHasher, RandomState},
+    io::{self, Write},
     ops::Deref,
     process::{Command, Stdio},
-    sync::{Mutex, PoisonError},
-    time::Duration,
+    sync::Mutex,
+    time::{Duration, UNIX_EPOCH},
 };
 
 /// Time limit for the controller that gives a new namespace its service account. Pods are refused without one.
 const ACCOUNT_LIMIT: Duration = Duration::from_secs(40);
+/// A run has a pod that runs within this time, with room for clocks that differ.
+pub(super) const START_TIME: Duration = Duration::from_secs(900);
+/// The annotation with the end of that time, in seconds since 1970.
+const START_BY: &str = "assay/start-by";
 
 /// A namespace, and a [`Kubectl`] that works in it. It is deleted by [`Namespace::remove`], when it is dropped, and when the
-/// harness is killed.
+/// harness is killed. If the harness's machine dies, the pods end by themselves, and the next run deletes it.
 #[derive(Debug)]
 pub struct Namespace {
     name: String,
@@ -30,18 +40,27 @@ impl Namespace {
     /// # Errors
     /// If the API server refuses it.
     pub async fn new(kubectl: &Kubectl) -> Result<Namespace, ClusterError> {
+        // A run does not need the right to list namespaces, and `assay clean` reports what stays.
+        for name in kubectl.namespaces_of_runs().await.unwrap_or_default().0 {
+            let _ = kubectl.run(&removal(&name), "").await;
+        }
         // Not from the seed: two runs with one seed may share a cluster.
         let name = format!("assay-{:012x}", RandomState::new().hash_one(0) >> 16);
-        let quoted = |word: &String| format!("'{}'", word.replace('\'', r"'\''"));
-        let removal: Vec<String> = kubectl.words(&removal(&name)).iter().map(quoted).collect();
+        let removal = quoted(&kubectl.words(&removal(&name)));
         // KUBECONFIG may be a relative path.
         let folder = std::env::current_dir().unwrap_or_default();
-        let cleanup = Cleanup::new(&format!(r#"cd "$0"; {}"#, removal.join(" ")), folder);
+        let cleanup = Cleanup::new(&format!(r#"cd "$0"; {removal}"#), folder);
         let labels = json!({ "app.kubernetes.io/managed-by": "assay" });
-        let object = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": name, "labels": labels } });
+        let annotations = json!({ START_BY: (now_s() + START_TIME.as_secs()).to_string() });
+        let metadata = json!({ "name": name, "labels": labels, "annotations": annotations });
+        let object = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": metadata });
         let namespace =
             Namespace { kubectl: kubectl.in_namespace(&name), name, cleanup: Mutex::new(Some(cleanup)) };
-        kubectl.create(&[object]).await?;
+        if let Err(error) = kubectl.create(&[object]).await {
+            // After a refusal there is nothing to delete.
+            lock(&namespace.cleanup).take_if(|_| error.is_usage());
+            return Err(error);
+        }
         let account = ["wait", "--for=create", "serviceaccount/default", "--timeout=30s"];
         namespace.run_within(ACCOUNT_LIMIT, &account, "").await?;
         Ok(namespace)
@@ -55,12 +74,60 @@ impl Namespace {
     /// user if it fails.
     pub async fn remove(&self) -> Option<String> {
         let removed = self.run(&removal(&self.name), "").await;
-        self.cleanup.lock().unwrap_or_else(PoisonError::into_inner).take();
-        removed.err().map(|error| format!("the namespace {} is left; delete it: {error}", self.name))
+        lock(&self.cleanup).take();
+        removed.err().map(|error| format!("{error}; {}", self.remedy()))
+    }
+
+    fn remedy(&self) -> String {
+        format!(
+            "a namespace may be left; remove it with `{}`",
+            self.line(&["delete", "namespace", &self.name])
+        )
     }
 }
 
-fn removal(name: &str) -> [&str; 6] {
+impl Kubectl {
+    /// The names of the namespaces whose runs have ended, and of those that are in use.
+    pub(super) async fn namespaces_of_runs(&self) -> Result<(Vec<String>, Vec<String>), ClusterError> {
+        let mut abandoned = Vec::new();
+        let mut in_use = Vec::new();
+        for namespace in self.list("namespaces", "app.kubernetes.io/managed-by=assay").await? {
+            let name = text(&namespace["metadata"]["name"]);
+            let is_drawn = |id: &str| id.len() == 12 && id.bytes().all(|digit| digit.is_ascii_hexdigit());
+            if !name.strip_prefix("assay-").is_some_and(is_drawn) {
+                continue;
+            }
+            if is_abandoned(&namespace, &self.in_namespace(name).list("pods", "").await?) {
+                abandoned.push(name.to_owned());
+            } else if namespace["status"]["phase"] != "Terminating" {
+                in_use.push(name.to_owned());
+            }
+        }
+        Ok((abandoned, in_use))
+    }
+}
+
+/// Nodes and workers end when their harness falls silent, so one that runs is a sign of life.
+fn is_abandoned(namespace: &Value, pods: &[Value]) -> bool {
+    let runs = |pod: &Value| {
+        // An injected sidecar may run for good.
+        let has_ended = |status: &Value| {
+            matches!(text(&status["name"]), NODE | WORKER) && status["state"]["terminated"].is_object()
+        };
+        pod["status"]["phase"] == "Running"
+            && !items(&pod["status"]["containerStatuses"]).iter().any(has_ended)
+    };
+    let have_started = !pods.is_empty() && pods.iter().all(|pod| pod["status"]["phase"] != "Pending");
+    let is_late =
+        text(&namespace["metadata"]["annotations"][START_BY]).parse().is_ok_and(|end: u64| end < now_s());
+    !pods.iter().any(runs) && (have_started || is_late)
+}
+
+fn now_s() -> u64 {
+    UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
+}
+
+pub(super) fn removal(name: &str) -> [&str; 6] {
     ["delete", "namespace", name, "--wait=false", "--ignore-not-found", "--request-timeout=10s"]
 }
 
@@ -74,13 +141,14 @@ impl Deref for Namespace {
 
 impl Drop for Namespace {
     fn drop(&mut self) {
-        if self.cleanup.get_mut().unwrap_or_else(PoisonError::into_inner).is_none() {
+        if lock(&self.cleanup).is_none() {
             return;
         }
         let words = self.words(&removal(&self.name));
         let removed = Command::new(&words[0]).args(&words[1..]).stdin(Stdio::null()).output();
         if !removed.is_ok_and(|output| output.status.success()) {
-            tracing::warn!(namespace = self.name, "a namespace may be left");
+            // The log may not have been set up.
+            let _ = writeln!(io::stderr(), "assay: {}", self.remedy());
         }
     }
 }

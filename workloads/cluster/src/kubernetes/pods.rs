@@ -1,7 +1,12 @@
 //! Pods of the run's own as hosts. A pod only idles, and its agent starts the server: so signals reach the server, and it
 //! restarts at once. The pods serve all runs of one command.
 
-use super::{Kubectl, Namespace, waiting::text};
+use super::{
+    Kubectl, Namespace,
+    lease::Lease,
+    template::{NETWORK, NODE, Rights, Template},
+    waiting::text,
+};
 use crate::{
     ClusterError,
     remote::{Agent, Powers, Seat, Shell, Site},
@@ -12,13 +17,6 @@ use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::sync::Mutex;
 
-const CONTAINER: &str = "node";
-/// The volume, which holds the agent's folder and the copies of programs.
-const FOLDER: &str = "/assay";
-/// Room for the data of a run, and for the programs.
-const VOLUME_SIZE: &str = "8Gi";
-/// As process 1, the shell also reaps orphans.
-const IDLE: &str = "trap exit TERM; while :; do sleep 3600 & wait; done";
 /// Time limit for scheduling pods and pulling their image.
 const START_LIMIT: Duration = Duration::from_secs(120);
 
@@ -27,20 +25,13 @@ const START_LIMIT: Duration = Duration::from_secs(120);
 pub struct Pods {
     namespace: Namespace,
     template: Template,
-    seats: Mutex<Vec<Seat>>,
+    seats: Mutex<Vec<(Seat, Lease)>>,
     powers: Powers,
 }
 
-#[derive(Debug)]
-struct Template {
-    image: String,
-    /// `None` for a volume on the node's own disk.
-    storage_class: Option<String>,
-    may_cut_links: bool,
-}
-
 impl Pods {
-    /// Creates a namespace with a first pod, and finds out what an agent can do in it.
+    /// Creates a namespace with a first pod, and finds out what an agent can do in it. If the cluster refuses
+    /// `rights`, the pods get none.
     ///
     /// # Errors
     /// If the cluster refuses them, or the agent does not run in the image.
@@ -48,25 +39,34 @@ impl Pods {
         kubectl: &Kubectl,
         image: &str,
         storage_class: Option<String>,
+        rights: Rights,
     ) -> Result<Pods, ClusterError> {
-        let (namespace, template) = (
-            Namespace::new(kubectl).await?,
-            Template { image: image.to_owned(), storage_class, may_cut_links: true },
-        );
-        let mut pods = Pods { namespace, template, seats: Mutex::default(), powers: Powers::default() };
-        let (seats, refusal) = match pods.reserve(1).await {
-            Err(refusal) if refusal.to_string().contains("violates PodSecurity") => {
-                pods.template.may_cut_links = false;
-                (pods.reserve(1).await?, Some(refusal.to_string()))
+        let namespace = Namespace::new(kubectl).await?;
+        let mut template = Template { image: image.to_owned(), storage_class, rights };
+        let no_rights = match namespace.create(&[template.pod(1)]).await {
+            Err(refusal) if refusal.is_usage() && rights != Rights::Restricted => {
+                template.rights = Rights::Restricted;
+                namespace.create(&[template.pod(1)]).await?;
+                Some(refusal.to_string())
             }
-            seats => (seats?, None),
+            Err(error) => return Err(error),
+            Ok(()) => {
+                (rights == Rights::Restricted).then(|| "pods cut links only if --faults needs it".to_owned())
+            }
         };
-        let agent = Agent::start(&seats[0].shell, &seats[0].program).await?;
+        let mut pods = Pods { namespace, template, seats: Mutex::default(), powers: Powers::default() };
+        let seat = pods.reserve(1).await?.remove(0);
+        let seat = pods.network_seat(&seat).unwrap_or(seat);
+        let agent = Agent::start(&seat.shell, &seat.program).await?;
         agent.end().await?;
-        let no_links =
-            refusal.or(agent.powers().no_links.as_ref().map(|lack| format!("in the image {image}, {lack}")));
+        let no_links = no_rights.or(agent
+            .powers()
+            .no_links
+            .as_ref()
+            .map(|lack| format!("in the image {image}, {lack}")));
         let no_disks = Some("a disk would need a privileged pod; use --cluster ssh or netns".to_owned());
-        pods.powers = Powers { no_links, no_slow_disks: no_disks.clone(), no_disks, ..Powers::default() };
+        pods.powers =
+            Powers { no_links, no_slow_disks: no_disks.clone(), no_disks, ..agent.powers().clone() };
         Ok(pods)
     }
 
@@ -74,9 +74,23 @@ impl Pods {
         self.namespace.name()
     }
 
-    async fn seat(&self, pod: &Value) -> Result<Seat, ClusterError> {
+    /// Lets only the pods of this namespace connect to each other. Clients come through the agents.
+    ///
+    /// # Errors
+    /// If the cluster refuses the NetworkPolicy.
+    pub async fn isolate(&self) -> Result<(), ClusterError> {
+        let policy = json!({
+            "apiVersion": "networking.k8s.io/v1",
+            "kind": "NetworkPolicy",
+            "metadata": { "name": "only-nodes" },
+            "spec": { "podSelector": {}, "ingress": [{ "from": [{ "podSelector": {} }] }] },
+        });
+        self.namespace.create(&[policy]).await
+    }
+
+    async fn seat(&self, pod: &Value) -> Result<(Seat, Lease), ClusterError> {
         let name = text(&pod["metadata"]["name"]);
-        let shell = Shell::new(&format!("pod {name}"), self.namespace.exec_words(name, CONTAINER));
+        let shell = Shell::new(&format!("pod {name}"), self.namespace.exec_words(name, NODE));
         let status = &pod["status"];
         let ended = &status["containerStatuses"][0]["state"]["terminated"];
         let (true, Ok(address)) = (ended.is_null(), text(&status["podIP"]).parse()) else {
@@ -86,7 +100,8 @@ impl Pods {
                 "pod {name} has ended: {why}; the image {image} needs `sh` and `sleep`"
             )));
         };
-        Ok(Seat { program: shell.install_assay().await?, shell, address })
+        let lease = Lease::hold(&self.namespace, name, NODE).map_err(ClusterError::io("starting kubectl"))?;
+        Ok((Seat { program: shell.install_assay().await?, shell, address }, lease))
     }
 }
 
@@ -104,59 +119,26 @@ impl Site for Pods {
         &self.powers
     }
 
+    fn network_seat(&self, seat: &Seat) -> Option<Seat> {
+        let name = seat.shell.name();
+        let shell = Shell::new(name, self.namespace.exec_words(name.strip_prefix("pod ")?, NETWORK));
+        (self.template.rights == Rights::Links).then(|| Seat { shell, ..seat.clone() })
+    }
+
     async fn reserve(&self, nodes: usize) -> Result<Vec<Seat>, ClusterError> {
         let mut seats = self.seats.lock().await;
         if seats.len() < nodes {
-            let new: Vec<Value> = (seats.len()..nodes).map(|node| self.template.pod(node + 1)).collect();
-            self.namespace.create(&new).await?;
+            // The survey has created the first.
+            let new: Vec<Value> =
+                (seats.len().max(1)..nodes).map(|node| self.template.pod(node + 1)).collect();
+            if !new.is_empty() {
+                self.namespace.create(&new).await?;
+            }
             let pods = self.namespace.await_pods("app.kubernetes.io/name=node", nodes, START_LIMIT).await?;
             let new =
                 try_join_all(Vec::from_iter(pods[seats.len()..].iter().map(|pod| self.seat(pod)))).await?;
             seats.extend(new);
         }
-        Ok(seats[..nodes].to_vec())
-    }
-}
-
-impl Template {
-    fn pod(&self, number: usize) -> Value {
-        let labels = json!({ "app.kubernetes.io/name": "node", "app.kubernetes.io/managed-by": "assay" });
-        let mut volume = json!({ "name": "data" });
-        match &self.storage_class {
-            None => volume["emptyDir"] = json!({}),
-            Some(class) => {
-                let resources = json!({ "requests": { "storage": VOLUME_SIZE } });
-                let claim = json!({ "storageClassName": class, "accessModes": ["ReadWriteOnce"], "resources": resources });
-                volume["ephemeral"] = json!({ "volumeClaimTemplate": { "spec": claim } });
-            }
-        }
-        let security = json!({ "runAsUser": 0, "capabilities": { "add": ["NET_ADMIN"] } });
-        json!({
-            "apiVersion": "v1",
-            "kind": "Pod",
-            // Two digits keep the names in the order of the nodes.
-            "metadata": { "name": format!("node-{number:02}"), "labels": labels },
-            "spec": {
-                "restartPolicy": "Never",
-                "terminationGracePeriodSeconds": 2,
-                "automountServiceAccountToken": false,
-                "enableServiceLinks": false,
-                "topologySpreadConstraints": [{
-                    "maxSkew": 1,
-                    "topologyKey": "kubernetes.io/hostname",
-                    "whenUnsatisfiable": "ScheduleAnyway",
-                    "labelSelector": { "matchLabels": labels },
-                }],
-                "volumes": [volume],
-                "containers": [{
-                    "name": CONTAINER,
-                    "image": self.image,
-                    "command": ["sh", "-c", IDLE],
-                    "env": [{ "name": "TMPDIR", "value": FOLDER }, { "name": "XDG_CACHE_HOME", "value": FOLDER }],
-                    "volumeMounts": [{ "name": "data", "mountPath": FOLDER }],
-                    "securityContext": self.may_cut_links.then_some(security),
-                }],
-            },
-        })
+        Ok(seats[..nodes].iter().map(|(seat, _)| seat.clone()).collect())
     }
 }

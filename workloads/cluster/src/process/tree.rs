@@ -186,7 +186,7 @@ impl Drop for Tree {
 }
 
 /// The processes or threads that a folder of `/proc` lists.
-fn ids_in(folder: &str) -> impl Iterator<Item = Pid> + use<> {
+pub(super) fn ids_in(folder: &str) -> impl Iterator<Item = Pid> + use<> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok().map(Pid::from_raw))
 }
@@ -201,15 +201,15 @@ pub(crate) fn state(pid: Pid) -> Option<char> {
     stat(pid).map(|stat| stat.state)
 }
 
-struct Stat {
-    state: char,
+pub(super) struct Stat {
+    pub(super) state: char,
     parent: Pid,
     group: Pid,
-    started: u64,
+    pub(super) started: u64,
 }
 
 /// Reads the fields 3, 4, 5 and 22 of `/proc/PID/stat`. Source: proc(5).
-fn stat(pid: Pid) -> Option<Stat> {
+pub(super) fn stat(pid: Pid) -> Option<Stat> {
     let text = fs::read(format!("/proc/{pid}/stat")).ok()?;
     let text = String::from_utf8_lossy(&text);
     // The name of the program comes before, in parentheses, and may contain any character.

@@ -70,7 +70,8 @@ impl Setup {
 impl BenchArgs {
     /// The store, and that of `--vs`. The process may move into namespaces, so no thread may have started.
     pub(super) fn setups(&self) -> Result<(Setup, Option<Setup>), Failure> {
-        let site = self.remote.site(self.cluster)?;
+        let faults = self.faults.as_deref().unwrap_or("none");
+        let site = self.remote.for_faults(faults, self.delays_servers(), None).site(self.cluster)?;
         if let Some((site, on)) = site.as_ref().zip(self.of_workers.on.as_ref()) {
             site.admit(on.hosts());
         }

@@ -1,15 +1,23 @@
 //! The ephemeral containers of a pod. Kubernetes never removes one from the pod's definition, but each ends after its agent.
 
-use super::{super::waiting::items, StatefulSet};
+use super::super::{
+    Kubectl,
+    template::{FOR_LINKS, security_context},
+    waiting::items,
+};
 use crate::{
     ClusterError,
     faults::{Family, Fault},
 };
 use serde_json::{Value, json};
-use std::hash::{BuildHasher, RandomState};
+use std::{
+    hash::{BuildHasher, RandomState},
+    time::Duration,
+};
 
-/// The user of a container without capabilities.
-const NOBODY: u32 = 65534;
+pub(super) const COMMAND: [&str; 3] = ["assay", "agent", "--wait"];
+/// Time limit for an ephemeral container to start. The node may have to pull its image.
+pub(super) const CONTAINER_LIMIT: Duration = Duration::from_secs(120);
 
 /// The job of an ephemeral container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,48 +41,40 @@ impl Role {
     pub(super) fn capabilities(self) -> &'static [&'static str] {
         match self {
             Role::Tunnel => &[],
-            // The legacy variant of iptables opens a raw socket.
-            Role::Links => &["NET_ADMIN", "NET_RAW"],
+            Role::Links => FOR_LINKS,
             Role::Processes => &["SYS_PTRACE"],
         }
     }
+
+    /// The definition of the container, beside the store's container `store`.
+    pub(super) fn container(self, image: &str, store: &str) -> Value {
+        json!({
+            "image": image,
+            "command": COMMAND,
+            "targetContainerName": (self == Role::Processes).then_some(store),
+            "securityContext": security_context(self.capabilities()),
+        })
+    }
 }
 
-impl StatefulSet {
-    /// Adds an ephemeral container to a pod, and returns its name. After a dry run, the API server keeps nothing.
+impl Kubectl {
+    /// Adds an ephemeral container to a pod, and returns its name.
     pub(super) async fn add_container(
         &self,
         pod: &str,
-        role: Role,
+        mut container: Value,
         is_dry: bool,
     ) -> Result<String, ClusterError> {
         let name = format!("assay-{:08x}", RandomState::new().hash_one(0) >> 32);
-        let has_root = !role.capabilities().is_empty();
-        let container = json!({
-            "name": name,
-            "image": self.image,
-            "command": ["assay", "agent", "--wait"],
-            "targetContainerName": (role == Role::Processes).then_some(&self.container),
-            "securityContext": {
-                "runAsUser": if has_root { 0 } else { NOBODY },
-                "runAsNonRoot": !has_root,
-                "allowPrivilegeEscalation": false,
-                "capabilities": { "drop": ["ALL"], "add": role.capabilities() },
-                "seccompProfile": { "type": "RuntimeDefault" },
-            },
-        });
+        container["name"] = name.as_str().into();
         // `kubectl debug` has no dry run, and only recent versions of `kubectl patch` know the subresource.
-        let object = self.kubectl.get(&["pod", pod]).await?;
+        let object = self.get(&["pod", pod]).await?;
         let (metadata, mut spec) = (&object["metadata"], object["spec"].clone());
         spec["ephemeralContainers"] = [items(&spec["ephemeralContainers"]), &[container]].concat().into();
         // Without a resource version, a change of the pod's status is no conflict.
         let kept = json!({ "name": pod, "namespace": metadata["namespace"], "uid": metadata["uid"] });
         let changed: Value = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": kept, "spec": spec });
-        let path = format!(
-            "--raw=/api/v1/namespaces/{}/pods/{pod}/ephemeralcontainers{}",
-            metadata["namespace"].as_str().unwrap_or_default(),
-            if is_dry { "?dryRun=All" } else { "" }
-        );
-        self.kubectl.run(&["replace", &path, "--filename=-"], &changed.to_string()).await.map(|_| name)
+        let path = self.pod_path(pod, "ephemeralcontainers", is_dry);
+        self.run(&["replace", &path, "--filename=-"], &changed.to_string()).await.map(|_| name)
     }
 }

@@ -3,6 +3,7 @@
 use super::{
     super::waiting::{items, text},
     ephemeral::Role,
+    liveness::{is_reported, may_be_unreported},
     pod::{Attached, Known, Pod},
     stateful_set::selector,
     status::{describe_end, ends, lasting_uid, running_container},
@@ -154,24 +155,26 @@ impl Follower {
             if !is_news(text(&end["containerID"])) {
                 continue;
             }
-            if self.has_failed_probe(object, end).await {
-                pod.known.send_modify(|known| known.probe_restarts += 1);
-            } else {
+            if !self.note_probe_restart(object, end).await {
                 note_crash(describe_end(end));
             }
         }
     }
 
-    /// Whether the kubelet has ended a container for its liveness probe, as it may after a pause or a partition.
-    async fn has_failed_probe(&self, object: &Value, end: &Value) -> bool {
-        let uid = text(&object["metadata"]["uid"]);
-        let selector = format!("--field-selector=involvedObject.uid={uid},reason=Killing");
-        let events = self.pod.set.kubectl.get(&["events", &selector]).await.unwrap_or_default();
-        let message = format!("Container {} failed liveness probe", self.pod.set.container);
-        // Both times are from the node's clock, in a format that sorts.
-        items(&events["items"]).iter().any(|event| {
-            text(&event["message"]).starts_with(&message)
-                && text(&event["lastTimestamp"]) >= text(&end["startedAt"])
-        })
+    /// Notes and returns whether the kubelet has ended a container for its liveness probe, as it may after a pause or a partition.
+    async fn note_probe_restart(&self, object: &Value, end: &Value) -> bool {
+        let Pod { set, known, .. } = &*self.pod;
+        let Known { pauses, partitions, .. } = known.borrow().clone();
+        let is_due = [pauses, partitions].iter().any(|all| all.may_have_failed_probe(object, &set.container));
+        let selector = format!("--field-selector=involvedObject.uid={}", text(&object["metadata"]["uid"]));
+        let events = set.kubectl.get(&["events", &selector]).await.unwrap_or_default();
+        let events = items(&events["items"]);
+        let has_event = is_reported(events, &set.container, end);
+        let is_restart = has_event || is_due && may_be_unreported(events, end);
+        known.send_modify(|known| {
+            known.probe_restarts += usize::from(is_restart);
+            known.inferred_restarts += usize::from(is_restart && !has_event);
+        });
+        is_restart
     }
 }

@@ -5,9 +5,10 @@ use super::{
     StatefulSet,
     ephemeral::Role,
     follower::{Follower, REPORT_LIMIT, watch},
+    healing::heal,
     pod::{Known, Pod},
     server::PodServer,
-    status::{container_status, ends, running_container},
+    status::{container_status, ends, lasting_uid, running_container},
 };
 use crate::{
     ClusterError, Hindrance, Link, Node, NodeIndex, Probe,
@@ -32,6 +33,7 @@ const READY_LIMIT: Duration = Duration::from_secs(120);
 struct SetHosts {
     pods: Vec<Arc<Pod>>,
     network: Network,
+    cuts_links: bool,
     here: Arc<Place>,
     followers: Mutex<JoinSet<()>>,
 }
@@ -71,7 +73,13 @@ impl StatefulSet {
         let nodes = pods.iter().enumerate().map(node).collect();
         let servers =
             pods.iter().map(|pod| Box::new(PodServer::new(Arc::clone(pod))) as Box<dyn Server>).collect();
-        let pods = Arc::new(SetHosts { pods, network, here, followers: Mutex::new(followers) });
+        let pods = Arc::new(SetHosts {
+            pods,
+            network,
+            cuts_links: roles.0 == Role::Links,
+            here,
+            followers: Mutex::new(followers),
+        });
         Ok((Layout::new(pods.clone(), nodes, servers), pods))
     }
 }
@@ -91,6 +99,23 @@ async fn first_agent(
     let host = Arc::new(Host::new(pod.start_agent(roles.0).await?, pod.address(&object)?));
     let uid = text(&object["metadata"]["uid"]).to_owned();
     Ok(Follower { pod: Arc::clone(pod), host, uid, roles, here: Arc::clone(here), log_copies: Vec::new() })
+}
+
+impl SetHosts {
+    /// Ends the agent for a pod's network, or removes the rules of one that is lost. Returns a remark if they may be left.
+    async fn end_agent(&self, node: NodeIndex) -> Option<String> {
+        let pod = &self.pods[node.0];
+        let is_confirmed = self.network.host(node).agent().end().await.is_ok();
+        if is_confirmed || !self.cuts_links || lasting_uid(&pod.object()).is_none() {
+            return None;
+        }
+        let error = heal(&pod.set.kubectl, &pod.name, &pod.set.image).await.err()?;
+        let flags = pod.set.kubectl.flags();
+        Some(format!(
+            "iptables rules may be left in pod {}; remove them with `assay clean {flags}`: {error}",
+            pod.name
+        ))
+    }
 }
 
 impl fmt::Debug for SetHosts {
@@ -114,6 +139,9 @@ impl Hosts for SetHosts {
     }
 
     async fn apply(&self, all: &Hindrance) -> Result<(), ClusterError> {
+        for pod in &self.pods {
+            pod.known.send_modify(|known| known.partitions.set_active(!all.links.is_empty()));
+        }
         self.network.apply(all).await
     }
 
@@ -144,13 +172,19 @@ impl Hosts for SetHosts {
 
     async fn remove(&self) -> Vec<String> {
         self.followers.lock().await.shutdown().await;
-        let (mut agents, mut remarks) = (Vec::new(), self.network.end().await);
+        let ends = join_all((0..self.pods.len()).map(|node| self.end_agent(NodeIndex(node)))).await;
+        let mut remarks: Vec<String> = ends.into_iter().flatten().collect();
+        let mut agents = Vec::new();
         for pod in &self.pods {
-            let Known { attached, probe_restarts, .. } = pod.known.borrow().clone();
+            let Known { attached, probe_restarts, inferred_restarts, .. } = pod.known.borrow().clone();
             agents.extend(attached.and_then(|attached| attached.agent));
             remarks.extend((probe_restarts > 0).then(|| {
+                let inferred = match inferred_restarts {
+                    0 => String::new(),
+                    count => format!(" ({count} inferred from time and exit code, since events are missing)"),
+                };
                 format!(
-                    "restarts of {} by the kubelet after a failed liveness probe: {probe_restarts}",
+                    "restarts of {} by the kubelet after a failed liveness probe: {probe_restarts}{inferred}",
                     pod.name
                 )
             }));

@@ -3,7 +3,8 @@
 use super::{
     super::waiting::{check_can_start, text, why_waiting},
     StatefulSet,
-    ephemeral::Role,
+    ephemeral::{CONTAINER_LIMIT, Role},
+    liveness::Outages,
     status::{container_status, describe_end, lasting_uid, running_container},
 };
 use crate::{
@@ -13,9 +14,6 @@ use crate::{
 use serde_json::Value;
 use std::{collections::BTreeSet, net::IpAddr, path::PathBuf, sync::Arc, time::Duration};
 use tokio::{sync::watch, time::timeout};
-
-/// Time limit for an ephemeral container to start. The node may have to pull its image.
-const CONTAINER_LIMIT: Duration = Duration::from_secs(120);
 
 #[derive(Debug)]
 pub(super) struct Pod {
@@ -36,6 +34,11 @@ pub(super) struct Known {
     pub(super) crashes: Vec<Crash>,
     /// Number of restarts after a failed liveness probe.
     pub(super) probe_restarts: usize,
+    /// Number of those for which the kubelet's event is missing.
+    pub(super) inferred_restarts: usize,
+    pub(super) pauses: Outages,
+    /// All partitions, since a probe may ask for a quorum.
+    pub(super) partitions: Outages,
     /// Why the pod is out of the harness's reach.
     pub(super) loss: Option<RemoteError>,
 }
@@ -86,7 +89,8 @@ impl Pod {
 
     /// Starts an agent in a new ephemeral container.
     pub(super) async fn start_agent(&self, role: Role) -> Result<Agent, ClusterError> {
-        let (name, image) = (self.set.add_container(&self.name, role, false).await?, &self.set.image);
+        let StatefulSet { kubectl, image, container, .. } = &*self.set;
+        let name = kubectl.add_container(&self.name, role.container(image, container), false).await?;
         let has_started = |known: &Known| {
             let status = container_status(&known.object, &name);
             let end = &status["state"]["terminated"];
@@ -104,7 +108,7 @@ impl Pod {
             failure.or(status["state"]["running"].is_object().then_some(Ok(())))
         };
         self.wait(CONTAINER_LIMIT, "its ephemeral container does not run", has_started).await??;
-        let shell = Shell::new(&format!("pod {}", self.name), self.set.kubectl.exec_words(&self.name, &name));
+        let shell = Shell::new(&format!("pod {}", self.name), kubectl.exec_words(&self.name, &name));
         let agent = Agent::start(&shell, "assay").await?;
         match &agent.powers().no_links {
             Some(why) if role == Role::Links => Err(self.error(format!("in the image {image}, {why}"), "")),

@@ -5,11 +5,15 @@ use crate::{
     ClusterError,
     faults::{Family, Fault},
 };
-use futures_util::future::join_all;
+use futures_util::future::{join_all, try_join_all};
+use std::time::Duration;
 
 /// The rights that neither the survey nor a dry run shows: verb, resource and subresource.
 const RIGHTS: [[&str; 3]; 4] =
     [["watch", "pods", ""], ["create", "pods", "exec"], ["get", "pods", "log"], ["list", "events", ""]];
+
+/// Time in which a disruption budget counts a pod that has just returned.
+const BUDGET_LAG: Duration = Duration::from_secs(6);
 
 fn deletes(faults: &[Fault]) -> bool {
     faults.iter().any(|fault| fault.family() == Family::Delete)
@@ -37,10 +41,12 @@ impl StatefulSet {
         }
         let (network, processes) = Role::for_faults(faults);
         for role in [network].into_iter().chain(processes) {
-            self.add_container(&self.pods[0], role, true).await?;
+            self.kubectl
+                .add_container(&self.pods[0], role.container(&self.image, &self.container), true)
+                .await?;
         }
         if deletes(faults) {
-            self.kubectl.run(&["delete", "pod", &self.pods[0], "--dry-run=server"], "").await?;
+            try_join_all(self.pods.iter().map(|pod| self.evict(pod, BUDGET_LAG, true))).await?;
         }
         Ok(())
     }
@@ -63,7 +69,9 @@ impl StatefulSet {
             add(network, &format!("reach the ports {ports}{cuts}")),
         ];
         lines.extend(processes.map(|role| add(role, &format!("pause or kill the container {container}"))));
-        lines.extend(deletes(faults).then(|| "delete pods, with their own grace period".to_owned()));
+        lines.extend(deletes(faults).then(|| { let count = self.pods.len();
+format!("delete pods, with their own grace period, as far as disruption budgets allow, and never a majority: \
+                 at most {} of {count} are down", count / 2)}));
         lines
     }
 }

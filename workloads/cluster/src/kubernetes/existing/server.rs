@@ -17,6 +17,8 @@ use std::{sync::Arc, time::Duration};
 
 /// Time limit for a restart. The kubelet's back-off grows to five minutes.
 const RESTART_LIMIT: Duration = Duration::from_secs(360);
+/// Time limit for a disruption budget to allow a deletion. Other pods of the same fault may have to return first.
+const BUDGET_LIMIT: Duration = Duration::from_secs(360);
 
 #[derive(Debug)]
 pub(super) struct PodServer {
@@ -119,8 +121,10 @@ impl Server for PodServer {
         let (container, object) = (self.await_running().await?.container, self.pod.object());
         let uid = text(&object["metadata"]["uid"]);
         self.account_for(uid);
-        // Never by force: the StatefulSet would start a second member while the first one still runs.
-        self.pod.set.kubectl.run(&["delete", "pod", &self.pod.name, "--wait=false"], "").await?;
+        if let Err(refusal) = self.pod.set.evict(&self.pod.name, BUDGET_LIMIT, false).await {
+            self.pod.known.send_if_modified(|known| known.accounted.remove(uid));
+            return Err(refusal);
+        }
         self.ended = Some(container);
         let grace =
             Duration::from_secs(object["spec"]["terminationGracePeriodSeconds"].as_u64().unwrap_or(0));
@@ -142,11 +146,13 @@ impl Server for PodServer {
         let running = self.await_running().await?;
         self.threads = self.agent(&running)?.freeze(&running.container, false).await?;
         self.paused = Some(running);
+        self.pod.known.send_modify(|known| known.pauses.set_active(true));
         Ok(self.state().await)
     }
 
     async fn resume(&mut self) -> Result<ProcessState, ClusterError> {
         let Some(paused) = self.paused.take() else { return Ok(self.state().await) };
+        self.pod.known.send_modify(|known| known.pauses.set_active(false));
         self.threads = match self.agent(&paused)?.release(&paused.container).await {
             Ok(threads) => threads,
             // The kubelet may have ended the container for its liveness probe.

@@ -139,6 +139,9 @@ impl StatefulSet {
     pub fn lack(&self, need: Need) -> Option<Lack> {
         match need {
             Need::Messages => Lack::always("only a --program has single messages"),
+            Need::Pods if self.pods.len() == 1 => Lack::always(
+                "Assay never deletes a majority, and this is the only pod; scale the StatefulSet",
+            ),
             Need::Pods => None,
             Need::Links => Lack::always(self.no_links?),
             Need::Leader => Lack::always("a StatefulSet does not tell which pod leads"),
