@@ -9,6 +9,9 @@ mkdir -p "$DATA/db" "$DATA/bin"
 printf '#!/bin/sh\nexec /bin/sync --file-system "$DATA"\n' > "$DATA/bin/sync"
 chmod +x "$DATA/bin/sync"
 
+provider=$(dirname "$(command -v mariadbd)")/../lib/galera/libgalera_smm.so
+[ -e "$provider" ] || provider=/usr/lib/galera/libgalera_smm.so
+
 # The scripts that copy data read this file too. The socket's path is relative, because it may have at most 107 bytes.
 cat > "$DATA/my.cnf" << END
 [mysqld]
@@ -24,7 +27,7 @@ innodb_snapshot_isolation = $SNAPSHOT
 innodb_autoinc_lock_mode = 2
 binlog_format = row
 wsrep_on = ON
-wsrep_provider = /usr/lib/galera/libgalera_smm.so
+wsrep_provider = $provider
 wsrep_provider_options = "gcache.size=16M; base_port=23317; gmcast.listen_addr=tcp://$IP:23317; ist.recv_addr=$IP:23318; \
 evs.keepalive_period=PT0.3S; evs.inactive_check_period=PT0.25S; evs.join_retrans_period=PT0.3S; evs.suspect_timeout=PT1.5S; \
 evs.inactive_timeout=PT4S; gmcast.time_wait=PT1S"
@@ -34,6 +37,7 @@ wsrep_sst_receive_address = $IP:23319
 wsrep_cluster_address = gcomm://$(echo "$IPS" | sed 's/ /:23317,/g'):23317
 wsrep_slave_threads = $APPLIERS
 wsrep_sync_wait = $SYNC_WAIT
+$CONFIG_TEXT
 END
 set -- --defaults-file="$DATA/my.cnf"
 

@@ -12,6 +12,7 @@ from nats import NATS
 from nats.js import JetStreamContext
 from nats.js.errors import APIError, NoStreamResponseError, NotFoundError
 
+STREAM = os.environ["NAMESPACE"]
 READ = os.environ["READ"]
 if READ not in ("direct", "leader", "confirmed"):
     raise SystemExit(f"READ is `{READ}`; use `direct`, `leader` or `confirmed`")
@@ -40,7 +41,9 @@ async def connect() -> JetStreamContext:
             connection = NATS()
             try:
                 # A reconnecting client would move to another node.
-                await connection.connect(f"nats://{os.environ['IP']}:{os.environ['PORT']}", allow_reconnect=False, connect_timeout=1)
+                await connection.connect(
+                    f"nats://{os.environ['IP']}:{os.environ['PORT']}", allow_reconnect=False, connect_timeout=1,
+                    user=os.environ["LOGIN"] or None, password=os.environ["PASSWORD"] or None)
             except Exception as error:
                 raise Refused(11, repr(error)) from error
     return connection.jetstream(timeout=1)
@@ -67,7 +70,7 @@ def answers(handler: Handler) -> Handler:
 async def get(stream: JetStreamContext, subject: str, direct: bool, start: int | None = None) -> tuple[int, str]:
     """Sequence number and text of the subject's last message, or of its first one from `start` on. (0, "") if there is none."""
     try:
-        message = await stream.get_msg("assay", start, subject, direct=direct, next=start is not None)
+        message = await stream.get_msg(STREAM, start, subject, direct=direct, next=start is not None)
     except NotFoundError as error:
         # A missing stream is "not found" too. The answer to a direct request has no code.
         if direct or error.err_code == NO_MESSAGE:
@@ -87,7 +90,7 @@ async def replace(stream: JetStreamContext, subject: str, sequence: int, text: s
 
 @answers
 async def read(stream: JetStreamContext, body: Json) -> Json:
-    subject = f"assay.key.{body['key']}"
+    subject = f"{STREAM}.key.{body['key']}"
     sequence, text = await get(stream, subject, READ == "direct")
     if READ == "confirmed":
         await replace(stream, subject, sequence, text)
@@ -98,13 +101,13 @@ async def read(stream: JetStreamContext, body: Json) -> Json:
 
 @answers
 async def write(stream: JetStreamContext, body: Json) -> Json:
-    await stream.publish(f"assay.key.{body['key']}", json.dumps(body["value"]).encode())
+    await stream.publish(f"{STREAM}.key.{body['key']}", json.dumps(body["value"]).encode())
     return {}
 
 
 @answers
 async def cas(stream: JetStreamContext, body: Json) -> Json:
-    subject = f"assay.key.{body['key']}"
+    subject = f"{STREAM}.key.{body['key']}"
     sequence, text = await get(stream, subject, direct=False)
     matches = text == json.dumps(body["from"])
     # A deposed leader may have answered, so the errors below are only true after a write.
@@ -116,7 +119,7 @@ async def cas(stream: JetStreamContext, body: Json) -> Json:
 
 @answers
 async def send(stream: JetStreamContext, body: Json) -> Json:
-    return {"offset": (await stream.publish(f"assay.log.{body['key']}", json.dumps(body["msg"]).encode())).seq}
+    return {"offset": (await stream.publish(f"{STREAM}.log.{body['key']}", json.dumps(body["msg"]).encode())).seq}
 
 
 @answers
@@ -124,7 +127,7 @@ async def poll(stream: JetStreamContext, body: Json) -> Json:
     logs: dict[str, list[Any]] = {key: [] for key in body["offsets"]}
     for key, start in body["offsets"].items():
         for _ in range(POLL_LIMIT):
-            sequence, text = await get(stream, f"assay.log.{key}", READ == "direct", start=max(start, 1))
+            sequence, text = await get(stream, f"{STREAM}.log.{key}", READ == "direct", start=max(start, 1))
             if not sequence:
                 break
             logs[key].append([sequence, json.loads(text)])

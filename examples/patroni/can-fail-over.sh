@@ -1,5 +1,6 @@
 #!/bin/sh
 # Succeeds if all standbys stream from the primary, and one is synchronous if the mode asks for that.
+mode=$(sed -n 's/^ *synchronous_mode: //p' "$DATA/patroni.yml" | tr -d "'" | sed s/quorum/true/)
 psql -XAt "host=$(echo "$IPS" | tr ' ' ,) port=$PORT user=postgres target_session_attrs=primary" -c "
-    SELECT count(*) + 1 = $(echo "$IPS" | wc -w) AND (bool_or(sync_state = 'sync') OR NOT '$SYNCHRONOUS_MODE')
+    SELECT count(*) + 1 = $(echo "$IPS" | wc -w) AND (bool_or(sync_state IN ('sync', 'quorum')) OR NOT '$mode')
     FROM pg_stat_replication WHERE state = 'streaming'" | grep -qx t

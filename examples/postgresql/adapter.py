@@ -2,19 +2,23 @@
 
 import os
 import select
+import sys
 import threading
 import time
+from pathlib import Path
 
 import psycopg2
 from maelstrom import Json, Node
 from psycopg2 import errors, extensions
 
-HOSTS = os.environ["IPS"].split()
+HOSTS = list(zip(os.environ["IPS"].split(), os.environ["PORTS"].split()))
+# Statements name the schema, because a pooler may drop a session's search path, and `public` has the user's tables.
+SCHEMA = os.environ["NAMESPACE"]
 SILENCE_MAX_S = 2
 
 node = Node()
 own = threading.local()
-latest: dict[str, str] = {}
+latest: dict[str, tuple[str, str]] = {}
 
 
 def wait(connection: extensions.connection) -> None:
@@ -28,10 +32,11 @@ def wait(connection: extensions.connection) -> None:
 def find(role: str) -> extensions.connection:
     """Connects to a server with this role. Tries the one that had it last, then the own node, then the others."""
     reasons = []
-    for host in sorted(HOSTS, key=lambda host: (host != latest.get(role), host != os.environ["IP"])):
+    for host in sorted(HOSTS, key=lambda host: (host != latest.get(role), host != (os.environ["IP"], os.environ["PORT"]))):
         try:
             connection = psycopg2.connect(
-                host=host, port=os.environ["PORT"], user="postgres", target_session_attrs=role,
+                host=host[0], port=host[1], dbname=os.environ["DATABASE"], target_session_attrs=role,
+                user=os.environ["LOGIN"] or "postgres", password=os.environ["PASSWORD"] or None,
                 connect_timeout=SILENCE_MAX_S)
         except psycopg2.OperationalError as error:
             reasons.append(str(error))
@@ -55,10 +60,10 @@ def do(cursor, kind, key, value):
     """Executes a step, and returns it with its result."""
     if kind == "append":
         cursor.execute(
-            "INSERT INTO lists VALUES (%s, %s)"
+            f"INSERT INTO {SCHEMA}.lists VALUES (%s, %s)"
             " ON CONFLICT (key) DO UPDATE SET elements = lists.elements || excluded.elements", (key, [value]))
         return [kind, key, value]
-    cursor.execute("SELECT elements FROM lists WHERE key = %s", (key,))
+    cursor.execute(f"SELECT elements FROM {SCHEMA}.lists WHERE key = %s", (key,))
     row = cursor.fetchone()
     return [kind, key, row[0] if row else None]
 
@@ -86,20 +91,20 @@ def add(request: Json) -> None:
     except psycopg2.OperationalError as error:
         return node.error(request, 11, f"no connection, so nothing happened: {error}")
     with connection, connection.cursor() as cursor:
-        cursor.execute("INSERT INTO elements VALUES (%s)", (request["body"]["element"],))
+        cursor.execute(f"INSERT INTO {SCHEMA}.elements VALUES (%s)", (request["body"]["element"],))
     node.reply(request, {"type": "add_ok"})
 
 
 @node.on("read")
 def read(request: Json) -> None:
     with connect() as connection, connection.cursor() as cursor:
-        cursor.execute("SELECT array(SELECT element FROM elements)")
+        cursor.execute(f"SELECT array(SELECT element FROM {SCHEMA}.elements)")
         elements = cursor.fetchone()[0]
     node.reply(request, {"type": "read_ok", "value": elements})
 
 
 def select_rows(cursor: extensions.cursor, body: Json) -> list[int]:
-    cursor.execute("SELECT number FROM numbers WHERE key = %(key)s AND number BETWEEN %(low)s AND %(high)s", body)
+    cursor.execute(f"SELECT number FROM {SCHEMA}.numbers WHERE key = %(key)s AND number BETWEEN %(low)s AND %(high)s", body)
     return [number for (number,) in cursor]
 
 
@@ -117,13 +122,21 @@ def select_insert(request: Json) -> None:
             if "row" in body:
                 # Lets transactions overlap on a fast machine.
                 time.sleep(0.02)
-                cursor.execute("INSERT INTO numbers VALUES (%(key)s, %(row)s)", body)
+                cursor.execute(f"INSERT INTO {SCHEMA}.numbers VALUES (%(key)s, %(row)s)", body)
                 answer["again"] = select_rows(cursor, body)
     except errors.SerializationFailure as error:
         return node.error(request, 30, f"rolled back: {error}")
     node.reply(request, answer)
 
 
-if len(HOSTS) > 1:
-    extensions.set_wait_callback(wait)
-node.run(threads=20)
+if sys.argv[1:] == ["create"]:
+    with connect() as connection, connection.cursor() as cursor:
+        cursor.execute(Path("schema.sql").read_text().replace("assay", SCHEMA))
+    print("PostgreSQL", connection.get_parameter_status("server_version"))
+elif sys.argv[1:] == ["remove"]:
+    with connect() as connection, connection.cursor() as cursor:
+        cursor.execute(f"DROP SCHEMA IF EXISTS {SCHEMA} CASCADE")
+else:
+    if len(HOSTS) > 1:
+        extensions.set_wait_callback(wait)
+    node.run(threads=20)

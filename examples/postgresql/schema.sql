@@ -1,4 +1,5 @@
-CREATE TABLE lists (key int PRIMARY KEY, elements int[] NOT NULL);
-CREATE TABLE elements (element int NOT NULL);
-CREATE TABLE numbers (key bigint NOT NULL, number int NOT NULL);
-CREATE INDEX ON numbers (key, number);
+CREATE SCHEMA assay;
+CREATE TABLE assay.lists (key int PRIMARY KEY, elements int[] NOT NULL);
+CREATE TABLE assay.elements (element int NOT NULL);
+CREATE TABLE assay.numbers (key bigint NOT NULL, number int NOT NULL);
+CREATE INDEX ON assay.numbers (key, number);

@@ -1,4 +1,4 @@
-"""Passes requests on to the RabbitMQ server of this node. With the argument `declare`, it only creates the queue."""
+"""Passes requests on to the RabbitMQ server of this node."""
 
 import json
 import os
@@ -10,6 +10,8 @@ import pika
 from maelstrom import Json, Node
 from pika.adapters.blocking_connection import BlockingChannel
 from pika.exceptions import AMQPError
+
+NAMESPACE = os.environ["NAMESPACE"]
 
 node = Node()
 own = threading.local()
@@ -28,8 +30,10 @@ def connect() -> BlockingChannel:
             channel.connection.close()
         except (AMQPError, ValueError):
             pass
+    login = pika.PlainCredentials(os.environ["LOGIN"] or "guest", os.environ["PASSWORD"] or "guest")
     # An idle thread could not send heartbeats.
-    parameters = pika.ConnectionParameters(os.environ["IP"], os.environ["PORT"], heartbeat=0, stack_timeout=3, socket_timeout=2)
+    parameters = pika.ConnectionParameters(
+        os.environ["IP"], os.environ["PORT"], os.environ["VHOST"], login, heartbeat=0, stack_timeout=3, socket_timeout=2)
     channel = pika.BlockingConnection(parameters).channel()
     channel.confirm_delivery()
     own.channel = channel
@@ -43,7 +47,7 @@ def on(work: Callable[[Json, BlockingChannel, str], None]) -> None:
             channel = connect()
         except AMQPError as error:
             return node.error(request, 11, f"no connection, so nothing was sent: {error!r}")
-        work(request, channel, str(request["body"]["key"]))
+        work(request, channel, f"{NAMESPACE}.{request['body']['key']}")
     node.on(work.__name__)(handle)
 
 
@@ -73,10 +77,12 @@ def declare() -> None:
     kinds: dict[str, Json] = {"quorum": quorum, "classic": {}, "mirrored": {}}
     if os.environ["QUEUE"] not in kinds:
         sys.exit(f"QUEUE is {os.environ['QUEUE']}, but must be one of: {', '.join(kinds)}")
-    connect().queue_declare("0", durable=True, arguments=kinds[os.environ["QUEUE"]])
+    connect().queue_declare(f"{NAMESPACE}.0", durable=True, arguments=kinds[os.environ["QUEUE"]])
 
 
-if sys.argv[1:] == ["declare"]:
+if sys.argv[1:] == ["create"]:
     declare()
+elif sys.argv[1:] == ["remove"]:
+    connect().queue_delete(f"{NAMESPACE}.0")
 else:
     node.run(threads=30)

@@ -1,6 +1,7 @@
 """Keeps each key in a node of ZooKeeper. All requests go to the server on the same node."""
 
 import os
+import sys
 
 from kazoo.client import KazooClient
 from kazoo.exceptions import BadVersionError, NodeExistsError, NoNodeError
@@ -10,12 +11,15 @@ if os.environ["SYNC"] not in ("no", "yes", "write"):
     raise SystemExit(f"SYNC is `{os.environ['SYNC']}`; use `no`, `yes` or `write`")
 # By default, the pause between attempts to connect doubles up to a minute. No request is sent twice.
 RECONNECT = {"max_tries": -1, "max_delay": 0.5}
+ROOT = f"/{os.environ['NAMESPACE']}"
+LOGIN = [("digest", f"{os.environ['LOGIN']}:{os.environ['PASSWORD']}")] if os.environ["LOGIN"] else []
 # Takes the writes before reads. A write to "/" would make the servers log that their digests differ.
-BARRIER = "/barrier"
+BARRIER = f"{ROOT}/barrier"
 
 node = Node()
 # A session answers in order, so reads would otherwise wait for writes that a partition holds up.
-reader, writer = (KazooClient(hosts=f"{os.environ['IP']}:{os.environ['PORT']}", connection_retry=RECONNECT) for _ in range(2))
+reader, writer = (
+    KazooClient(hosts=f"{os.environ['IP']}:{os.environ['PORT']}", connection_retry=RECONNECT, auth_data=LOGIN) for _ in range(2))
 
 
 def start():
@@ -25,7 +29,7 @@ def start():
 
 
 def path(request):
-    return f"/{request['body']['key']}"
+    return f"{ROOT}/{request['body']['key']}"
 
 
 def catch_up(session: KazooClient) -> None:
@@ -76,4 +80,12 @@ def cas(request):
     node.reply(request, {"type": "cas_ok"})
 
 
-node.run(start, threads=20)
+if sys.argv[1:] == ["create"]:
+    start()
+    print(reader.command(b"srvr").partition(",")[0])
+elif sys.argv[1:] == ["remove"]:
+    writer.start(timeout=15)
+    writer.sync(ROOT)
+    writer.delete(ROOT, recursive=True)
+else:
+    node.run(start, threads=20)

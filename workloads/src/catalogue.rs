@@ -34,14 +34,14 @@ stores! {
     "galera": "schema.sql" "start.sh";
     "mongodb": "admin.py";
     "mysql": "my.cnf" "schema.sql";
-    "nats": "create_stream.py";
-    "patroni": "can-fail-over.sh" "schema.sql";
+    "nats": "admin.py";
+    "patroni": "can-fail-over.sh" "configure.py" "schema.sql";
     "postgresql": "schema.sql";
     "rabbitmq": "holds.sh";
     "redis": "torn-multi.sh";
     "redis-cluster";
     "redis-sentinel";
-    "zookeeper";
+    "zookeeper": "java.sh";
 }
 
 impl Entry {
@@ -84,7 +84,14 @@ mod tests {
             let file = store.system_file();
             assert!(!file.about.is_empty() && !file.workloads.0.is_empty(), "{}", store.name);
             assert!(file.default_faults().is_some(), "{}", store.name);
-            assert!(store.files[0].1.contains("[[requires]]"), "{}", store.name);
+            for part in ["[[requires]]", "[server]", "[endpoints]", "CONFIG_TEXT", "\nclient = ", "\nuser = "]
+            {
+                assert!(
+                    store.files.iter().any(|(_, text)| text.contains(part)),
+                    "{} lacks {part}",
+                    store.name
+                );
+            }
         }
     }
 }

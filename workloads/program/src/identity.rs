@@ -34,7 +34,10 @@ impl Store {
             }
             Form::System(file, _) => {
                 identity.files.extend(file.built_in.is_empty().then(|| file.path.clone()));
-                identity.settings.extend(file.environment.clone());
+                identity.files.extend(file.server.iter().flat_map(|server| server.config.paths.clone()));
+                identity
+                    .settings
+                    .extend(file.environment.clone().into_iter().filter(|(name, _)| file.is_in_force(name)));
                 self.add_versions(&mut identity).await;
             }
             Form::Compose(compose) => identity.files.clone_from(&compose.files),
@@ -54,6 +57,11 @@ impl Store {
 
     /// Runs the system file's `version`. Other machines may each have their own.
     async fn add_versions(&self, identity: &mut Identity) {
+        if let Some(version) = self.endpoint_version.get() {
+            return identity
+                .versions
+                .extend((!version.is_empty()).then(|| (self.subject.ids[0].clone(), version.clone())));
+        }
         let Some(scripts) = &self.scripts else { return };
         let Some(text) = &scripts.file.version else { return };
         let nodes = (0..if self.subject.is_remote() { scripts.members } else { 1 }).map(NodeIndex);

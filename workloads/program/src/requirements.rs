@@ -1,18 +1,20 @@
 //! The requirements of a system file on this machine: programs, libraries and memory. Checked before anything starts.
 
 use crate::{SystemError, SystemFile};
-use cluster::testbed::Script;
+use cluster::testbed::{Script, last_lines};
 use nix::unistd::geteuid;
 use regex_lite::{Captures, Regex};
 use serde::Deserialize;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    env,
+    env, io,
     path::{Path, PathBuf},
     process::Stdio,
     thread,
     time::{Duration, Instant},
 };
+
+pub(crate) const OWN_PROGRAMS: &str = "name the folder of your own server with --env PROGRAMS=FOLDER";
 
 /// A table `[[requires]]`.
 #[derive(Clone, Debug, Deserialize)]
@@ -21,6 +23,8 @@ pub(crate) struct Requirement {
     name: String,
     pub(crate) check: String,
     install: String,
+    #[serde(default, rename = "server-only")]
+    pub(crate) server_only: bool,
 }
 
 impl Requirement {
@@ -47,7 +51,7 @@ fn named(variable: &str) -> Option<PathBuf> {
 }
 
 /// An ordinary user is root in the user namespace of a run, but does not own the root folder there.
-fn is_real_root() -> bool {
+pub(crate) fn is_real_root() -> bool {
     use std::os::unix::fs::MetadataExt;
     geteuid().is_root() && Path::new("/").metadata().is_ok_and(|folder| folder.uid() == 0)
 }
@@ -57,8 +61,28 @@ impl SystemFile {
     #[doc(hidden)]
     pub fn missing(&self) -> Vec<(&str, String)> {
         let variables = self.common_variables();
-        let unmet = self.requires.iter().filter(|requirement| !self.succeeds(&requirement.check));
-        unmet.map(|requirement| (&*requirement.name, expanded(&requirement.install, &variables))).collect()
+        let server =
+            self.own_server().and_then(|server| Some((&*server.program, server.install(&variables)?)));
+        let server = server.filter(|_| self.wrong_server().is_some());
+        let unmet = self.requires.iter().filter(|requirement| self.failure(&requirement.check).is_some());
+        let all = unmet.map(|requirement| (&*requirement.name, &*requirement.install)).chain(server);
+        all.map(|(name, install)| (name, expanded(install, &variables))).collect()
+    }
+
+    fn wrong_server(&self) -> Option<String> {
+        self.failure(&self.own_server()?.check(self.version.as_deref()))
+    }
+
+    /// Checks a server that no command installs.
+    ///
+    /// # Errors
+    /// If it is absent, or has another version.
+    #[doc(hidden)]
+    pub fn check_programs(&self) -> Result<(), SystemError> {
+        let server = self.own_server().filter(|server| server.install(&self.environment).is_none());
+        server
+            .and_then(|_| self.wrong_server())
+            .map_or(Ok(()), |why| Err(SystemError(format!("{why}; {OWN_PROGRAMS}"))))
     }
 
     /// Checks that this machine can run the store with this many nodes.
@@ -71,8 +95,11 @@ impl SystemFile {
         if !missing.is_empty() {
             let (names, commands): (Vec<&str>, Vec<String>) = missing.into_iter().unzip();
             let (names, commands) = (names.join(", "), commands.join("\n  "));
-            return Err(SystemError(format!("not installed: {names}. Install with:\n  {commands}")));
+            let choice =
+                self.wrong_server().map(|why| format!("\nor {OWN_PROGRAMS} ({why})")).unwrap_or_default();
+            return Err(SystemError(format!("not installed: {names}. Install with:\n  {commands}{choice}")));
         }
+        self.check_programs()?;
         let needed = self.memory.as_ref().map_or(0, |each| each.0.saturating_mul(nodes as u64));
         match harness::memory::available() {
             Some(available) if available < needed => Err(SystemError(format!(
@@ -84,27 +111,32 @@ impl SystemFile {
         }
     }
 
-    fn succeeds(&self, check: &str) -> bool {
+    /// The output of a check that fails.
+    fn failure(&self, check: &str) -> Option<String> {
         let mut script = Script::default();
         script.text = self.with_path(check);
         script.folder = self.folder().to_owned();
         script.variables = self.common_variables();
         let mut command = script.command();
-        let started = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        let Ok(mut child) = started else { return false };
+        let output = tempfile::NamedTempFile::new().ok();
+        let stdout = output.as_ref().and_then(|file| file.reopen().ok()).map_or(Stdio::null(), Stdio::from);
+        let started = command.stdin(Stdio::null()).stdout(stdout).stderr(Stdio::null()).spawn();
+        let Ok(mut child) = started else { return Some("sh cannot be run".to_owned()) };
         let deadline = Instant::now() + self.start_limit();
         while Instant::now() < deadline && matches!(child.try_wait(), Ok(None)) {
             thread::sleep(Duration::from_millis(5));
         }
         // Without effect on a check that has ended.
         let _ = child.kill();
-        child.wait().is_ok_and(|status| status.success())
+        let has_failed = !child.wait().is_ok_and(|status| status.success());
+        has_failed
+            .then(|| last_lines(&output.and_then(|file| io::read_to_string(file).ok()).unwrap_or_default()))
     }
 }
 
 /// Makes a command independent of the file's variables, so that it can be pasted into any shell. A value that a shell
 /// would interpret is assigned before the command; others are put in place.
-fn expanded(command: &str, variables: &BTreeMap<String, String>) -> String {
+pub(crate) fn expanded(command: &str, variables: &BTreeMap<String, String>) -> String {
     let is_plain = |value: &str| {
         !value.is_empty()
             && value.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_./:+".contains(letter))

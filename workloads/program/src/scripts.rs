@@ -1,6 +1,10 @@
 //! Gives the scripts of a system file their variables, user and time limit, and runs them on the nodes.
 
-use crate::{Placement, SystemFile, compose_file, requirements::packages_on_hosts};
+use crate::{
+    Placement, RunError, SystemFile, compose_file,
+    requirements::{OWN_PROGRAMS, expanded, is_real_root, packages_on_hosts},
+    server_choice::PROGRAMS,
+};
 use cluster::{
     Kind, Node, NodeIndex,
     testbed::{Hosts, Layout, RunAs, Script},
@@ -10,6 +14,8 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     net::IpAddr,
+    os::unix::fs::PermissionsExt,
+    path::Path,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Instant,
 };
@@ -27,6 +33,8 @@ pub(crate) struct Scripts {
     placement: Placement,
     /// For each node; set if this process runs as root and the server must not.
     users: Vec<Option<RunAs>>,
+    /// Why the servers keep rights of root.
+    pub(crate) user_note: Option<String>,
     state: Mutex<State>,
 }
 
@@ -61,7 +69,99 @@ impl Scripts {
         };
         let users = layout.nodes.iter().map(user).collect::<Result<_, String>>()?;
         let (hosts, nodes) = (Arc::clone(&layout.hosts), layout.nodes.clone());
-        Ok(Scripts { file, hosts, members: layout.members, nodes, placement, users, state: Mutex::default() })
+        Ok(Scripts {
+            file,
+            hosts,
+            members: layout.members,
+            nodes,
+            placement,
+            users,
+            user_note: None,
+            state: Mutex::default(),
+        })
+    }
+
+    /// Gives the servers of a file with `[server]` the fewest rights with which they find the same files and program as root.
+    pub(crate) async fn limit_rights(&mut self, folder: &Path) {
+        let Some(server) = self.file.own_server() else { return };
+        let Some(RunAs::User(user) | RunAs::Mapped(user)) = self.users[0].clone() else { return };
+        let runs_assay = self.file.texts_for_hosts().iter().any(|text| text.contains("$ASSAY"));
+        let program =
+            format!("\"$(command -v {})\"{}", server.program, if runs_assay { " \"$ASSAY\"" } else { "" });
+        let version = self.file.version.as_deref().unwrap_or("true");
+        let mut probe = self.of_fault(NodeIndex(0), &format!(
+r#"for path in "$RUN" "$PWD" "$PACKAGES" {program}; do test ! -x "$path" || echo "$path"; done; exec > /dev/null 2>&1; {version}"#
+));
+        probe.variables.insert("RUN".to_owned(), folder.display().to_string());
+        let of_root = self.hosts.run(NodeIndex(0), &probe).await;
+        let can_switch = is_real_root() && !cluster::virtual_time::is_chosen();
+        let ways: [fn(User) -> RunAs; 2] = [RunAs::Switched, RunAs::Mapped];
+        let mut chosen = None;
+        for way in ways.into_iter().skip(usize::from(!can_switch)) {
+            probe.user = Some(way(user.clone()));
+            if self.hosts.run(NodeIndex(0), &probe).await == of_root {
+                chosen = Some(way);
+                break;
+            }
+        }
+        for run_as in &mut self.users {
+            if let Some(RunAs::User(user) | RunAs::Mapped(user)) = run_as.take() {
+                *run_as = chosen.map(|way| way(user));
+            }
+        }
+        if can_switch && self.owner(NodeIndex(0)).is_none() {
+            self.user_note = Some(format!(
+                "the servers {}, since the user `{}` cannot use their programs or {}; move these to an open folder, or run without root",
+                if chosen.is_some() {
+                    "have no privileges but can change root's files"
+                } else {
+                    "run as root"
+                },
+                user.name,
+                folder.display()
+            ));
+        }
+    }
+
+    /// Refuses hosts that would run another server than the chosen one.
+    pub(crate) async fn check_servers(&self) -> Result<(), RunError> {
+        let Some(server) = &self.file.server else { return Ok(()) };
+        for node in &self.nodes[..self.members] {
+            let check = self.script(node.index, &server.check(self.file.version.as_deref()));
+            if let Err(why) = self.hosts.run(node.index, &check).await {
+                let install =
+                    |command| format!("install with `{}`, or ", expanded(command, &check.variables));
+                let install = server.install(&check.variables).map(install).unwrap_or_default();
+                return Err(RunError::Setting(format!(
+                    "the host of {} lacks the server: {why}; {install}{OWN_PROGRAMS}",
+                    node.name
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// A note if the user's `$PATH` has another server than the tested one.
+    pub(crate) async fn passed_over(&self) -> Option<String> {
+        let server = self.file.own_server().filter(|_| self.file.environment[PROGRAMS].is_empty())?;
+        let find = format!("$(command -v {})", server.program);
+        let mut script = self.of_fault(NodeIndex(0), &format!(r#"test ! "$own" -ef "{find}"; echo "$own""#));
+        script.text.insert_str(0, &format!("own={find}; "));
+        let own = self.hosts.run(NodeIndex(0), &script).await.ok()?;
+        Some(format!("{} on $PATH is not tested; to test it, {OWN_PROGRAMS}", own.trim()))
+    }
+
+    /// The file's `client` for a node, as a command for a shell on this machine.
+    pub(crate) async fn client(&self, node: NodeIndex) -> Option<String> {
+        let text = self.file.client.as_deref()?.trim();
+        let (program, arguments) = text.split_once(' ').unwrap_or((text, ""));
+        let mut find =
+            self.plain(node, &format!("command -v {program}"), |node| self.hosts.client_address(node));
+        let found = tokio::process::Command::from(find.command()).output().await.ok()?;
+        let path = String::from_utf8_lossy(&found.stdout);
+        find.variables.insert("CLIENT".to_owned(), path.trim().to_owned());
+        let program = if path.starts_with('/') { "\"$CLIENT\"" } else { program };
+        Some(expanded(&format!("{program} {arguments}"), &find.variables))
     }
 
     pub(crate) fn state(&self) -> MutexGuard<'_, State> {
@@ -153,7 +253,7 @@ impl Scripts {
     /// The user that must own the folders of a server on this machine, unless it is the user of the harness.
     pub(crate) fn owner(&self, node: NodeIndex) -> Option<&User> {
         match &self.users[node.0] {
-            Some(RunAs::User(user)) => Some(user),
+            Some(RunAs::User(user) | RunAs::Switched(user)) => Some(user),
             _ => None,
         }
     }
@@ -166,6 +266,11 @@ impl Scripts {
             return self.hosts.run(node.index, &script).await.map(drop);
         }
         fs::create_dir_all(&node.data).map_err(|error| error.to_string())?;
+        // The copy of the user's configuration may hold secrets.
+        if self.file.server.as_ref().is_some_and(|server| !server.config.text.is_empty()) {
+            fs::set_permissions(&node.data, fs::Permissions::from_mode(0o700))
+                .map_err(|error| error.to_string())?;
+        }
         let Some(user) = self.owner(node.index) else { return Ok(()) };
         chown(&node.data, Some(user.uid), Some(user.gid)).map_err(|error| error.to_string())
     }

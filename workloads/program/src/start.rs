@@ -25,7 +25,15 @@ impl Store {
     /// # Errors
     /// If a program cannot be run, or a script of the system file fails.
     pub async fn start(&self) -> Result<bool, RunError> {
+        if self.namespace().is_some() {
+            self.create_namespace().await?;
+            self.start_adapters().await?;
+            return Ok(self.wait_for_connections().await);
+        }
         self.check_ports().await?;
+        if let Some(scripts) = self.scripts.as_ref().filter(|_| self.subject.is_remote()) {
+            scripts.check_servers().await?;
+        }
         // A requirement may be the adapter's alone, so it only explains a failure.
         let missing = self.missing_on_hosts().await;
         let failed = |why: String| {
@@ -90,10 +98,15 @@ impl Store {
         Ok(())
     }
 
-    /// Notes on other machines: missing requirements, and where the adapters run.
+    /// Notes on missing requirements of other machines, and on how servers and adapters run.
     #[doc(hidden)]
     pub async fn notes(&self) -> Vec<String> {
-        self.missing_on_hosts().await.into_iter().chain(self.adapters_note.get().cloned()).collect()
+        let mut notes = self.missing_on_hosts().await;
+        notes.extend(self.adapters_note.get().cloned());
+        if let Some(scripts) = &self.scripts {
+            notes.extend(scripts.passed_over().await.into_iter().chain(scripts.user_note.clone()));
+        }
+        notes
     }
 
     /// The requirements of the system file that are missing on the first remote host that lacks any.

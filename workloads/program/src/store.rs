@@ -62,6 +62,8 @@ pub struct Store {
     pub(crate) adapters: Vec<Adapter>,
     /// Why they do not run beside their nodes.
     pub(crate) adapters_note: OnceLock<String>,
+    /// The version of a cluster that was already up.
+    pub(crate) endpoint_version: OnceLock<String>,
     /// At least one. They run side by side.
     pub(crate) workloads: Vec<Chosen>,
     seed: u64,
@@ -150,6 +152,11 @@ impl Store {
             let unpacked = Arc::make_mut(file).unpack(&files);
             unpacked.map_err(|error| RunError::Setting(format!("{}: {error}", files.display())))?;
         }
+        if let Form::System(file, _) = &mut subject.form
+            && let Some(endpoints) = &mut Arc::make_mut(file).running
+        {
+            endpoints.draw_namespace();
+        }
         let (program, limit) = match &subject.form {
             Form::Program(program) => (program.clone(), INIT_LIMIT),
             Form::System(file, _) => (Program::default(), file.start_limit()),
@@ -226,8 +233,9 @@ impl Store {
                     Placement::Remote(site) => lay_out_on(&**site, file, members, folder, disks).await?,
                 };
                 let layout = name_nodes(layout, containers.is_some());
-                let all =
-                    Arc::new(Scripts::new(Arc::clone(file), placement.clone(), &layout).map_err(setting)?);
+                let mut all = Scripts::new(Arc::clone(file), placement.clone(), &layout).map_err(setting)?;
+                all.limit_rights(folder).await;
+                let all = Arc::new(all);
                 scripts = Some(Arc::clone(&all));
                 let database = Arc::new(Scripted::new(Arc::clone(&all), containers.clone(), files));
                 let adapters = adapters_of(&layout, Arc::new(move |node| all.adapter(node).command()));
@@ -271,6 +279,7 @@ impl Store {
             containers,
             adapters,
             adapters_note: OnceLock::new(),
+            endpoint_version: OnceLock::new(),
             workloads,
             seed,
             folder: folder.clone(),
@@ -351,6 +360,18 @@ impl Store {
 
     /// Ends all processes, and removes the hosts. After a run that `is_complete`, complains about nodes that fell silent.
     pub async fn end(&self, is_complete: bool) -> Remarks {
+        self.finish(is_complete, false).await
+    }
+
+    /// The command of the store's own client for a node.
+    #[doc(hidden)]
+    pub async fn client(&self, node: NodeIndex) -> Option<String> {
+        self.scripts.as_ref()?.client(node).await
+    }
+
+    /// [`Store::end`]. A caller that `keeps_servers` must stop the testbed later.
+    #[doc(hidden)]
+    pub async fn finish(&self, is_complete: bool, keeps_servers: bool) -> Remarks {
         let network = &self.connections.network;
         let mut remarks = Remarks { crashes: self.testbed.crashes().await, ..Remarks::default() };
         for Adapter { node, process, .. } in &self.adapters {
@@ -369,7 +390,10 @@ impl Store {
             let logged: Vec<Crash> = self.testbed.nodes().iter().filter(uncrashed).filter_map(find).collect();
             remarks.crashes.extend(logged);
         }
-        remarks.troubles = self.testbed.stop().await;
+        remarks.troubles.extend(self.remove_namespace().await);
+        if !keeps_servers {
+            remarks.troubles.extend(self.testbed.stop().await);
+        }
         remarks.assertion_files = self.assertion_files();
         if let Some(Err(error)) = network.replace_journal(None).map(|journal| journal.write(&self.folder)) {
             remarks.troubles.push(format!("the journal of messages is incomplete: {error}"));
@@ -424,7 +448,7 @@ impl Store {
 #[async_trait]
 impl Driver for Store {
     fn testbed(&self) -> Option<&Arc<Testbed>> {
-        Some(&self.testbed)
+        self.namespace().is_none().then_some(&self.testbed)
     }
 
     fn final_limit(&self, had_faults: bool) -> Duration {

@@ -1,7 +1,7 @@
 //! The store under test: a program, the servers of a system file, or services of compose files.
 
 use crate::{
-    Conditions, Placement, Program, RunError, SystemFile, executable,
+    Conditions, Endpoints, Placement, Program, RunError, SystemFile, executable,
     message::is_client,
     pods::{self, Pods},
     programs,
@@ -210,6 +210,12 @@ impl Subject {
         if let Form::System(_, placement) = &self.form { Some(placement) } else { None }
     }
 
+    /// Set if the cluster of a system file is already up.
+    #[doc(hidden)]
+    pub fn endpoints(&self) -> Option<&Endpoints> {
+        self.system_file()?.0.running.as_ref()
+    }
+
     pub(crate) fn is_remote(&self) -> bool {
         self.placement().and_then(Placement::site).is_some()
     }
@@ -223,6 +229,7 @@ impl Subject {
     pub fn hosts_name(&self) -> String {
         match &self.form {
             Form::Program(..) => "a simulated network".to_owned(),
+            Form::System(..) if self.endpoints().is_some() => "endpoints".to_owned(),
             Form::System(_, placement) => placement.name(),
             Form::Compose(_) => "docker".to_owned(),
             Form::Pods(_) => "kubernetes".to_owned(),

@@ -1,7 +1,9 @@
 //! The system file: how the servers of a store start, and which adapter answers the workloads' requests with them.
 
 use crate::{
+    endpoints::{EndpointScripts, Endpoints},
     requirements::{Requirement, packages},
+    server_choice::{CONFIG, OWN_PATH, PROGRAMS, ServerChoice, VERSION},
     system_keys::{
         FaultName, Folder, Glob, GroupName, Level, OwnFault, OwnTarget, Pattern, Size, duration, environment,
         list, vary,
@@ -99,6 +101,13 @@ pub struct SystemFile {
     pub(crate) memory: Option<Size>,
     #[serde(default)]
     pub(crate) requires: Vec<Requirement>,
+    pub(crate) client: Option<String>,
+    pub(crate) server: Option<ServerChoice>,
+    #[serde(rename = "endpoints")]
+    pub(crate) endpoint_scripts: Option<EndpointScripts>,
+    /// Set if the cluster is already up.
+    #[serde(skip)]
+    pub(crate) running: Option<Endpoints>,
 }
 
 /// What the released fields of [`SystemFile`] cannot hold.
@@ -199,6 +208,7 @@ impl SystemFile {
         file.is_size_open = nodes.is_none();
         file.tables = workloads;
         file.path = fs::canonicalize(path).map_err(|why| error(&why))?;
+        file.add_choices().map_err(|why| error(&why))?;
         file.contradiction().map_or(Ok(file), |why| Err(error(&why)))
     }
 
@@ -211,8 +221,57 @@ impl SystemFile {
         let (name, text) = files.first().copied().unwrap_or_default();
         let file: SystemFile = toml::from_str(text).map_err(|why| SystemError(format!("{name}: {why}")))?;
         let tables = toml::from_str::<SecondPass>(text).unwrap_or_default().workloads;
-        let file = SystemFile { path: Path::new(".").join(name), built_in: files, tables, ..file };
+        let mut file = SystemFile { path: Path::new(".").join(name), built_in: files, tables, ..file };
+        file.add_choices().map_err(|why| SystemError(format!("{name}: {why}")))?;
         file.contradiction().map_or(Ok(file), |why| Err(SystemError(format!("{name}: {why}"))))
+    }
+
+    /// Adds the variables of `[server]`, unless the file has them.
+    fn add_choices(&mut self) -> io::Result<()> {
+        let Some(server) = &mut self.server else { return Ok(()) };
+        self.environment.entry(VERSION.to_owned()).or_default();
+        for name in [PROGRAMS, CONFIG] {
+            self.environment.entry(name.to_owned()).or_default();
+            server.update(&mut self.environment, name, &self.path.with_file_name(""))?;
+        }
+        Ok(())
+    }
+
+    /// Makes the adapters clients of a cluster that is already up.
+    ///
+    /// # Errors
+    /// If the adapter does not keep to keys of its own, or cannot use so many servers.
+    #[doc(hidden)]
+    pub fn connect_to(&mut self, endpoints: Endpoints) -> Result<(), SystemError> {
+        if self.endpoint_scripts.is_none() {
+            let why = "the adapter might change your data; make it use $NAMESPACE, and add [endpoints] to the system file";
+            return Err(SystemError(why.to_owned()));
+        }
+        if self.nodes == 1 && endpoints.addresses.len() > 1 {
+            return Err(SystemError("this store is a single server; name only its primary".to_owned()));
+        }
+        self.nodes = endpoints.addresses.len();
+        self.running = Some(endpoints);
+        self.is_size_open = false;
+        (self.user, self.image, self.memory, self.fault_time) = Default::default();
+        (self.faults, self.groups, self.vary, self.recovered) = Default::default();
+        self.requires.retain(|requirement| !requirement.server_only);
+        Ok(())
+    }
+
+    /// Whether a variable describes the store under test.
+    pub(crate) fn is_in_force(&self, name: &str) -> bool {
+        if let Some(scripts) = self.endpoint_scripts.as_ref().filter(|_| self.running.is_some()) {
+            return scripts.variables.iter().any(|variable| variable == name);
+        }
+        self.server
+            .as_ref()
+            .is_none_or(|server| ![PROGRAMS, CONFIG].contains(&name) && !server.replaces(name))
+    }
+
+    /// `[server]`, if the run starts the servers.
+    pub(crate) fn own_server(&self) -> Option<&ServerChoice> {
+        self.server.as_ref().filter(|_| self.running.is_none())
     }
 
     /// Writes the files of a store that is built in, and makes its scripts run beside them.
@@ -255,7 +314,16 @@ impl SystemFile {
     /// # Errors
     /// If the file has no such variable.
     pub fn set(&mut self, name: &str, value: &str) -> Result<(), SystemError> {
-        set(&mut self.environment, &self.path, name, value)
+        set(&mut self.environment, &self.path, name, value)?;
+        if self.running.is_some() && !self.is_in_force(name) {
+            return Err(SystemError(format!(
+                "{name}: a running store keeps its settings; change them there"
+            )));
+        }
+        let Some(server) = &mut self.server else { return Ok(()) };
+        server
+            .update(&mut self.environment, name, Path::new(""))
+            .map_err(|why| SystemError(format!("{name}: {why}")))
     }
 
     /// The variables of `[vary]`, each with the values from which a search draws. No list is empty.
@@ -406,15 +474,20 @@ impl SystemFile {
         let mut variables = BTreeMap::from([("PACKAGES".to_owned(), packages().display().to_string())]);
         variables.extend(self.environment.clone());
         variables
+            .extend(self.server.iter().map(|server| ("CONFIG_TEXT".to_owned(), server.config.text.clone())));
+        variables
     }
 
     /// A script that searches the folders of `path` first. Its lines keep their numbers.
     pub(crate) fn with_path(&self, script: &str) -> String {
-        if self.search_path.is_empty() {
-            return script.to_owned();
+        let own = self.server.as_ref().map(|_| OWN_PATH.to_owned());
+        let folders: String =
+            own.into_iter().chain(self.search_path.iter().map(|folder| format!("{}:", folder.0))).collect();
+        if folders.is_empty() {
+            script.to_owned()
+        } else {
+            format!("export PATH=\"{folders}$PATH\"; {script}")
         }
-        let folders: Vec<&str> = self.search_path.iter().map(|folder| &*folder.0).collect();
-        format!("export PATH=\"{}:$PATH\"; {script}", folders.join(":"))
     }
 
     /// The variables of a node's scripts, besides `DATA` and `ASSAY`. `addresses` are those of all nodes.
@@ -433,7 +506,14 @@ impl SystemFile {
             ("PORT", self.port.to_string()),
         ];
         let mut variables = BTreeMap::from([("JOINS".to_owned(), "no".to_owned())]);
+        if self.endpoint_scripts.is_some() {
+            let ports = vec![self.port.to_string(); members].join(" ");
+            let defaults = [("PORTS", &*ports), ("NAMESPACE", "assay"), ("LOGIN", ""), ("PASSWORD", "")];
+            variables.extend(defaults.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        }
         variables.extend(self.common_variables());
+        let own =
+            own.into_iter().chain(self.running.iter().flat_map(|endpoints| endpoints.variables(node.0)));
         variables.extend(own.map(|(name, value)| (name.to_owned(), value)));
         let mut rest = &addresses[members..];
         for (GroupName(name), group) in &self.groups {

@@ -16,7 +16,7 @@ impl Subject {
         let is_remote = self.is_remote();
         let has_image = file.roles(1).any(|role| role.image.is_some())
             || file.upgrade.as_ref().is_some_and(|upgrade| upgrade.image.is_some());
-        let changes_user = in_containers || is_remote || geteuid().is_root();
+        let changes_user = in_containers || is_remote || geteuid().is_root() || file.server.is_some();
         let of_hosts = [
             ("image", has_image && !in_containers, "only --cluster compose starts the file's images"),
             (
@@ -46,6 +46,7 @@ impl Subject {
             .chain(empty_groups.map(|(name, _)| (format!("groups.{}", name.0), "it has 0 nodes")))
             .chain(promises.map(|name| (format!("promises.{name}"), "that workload has one guarantee only")))
             .map(|(key, why)| format!("`{key}` of {} has no effect: {why}", self.name))
+            .chain(file.server.iter().flat_map(|server| server.notes()))
             .collect()
     }
 }

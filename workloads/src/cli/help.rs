@@ -61,11 +61,8 @@ const RUN: Groups = &[
     ("Other machines", "on hosts ssh-config context image storage-class"),
     ("Pods that exist in Kubernetes", "statefulset namespace container ports dry-run"),
     ("Checks", "level model availability must-recover no-online baseline baseline-tolerance"),
-    ("Output", "out format verbose"),
-    (
-        "A running store with etcd's API",
-        "user cacert cert key insecure-skip-tls-verify keep-keys allow-compaction",
-    ),
+    ("Output", "out format verbose keep-cluster"),
+    ("A running store", "user cacert cert key insecure-skip-tls-verify keep-keys allow-compaction"),
     (
         "Only for etcd and Assay's server",
         "settings value-padding auth txn-revisions txn-rewrites trace plant",

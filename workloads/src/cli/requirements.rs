@@ -1,6 +1,6 @@
 //! `assay requirements`: prints the commands that install what ready stores need.
 
-use super::{Failure, print, stores};
+use super::{Failure, print, run, stores};
 use crate::gallery;
 
 /// Arguments of `assay requirements`.
@@ -13,13 +13,25 @@ pub(super) struct RequirementsArgs {
     /// Include the other versions that `assay gallery` runs.
     #[arg(long)]
     gallery: bool,
+    /// Replace a variable of the stores, such as VERSION=16.
+    #[arg(long, value_name = "NAME=VALUE", conflicts_with = "gallery", value_parser = run::variable)]
+    env: Vec<(String, String)>,
 }
 
 pub(super) fn requirements(args: &RequirementsArgs) -> Result<u8, Failure> {
     let mut commands: Vec<String> = Vec::new();
     for store in stores::chosen(&args.store) {
-        let cases = if args.gallery { gallery::of_store(store) } else { Vec::new() };
-        let own = gallery::install_commands(store, &cases)?;
+        let own = if args.gallery {
+            gallery::install_commands(store, &gallery::of_store(store))?
+        } else {
+            let mut file = store.system_file();
+            run::set_variables(&mut file, &args.env)?;
+            let missing = file.missing();
+            if missing.is_empty() {
+                file.check_programs().map_err(|error| Failure::Usage(format!("{}: {error}", store.name)))?;
+            }
+            missing.into_iter().map(|(_, command)| command).collect()
+        };
         commands.extend(own.into_iter().filter(|command| !commands.contains(command)).collect::<Vec<_>>());
     }
     // `sh -e` ignores a failure in the middle of `a && b`, and a command must not read the rest of the script.

@@ -29,7 +29,7 @@ use super::{Failure, Format, colour, containers, log, out, output::tell_ci, prin
 use crate::{
     cluster::compose,
     report::{self, Conclusion, Results},
-    runner::{self, RunError, Stop},
+    runner::{self, Kept, RunError, Stop},
     virtual_time,
 };
 pub(super) use args::{Profile, RunArgs};
@@ -37,7 +37,7 @@ pub(super) use bench::SharedFlags;
 use cluster::task::WaitFor;
 pub(super) use etcd::EtcdApi;
 use open::{fresh_number, open};
-pub(super) use open::{kind, own_prefix, system};
+pub(super) use open::{kind, own_prefix, set_variables, system};
 pub(super) use program_args::{ProgramArgs, variable};
 pub(super) use search::{SearchArgs, as_in_search, search};
 use setting::Run;
@@ -97,7 +97,7 @@ fn supervised(args: &RunArgs, setting: &Setting) -> Result<u8, Failure> {
     let mut run = setting.run(args, args.seed.unwrap_or_default(), args.out.clone().unwrap_or_default())?;
     run.spec.notes.clear();
     log();
-    with_runtime(async |stop| carry_out(run, stop).await.map(|_| 0))
+    with_runtime(async |stop| carry_out(run, stop, None).await.map(|_| 0))
 }
 
 /// Does the run as often as `--test-count` says, or until it is not valid.
@@ -136,10 +136,11 @@ fn once(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, Failure> {
             if let Some((earlier, event)) = args.replay.as_ref().zip(args.stop_at) {
                 return virtual_time::stop_replay(&*run.store, &run.spec, earlier, event, &stop).await;
             }
+            let mut kept = None;
             let results = if args.virtual_time {
                 virtual_time::run(&*run.store, &run.spec, args.replay.as_deref(), &stop).await?
             } else {
-                carry_out(run, stop.clone()).await?
+                carry_out(run, stop.clone(), args.keep_cluster.map(|_| &mut kept)).await?
             };
             tell_ci(&report::summary(&results));
             print_results(args, &results, &dir)?;
@@ -147,6 +148,9 @@ fn once(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, Failure> {
             if let Some(top) = top {
                 add(&mut all, results);
                 std::fs::write(top.join(report::JUNIT), report::junit(&all).map_err(std::io::Error::other)?)?;
+            }
+            if let Some((kept, time)) = kept.zip(args.keep_cluster) {
+                kept.hold(time, &stop).await;
             }
         }
         Ok(())
@@ -197,10 +201,14 @@ pub(super) fn with_runtime<T>(work: impl AsyncFnOnce(Stop) -> Result<T, Failure>
 }
 
 /// Executes one run.
-async fn carry_out(Run { store, spec }: Run, stop: Stop) -> Result<report::Results, Failure> {
+async fn carry_out(
+    Run { store, spec }: Run,
+    stop: Stop,
+    keep: Option<&mut Option<Kept>>,
+) -> Result<report::Results, Failure> {
     let dir = spec.out.clone();
 
-    runner::run_store(store, spec, stop).await.map_err(|error| match error {
+    runner::run_and_keep(store, spec, stop, keep).await.map_err(|error| match error {
         RunError::Usage(text) => {
             // Only empty folders are removed. The log of a server that did not start tells why.
             let _ = std::fs::remove_dir(dir.join("nodes"));

@@ -1,6 +1,6 @@
 //! The data that a run collects for its results.
 
-use super::online::OnlineOutcome;
+use super::{kept::Kept, online::OnlineOutcome};
 use crate::{
     generator::Rate,
     report::{Check, Doubt, NodeResult, Tally},
@@ -30,6 +30,9 @@ pub(crate) struct Collected {
     pub(super) is_foreign: bool,
     /// Whether a host was lost, with its server and its data. No plan had that, so nothing is judged.
     pub(super) has_lost_host: bool,
+    /// Whether the store leaves its servers running at its end, and hands them over in `kept`.
+    pub(super) keeps_cluster: bool,
+    pub(super) kept: Option<Kept>,
 }
 
 /// One workload in a phase.
@@ -50,4 +53,11 @@ pub(crate) type SharedCollected = Arc<Mutex<Collected>>;
 
 pub(super) fn lock(collected: &SharedCollected) -> std::sync::MutexGuard<'_, Collected> {
     collected.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Collected {
+    /// A cluster that never came up has nothing to show.
+    pub(super) fn wants_cluster(&self) -> bool {
+        self.keeps_cluster && !self.phases.is_empty() && !self.has_lost_host
+    }
 }

@@ -5,6 +5,7 @@ use super::{
     collected::{SharedCollected, lock},
     crashes::{first_damage, may_be_refusal, members_stay_up},
     identity,
+    kept::Kept,
     spec::{Recorded, RunSpec},
     store::{Running, Store, Workload, weight},
 };
@@ -91,18 +92,22 @@ impl Store for ProtocolStore {
     ) -> Option<Box<dyn Running>> {
         let (subject, folder, faults) = (&self.subject, spec.out.join("nodes"), spec.faults_to_prepare());
         let names = subject.nodes()[..subject.members()].to_vec();
-        progress.phase(&format!("starting {} nodes of {}", names.len(), subject.name()), Vec::new());
+        let verb = if subject.endpoints().is_some() { "connecting to" } else { "starting" };
+        progress.phase(&format!("{verb} {} nodes of {}", names.len(), subject.name()), Vec::new());
         let url = if subject.is_program() { "its standard input" } else { "its adapter" };
         let node = |name: &String| NodeResult {
             name: name.clone(),
             url: url.to_owned(),
-            log: Some(format!("nodes/{name}.log").into()),
+            log: subject.endpoints().is_none().then(|| format!("nodes/{name}.log").into()),
         };
         lock(collected).system = Some(subject.name().to_owned());
         lock(collected).nodes = names.iter().map(node).collect();
         let refuse = |error: program::RunError| lock(collected).usage = Some(error.to_string());
         let create = program::Store::create_for(subject, &self.workloads, &faults, &folder, spec.seed);
         let store = stop.run_until_cancelled(create).await?.map_err(refuse).ok()?;
+        if let Some(namespace) = store.namespace() {
+            progress.phase(&format!("creating {namespace} for the run's keys"), Vec::new());
+        }
         let is_up = stop.run_until_cancelled(store.start()).await.transpose().map_err(refuse);
         let may_have_data = spec.recorded == Recorded::Nothing || spec.rate.per_s() == 0;
         let is_up = is_up == Ok(Some(true)) && (may_have_data || store.is_empty(spec.deadline).await);
@@ -267,7 +272,15 @@ impl Running for RunningProtocol {
     }
 
     async fn end(self: Box<Self>, collected: &SharedCollected, _: &Progress) {
-        let remarks = self.store.end(!self.stop.is_cancelled()).await;
+        let kept = self.testbed().filter(|_| lock(collected).wants_cluster()).cloned();
+        let remarks = self.store.finish(!self.stop.is_cancelled(), kept.is_some()).await;
+        if let Some(testbed) = kept {
+            let mut clients = Vec::new();
+            for node in testbed.indexes().take(testbed.members()) {
+                clients.extend(self.store.client(node).await);
+            }
+            lock(collected).kept = Some(Kept { testbed, clients, _owner: self.store.clone() });
+        }
         self.judge_assertions(&remarks.assertion_files, collected).await;
         let (mut collected, mut complaints) = (lock(collected), remarks.complaints.clone());
         // A store that has not come up was given nothing to recover from.

@@ -2,6 +2,7 @@
 
 use super::{
     collected::{Collected, SharedCollected, lock},
+    kept::Kept,
     phase::{Phases, header},
     spec::RunSpec,
     stop::Stop,
@@ -50,6 +51,16 @@ impl std::error::Error for RunError {}
 /// # Errors
 /// See [`RunError`]. Errors after the start are doubts in the results instead.
 pub(crate) async fn run_store(store: Arc<dyn Store>, spec: RunSpec, stop: Stop) -> Result<Results, RunError> {
+    run_and_keep(store, spec, stop, None).await
+}
+
+/// The same. Unless the run is valid or interrupted, its cluster stays up in `keep`, and the caller must end it.
+pub(crate) async fn run_and_keep(
+    store: Arc<dyn Store>,
+    spec: RunSpec,
+    stop: Stop,
+    keep: Option<&mut Option<Kept>>,
+) -> Result<Results, RunError> {
     let started = SystemTime::now();
     // The results give the start in whole ms. Histories begin at just that moment, so that logs and messages line up with them.
     let fraction_ns = started.duration_since(UNIX_EPOCH).unwrap_or_default().subsec_nanos() % 1_000_000;
@@ -58,6 +69,7 @@ pub(crate) async fn run_store(store: Arc<dyn Store>, spec: RunSpec, stop: Stop) 
     let progress = Arc::new(Progress::new(start, spec.quiet));
     progress.set_terse(spec.is_terse);
     let collected = SharedCollected::default();
+    lock(&collected).keeps_cluster = keep.is_some();
     let body = tokio::spawn(erased(body(
         Arc::clone(&store),
         (Arc::clone(&spec), plans),
@@ -72,6 +84,7 @@ pub(crate) async fn run_store(store: Arc<dyn Store>, spec: RunSpec, stop: Stop) 
             .push(Doubt::new(DoubtKind::HarnessError, format!("the harness failed: {error}")));
     }
     let mut collected = std::mem::take(&mut *lock(&collected));
+    let kept = collected.kept.take();
     if collected.has_lost_host {
         collected.checks.clear();
     }
@@ -119,6 +132,11 @@ pub(crate) async fn run_store(store: Arc<dyn Store>, spec: RunSpec, stop: Stop) 
         && !stop.is_stopped()
     {
         results.add_check(report::compare_all(&results, baselines, *tolerance));
+    }
+    match (kept, keep) {
+        (kept, Some(keep)) if results.verdict != Conclusion::Valid && !stop.is_stopped() => *keep = kept,
+        (Some(kept), _) => results.notes.extend(kept.testbed.stop().await),
+        (None, _) => {}
     }
     write_results(&spec, &results, &stop).map(|()| results).map_err(RunError::Report)
 }
@@ -268,7 +286,8 @@ async fn body(
         }
     };
     while_hosts_last(all_phases, running.testbed(), &collected, &stop).await;
-    progress.phase(if running.testbed().is_some() { "ending the cluster" } else { "ending" }, Vec::new());
+    let ends_cluster = running.testbed().is_some() && !lock(&collected).wants_cluster();
+    progress.phase(if ends_cluster { "ending the cluster" } else { "ending" }, Vec::new());
     lock(&collected).yardstick_ms = tokio::task::spawn_blocking(|| yardstick?.stop()).await.ok().flatten();
     running.end(&collected, &progress).await;
 }

@@ -2,8 +2,10 @@
 
 use std::{
     fs,
+    io::{BufRead, BufReader},
+    net::TcpStream,
     path::Path,
-    process::{Command, Output},
+    process::{Command, Output, Stdio},
 };
 
 /// Runs `assay` on a machine without the servers of `$PACKAGES`.
@@ -48,4 +50,55 @@ fn init_names_the_compiled_adapter_and_its_build() {
         let file = fs::read_to_string(dir.path().join("store.toml")).unwrap();
         assert!(file.lines().any(|line| line.starts_with("adapter = ") && line.contains(program)), "{file}");
     }
+}
+
+const RUN: &str = "run --system-file store.toml --faults none --time-limit 1s --seed 1";
+
+/// The example of `assay init`, with more keys.
+fn example(keys: &str) -> tempfile::TempDir {
+    let dir = tempfile::tempdir().unwrap();
+    assay(dir.path(), "init");
+    let path = dir.path().join("store.toml");
+    fs::write(&path, format!("{keys}\n{}", fs::read_to_string(&path).unwrap())).unwrap();
+    dir
+}
+
+#[test]
+fn chosen_server_and_settings_are_used_or_refused() {
+    let dir = example(
+        r#"version = 'echo db 7.40.1'
+        prepare = 'db -c "echo with $CONFIG_TEXT.; exit 1"'
+        server = { program = 'db', reserved = 'port', settings.SYNC = 'sync' }"#,
+    );
+    std::os::unix::fs::symlink("/bin/sh", dir.path().join("db")).unwrap();
+    fs::write(dir.path().join("own"), "port 1\nsync off").unwrap();
+    for (flags, parts) in [
+        ("PROGRAMS=absent", &["there is no db in"][..]),
+        ("VERSION=7.4 --env PROGRAMS=.", &["has version 7.40.1, not 7.4"]),
+        ("PROGRAMS=db --env VERSION=7 --env CONFIG=own", &["with sync off.", ": port\n", "variables: SYNC"]),
+    ] {
+        let (_, text) = assay(dir.path(), &format!("{RUN} --cluster local --env {flags}"));
+        assert!(parts.iter().all(|part| text.contains(part)), "{flags}: {text}");
+    }
+}
+
+#[test]
+fn kept_cluster_serves_another_run_until_it_is_ended() {
+    let dir = example(
+        r#"client = 'db $IP:$PORT'
+        endpoints = { setup = 'touch $NAMESPACE; echo db 7', cleanup = 'mv $NAMESPACE removed' }"#,
+    );
+    // The adapter refuses this workload, so the run is not valid and the store stays empty.
+    let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
+    command.args(format!("{RUN} --cluster local -w echo --keep-cluster 2m").split(' '));
+    let mut run = command.current_dir(&dir).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(run.stderr.take().unwrap()).lines().map(Result::unwrap);
+    let mut after = |text| lines.find_map(|line| Some(line.split_once(text)?.1.to_owned())).unwrap();
+    let address = after("n1  db ");
+    let (_, text) = assay(dir.path(), &format!("{RUN} --endpoints {address}"));
+    assert!(TcpStream::connect(&address).is_ok());
+    Command::new("sh").args(["-c", &after("Ctrl-C, or: ")]).status().unwrap();
+    assert_eq!(run.wait().unwrap().code(), Some(3));
+    assert!(TcpStream::connect(&address).is_err());
+    assert!(text.contains("version: db 7") && dir.path().join("removed").exists(), "{text}");
 }

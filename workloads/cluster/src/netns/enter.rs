@@ -33,6 +33,8 @@ use std::{
 /// Environment variable with the role of a process: `init:PID` for process 1 of a new pid namespace, whose parent is
 /// PID outside; `inside:NETNS` for the harness in network namespace NETNS.
 const PART: &str = "ASSAY_NETNS";
+/// Environment variable with the id of the outermost process.
+const OUTER: &str = "ASSAY_OUTER_PID";
 
 /// Folders of the network tools, which are often missing in an ordinary user's search path.
 const TOOL_DIRS: [&str; 3] = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
@@ -40,6 +42,12 @@ const TOOL_DIRS: [&str; 3] = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
 /// Whether this process runs in the namespaces created by [`enter`].
 pub(crate) fn entered() -> bool {
     matches!(part(), Part::Inside)
+}
+
+/// The id of the process that the user has started, if this one runs in namespaces below it.
+#[doc(hidden)]
+pub fn outer_pid() -> Option<u32> {
+    env::var(OUTER).ok().filter(|_| entered())?.parse().ok()
 }
 
 /// Lets another run of this program make namespaces of its own, instead of taking those of this process for them.
@@ -233,6 +241,7 @@ fn again(part: &str) -> io::Result<Child> {
     command
         .args(arguments)
         .env(PART, part)
+        .envs(part.strip_prefix("init:").map(|pid| (OUTER, pid)))
         .env(Throttle::VARIABLE, Throttle::prefix())
         .env("PATH", tool_path())
         .spawn()

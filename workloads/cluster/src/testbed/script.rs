@@ -40,6 +40,9 @@ pub enum RunAs {
     Mapped(User),
     /// A name that the agent of another machine looks up, if it runs as root. Empty for the default user.
     OnHost(String),
+    /// As `User`, but only after the start of the process, which may need root for a namespace.
+    #[doc(hidden)]
+    Switched(User),
 }
 
 impl Script {
@@ -49,6 +52,11 @@ impl Script {
         match &self.user {
             None | Some(RunAs::OnHost(_)) => {}
             Some(RunAs::User(user)) => drop(command.gid(user.gid.as_raw()).uid(user.uid.as_raw())),
+            Some(RunAs::Switched(User { uid, gid, .. })) => {
+                command = Command::new("setpriv");
+                command.args([format!("--reuid={uid}"), format!("--regid={gid}")]);
+                command.args(["--clear-groups", "--pdeathsig=keep", "--", "sh"]);
+            }
             Some(RunAs::Mapped(User { uid, gid, .. })) => {
                 command = Command::new("unshare");
                 command.args([
@@ -68,7 +76,7 @@ impl Script {
     pub(crate) fn user_on_host(&self) -> Option<String> {
         match &self.user {
             Some(RunAs::OnHost(name)) => Some(name.clone()).filter(|name| !name.is_empty()),
-            Some(RunAs::User(_) | RunAs::Mapped(_)) | None => None,
+            Some(RunAs::User(_) | RunAs::Mapped(_) | RunAs::Switched(_)) | None => None,
         }
     }
 
@@ -100,7 +108,9 @@ impl Script {
                     self.folder.display()
                 )
             }
-            Some(RunAs::Mapped(_) | RunAs::OnHost(_)) | None => format!("it cannot be run: {error}"),
+            Some(RunAs::Mapped(_) | RunAs::OnHost(_) | RunAs::Switched(_)) | None => {
+                format!("it cannot be run: {error}")
+            }
         })?;
         let begun = Instant::now();
         let failure = loop {

@@ -154,6 +154,9 @@ pub(in crate::cli) struct RunArgs {
     /// Accepted difference from the baseline, in percent of the times.
     #[arg(long, value_name = "PERCENT", default_value_t = 25, requires = "baseline")]
     pub(super) baseline_tolerance: u32,
+    /// Unless the run is valid, leave its cluster up for this long, healed, and print how to reach each node [default: 30m].
+    #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "30m", value_parser = duration::parse)]
+    pub(super) keep_cluster: Option<Duration>,
     /// Output format.
     #[arg(long, value_enum, default_value_t)]
     pub(super) format: Format,
@@ -167,8 +170,8 @@ pub(in crate::cli) struct RunArgs {
     #[arg(long, value_name = "NAME")]
     pub(super) plant: Option<String>,
     /// Test a running store: the endpoints of its members, separated by commas. No faults are injected. The run writes
-    /// only below its own prefix, and removes its keys at the end.
-    #[arg(long, value_name = "URLS", value_delimiter = ',', conflicts_with_all = ["cluster", "hosts", "store", "system", "etcd_bin", "nodes", "plant"])]
+    /// only below its own prefix, and removes its keys at the end. With a ready --store or a --system-file, write HOST:PORT.
+    #[arg(long, value_name = "URLS", value_delimiter = ',', conflicts_with_all = ["cluster", "hosts", "system", "etcd_bin", "nodes", "plant"])]
     pub(super) endpoints: Vec<String>,
     /// Leave the run's keys in a running store.
     #[arg(long, requires = "endpoints")]

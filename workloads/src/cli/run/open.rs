@@ -7,7 +7,7 @@ use crate::{
     runner::Deployment,
 };
 use cluster::task::WaitFor;
-use program::{Placement, RunError, Subject, SystemFile};
+use program::{Endpoints, Placement, RunError, Subject, SystemFile};
 use std::{
     path::Path,
     sync::Arc,
@@ -32,6 +32,14 @@ fn behind_protocol(args: &RunArgs, notes: &mut Vec<String>) -> Result<Subject, F
     }
     if let Some(program) = args.program() {
         return Subject::of_program(program).map_err(|error| Failure::Usage(format!("--program: {error}")));
+    }
+    if !args.endpoints.is_empty()
+        && let Some((mut file, name)) = of_program.read_system_file()?
+    {
+        let usage = |error| Failure::Usage(format!("--endpoints: {error}"));
+        let endpoints = Endpoints::new(&args.endpoints, args.access.credentials()?, args.keep_keys);
+        file.connect_to(endpoints.map_err(usage)?).and_then(|()| file.check_machine(0)).map_err(usage)?;
+        return system(file, name, &of_program.env, ClusterArg::Local, None, notes);
     }
     match remote.site(args.cluster)? {
         Some(site) => of_program.open_on(site, args.given_nodes()),
@@ -173,7 +181,10 @@ fn nodes_on(site: &dyn Site, args: &RunArgs) -> Result<usize, Failure> {
     }
 }
 
-fn set_variables(file: &mut SystemFile, variables: &[(String, String)]) -> Result<(), Failure> {
+pub(in crate::cli) fn set_variables(
+    file: &mut SystemFile,
+    variables: &[(String, String)],
+) -> Result<(), Failure> {
     let set = variables.iter().try_for_each(|(name, value)| file.set(name, value));
     set.map_err(|error| Failure::Usage(format!("--env: {error}")))
 }

@@ -53,6 +53,7 @@ pub(in crate::cli) struct ProgramArgs {
     #[arg(long, value_name = "FILE", requires = "adapted")]
     pub(in crate::cli) adapter: Option<PathBuf>,
     /// Set an environment variable of the --program, or replace one in the [environment] of the --store or --system-file.
+    /// Every ready store takes PROGRAMS=FOLDER, VERSION=SERIES and CONFIG=FILE.
     #[arg(long, value_name = "NAME=VALUE", requires = "subject", conflicts_with = "compose_file", value_parser = variable)]
     pub(in crate::cli) env: Vec<(String, String)>,
     /// Consistency level to check the transactions of a --program or a --system-file against; `assay check --explain`

@@ -28,6 +28,8 @@ const GAPS_OF_PROGRAMS: [u64; 8] = [300, 400, 400, 500, 500, 600, 800, 1500];
 /// A single node has no replica that hides a mistake in its storage.
 const SIZES: [usize; 10] = [3, 3, 3, 3, 3, 3, 5, 5, 5, 1];
 
+const NOT_STARTED: &str = "a store that was not started here gets no faults";
+
 impl StoreUnderTest for Subject {
     fn members(&self) -> usize {
         Subject::members(self)
@@ -49,6 +51,13 @@ impl StoreUnderTest for Subject {
 
     fn words(&self, args: &RunArgs) -> Vec<(&'static str, String)> {
         let words = args.of_program.words(self).into_iter();
+        if self.endpoints().is_some() {
+            let words = words.filter(|(flag, _)| !["nodes", "cluster"].contains(flag));
+            return words
+                .chain([("endpoints", args.endpoints.join(","))])
+                .chain(args.access.flags())
+                .collect();
+        }
         words.map(|word| args.nodes_flag().filter(|_| word.0 == "nodes").unwrap_or(word)).collect()
     }
 
@@ -78,8 +87,21 @@ impl StoreUnderTest for Subject {
     fn possible(&self, faults: FaultSet) -> (FaultSet, Vec<(Fault, Lack)>) {
         match self.stateful_set() {
             Some(set) => set.possible(faults),
+            None if self.endpoints().is_some() => {
+                let lack = Lack { text: NOT_STARTED.to_owned(), of_machine: false };
+                (FaultSet::default(), faults.iter().map(|fault| (fault, lack.clone())).collect())
+            }
             None => faults.possible(|need| self.lack(need)),
         }
+    }
+
+    fn check_faults(&self, _: &RunArgs, asked: &FaultSet) -> Result<(), Failure> {
+        if self.endpoints().is_some() && !asked.is_empty() {
+            return Err(Failure::Usage(format!(
+                "--endpoints: {NOT_STARTED}; leave out --faults and --scenario"
+            )));
+        }
+        Ok(())
     }
 
     fn enter(&self, args: &RunArgs, faults: &FaultSet, _: &str) -> Result<Option<u8>, Failure> {

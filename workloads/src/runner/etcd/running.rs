@@ -7,11 +7,11 @@ use super::{
     remove_keys,
     roles::observe_roles,
     settle::{newest_revision, settle_with},
-    users::Users,
+    users::{PASSWORD, ROOT, Users},
 };
 use crate::{
     cluster::{
-        Cluster,
+        Cluster, System,
         faults::{Family, Fault},
         testbed::Testbed,
     },
@@ -21,10 +21,12 @@ use crate::{
         Stop,
         collected::{SharedCollected, lock},
         crashes::members_stay_up,
+        kept::Kept,
         spec::{Recorded, RunSpec},
         store::{Running, Workload},
     },
     scenario::WorkloadName,
+    words::quote,
     workload::{Scope, Setup, WatchPace},
 };
 use async_trait::async_trait;
@@ -76,6 +78,17 @@ impl RunningEtcd {
             Recorded::Sample => self.cluster.is_some(),
             Recorded::Nothing => !self.spec.faults.is_empty(),
         }
+    }
+
+    /// A command that lists the keys of one member.
+    fn client(&self, url: &str) -> String {
+        let program = match &self.store.deployment {
+            Deployment::Start { system: System::Etcd { dir }, .. } => dir.join("etcdctl").canonicalize().ok(),
+            Deployment::Start { .. } | Deployment::Running { .. } => None,
+        };
+        let program = program.map_or("etcdctl".to_owned(), |path| quote(&path.to_string_lossy()));
+        let login = if self.store.auth { format!(" --user {ROOT}:{PASSWORD}") } else { String::new() };
+        format!("{program} --endpoints {url}{login} get --prefix '' --consistency s")
     }
 
     fn scope(&self) -> Scope {
@@ -231,8 +244,14 @@ impl Running for RunningEtcd {
         let mut crashes = Vec::new();
         if let Some(cluster) = self.cluster.take() {
             crashes = cluster.crashes().await;
-            let remarks = cluster.testbed().stop().await;
-            lock(collected).notes.extend(remarks);
+            if lock(collected).wants_cluster() {
+                let testbed = Arc::clone(cluster.testbed());
+                let clients = testbed.nodes().iter().map(|node| self.client(&node.client_url)).collect();
+                lock(collected).kept = Some(Kept { testbed, clients, _owner: cluster });
+            } else {
+                let remarks = cluster.testbed().stop().await;
+                lock(collected).notes.extend(remarks);
+            }
         }
         lock(collected).checks.push(members_stay_up(&crashes, &self.spec.faults));
     }

@@ -27,8 +27,8 @@ const OWN_PREFIX: &str = "assay/";
 const OWN_END: &str = "assay0";
 /// The name of the workloads' user, and of its role.
 const CLIENT: &str = "client";
-const ROOT: &str = "root";
-const PASSWORD: &str = "assay";
+pub(super) const ROOT: &str = "root";
+pub(super) const PASSWORD: &str = "assay";
 /// Timeout of each request.
 const DEADLINE: Duration = Duration::from_secs(1);
 /// Time limit for creating the users, and for the first login at each member.

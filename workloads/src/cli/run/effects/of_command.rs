@@ -64,7 +64,19 @@ const STORE: &[Rule<RunArgs>] = &[
         text: "it is for programs and stores behind adapters; leave it out",
     },
     Rule {
-        flags: "--etcd-bin --endpoints",
+        flags: "--endpoints",
+        severity: Impossible,
+        when: |args| !chooses_hosts(args) || args.server_of_store().is_some(),
+        text: "it goes with a ready --store or a --system-file, or alone for etcd's API",
+    },
+    Rule {
+        flags: "--cacert --cert --key --insecure-skip-tls-verify --allow-compaction",
+        severity: Impossible,
+        when: |args| speaks_protocol(args) && !args.endpoints.is_empty(),
+        text: "it is for stores with etcd's API; leave it out",
+    },
+    Rule {
+        flags: "--etcd-bin",
         severity: Impossible,
         when: speaks_protocol,
         text: "another flag names the store; leave out one of them",
@@ -275,6 +287,22 @@ const HOSTS: &[Rule<RunArgs>] = &[
 
 const OTHER_FLAGS: &[Rule<RunArgs>] = &[
     Rule {
+        flags: "--keep-cluster",
+        severity: Impossible,
+        when: |args| {
+            !chooses_hosts(args)
+                || !args.endpoints.is_empty()
+                || !speaks_protocol(args) && args.cluster == ClusterArg::Compose
+        },
+        text: "it is for servers that the run starts from a system file, and for etcd and Assay's server outside of compose",
+    },
+    Rule {
+        flags: "--keep-cluster",
+        severity: Impossible,
+        when: |args| args.virtual_time || matches!(args.profile, Some(Profile::Soak | Profile::Regression)),
+        text: "it is for a single run; add it to the --replay of a finding, or --stop-at on virtual time",
+    },
+    Rule {
         flags: "--schedule --stop-at",
         severity: Impossible,
         when: |args| !args.virtual_time,
@@ -316,7 +344,7 @@ const OTHER_FLAGS: &[Rule<RunArgs>] = &[
 
 const SEARCH: &[Rule<RunArgs>] = &[
     Rule {
-        flags: "--profile --scenario --replay --baseline --availability --nemesis-interval --test-count",
+        flags: "--profile --scenario --replay --baseline --availability --nemesis-interval --test-count --keep-cluster",
         severity: Impossible,
         when: |_| true,
         text: "a search plans and judges its own rounds; leave it out, or use `assay run`",

@@ -68,6 +68,7 @@ impl Bed {
         let bed = Bed { folder: tempfile::tempdir().unwrap(), command: definition() };
         bed.write("store.toml", &format!("{LEAST}[environment]\nA = 1"));
         bed.write("image.toml", &format!("{LEAST}image = 'i'"));
+        bed.write("running.toml", &format!("{LEAST}endpoints = {{ setup = 's', cleanup = 'c' }}"));
         bed.write("load.toml", "[lin-kv]\nkeys = 2");
         bed.write("names", "a\nb");
         for path in ["etcd", "old/etcd"].map(|name| bed.write(name, "#!/bin/sh\necho etcd Version: 3.5.0")) {
@@ -128,7 +129,7 @@ impl Bed {
         let tested = self.open(args, &mut outcome)?;
         let (faults, _) = args.faults(&*tested, &mut Vec::new())?;
         outcome.notes.extend(Resolved::of_run(args, &*tested, faults)?.check()?);
-        outcome.add((args.profile, args.maelstrom.test_count, args.verbose, &args.replay));
+        outcome.add((args.profile, args.maelstrom.test_count, args.verbose, &args.replay, args.keep_cluster));
         if args.profile == Some(Profile::Regression) {
             for name in ["calm", "lost-leader"] {
                 outcome.add_runs(&args.of_scenario(name.parse().unwrap(), None), tested.clone())?;

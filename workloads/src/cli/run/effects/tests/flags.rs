@@ -2,7 +2,7 @@ use super::bed::Bed;
 use crate::cli::Failure;
 
 /// A `netns` cluster resolves like a `local` one, and the threads of tests cannot enter its namespaces.
-const SCENES: [&str; 20] = [
+const SCENES: [&str; 21] = [
     "run --cluster local",
     "run --cluster local --profile regression",
     "run --cluster local --store etcd --etcd-bin @ --nodes 1 --faults none -w api",
@@ -11,6 +11,7 @@ const SCENES: [&str; 20] = [
     "run --cluster kubernetes --image i",
     "run --endpoints http://a -w register",
     "run --endpoints https://a",
+    "run --system-file @/running.toml --endpoints a:1 -w lin-kv",
     "run --program /bin/sh -w echo --nodes 1 --concurrency 1",
     "run --program /bin/sh -w txn-list-append --faults kill,pause",
     "run --system-file @/store.toml --cluster local -w lin-kv --faults kill,pause",
@@ -32,7 +33,7 @@ const VALUES: &str = "
     txn-revisions any|read-only; txn-rewrites any; faults pause-one; nemesis pause-one; overlap 2; fault-time 700ms;
     rough 900ms; fault-at log:x; settings heartbeat=50ms; settings batch-limit=7; settings swarm; value-padding 9; replay @;
     scenario power; profile soak; on local:2; time-limit 77s; rate 7; concurrency 17; deadline 7s; impatient 7ms; seed 7;
-    out o; baseline @; baseline-tolerance 7; format json; plant local-read; endpoints http://b; cacert f; cert f --key f;
+    out o; baseline @; baseline-tolerance 7; format json; plant local-read; endpoints b:1|http://b; cacert f; cert f --key f;
     key f --cert f; user u:p; hosts d; ssh-config f; context x; image x; storage-class x; statefulset x; namespace x;
     container x; ports 7; program /bin/cat; bin /bin/cat; store mongodb --cluster ssh --hosts d;
     system-file @/image.toml|@/store.toml;
@@ -40,7 +41,7 @@ const VALUES: &str = "
     level read-committed; level strict-serializable; latency 7ms; loss 7; duplication 7; arg x; node-count 4; node x;
     nodes-file @/names; availability 0.7; consistency-models read-committed; latency-dist uniform; nemesis-interval 1;
     topology line; load keys=2; key-count 2; max-txn-length 9; max-writes-per-key 1; test-count 2; username u; vary A=3,4;
-    jobs 7; shrink-time 7s; model absent; generator absent; schedule 7; stop-at 1s";
+    jobs 7; shrink-time 7s; model absent; generator absent; schedule 7; stop-at 1s; keep-cluster 7s";
 
 /// Flags that choose another store or other hosts. Their refusal may name a flag of the scene instead.
 const OF_SCENE: [&str; 9] = [

@@ -1,0 +1,40 @@
+//! Creates and removes a run's keys in a cluster that is already up.
+
+use crate::{RunError, Store};
+use cluster::NodeIndex;
+
+const FIRST: NodeIndex = NodeIndex(0);
+
+impl Store {
+    /// The start of the names of the run's keys, if the cluster is not the run's own.
+    #[doc(hidden)]
+    pub fn namespace(&self) -> Option<&str> {
+        Some(&self.subject.endpoints()?.namespace)
+    }
+
+    pub(crate) async fn create_namespace(&self) -> Result<(), RunError> {
+        let Some(scripts) = &self.scripts else { return Ok(()) };
+        let Some(texts) = &scripts.file.endpoint_scripts else { return Ok(()) };
+        let output = scripts.run(FIRST, "setup", &scripts.logged(FIRST, &texts.setup)).await;
+        let remedy = "check the addresses, and the login and rights of --user";
+        let output = output.map_err(|why| RunError::Setting(format!("--endpoints: {why}; {remedy}")))?;
+        self.endpoint_version.get_or_init(|| output.lines().last().unwrap_or_default().to_owned());
+        Ok(())
+    }
+
+    /// Returns a note if the keys stay.
+    pub(crate) async fn remove_namespace(&self) -> Option<String> {
+        let endpoints = self.subject.endpoints()?;
+        let note = format!("the run's keys are still in the store, below {}", endpoints.namespace);
+        if endpoints.keeps_keys {
+            return Some(note);
+        }
+        let scripts = self.scripts.as_ref()?;
+        let text = &scripts.file.endpoint_scripts.as_ref()?.cleanup;
+        let mut why = String::new();
+        for node in self.testbed.indexes() {
+            why = scripts.run(node, "cleanup", &scripts.logged(node, text)).await.err()?;
+        }
+        Some(format!("{note}; remove them with the store's client: {why}"))
+    }
+}
