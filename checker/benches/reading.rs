@@ -20,7 +20,6 @@ const CLIENTS: usize = 10;
 const HEADER: &str =
     r#"{"v":1,"seed":1,"scenario":"register","system":"none","nodes":0,"clock":"monotonic_ns"}"#;
 
-/// The function, argument and result of an operation.
 type Call = (&'static str, Value, Value);
 
 struct Event {

@@ -9,7 +9,6 @@ use crate::options::{Cancel, Options};
 /// Time between two checks of the memory. The memory cannot fill up within this time, and a check has a cost.
 const MEMORY_LOOK: Duration = Duration::from_millis(10);
 
-/// Steps of a [`Pace`] between two checks of its budget.
 const STEPS_PER_LOOK: u32 = 4096;
 
 /// The remaining time and memory of one call of [`check`](crate::check()), shared by its threads.

@@ -52,7 +52,6 @@ pub fn check(history: &History, options: &Options) -> CheckReport {
     conclude(history, problems, results, started)
 }
 
-/// Combines the results of all checks.
 pub(crate) fn conclude(
     history: &History,
     mut problems: Vec<Problem>,

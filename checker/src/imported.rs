@@ -59,7 +59,6 @@ fn unknown(what: String) -> Verdict {
     Verdict::unknown(Why::NotObserved { what })
 }
 
-/// Returns a reading that explains every answer.
 fn explaining(context: Context<'_>) -> Option<Reading> {
     let Context { history, options, .. } = context;
     let every_result = |history: &History, holds: fn(&CheckResult) -> bool| {

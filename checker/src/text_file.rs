@@ -7,7 +7,6 @@ use std::path::Path;
 
 const CHUNK_BYTES: u64 = 1 << 16;
 
-/// Maximum size of a configuration file in MiB.
 const CONFIGURATION_MIB_MAX: u64 = 1;
 /// Maximum size of any other text file in MiB.
 const TEXT_MIB_MAX: u64 = 1024;
@@ -93,7 +92,6 @@ fn utf8<'a>(mut input: impl Read + 'a) -> io::Result<Box<dyn Read + 'a>> {
     })
 }
 
-/// Decodes UTF-16.
 struct Utf16<R> {
     input: R,
     number: Unit,

@@ -78,7 +78,6 @@ impl Spec {
 #[doc(hidden)]
 pub const BANK_WITH_DEBT: &str = "bank-with-debt";
 
-/// Name, spec and meaning.
 #[rustfmt::skip]
 const SPECS: &[(&str, Spec, &str)] = &[
     ("register", Spec::Register, "read, write, cas and delete of registers, or get and put: linearizable"),

@@ -27,7 +27,6 @@ pub const fn gave_up(name: &'static str, ms: f64, said: &'static str) -> Rival {
     Rival { name, ms: Some(ms), said }
 }
 
-/// Prints the head of the table.
 pub fn head(title: &str) {
     println!("\n## {title}");
     println!("| case | operations | answer | CPU ms | MiB | decided by | rival | rival ms | rival / ours |");

@@ -1,15 +1,12 @@
 //! Calls as they are recorded in a history.
 
 use super::{json::text, refusal::Refusal};
+use crate::spec::kv_types::is_default;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// The error of a call on a stream whose watch has ended because its events were compacted.
 pub const BEHIND_COMPACTION: &str = "a watch fell behind a compaction";
-
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
-    *value == T::default()
-}
 
 /// The circumstances of a run. They decide which calls are sent, and what the reference may assume.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

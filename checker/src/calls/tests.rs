@@ -3,7 +3,6 @@
 use super::{Candidates, Objection, Turn};
 use serde_json::{Value, json};
 
-/// A call with a response.
 fn ok(method: &str, request: Value, mut response: Value) -> Value {
     response["header"] = json!({ "cluster_id": 1, "member_id": 1, "raft_term": 1, "revision": 5 });
     json!({ "method": method, "request": request, "response": response })

@@ -28,7 +28,6 @@ pub(super) struct Unexplained<'a> {
     pub(super) account: Option<(usize, Range)>,
 }
 
-/// What the reads of a bank show.
 pub(super) enum Found<'a> {
     /// The initial balances that explain all reads.
     Starts(Vec<Vec<Range>>),
@@ -72,7 +71,6 @@ struct Window {
     until: u64,
 }
 
-/// Returns the accounts of a transfer with their changes.
 fn changes(transfer: &Transfer) -> impl Iterator<Item = (usize, i128)> {
     let amount = if transfer.from == transfer.to { 0 } else { i128::from(transfer.amount) };
     [(transfer.from, -amount), (transfer.to, amount)]
@@ -104,7 +102,6 @@ impl<'a> Ledger<'a> {
         Ledger { bank, acknowledged, unanswered, ends, begun, finished }
     }
 
-    /// Returns whether the acknowledged transfers change any balance.
     pub(super) fn changes_a_balance(&self) -> bool {
         self.finished.iter().map(|sums| sums.before(u64::MAX)).any(|(losses, gains)| losses + gains != 0)
     }

@@ -10,14 +10,13 @@ use crate::history::OpId;
 use crate::history::lint::Problem;
 use crate::isolation::levels::STRONGEST;
 use crate::linearizability::Call;
-use crate::render::{invocation, who};
+use crate::render::invocation;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Progress, Verdict};
-use crate::witness::{aside, witness};
+use crate::witness::witness;
 use crate::workloads::BANK_WITH_DEBT;
 
 /// The level that allows old reads.
 pub(super) const SERIALIZABLE: &str = "serializable";
-/// Maximum number of transfers in a witness.
 const TRANSFERS_SHOWN: usize = 10;
 
 pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
@@ -56,17 +55,7 @@ fn has_one_total(bank: &Bank) -> bool {
     bank.reads.windows(2).all(|pair| total(&pair[0]) == total(&pair[1]))
 }
 
-fn caller(context: Context<'_>, id: OpId) -> String {
-    let operation = context.operation(id);
-    format!("{id} of {}{}", who(operation), aside(context.history, operation))
-}
-
 fn wrong_totals(context: Context<'_>, banks: &[Bank]) -> Vec<Anomaly> {
-    let anomaly = |kind, sentence, ids: &[OpId]| Anomaly {
-        kind,
-        sentence,
-        witness: witness(context.history, ids, ids, Vec::new()),
-    };
     let reads = || banks.iter().flat_map(|bank| bank.reads.iter().map(move |read| (bank, read)));
     let changed = reads().filter(|(bank, read)| total(read) != total(&bank.reads[0])).map(|(bank, read)| {
         let first = &bank.reads[0];
@@ -74,20 +63,20 @@ fn wrong_totals(context: Context<'_>, banks: &[Bank]) -> Vec<Anomaly> {
             "wrong total: it was {} when {} read it, but {} read {}",
             total(first),
             first.id,
-            caller(context, read.id),
+            context.mention(read.id),
             total(read)
         );
-        anomaly(AnomalyKind::WrongTotal, sentence, &[first.id, read.id])
+        context.anomaly(AnomalyKind::WrongTotal, sentence, &[first.id, read.id])
     });
     let allows_debt = context.history.header().scenario == BANK_WITH_DEBT;
     let overdrawn = reads().filter(|_| !allows_debt).filter_map(|(bank, read)| {
         let (account, balance) = read.op.balances.iter().enumerate().find(|(_, balance)| **balance < 0)?;
         let sentence = format!(
             "overdrawn account: {} read {balance} in account {}; if the bank allows that, use `assay check --spec {BANK_WITH_DEBT}`",
-            caller(context, read.id),
+            context.mention(read.id),
             bank.name(account)
         );
-        Some(anomaly(AnomalyKind::NegativeBalance, sentence, &[read.id]))
+        Some(context.anomaly(AnomalyKind::NegativeBalance, sentence, &[read.id]))
     });
     changed.take(REPORTED_MAX).chain(overdrawn.take(REPORTED_MAX)).collect()
 }
@@ -141,7 +130,7 @@ fn explain(
     bank: &Bank,
     Unexplained { read, first, account }: &Unexplained<'_>,
 ) -> Anomaly {
-    let (by, end) = (caller(context, read.id), if read.op.initial.is_some() { " at the end" } else { "" });
+    let (by, end) = (context.mention(read.id), if read.op.initial.is_some() { " at the end" } else { "" });
     let since = first.map(|first| format!(", given what {first} read")).unwrap_or_default();
     let finding = match *account {
         Some((account, (least, most))) => format!(
@@ -169,12 +158,8 @@ fn explain(
 fn untrue_refusal(context: Context<'_>, transfer: &Call<Transfer>, least: i128) -> Anomaly {
     let sentence = format!(
         "untrue refusal: {} was refused `{}` while the account held at least {least}",
-        caller(context, transfer.id),
+        context.mention(transfer.id),
         invocation(context.operation(transfer.id))
     );
-    Anomaly {
-        kind: AnomalyKind::WrongAnswer,
-        sentence,
-        witness: witness(context.history, &[], &[transfer.id], Vec::new()),
-    }
+    context.anomaly(AnomalyKind::WrongAnswer, sentence, &[transfer.id])
 }

@@ -1,16 +1,13 @@
 //! The turns of the `api` workload. An operation returns its own turn, and those that failed operations left behind.
 
-use super::context::{Context, ResultBuilder, not_observed};
+use super::context::{Context, ResultBuilder, not_observed, wrong_value};
 use crate::calls::{Call, Candidates, Objection, Turn};
 use crate::history::Operation;
-use crate::history::lint::{Problem, ProblemKind};
-use crate::render::who;
+use crate::history::lint::Problem;
 use crate::sort::SharedSort;
-use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Progress, Verdict, Why};
-use crate::witness::{circumstances, witness};
+use crate::verdict::{AnomalyKind, CheckResult, Progress, Verdict, Why};
 use std::collections::BTreeSet;
 
-/// The function of the operations.
 pub(super) const FUNCTION: &str = "calls";
 
 /// Returns `None` if the history has only sessions.
@@ -22,10 +19,7 @@ pub(super) fn check(context: Context<'_>) -> Result<Option<CheckResult>, Vec<Pro
     }
     let mut turns: Vec<(Turn, &Operation)> = Vec::new();
     for (operation, answer) in operations().filter_map(|operation| Some((operation, operation.answer()?))) {
-        let own: Vec<Turn> = answer.parse().map_err(|error| {
-            let kind = ProblemKind::WrongValue { op: operation.id, why: error.to_string() };
-            vec![Problem { line: None, kind }]
-        })?;
+        let own: Vec<Turn> = answer.parse().map_err(|error| wrong_value(operation, error))?;
         turns.extend(own.into_iter().map(|turn| (turn, operation)));
     }
     turns.shared_sort_by_key(|(turn, _)| turn.number);
@@ -57,12 +51,12 @@ fn replay(context: Context<'_>, turns: &[(Turn, &Operation)]) -> Verdict {
                 return Verdict::unknown(Why::Ambiguous { reached: reached() });
             }
             Err(Objection::WrongAnswer(text)) => {
-                let (id, when) = (operation.id, circumstances(context.history, operation));
-                return Verdict::of(vec![Anomaly {
-                    kind: AnomalyKind::WrongAnswer,
-                    sentence: format!("{text}: turn {done}, in {id} of {} ({when})", who(operation)),
-                    witness: witness(context.history, &[id], &[id], Vec::new()),
-                }]);
+                let sentence = format!("{text}: turn {done}, in {}", context.cite(operation.id));
+                return Verdict::of(vec![context.anomaly(
+                    AnomalyKind::WrongAnswer,
+                    sentence,
+                    &[operation.id],
+                )]);
             }
         }
     }

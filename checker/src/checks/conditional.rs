@@ -2,17 +2,17 @@
 
 use rustc_hash::FxHashMap;
 
-use super::context::{Context, ResultBuilder, not_observed, not_observed_why, sound};
-use super::linearizable::{AnomalyNames, NamedAnomaly, exact_named};
+use super::context::{Context, ResultBuilder, call_of, not_observed, not_observed_why, sound};
+use super::linearizable::{AnomalyNames, exact_named};
 use crate::decode;
 use crate::history::codes::argument;
 use crate::history::lint::Problem;
 use crate::linearizability::{Call, Decision, Layer, Part, decide_part, decide_parts, split};
 use crate::options::Engine;
-use crate::render::{answer, invocation, who};
+use crate::render::answer;
 use crate::spec::SequentialSpec;
 use crate::spec::conditional::{Action, ConditionalLog, ConditionalOp, Expected, VersionedRegister};
-use crate::verdict::{AnomalyKind, CheckResult, Verdict, Why};
+use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict, Why};
 use crate::witness::{Shrunk, when};
 
 type Calls = [Call<ConditionalOp>];
@@ -186,7 +186,7 @@ impl AnomalyNames<VersionedRegister> for VersionedRegister {
         context: Context<'_>,
         _: &Part<ConditionalOp>,
         shrunk: &Shrunk<Self>,
-    ) -> Option<NamedAnomaly> {
+    ) -> Option<Anomaly> {
         outdated(context, shrunk, self.counts)
     }
 }
@@ -211,7 +211,7 @@ impl AnomalyNames<ConditionalLog> for ConditionalLog {
         context: Context<'_>,
         _: &Part<ConditionalOp>,
         shrunk: &Shrunk<Self>,
-    ) -> Option<NamedAnomaly> {
+    ) -> Option<Anomaly> {
         outdated(context, shrunk, true)
     }
 }
@@ -222,7 +222,7 @@ fn outdated<S: SequentialSpec<Op = ConditionalOp>>(
     context: Context<'_>,
     shrunk: &Shrunk<S>,
     counts: bool,
-) -> Option<NamedAnomaly> {
+) -> Option<Anomaly> {
     let last = shrunk.calls.iter().find(|call| call.id == shrunk.stuck.id)?;
     let (finding, version, before) = match (&last.op.action, last.op.expected) {
         (Action::Write(_), Expected::Version(version)) => ("two writes won at", version, u64::MAX),
@@ -245,13 +245,11 @@ fn outdated<S: SequentialSpec<Op = ConditionalOp>>(
     }
     let [winner, last] = [winner.id, last.id].map(|id| context.operation(id));
     let sentence = format!(
-        "{finding} version {version}: `{}` of {} returned `{}`{}, but `{}` of {} had replaced that version",
-        invocation(last),
-        who(last),
+        "{finding} version {version}: {} returned `{}`{}, but {} had replaced that version",
+        call_of(last),
         answer(last),
         when(context.history, last),
-        invocation(winner),
-        who(winner)
+        call_of(winner)
     );
-    Some(NamedAnomaly { kind: AnomalyKind::NotLinearizable, sentence, ids: vec![winner.id, last.id] })
+    Some(context.anomaly(AnomalyKind::NotLinearizable, sentence, &[winner.id, last.id]))
 }

@@ -5,16 +5,17 @@ use std::time::Instant;
 
 use crate::budget::Budget;
 use crate::decode::Decoded;
-use crate::history::lint::Problem;
+use crate::history::lint::{Problem, ProblemKind};
 use crate::history::{History, OpId, Operation};
 use crate::isolation::levels::Levels;
 use crate::options::Options;
-use crate::verdict::{Anomaly, CheckResult, Verdict, Why};
+use crate::render::{answer, invocation, who};
+use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict, Why};
+use crate::witness::{aside, circumstances, witness};
 
 /// Maximum number of reported anomalies of one kind; further ones add little information.
 pub(crate) const REPORTED_MAX: usize = 3;
 
-/// The input of every check.
 #[derive(Clone, Copy)]
 pub(crate) struct Context<'a> {
     pub(crate) history: &'a History,
@@ -26,9 +27,32 @@ impl<'a> Context<'a> {
     pub(crate) fn operation(&self, id: OpId) -> &'a Operation {
         self.history.operation(id)
     }
+
+    /// An anomaly whose witness shows these operations, all as culprits.
+    pub(crate) fn anomaly(&self, kind: AnomalyKind, sentence: String, ids: &[OpId]) -> Anomaly {
+        Anomaly { kind, sentence, witness: witness(self.history, ids, ids, Vec::new()) }
+    }
+
+    /// Adds such an anomaly, unless there are enough of its kind.
+    pub(super) fn report(&self, found: &mut Vec<Anomaly>, kind: AnomalyKind, sentence: String, ids: &[OpId]) {
+        if found.iter().filter(|anomaly| anomaly.kind == kind).count() < REPORTED_MAX {
+            found.push(self.anomaly(kind, sentence, ids));
+        }
+    }
+
+    /// Names an operation in a sentence, with its client and its circumstances.
+    pub(super) fn cite(&self, id: OpId) -> String {
+        let operation = self.operation(id);
+        format!("{id} of {} ({})", who(operation), circumstances(self.history, operation))
+    }
+
+    /// Like [`Context::cite`], but without parentheses if the history knows no circumstances.
+    pub(super) fn mention(&self, id: OpId) -> String {
+        let operation = self.operation(id);
+        format!("{id} of {}{}", who(operation), aside(self.history, operation))
+    }
 }
 
-/// The partial result of a running check.
 #[derive(Clone)]
 pub(crate) struct ResultBuilder {
     check: &'static str,
@@ -68,4 +92,22 @@ pub(crate) fn not_observed(what: impl Into<String>) -> Verdict {
 
 pub(super) fn not_observed_why(what: impl Into<String>) -> Why {
     Why::NotObserved { what: what.into() }
+}
+
+pub(super) fn wrong_value(operation: &Operation, why: impl ToString) -> Vec<Problem> {
+    vec![Problem { line: None, kind: ProblemKind::WrongValue { op: operation.id, why: why.to_string() } }]
+}
+
+pub(super) fn unknown_function(operation: &Operation) -> Vec<Problem> {
+    vec![Problem { line: None, kind: ProblemKind::UnknownFunction { f: operation.f.clone() } }]
+}
+
+/// The request and the client of an operation, for a sentence.
+pub(super) fn call_of(operation: &Operation) -> String {
+    format!("`{}` of {}", invocation(operation), who(operation))
+}
+
+/// The same with the answer.
+pub(super) fn exchange(operation: &Operation) -> String {
+    format!("{} was answered `{}`", call_of(operation), answer(operation))
 }

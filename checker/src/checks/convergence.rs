@@ -6,12 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::context::{Context, ResultBuilder, not_observed};
+use super::context::{Context, ResultBuilder, call_of, not_observed};
 use super::order::{may_have_ended, newest_acknowledged};
 use crate::history::{Moment, Observation};
-use crate::render::{invocation, moment, who};
+use crate::render::moment;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict, Witness};
-use crate::witness::witness;
 
 /// The latest report of each member.
 type ByNode<'a, T> = BTreeMap<&'a str, T>;
@@ -129,15 +128,12 @@ fn lost(context: Context<'_>, last: &ByNode<'_, Status>) -> Verdict {
     let said: Vec<String> =
         behind.iter().map(|(node, revision)| format!("{node} is at revision {revision}")).collect();
     let sentence = format!(
-        "lost write: `{}` of {} was answered with revision {rev}, and at the end, with all \
+        "lost write: {} was answered with revision {rev}, and at the end, with all \
          faults healed, {}",
-        invocation(operation),
-        who(operation),
+        call_of(operation),
         said.join(", ")
     );
-    let ids = [operation.id];
-    let witness = witness(context.history, &ids, &ids, Vec::new());
-    Verdict::of(vec![Anomaly { kind: AnomalyKind::LostRevision, sentence, witness }])
+    Verdict::of(vec![context.anomaly(AnomalyKind::LostRevision, sentence, &[operation.id])])
 }
 
 /// Checks that members with the same applied index have the same revision.

@@ -17,8 +17,8 @@ use crate::linearizability::Call;
 use crate::render::who;
 use crate::sort::SharedSort;
 use crate::spec::counter::Addition;
-use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Progress, Verdict};
-use crate::witness::{aside, witness};
+use crate::verdict::{AnomalyKind, CheckResult, Progress, Verdict};
+use crate::witness::aside;
 
 /// Maximum number of sums examined for one read. Beyond that, only the minimum and the maximum are checked.
 const SUMS_MAX: usize = 50_000;
@@ -85,8 +85,7 @@ pub(super) fn check(context: Context<'_>, decoded: &Decoded<Addition>) -> Result
         let got = if is_add(read.call) { "was answered the total" } else { "read" };
         let sentence =
             format!("wrong total: {} {got} {}{aside}, {sums}", who(operation), read.found + amount);
-        let witness = witness(context.history, &[read.call.id], &[read.call.id], Vec::new());
-        Anomaly { kind: AnomalyKind::WrongTotal, sentence, witness }
+        context.anomaly(AnomalyKind::WrongTotal, sentence, &[read.call.id])
     });
     let mut last: BTreeMap<&str, &Read<'_>> = BTreeMap::new();
     reads.iter().for_each(|read| _ = last.insert(&read.call.op.key, read));
@@ -133,7 +132,6 @@ fn is_add(call: &Call<Addition>) -> bool {
     call.op.amount != 0
 }
 
-/// The state of a counter while the events are processed.
 #[derive(Default)]
 struct Counter<'a> {
     done: i128,

@@ -1,29 +1,24 @@
 //! Echoes: each answer repeats its request.
 
-use super::context::{Context, ResultBuilder, conclude};
+use super::context::{Context, ResultBuilder, conclude, unknown_function};
 use crate::history::Operation;
-use crate::history::lint::{Problem, ProblemKind};
+use crate::history::lint::Problem;
 use crate::render::{answer, invocation, who};
-use crate::verdict::{Anomaly, AnomalyKind, CheckResult};
-use crate::witness::{aside, witness};
+use crate::verdict::{AnomalyKind, CheckResult};
+use crate::witness::aside;
 
 pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let (mut builder, operations) = (ResultBuilder::new("echo"), context.history.operations());
     if let Some(other) = operations.iter().find(|operation| operation.f != "echo") {
-        return Err(vec![Problem { line: None, kind: ProblemKind::UnknownFunction { f: other.f.clone() } }]);
+        return Err(unknown_function(other));
     }
     builder.count("echoes", operations.iter().filter(|echo| echo.is_ok()).count());
     let differs = |echo: &&Operation| echo.answer().is_some_and(|answer| *answer != echo.value);
-    let verdict = conclude(&Vec::from_iter(operations.iter().filter(differs)), |echo| Anomaly {
-        kind: AnomalyKind::WrongAnswer,
-        sentence: format!(
-            "wrong echo: {} sent `{}`, and got {}{}",
-            who(echo),
-            invocation(echo),
-            answer(echo),
-            aside(context.history, echo)
-        ),
-        witness: witness(context.history, &[echo.id], &[echo.id], Vec::new()),
+    let verdict = conclude(&Vec::from_iter(operations.iter().filter(differs)), |echo| {
+        let aside = aside(context.history, echo);
+        let sentence =
+            format!("wrong echo: {} sent `{}`, and got {}{aside}", who(echo), invocation(echo), answer(echo));
+        context.anomaly(AnomalyKind::WrongAnswer, sentence, &[echo.id])
     });
     Ok(builder.end("comparison", verdict))
 }

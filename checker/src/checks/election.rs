@@ -7,14 +7,12 @@
 
 use std::collections::BTreeMap;
 
-use super::context::{Context, REPORTED_MAX, ResultBuilder, not_observed};
+use super::context::{Context, ResultBuilder, not_observed, unknown_function, wrong_value};
 use crate::answers::Leader;
 use crate::history::OpId;
-use crate::history::lint::{Problem, ProblemKind};
-use crate::render::who;
+use crate::history::lint::Problem;
 use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
-use crate::witness::{circumstances, witness};
 
 pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let mut builder = ResultBuilder::new("election");
@@ -22,12 +20,9 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let mut vacant: BTreeMap<String, Vec<OpId>> = BTreeMap::new();
     let mut campaigns: BTreeMap<String, BTreeMap<i64, Campaign>> = BTreeMap::new();
     for operation in context.history.operations() {
-        let wrong = |why: String| {
-            vec![Problem { line: None, kind: ProblemKind::WrongValue { op: operation.id, why } }]
-        };
+        let wrong = |why: String| wrong_value(operation, why);
         if !matches!(operation.f.as_str(), "campaign" | "observe" | "resign") {
-            let kind = ProblemKind::UnknownFunction { f: operation.f.clone() };
-            return Err(vec![Problem { line: None, kind }]);
+            return Err(unknown_function(operation));
         }
         let election = operation.key.clone().ok_or_else(|| wrong("the election has no name".to_owned()))?;
         let answer = operation.answer();
@@ -63,7 +58,6 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     Ok(builder.end("terms", Verdict::of(anomalies)))
 }
 
-/// An attempt to become the leader.
 #[derive(Clone, Copy)]
 struct Campaign {
     id: OpId,
@@ -79,19 +73,8 @@ fn judge(
     campaigns: &BTreeMap<i64, Campaign>,
     anomalies: &mut Vec<Anomaly>,
 ) -> usize {
-    let by = |id: OpId| {
-        let operation = context.operation(id);
-        format!("{id} of {} ({})", who(operation), circumstances(context.history, operation))
-    };
-    let mut report = |kind: AnomalyKind, sentence: String, ids: &[OpId]| {
-        if anomalies.iter().filter(|anomaly| anomaly.kind == kind).count() < REPORTED_MAX {
-            anomalies.push(Anomaly {
-                kind,
-                sentence,
-                witness: witness(context.history, ids, ids, Vec::new()),
-            });
-        }
-    };
+    let by = |id| context.cite(id);
+    let mut report = |kind, sentence, ids: &[OpId]| context.report(anomalies, kind, sentence, ids);
     let mut leaders: BTreeMap<i64, (OpId, i64)> = BTreeMap::new();
     for (id, Leader { term, leader }) in seen {
         if *term < 1 {
@@ -120,8 +103,7 @@ fn judge(
             }
             Some(Campaign { id: campaign, lost: true }) => {
                 let sentence = format!(
-                    "a failed candidate led: {} saw {leader} lead {election}, whose campaign {} had no \
-                     effect",
+                    "a failed candidate led: {} saw {leader} lead {election}, whose campaign {} had no effect",
                     by(*id),
                     by(*campaign)
                 );

@@ -1,13 +1,14 @@
 //! Names the anomalies of logs and of sets by element.
 
 use super::context::Context;
-use super::linearizable::{AnomalyNames, NamedAnomaly};
+use super::linearizable::AnomalyNames;
 use super::queue::{asked, describe_takes};
 use crate::history::OpId;
 use crate::linearizability::{Call, Part};
 use crate::sort::SharedSort;
 use crate::spec::log::{Log, LogAction, LogOp};
 use crate::spec::members::{Members, MembersAction, MembersOp};
+use crate::verdict::Anomaly;
 use crate::verdict::AnomalyKind as Kind;
 use crate::witness::Shrunk;
 
@@ -17,7 +18,7 @@ pub(super) struct ElementNames<Op> {
 }
 
 impl AnomalyNames<Log> for ElementNames<LogOp> {
-    fn broken(&self, context: Context<'_>, part: &Part<LogOp>, shrunk: &Shrunk<Log>) -> Option<NamedAnomaly> {
+    fn broken(&self, context: Context<'_>, part: &Part<LogOp>, shrunk: &Shrunk<Log>) -> Option<Anomaly> {
         let appends = |calls: &[Call<LogOp>], wanted: i64| -> Vec<OpId> {
             let is_one = |call: &&Call<LogOp>| matches!(call.op.action, LogAction::Append { element, .. } if element == wanted);
             calls.iter().filter(is_one).map(|call| call.id).collect()
@@ -57,8 +58,11 @@ impl AnomalyNames<Log> for ElementNames<LogOp> {
                     describe_takes(context, again.id),
                     asked(context, writers[0]),
                 );
-                let ids = vec![writers[0], call.id, again.id];
-                return Some(NamedAnomaly { kind: Kind::DuplicateElement, sentence, ids });
+                return Some(context.anomaly(
+                    Kind::DuplicateElement,
+                    sentence,
+                    &[writers[0], call.id, again.id],
+                ));
             }
         }
         wrong_offset(context, part)
@@ -66,7 +70,7 @@ impl AnomalyNames<Log> for ElementNames<LogOp> {
 }
 
 /// Returns two appends whose offsets contradict each other.
-fn wrong_offset(context: Context<'_>, part: &Part<LogOp>) -> Option<NamedAnomaly> {
+fn wrong_offset(context: Context<'_>, part: &Part<LogOp>) -> Option<Anomaly> {
     let mut appends: Vec<(u64, &Call<LogOp>)> = part
         .calls
         .iter()
@@ -79,14 +83,14 @@ fn wrong_offset(context: Context<'_>, part: &Part<LogOp>) -> Option<NamedAnomaly
     let tells = |call: &Call<LogOp>| describe_takes(context, call.id);
     if let Some([(_, one), (_, other)]) = appends.windows(2).find(|pair| pair[0].0 == pair[1].0) {
         let sentence = format!("two elements at one offset: {} and {}", tells(one), tells(other));
-        return Some(NamedAnomaly { kind: Kind::DuplicateOffset, sentence, ids: vec![one.id, other.id] });
+        return Some(context.anomaly(Kind::DuplicateOffset, sentence, &[one.id, other.id]));
     }
     let went_back = |pair: &&[(u64, &Call<LogOp>)]| {
         pair[1].1.returned.is_some_and(|returned| returned < pair[0].1.invoked)
     };
     let [(_, low), (_, high)] = appends.windows(2).find(went_back)? else { return None };
     let sentence = format!("offset went back: {}, and after that {}", tells(high), tells(low));
-    Some(NamedAnomaly { kind: Kind::OffsetWentBack, sentence, ids: vec![high.id, low.id] })
+    Some(context.anomaly(Kind::OffsetWentBack, sentence, &[high.id, low.id]))
 }
 
 impl AnomalyNames<Members> for ElementNames<MembersOp> {
@@ -95,7 +99,7 @@ impl AnomalyNames<Members> for ElementNames<MembersOp> {
         context: Context<'_>,
         part: &Part<MembersOp>,
         shrunk: &Shrunk<Members>,
-    ) -> Option<NamedAnomaly> {
+    ) -> Option<Anomaly> {
         let element = &part.calls.first()?.op.element;
         let adds = |call: &&Call<MembersOp>| {
             matches!(call.op.action, MembersAction::Add(_)) && call.op.element == *element
@@ -131,17 +135,17 @@ fn unwritten(
     seen_by: OpId,
     value: impl std::fmt::Display,
     failed: Option<&OpId>,
-) -> NamedAnomaly {
+) -> Anomaly {
     let seen = describe_takes(context, seen_by);
     let Some(writer) = failed else {
         let sentence = format!("phantom element: {seen}, and no operation ever added {value}");
-        return NamedAnomaly { kind: Kind::PhantomElement, sentence, ids: vec![seen_by] };
+        return context.anomaly(Kind::PhantomElement, sentence, &[seen_by]);
     };
     let sentence = format!(
         "a failed operation took effect: {seen}, and only {} would have added {value}, and that failed",
         asked(context, *writer)
     );
-    NamedAnomaly { kind: Kind::FailedOpObserved, sentence, ids: vec![*writer, seen_by] }
+    context.anomaly(Kind::FailedOpObserved, sentence, &[*writer, seen_by])
 }
 
 /// An acknowledged element that a later operation did not find; `later` tells whether it was found after that.
@@ -151,7 +155,7 @@ fn missing(
     added_by: OpId,
     missed_by: OpId,
     later: bool,
-) -> NamedAnomaly {
+) -> Anomaly {
     let (kind, rest) = match later {
         true => (Kind::StaleElement, ", although a later operation found it"),
         false => (Kind::LostElement, ""),
@@ -161,5 +165,5 @@ fn missing(
         asked(context, added_by),
         describe_takes(context, missed_by),
     );
-    NamedAnomaly { kind, sentence, ids: vec![added_by, missed_by] }
+    context.anomaly(kind, sentence, &[added_by, missed_by])
 }

@@ -4,13 +4,13 @@
 
 use std::collections::BTreeMap;
 
-use super::context::{Context, ResultBuilder, conclude, not_observed};
+use super::context::{Context, ResultBuilder, conclude, not_observed, wrong_value};
 use crate::history::OpId;
-use crate::history::lint::{Problem, ProblemKind};
+use crate::history::lint::Problem;
 use crate::history::text::plain;
 use crate::render::who;
-use crate::verdict::{Anomaly, AnomalyKind, CheckResult};
-use crate::witness::{aside, witness};
+use crate::verdict::{AnomalyKind, CheckResult};
+use crate::witness::aside;
 
 pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let mut builder = ResultBuilder::new("g2");
@@ -19,11 +19,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
         let key =
             operation.key.clone().or_else(|| Some(plain(operation.value.parts()?.next()?).into_owned()));
         let Some(key) = key.filter(|_| matches!(operation.f.as_str(), "add" | "insert")) else {
-            let why = "an insert has a key and one of two ids: [key [id nil]]".to_owned();
-            return Err(vec![Problem {
-                line: None,
-                kind: ProblemKind::WrongValue { op: operation.id, why },
-            }]);
+            return Err(wrong_value(operation, "an insert has a key and one of two ids: [key [id nil]]"));
         };
         let succeeded = inserts.entry(key).or_default();
         if operation.is_ok() {
@@ -41,7 +37,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
             who(last),
             aside(context.history, last)
         );
-        Anomaly { kind: AnomalyKind::G2, sentence, witness: witness(context.history, ids, ids, Vec::new()) }
+        context.anomaly(AnomalyKind::G2, sentence, ids)
     });
     let rivals = context.history.operations().len() > inserts.len();
     Ok(builder

@@ -4,15 +4,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::context::{Context, REPORTED_MAX, ResultBuilder, not_observed};
+use super::context::{Context, REPORTED_MAX, ResultBuilder, call_of, not_observed};
 use super::linearizable::NamedAnomaly;
 use crate::decode::kafka::{Consumers, Log, Logs, Message, Poll, logs};
 use crate::history::OpId;
 use crate::history::lint::Problem;
-use crate::render::{invocation, who};
+use crate::render::invocation;
 use crate::sort::SharedSort;
-use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
-use crate::witness::{aside, witness};
+use crate::verdict::{AnomalyKind, CheckResult, Verdict};
+use crate::witness::aside;
 
 /// Number of answers without a committed offset, after commits, from which on the commits count as unproved.
 const EMPTY_LISTS_MIN: usize = 20;
@@ -39,11 +39,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
         *count += 1;
         *count <= REPORTED_MAX
     });
-    let anomaly = |NamedAnomaly { kind, sentence, ids }| Anomaly {
-        kind,
-        sentence,
-        witness: witness(context.history, &ids, &ids, Vec::new()),
-    };
+    let anomaly = |NamedAnomaly { kind, sentence, ids }| context.anomaly(kind, sentence, &ids);
     let verdict = Verdict::of(found.into_iter().map(anomaly).collect());
     let unread = logs.values().any(|log| !log.is_read());
     let has_nothing = polls().all(|poll| poll.found.is_empty());
@@ -300,5 +296,5 @@ impl Log {
 /// Formats an operation for a sentence: `` #12 `poll 3` of process 1 (at 1.5 s) ``.
 fn by(context: Context<'_>, id: OpId) -> String {
     let operation = context.operation(id);
-    format!("`{}` of {}{}", invocation(operation), who(operation), aside(context.history, operation))
+    format!("{}{}", call_of(operation), aside(context.history, operation))
 }

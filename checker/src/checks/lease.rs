@@ -8,14 +8,12 @@
 //! again. So the upper bound applies only if no fault is active: a final `read` waits and returns the remaining keys. A
 //! store may grant a longer TTL than requested, so the bound uses the longest TTL granted to any lease.
 
-use super::context::{Context, REPORTED_MAX, ResultBuilder, not_observed};
+use super::context::{Context, ResultBuilder, not_observed, unknown_function, wrong_value};
 use super::lease_keys;
 use crate::answers::{AlteredValue, FinalLeaseRead, LeaseLife, RemainingKeys};
-use crate::history::lint::{Problem, ProblemKind};
-use crate::history::{Json, OpId};
-use crate::render::who;
+use crate::history::Json;
+use crate::history::lint::Problem;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
-use crate::witness::{circumstances, witness};
 
 /// How long after its TTL a lease may still exist without any faults, in ms.
 const GRACE_MS: u64 = 10_000;
@@ -26,10 +24,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let mut anomalies: Vec<Anomaly> = Vec::new();
     let mut ttl_s_max = 0;
     for operation in context.history.operations() {
-        let wrong = |error: serde_json::Error| {
-            let kind = ProblemKind::WrongValue { op: operation.id, why: error.to_string() };
-            vec![Problem { line: None, kind }]
-        };
+        let wrong = |error| wrong_value(operation, error);
         let Some(answer) = operation.answer() else { continue };
         let found = match operation.f.as_str() {
             "lease" => {
@@ -52,15 +47,11 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
                 }
                 if faults == 0 { found } else { Vec::new() }
             }
-            f => {
-                let kind = ProblemKind::UnknownFunction { f: f.to_owned() };
-                return Err(vec![Problem { line: None, kind }]);
-            }
+            _ => return Err(unknown_function(operation)),
         };
         for (kind, text) in found {
-            if anomalies.iter().filter(|anomaly| anomaly.kind == kind).count() < REPORTED_MAX {
-                anomalies.push(explain(context, operation.id, kind, &text));
-            }
+            let sentence = format!("{text}: {}", context.cite(operation.id));
+            context.report(&mut anomalies, kind, sentence, &[operation.id]);
         }
     }
     builder.count("leases", lives);
@@ -71,13 +62,6 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
         Verdict::of(anomalies)
     };
     Ok(builder.end("times", verdict))
-}
-
-fn explain(context: Context<'_>, id: OpId, kind: AnomalyKind, text: &str) -> Anomaly {
-    let operation = context.operation(id);
-    let sentence =
-        format!("{text}: {id} of {} ({})", who(operation), circumstances(context.history, operation));
-    Anomaly { kind, sentence, witness: witness(context.history, &[id], &[id], Vec::new()) }
 }
 
 fn judge(life: &LeaseLife) -> Vec<(AnomalyKind, String)> {

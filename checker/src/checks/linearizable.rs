@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::context::{Context, REPORTED_MAX, ResultBuilder};
+use super::context::{Context, REPORTED_MAX, ResultBuilder, call_of};
 use crate::history::{OpId, Operation};
 use crate::linearizability::{
     Call, DeadEnd, Decision, Layer, Part, decide_parts, longest_order, search, split, stateright,
@@ -14,13 +14,11 @@ use crate::spec::SequentialSpec;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Progress, Verdict, Why, Witness};
 use crate::witness::{Shrunk, shrink, when, witness};
 
-/// Time limit for shrinking a witness.
 const SHRINK_TIME: Duration = Duration::from_secs(3);
 /// Maximum number of steps when searching for a longest legal order of a witness.
 const ORDER_STEPS: usize = 20_000;
 /// Maximum number of calls of a witness for which a longest legal order is searched.
 const ORDER_CALLS: usize = 40;
-/// Maximum number of possible states that are reported.
 const STATES_TOLD: usize = 5;
 
 /// Workload-specific names and explanations of anomalies.
@@ -31,17 +29,12 @@ pub(super) trait AnomalyNames<S: SequentialSpec> {
     }
 
     /// Returns a specific anomaly, if the workload has one for this case.
-    fn broken(
-        &self,
-        _context: Context<'_>,
-        _part: &Part<S::Op>,
-        _shrunk: &Shrunk<S>,
-    ) -> Option<NamedAnomaly> {
+    fn broken(&self, _: Context<'_>, _: &Part<S::Op>, _: &Shrunk<S>) -> Option<Anomaly> {
         None
     }
 }
 
-/// An anomaly with a specific name.
+/// An anomaly without its witness, which is built only if the anomaly is reported.
 pub(super) struct NamedAnomaly {
     pub(super) kind: AnomalyKind,
     pub(super) sentence: String,
@@ -103,14 +96,11 @@ pub(super) fn order<S: SequentialSpec>(context: Context<'_>, spec: &S, calls: Ve
     }))
 }
 
-fn few(verdict: Verdict) -> Verdict {
-    match verdict {
-        Verdict::Anomaly(mut anomalies) => {
-            anomalies.truncate(REPORTED_MAX);
-            Verdict::Anomaly(anomalies)
-        }
-        verdict @ (Verdict::Valid | Verdict::Unknown(_)) => verdict,
+fn few(mut verdict: Verdict) -> Verdict {
+    if let Verdict::Anomaly(anomalies) = &mut verdict {
+        anomalies.truncate(REPORTED_MAX);
     }
+    verdict
 }
 
 fn decide<S: SequentialSpec>(
@@ -169,8 +159,8 @@ fn explain<S: SequentialSpec>(
 ) -> Anomaly {
     let budget = context.budget.part(SHRINK_TIME);
     let shrunk = shrink(spec, &part.calls, stuck, &budget);
-    if let Some(NamedAnomaly { kind, sentence, ids }) = names.broken(context, part, &shrunk) {
-        return Anomaly { kind, sentence, witness: witness(context.history, &ids, &ids, Vec::new()) };
+    if let Some(named) = names.broken(context, part, &shrunk) {
+        return named;
     }
     let mut ids: Vec<OpId> = shrunk.calls.iter().map(|call| call.id).collect();
     ids.shared_sort();
@@ -239,10 +229,9 @@ fn no_order(context: Context<'_>, part: Option<&str>, of: usize, ids: &[OpId], f
             )
         }
         None => format!(
-            "no valid order{key}: `{}` of {} returned `{}`{when}, which contradicts the other operations",
-            invocation(failing),
-            who(failing),
-            answer(failing),
+            "no valid order{key}: {} returned `{}`{when}, which contradicts the other operations",
+            call_of(failing),
+            answer(failing)
         ),
     };
     let because = vec![format!(

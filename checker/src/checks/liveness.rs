@@ -11,7 +11,6 @@ use crate::history::{Operation, Outcome};
 use crate::render::moment;
 use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
-use crate::witness::witness;
 
 /// Maximum time that a store may need to recover, in ns. It allows for several elections on a busy machine.
 const BOUND_NS: u64 = 30_000_000_000;
@@ -114,13 +113,10 @@ fn longest_outage(
     let asked: Vec<_> = operations.iter().filter(|operation| within(operation) || after(operation)).collect();
     let first = asked.first()?;
     let sentence = format!(
-        "no recovery: after {} nothing succeeded for {} ms, though {} operations were \
-         asked for",
+        "no recovery: after {} nothing succeeded for {} ms, though {} operations were asked for",
         moment(from),
         BOUND_NS / 1_000_000,
         asked.len()
     );
-    let ids = [first.id];
-    let witness = witness(context.history, &ids, &ids, Vec::new());
-    Some(Anomaly { kind: AnomalyKind::NoRecovery, sentence, witness })
+    Some(context.anomaly(AnomalyKind::NoRecovery, sentence, &[first.id]))
 }

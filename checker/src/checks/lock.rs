@@ -7,14 +7,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::context::{Context, REPORTED_MAX, ResultBuilder, not_observed};
+use super::context::{Context, ResultBuilder, not_observed, unknown_function, wrong_value};
 use crate::answers::LockHold;
-use crate::history::lint::{Problem, ProblemKind};
+use crate::history::lint::Problem;
 use crate::history::{OpId, Operation, Outcome};
-use crate::render::who;
 use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
-use crate::witness::{circumstances, witness};
 
 struct Holds {
     /// For each lock: the operations that held it, with the element added and the details.
@@ -69,9 +67,7 @@ pub(super) fn check(context: Context<'_>, fenced: bool) -> Result<CheckResult, V
 fn read(context: Context<'_>) -> Result<Holds, Vec<Problem>> {
     let mut holds = Holds { held: BTreeMap::new(), asked: BTreeMap::new(), reads: BTreeMap::new() };
     for operation in context.history.operations() {
-        let wrong = |why: String| {
-            vec![Problem { line: None, kind: ProblemKind::WrongValue { op: operation.id, why } }]
-        };
+        let wrong = |why: String| wrong_value(operation, why);
         let lock = operation.key.clone().ok_or_else(|| wrong("the lock has no name".to_owned()))?;
         match operation.f.as_str() {
             "hold" => {
@@ -92,10 +88,7 @@ fn read(context: Context<'_>) -> Result<Holds, Vec<Problem>> {
                     holds.reads.entry(lock).or_default().push((operation.id, found));
                 }
             }
-            f => {
-                let kind = ProblemKind::UnknownFunction { f: f.to_owned() };
-                return Err(vec![Problem { line: None, kind }]);
-            }
+            _ => return Err(unknown_function(operation)),
         }
     }
     Ok(holds)
@@ -127,15 +120,11 @@ struct LockReport<'a> {
 
 impl LockReport<'_> {
     fn report(&mut self, kind: AnomalyKind, sentence: String, ids: &[OpId]) {
-        if self.anomalies.iter().filter(|anomaly| anomaly.kind == kind).count() < REPORTED_MAX {
-            let witness = witness(self.context.history, ids, ids, Vec::new());
-            self.anomalies.push(Anomaly { kind, sentence, witness });
-        }
+        self.context.report(&mut self.anomalies, kind, sentence, ids);
     }
 
     fn by(&self, id: OpId) -> String {
-        let operation: &Operation = self.context.operation(id);
-        format!("{id} of {} ({})", who(operation), circumstances(self.context.history, operation))
+        self.context.cite(id)
     }
 
     /// Checks that each revision has one holder, and that a holder has no effect after the lock was passed on.

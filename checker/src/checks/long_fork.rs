@@ -6,14 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
 
-use super::context::{Context, ResultBuilder, conclude, not_observed};
+use super::context::{Context, ResultBuilder, conclude, not_observed, wrong_value};
 use crate::decode::{repeats_steps, steps_of};
 use crate::history::OpId;
-use crate::history::lint::{Problem, ProblemKind};
+use crate::history::lint::Problem;
 use crate::render::who;
 use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
-use crate::witness::{aside, witness};
+use crate::witness::aside;
 
 /// For each key of the group, whether a read saw it written.
 type Seen = BTreeMap<String, bool>;
@@ -33,11 +33,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
         for (_, key, value) in writes {
             has_writes = true;
             if value.is_null() {
-                let why = "a write of null cannot be told from no write".to_owned();
-                return Err(vec![Problem {
-                    line: None,
-                    kind: ProblemKind::WrongValue { op: operation.id, why },
-                }]);
+                return Err(wrong_value(operation, "a write of null cannot be told from no write"));
             }
             written.extend(
                 (!operation.is_fail()).then(|| ((key.to_owned(), codes.number(value)), operation.invoked.i)),
@@ -61,9 +57,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
                 }
                 "w" => {}
                 name => {
-                    let why = format!("no step is called `{name}`");
-                    let kind = ProblemKind::WrongValue { op: operation.id, why };
-                    return Err(vec![Problem { line: None, kind }]);
+                    return Err(wrong_value(operation, format!("no step is called `{name}`")));
                 }
             }
         }
@@ -84,16 +78,16 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     }
     let verdict = conclude(&forks, |(one, other, only_one, only_other)| {
         let operation = context.operation(*other);
-        Anomaly {
-            kind: AnomalyKind::LongFork,
-            sentence: format!(
+        context.anomaly(
+            AnomalyKind::LongFork,
+            format!(
                 "long fork: {one} saw the write of {only_one} and not that of {only_other}, \
                  and {other} of {} the reverse{}",
                 who(operation),
                 aside(context.history, operation)
             ),
-            witness: witness(context.history, &[*one, *other], &[*one, *other], Vec::new()),
-        }
+            &[*one, *other],
+        )
     });
     let reads: Vec<&(OpId, Seen)> = groups.values().flatten().collect();
     let verdict = if forks.is_empty() { Verdict::of(Vec::from_iter(ring(context, &reads))) } else { verdict };
@@ -113,8 +107,7 @@ fn phantoms(context: Context<'_>, found: &[(OpId, String, i64)]) -> Verdict {
             who(operation),
             aside(context.history, operation)
         );
-        let witness = witness(context.history, &[*id], &[*id], Vec::new());
-        Anomaly { kind: AnomalyKind::PhantomValue, sentence, witness }
+        context.anomaly(AnomalyKind::PhantomValue, sentence, &[*id])
     })
 }
 
@@ -166,9 +159,5 @@ fn ring(context: Context<'_>, reads: &[&(OpId, Seen)]) -> Option<Anomaly> {
         .map(|(saw, key, missed)| format!("{saw} saw the write of {key}, which {missed} missed"))
         .collect();
     let ids: Vec<OpId> = ring.iter().map(|(id, ..)| *id).collect();
-    Some(Anomaly {
-        kind: AnomalyKind::LongFork,
-        sentence: format!("long fork: {}", steps.join("; ")),
-        witness: witness(context.history, &ids, &ids, Vec::new()),
-    })
+    Some(context.anomaly(AnomalyKind::LongFork, format!("long fork: {}", steps.join("; ")), &ids))
 }

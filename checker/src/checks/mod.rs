@@ -232,7 +232,6 @@ fn txn_checks(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
     Ok(isolation::with_strict(context, result, order_checks(context, |operation| has_step(operation, "w"))))
 }
 
-/// Returns whether a transaction has a step with this name.
 fn has_step(operation: &Operation, name: &str) -> bool {
     let steps = operation.value.read();
     steps
@@ -246,12 +245,7 @@ fn set_checks(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
     let decoded: Decoded<SetOp> = sound(decode::set(context.history))?;
     let mut results = vec![set::check(context, &decoded)];
     if context.options.engine == Engine::Stateright {
-        results.push(linearizable::exact(
-            context,
-            &Set,
-            decoded.calls.clone(),
-            ResultBuilder::new("linearizable"),
-        ));
+        results.push(linearizable::exact(context, &Set, decoded.calls, ResultBuilder::new("linearizable")));
     }
     results.extend(order_checks(context, |operation| operation.f == "add"));
     Ok(results)

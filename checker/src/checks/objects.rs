@@ -1,9 +1,9 @@
 //! Objects that must be linearizable: queues, stacks, locks, counters, sets, logs, strings, and registers with
 //! operations on several of them.
 
-use super::context::{Context, ResultBuilder, not_observed_why, sound};
+use super::context::{Context, ResultBuilder, exchange, not_observed_why, sound};
 use super::elements::ElementNames;
-use super::linearizable::{AnomalyNames, DefaultNames, NamedAnomaly, exact_named};
+use super::linearizable::{AnomalyNames, DefaultNames, exact_named};
 use super::queue::Elements;
 use super::tokens::Tokens;
 use super::{counter, set};
@@ -11,7 +11,7 @@ use crate::decode::{self, Decoded};
 use crate::history::OpId;
 use crate::history::lint::Problem;
 use crate::linearizability::{Call, Decision, Part, decide_part};
-use crate::render::{answer, invocation, who};
+use crate::render::who;
 use crate::spec::SequentialSpec;
 use crate::spec::counter::{Addition, TotalCounter};
 use crate::spec::lock::Lock;
@@ -23,7 +23,7 @@ use crate::spec::queue::drains::Drains;
 use crate::spec::queue::{Discipline, Queue, QueueAction, QueueOp};
 use crate::spec::starts_at::StartsAt;
 use crate::spec::strings::Strings;
-use crate::verdict::{AnomalyKind as Kind, CheckResult, Verdict, Why};
+use crate::verdict::{Anomaly, AnomalyKind as Kind, CheckResult, Verdict, Why};
 use crate::witness::{Shrunk, when};
 
 pub(super) fn members(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
@@ -166,23 +166,17 @@ pub(super) fn mutex(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     Ok(exact_named(context, &Lock, calls, ResultBuilder::new("linearizable"), &Tokens))
 }
 
-/// Provides the specific anomalies of locks.
 struct LockNames;
 
 impl AnomalyNames<Mutex> for LockNames {
-    fn broken(
-        &self,
-        context: Context<'_>,
-        _part: &Part<MutexOp>,
-        shrunk: &Shrunk<Mutex>,
-    ) -> Option<NamedAnomaly> {
+    fn broken(&self, context: Context<'_>, _: &Part<MutexOp>, shrunk: &Shrunk<Mutex>) -> Option<Anomaly> {
         let last = context.operation(shrunk.stuck.id);
         let ids: Vec<OpId> = shrunk.calls.iter().map(|call| call.id).collect();
-        let seen = format!("`{}` of {} was answered `{}`", invocation(last), who(last), answer(last));
+        let seen = exchange(last);
         let at = when(context.history, last);
         if shrunk.calls.iter().any(|call| call.id == last.id && call.op.action == MutexAction::Release) {
             let sentence = format!("release of a free lock: {seen}{at}, and no process held the lock");
-            return Some(NamedAnomaly { kind: Kind::NotLinearizable, sentence, ids });
+            return Some(context.anomaly(Kind::NotLinearizable, sentence, &ids));
         }
         let holder = shrunk
             .calls
@@ -191,6 +185,6 @@ impl AnomalyNames<Mutex> for LockNames {
             .find(|call| call.id != last.id && call.op.action == MutexAction::Acquire)?;
         let holder = who(context.operation(holder.id));
         let sentence = format!("two holders of a lock: {seen}{at}, while {holder} held the lock");
-        Some(NamedAnomaly { kind: Kind::TwoHolders, sentence, ids })
+        Some(context.anomaly(Kind::TwoHolders, sentence, &ids))
     }
 }

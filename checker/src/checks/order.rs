@@ -1,8 +1,8 @@
 //! Checks that revisions never go back: within a process, and from a response to any operation that begins later.
 
-use super::context::{Context, ResultBuilder, conclude};
-use crate::history::{Fault, Operation, Outcome};
-use crate::render::{answer, invocation, who};
+use super::context::{Context, ResultBuilder, call_of, conclude, exchange};
+use crate::history::{Fault, Operation};
+use crate::render::{invocation, who};
 use crate::revision::{self, DuplicateRevision, OrderViolation, Stamp};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult};
 use crate::witness::{circumstances, witness};
@@ -80,18 +80,13 @@ pub(super) fn real_time(context: Context<'_>, stamps: &[Stamp]) -> CheckResult {
 fn claimed_twice(context: Context<'_>, DuplicateRevision { first, then }: &DuplicateRevision) -> Anomaly {
     let (one, other) = (context.operation(first.id), context.operation(then.id));
     let sentence = format!(
-        "duplicate revision: `{}` of {} and `{}` of {} were both acknowledged with revision \
-         {} {}",
-        invocation(one),
-        who(one),
-        invocation(other),
-        who(other),
+        "duplicate revision: {} and {} were both acknowledged with revision {} {}",
+        call_of(one),
+        call_of(other),
         then.rev,
-        circumstances(context.history, other),
+        circumstances(context.history, other)
     );
-    let ids = [first.id, then.id];
-    let witness = witness(context.history, &ids, &ids, Vec::new());
-    Anomaly { kind: AnomalyKind::DuplicateRevision, sentence, witness }
+    context.anomaly(AnomalyKind::DuplicateRevision, sentence, &[first.id, then.id])
 }
 
 fn went_back(context: Context<'_>, OrderViolation { first, then }: &OrderViolation) -> Anomaly {
@@ -104,15 +99,11 @@ fn went_back(context: Context<'_>, OrderViolation { first, then }: &OrderViolati
         }
     };
     let sentence = format!(
-        "stale revision: `{}` of {} was answered `{}` {}, although \
-         `{}` of {} had been answered at revision {} before that began",
-        invocation(after),
-        who(after),
-        answer(after),
+        "stale revision: {} {}, although {} had been answered at revision {} before that began",
+        exchange(after),
         circumstances(context.history, after),
-        invocation(before),
-        who(before),
-        first.rev,
+        call_of(before),
+        first.rev
     );
     let because = vec![
         format!("{} {} and had returned (event {})", before.id, place(first), first.returned),
@@ -127,9 +118,7 @@ fn went_back(context: Context<'_>, OrderViolation { first, then }: &OrderViolati
 /// Returns the operation with the newest revision in its response. This works for every workload, because it does not
 /// use the content.
 pub(super) fn newest_acknowledged<'a>(context: &Context<'a>) -> Option<(&'a Operation, i64)> {
-    let answered = context.history.operations().iter().filter_map(|operation| match &operation.outcome {
-        Outcome::Ok { rev: Some(rev), .. } => Some((operation, *rev)),
-        Outcome::Ok { rev: None, .. } | Outcome::Fail { .. } | Outcome::Info { .. } => None,
-    });
+    let answered =
+        context.history.operations().iter().filter_map(|operation| Some((operation, operation.rev()?)));
     answered.max_by_key(|(_, rev)| *rev)
 }

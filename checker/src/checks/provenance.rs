@@ -2,13 +2,13 @@
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::context::{Context, REPORTED_MAX, ResultBuilder, conclude};
+use super::context::{Context, REPORTED_MAX, ResultBuilder, call_of, conclude, exchange};
 use crate::history::OpId;
-use crate::render::{answer, invocation, who};
+use crate::render::answer;
 use crate::revision::{Step, may_put, seen};
 use crate::spec::kv_types::Request;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult};
-use crate::witness::{circumstances, witness};
+use crate::witness::circumstances;
 
 struct UnwrittenValue {
     key: String,
@@ -60,18 +60,17 @@ fn putters(requests: &[(OpId, Request)]) -> FxHashMap<(&str, &str), Vec<OpId>> {
 fn explain(context: Context<'_>, orphan: &UnwrittenValue) -> Anomaly {
     let UnwrittenValue { key, value, seen_by, failed } = orphan;
     let reader = context.operation(*seen_by);
-    let seen = format!("`{}` of {} was answered `{}`", invocation(reader), who(reader), answer(reader));
+    let seen = exchange(reader);
     let when = circumstances(context.history, reader);
     let mut ids = vec![*seen_by];
     let (kind, sentence) = match failed.first() {
         Some(first) => {
             let writer = context.operation(*first);
             let sentence = format!(
-                "a failed operation took effect: {seen} {when}, and only `{}` of {}, which {}, \
+                "a failed operation took effect: {seen} {when}, and only {}, which {}, \
                  would have put {key}={value}",
-                invocation(writer),
-                who(writer),
-                answer(writer),
+                call_of(writer),
+                answer(writer)
             );
             ids.extend(failed.iter().take(REPORTED_MAX));
             (AnomalyKind::FailedOpObserved, sentence)
@@ -81,5 +80,5 @@ fn explain(context: Context<'_>, orphan: &UnwrittenValue) -> Anomaly {
             format!("phantom value: {seen} {when}, and no client ever put {key}={value}"),
         ),
     };
-    Anomaly { kind, sentence, witness: witness(context.history, &ids, &ids, Vec::new()) }
+    context.anomaly(kind, sentence, &ids)
 }

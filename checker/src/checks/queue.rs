@@ -7,21 +7,19 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::context::{Context, ResultBuilder, conclude, not_observed_why, sound};
+use super::context::{Context, ResultBuilder, call_of, conclude, exchange, not_observed_why, sound};
 use super::linearizable::{AnomalyNames, NamedAnomaly};
 use super::losses::Losses;
 use crate::decode::{self, Decoded};
 use crate::history::lint::Problem;
 use crate::history::{OpId, Outcome};
 use crate::linearizability::{Call, Part};
-use crate::render::{answer, invocation, who};
 use crate::sort::SharedSort;
 use crate::spec::queue::drains::{DrainOp, Drains};
 use crate::spec::queue::{Discipline, Queue, QueueAction, QueueOp};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict, Why};
-use crate::witness::{Shrunk, aside, witness};
+use crate::witness::{Shrunk, aside};
 
-/// All operations on one element.
 #[derive(Debug, Default)]
 struct Element {
     put: Vec<Call<QueueOp>>,
@@ -29,7 +27,6 @@ struct Element {
     taken: Vec<Call<QueueOp>>,
 }
 
-/// All elements of all queues.
 #[derive(Debug, Default)]
 pub(super) struct Elements {
     elements: BTreeMap<(Arc<str>, i64), Element>,
@@ -55,8 +52,7 @@ pub(super) fn check(context: Context<'_>, again: bool) -> Result<CheckResult, Ve
     let broken: Vec<NamedAnomaly> = wrong.chain(lost).collect();
     builder.count("wrong", broken.len());
     let verdict = conclude(&broken, |NamedAnomaly { kind, sentence, ids }| {
-        let witness = witness(context.history, ids, ids, Vec::new());
-        Anomaly { kind: *kind, sentence: sentence.clone(), witness }
+        context.anomaly(*kind, sentence.clone(), ids)
     });
     let unexplained = elements.unexplained_failure(context, &decoded).filter(|_| verdict.is_valid());
     Ok(losses
@@ -228,24 +224,17 @@ impl Element {
 }
 
 impl AnomalyNames<Queue> for Elements {
-    fn broken(
-        &self,
-        context: Context<'_>,
-        part: &Part<QueueOp>,
-        shrunk: &Shrunk<Queue>,
-    ) -> Option<NamedAnomaly> {
-        self.name(context, &part.calls, &shrunk.calls, shrunk.stuck.id)
+    fn broken(&self, context: Context<'_>, part: &Part<QueueOp>, shrunk: &Shrunk<Queue>) -> Option<Anomaly> {
+        let named = self.name(context, &part.calls, &shrunk.calls, shrunk.stuck.id)?;
+        Some(context.anomaly(named.kind, named.sentence, &named.ids))
     }
 }
 
 impl AnomalyNames<Drains> for Elements {
-    fn broken(
-        &self,
-        context: Context<'_>,
-        part: &Part<DrainOp>,
-        shrunk: &Shrunk<Drains>,
-    ) -> Option<NamedAnomaly> {
-        self.name(context, &Drains::plain(&part.calls), &Drains::plain(&shrunk.calls), shrunk.stuck.id)
+    fn broken(&self, context: Context<'_>, part: &Part<DrainOp>, shrunk: &Shrunk<Drains>) -> Option<Anomaly> {
+        let named =
+            self.name(context, &Drains::plain(&part.calls), &Drains::plain(&shrunk.calls), shrunk.stuck.id)?;
+        Some(context.anomaly(named.kind, named.sentence, &named.ids))
     }
 }
 
@@ -333,11 +322,10 @@ fn lost(context: Context<'_>, value: i64, puts: &[OpId], takes: &[OpId], empty: 
 pub(super) fn describe_takes(context: Context<'_>, id: OpId) -> String {
     let operation = context.operation(id);
     let aside = aside(context.history, operation);
-    format!("`{}` of {} was answered `{}`{aside}", invocation(operation), who(operation), answer(operation))
+    format!("{}{aside}", exchange(operation))
 }
 
 /// Formats a call: `` `enqueue 7` of process 1 ``.
 pub(super) fn asked(context: Context<'_>, id: OpId) -> String {
-    let operation = context.operation(id);
-    format!("`{}` of {}", invocation(operation), who(operation))
+    call_of(context.operation(id))
 }

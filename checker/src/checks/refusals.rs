@@ -1,14 +1,13 @@
 //! Refusals in `kv` must have a reason. A refused request has no effect, so the other checks would accept a store that
 //! refuses whatever it likes.
 
-use super::context::{Context, REPORTED_MAX, ResultBuilder};
+use super::context::{Context, REPORTED_MAX, ResultBuilder, call_of};
 use crate::decode::is_serializable;
 use crate::history::{OpId, Operation, Outcome};
-use crate::render::{invocation, who};
 use crate::sort::SharedSort;
 use crate::spec::kv_types::Request;
-use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
-use crate::witness::{circumstances, witness};
+use crate::verdict::{AnomalyKind, CheckResult, Verdict};
+use crate::witness::circumstances;
 
 /// The ends of etcd's error texts that depend on the request alone. `kv` sends no request that deserves one.
 const MALFORMED: [&str; 6] = [
@@ -82,14 +81,12 @@ pub(super) fn check(context: Context<'_>, failed: &[(OpId, Request)]) -> Option<
         judged += 1;
         if let Some(objection) = objection.filter(|_| anomalies.len() < REPORTED_MAX) {
             let sentence = format!(
-                "`{}` of {} was refused with {:?}, but {objection} ({})",
-                invocation(operation),
-                who(operation),
+                "{} was refused with {:?}, but {objection} ({})",
+                call_of(operation),
                 error.text,
                 circumstances(history, operation)
             );
-            let witness = witness(history, &[*id], &[*id], Vec::new());
-            anomalies.push(Anomaly { kind: AnomalyKind::WrongAnswer, sentence, witness });
+            anomalies.push(context.anomaly(AnomalyKind::WrongAnswer, sentence, &[*id]));
         }
     }
     builder.count("refusals", judged);

@@ -4,18 +4,18 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::context::{Context, ResultBuilder, not_observed_why};
-use super::linearizable::{AnomalyNames, NamedAnomaly, exact_named};
+use super::context::{Context, ResultBuilder, call_of, exchange, not_observed_why};
+use super::linearizable::{AnomalyNames, exact_named};
 use crate::decode::Decoded;
 use crate::history::codes::argument;
 use crate::history::{Json, OpId};
 use crate::linearizability::{Call, Decision, Part, decide_part};
-use crate::render::{answer, invocation, who};
+use crate::render::answer;
 use crate::spec::SequentialSpec;
 use crate::spec::deletions::{DeletionOp, Deletions};
 use crate::spec::register::{Action, Register, RegisterOp, RegisterState};
 use crate::spec::starts_at::StartsAt;
-use crate::verdict::{AnomalyKind, CheckResult, Why};
+use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Why};
 use crate::witness::{Shrunk, when};
 
 /// Maximum number of initial values that are tried if the history does not tell them.
@@ -110,12 +110,7 @@ impl<S: SequentialSpec<Op = RegisterOp>> AnomalyNames<S> for Registers<'_> {
         )))
     }
 
-    fn broken(
-        &self,
-        context: Context<'_>,
-        part: &Part<RegisterOp>,
-        shrunk: &Shrunk<S>,
-    ) -> Option<NamedAnomaly> {
+    fn broken(&self, context: Context<'_>, part: &Part<RegisterOp>, shrunk: &Shrunk<S>) -> Option<Anomaly> {
         let by = |calls: &[Call<RegisterOp>], value: i64| -> Vec<OpId> {
             calls.iter().filter(|call| written(&call.op) == Some(value)).map(|call| call.id).collect()
         };
@@ -129,27 +124,20 @@ impl<S: SequentialSpec<Op = RegisterOp>> AnomalyNames<S> for Registers<'_> {
         });
         let (call, value) = found?;
         let reader = context.operation(call.id);
-        let seen = format!(
-            "`{}` of {} was answered `{}`{}",
-            invocation(reader),
-            who(reader),
-            answer(reader),
-            when(context.history, reader)
-        );
+        let seen = format!("{}{}", exchange(reader), when(context.history, reader));
         let same_key: Vec<Call<RegisterOp>> =
             self.failed.iter().filter(|other| other.op.key == call.op.key).cloned().collect();
         let failed = by(&same_key, value);
         let Some(writer) = failed.first().map(|id| context.operation(*id)) else {
             let sentence = format!("phantom value: {seen}, and no operation ever wrote {value}");
-            return Some(NamedAnomaly { kind: AnomalyKind::PhantomValue, sentence, ids: vec![call.id] });
+            return Some(context.anomaly(AnomalyKind::PhantomValue, sentence, &[call.id]));
         };
         let sentence = format!(
-            "a failed operation took effect: {seen}, which only `{}` of {} would have written, and that {}",
-            invocation(writer),
-            who(writer),
+            "a failed operation took effect: {seen}, which only {} would have written, and that {}",
+            call_of(writer),
             answer(writer)
         );
-        Some(NamedAnomaly { kind: AnomalyKind::FailedOpObserved, sentence, ids: vec![writer.id, call.id] })
+        Some(context.anomaly(AnomalyKind::FailedOpObserved, sentence, &[writer.id, call.id]))
     }
 }
 

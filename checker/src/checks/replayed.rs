@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use super::context::{Context, REPORTED_MAX, ResultBuilder, conclude};
+use super::context::{Context, REPORTED_MAX, ResultBuilder, call_of, conclude, exchange};
 use crate::history::OpId;
-use crate::render::{self, answer, invocation, who};
+use crate::render::{self, answer};
 use crate::revision::{
     self, Contradiction, InitialStore, MisplacedCompaction, Outcome, Replay, Step, may_put,
 };
@@ -18,15 +18,12 @@ use crate::witness::{circumstances, witness};
 const STALE_LOOK: i64 = 2_000;
 const DECIDED_BY: &str = "order of revisions";
 
-/// The result of the check by revisions.
 pub(super) enum Decided {
-    /// Everything was decided.
     Yes(Vec<CheckResult>),
     /// Linearizability was not decided; an exact search may still do so.
     No(ResultBuilder, Vec<CheckResult>),
 }
 
-/// The input for explaining anomalies.
 struct Judged<'a> {
     context: Context<'a>,
     /// The requests of operations that certainly failed.
@@ -127,11 +124,9 @@ impl Judged<'_> {
         }
         let finding = if stale.is_some() { "stale answer" } else { "wrong answer" };
         let sentence = format!(
-            "{finding}: `{}` of {} was answered `{}` {}; in the order of revisions the answer is {expected}",
-            invocation(operation),
-            who(operation),
-            answer(operation),
-            circumstances(history, operation),
+            "{finding}: {} {}; in the order of revisions the answer is {expected}",
+            exchange(operation),
+            circumstances(history, operation)
         );
         Anomaly { kind, sentence, witness: witness(history, &ids, &[step.id], because) }
     }
@@ -207,30 +202,24 @@ impl Judged<'_> {
                 pairs.iter().any(|(key, value)| *key == seen.key && Some(*value) == seen.value.as_deref())
             })
         };
-        let shown = format!(
-            "`{}` of {} shows revision {revision} {}",
-            invocation(shower),
-            who(shower),
-            circumstances(history, shower)
-        );
+        let shown =
+            format!("{} shows revision {revision} {}", call_of(shower), circumstances(history, shower));
         let (kind, sentence, ids) = if let Some((failed, _)) =
             self.failed.iter().find(|(_, request)| puts(request))
         {
             let operation = self.context.operation(*failed);
             let text = format!(
-                "a failed operation took effect: {shown}, and only `{}` of {}, which {}, can have made it",
-                invocation(operation),
-                who(operation),
+                "a failed operation took effect: {shown}, and only {}, which {}, can have made it",
+                call_of(operation),
                 answer(operation)
             );
             (AnomalyKind::FailedOpObserved, text, vec![*failed, shown_by])
         } else if let Some(again) = steps.iter().find(|step| puts(&step.request)).map(|step| step.id) {
             let operation = self.context.operation(again);
             let text = format!(
-                "write applied twice: {shown}, which holds what `{}` of {} put, and that made another \
+                "write applied twice: {shown}, which holds what {} put, and that made another \
                  revision or had not begun",
-                invocation(operation),
-                who(operation)
+                call_of(operation)
             );
             (AnomalyKind::AppliedTwice, text, vec![again, shown_by])
         } else {
@@ -256,20 +245,14 @@ impl Judged<'_> {
             Some(reader) => {
                 let reader = self.context.operation(reader);
                 let text = format!(
-                    "read below a compaction: `{}` of {} was answered `{}` although the \
+                    "read below a compaction: {} although the \
                      compaction at {revision} had been acknowledged before it began",
-                    invocation(reader),
-                    who(reader),
-                    answer(reader),
+                    exchange(reader)
                 );
                 (AnomalyKind::ReadBelowCompaction, text)
             }
             None => {
-                let text = format!(
-                    "inconsistent compaction: `{}` of {} fits nowhere {when}",
-                    invocation(compacted),
-                    who(compacted)
-                );
+                let text = format!("inconsistent compaction: {} fits nowhere {when}", call_of(compacted));
                 (AnomalyKind::NotLinearizable, text)
             }
         };

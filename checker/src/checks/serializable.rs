@@ -3,11 +3,11 @@
 
 use rustc_hash::FxHashMap;
 
-use super::context::{Context, ResultBuilder, conclude};
+use super::context::{Context, ResultBuilder, conclude, exchange};
+use super::register::written;
 use crate::decode::Decoded;
 use crate::history::OpId;
 use crate::linearizability::Call;
-use crate::render::{answer, invocation, who};
 use crate::spec::register::{Action, RegisterOp};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult};
 use crate::witness::{circumstances, witness};
@@ -34,14 +34,6 @@ pub(super) fn by_value(context: Context<'_>, decoded: &Decoded<RegisterOp>) -> C
     builder.end("who wrote each value", verdict)
 }
 
-fn written(op: &RegisterOp) -> Option<i64> {
-    match op.action {
-        Action::Write { value, .. } => Some(value),
-        Action::Cas { new, swapped: Some(true) | None, .. } => Some(new),
-        Action::Cas { swapped: Some(false), .. } | Action::Read(_) => None,
-    }
-}
-
 fn explain(context: Context<'_>, decoded: &Decoded<RegisterOp>, call: &Call<RegisterOp>) -> Anomaly {
     let Action::Read(Some(found)) = call.op.action else {
         unreachable!("only reads that found something are explained: {call:?}")
@@ -52,12 +44,10 @@ fn explain(context: Context<'_>, decoded: &Decoded<RegisterOp>, call: &Call<Regi
     let kind = if failed.is_empty() { AnomalyKind::PhantomValue } else { AnomalyKind::FailedOpObserved };
     let reader = context.operation(call.id);
     let sentence = format!(
-        "impossible serializable read: `{}` of {} was answered `{}` {}, which no operation \
+        "impossible serializable read: {} {}, which no operation \
          that had begun and did not fail had written",
-        invocation(reader),
-        who(reader),
-        answer(reader),
-        circumstances(context.history, reader),
+        exchange(reader),
+        circumstances(context.history, reader)
     );
     Anomaly { kind, sentence, witness: witness(context.history, &failed, &[call.id], Vec::new()) }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::context::{Context, ResultBuilder, conclude, not_observed};
+use super::context::{Context, ResultBuilder, call_of, conclude, not_observed};
 use crate::decode::Decoded;
 use crate::history::{OpId, Operation};
 use crate::linearizability::{Call, split};
@@ -17,7 +17,7 @@ use crate::revision::{OrderViolation, Stamp, backwards};
 use crate::sort::SharedSort;
 use crate::spec::set::{Set, SetAction, SetOp};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
-use crate::witness::{when, witness};
+use crate::witness::when;
 
 enum SetAnomaly {
     Duplicate {
@@ -285,19 +285,18 @@ fn explain(context: Context<'_>, wrong: &SetAnomaly) -> Anomaly {
                 || "that read".to_owned(),
                 |add| {
                     let add = context.operation(add);
-                    format!("`{}` of {}, which that read has,", invocation(add), who(add))
+                    format!("{}, which that read has,", call_of(add))
                 },
             );
             let text = format!(
                 "missing element: {element} is not in the read of \
-                 {who_read}{when}, although `{}` of {} had returned{at}, before {began} began{}",
-                invocation(before),
-                who(before),
-                if *seen_later { "" } else { ", and no read ever has it" },
+                 {who_read}{when}, although {} had returned{at}, before {began} began{}",
+                call_of(before),
+                if *seen_later { "" } else { ", and no read ever has it" }
             );
             let kind = if *seen_later { AnomalyKind::StaleElement } else { AnomalyKind::LostElement };
             (kind, text, [*there, *read].into_iter().chain(*since).collect())
         }
     };
-    Anomaly { kind, sentence, witness: witness(history, &ids, &ids, Vec::new()) }
+    context.anomaly(kind, sentence, &ids)
 }

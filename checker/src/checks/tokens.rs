@@ -1,23 +1,18 @@
 //! Names the anomaly of a lock whose fencing tokens do not grow.
 
 use super::context::Context;
-use super::linearizable::{AnomalyNames, NamedAnomaly};
+use super::linearizable::AnomalyNames;
 use super::queue::describe_takes;
 use crate::linearizability::{Call, Part};
 use crate::sort::SharedSort;
 use crate::spec::lock::{Lock, LockAction, LockOp};
-use crate::verdict::AnomalyKind;
+use crate::verdict::{Anomaly, AnomalyKind};
 use crate::witness::Shrunk;
 
 pub(super) struct Tokens;
 
 impl AnomalyNames<Lock> for Tokens {
-    fn broken(
-        &self,
-        context: Context<'_>,
-        part: &Part<LockOp>,
-        _shrunk: &Shrunk<Lock>,
-    ) -> Option<NamedAnomaly> {
+    fn broken(&self, context: Context<'_>, part: &Part<LockOp>, _: &Shrunk<Lock>) -> Option<Anomaly> {
         let token = |call: &Call<LockOp>| match call.op.action {
             LockAction::Acquire { token, .. } => token,
             LockAction::Release { .. } | LockAction::FindHeld | LockAction::FindNotHeldBy(_) => None,
@@ -34,6 +29,6 @@ impl AnomalyNames<Lock> for Tokens {
             describe_takes(context, earlier.id),
             describe_takes(context, later.id)
         );
-        Some(NamedAnomaly { kind: AnomalyKind::NotLinearizable, sentence, ids: vec![earlier.id, later.id] })
+        Some(context.anomaly(AnomalyKind::NotLinearizable, sentence, &[earlier.id, later.id]))
     }
 }

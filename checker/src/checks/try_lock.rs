@@ -7,12 +7,12 @@
 
 use std::collections::BTreeMap;
 
-use super::context::{Context, ResultBuilder, conclude, not_observed};
+use super::context::{Context, ResultBuilder, conclude, not_observed, wrong_value};
 use super::linearizable::exact_named;
 use super::queue::asked;
 use super::tokens::Tokens;
 use crate::decode::{self, Refusal};
-use crate::history::lint::{Problem, ProblemKind};
+use crate::history::lint::Problem;
 use crate::history::{OpId, Operation};
 use crate::sort::SharedSort;
 use crate::spec::lock::Lock;
@@ -49,8 +49,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
             ("release", Some(holder)) => holder.releases.push(operation),
             _ => {
                 let why = "an acquire names a new holder, and a release an earlier one; otherwise judge it as mutex";
-                let kind = ProblemKind::WrongValue { op: operation.id, why: why.to_owned() };
-                return Err(vec![Problem { line: None, kind }]);
+                return Err(wrong_value(operation, why));
             }
         }
     }

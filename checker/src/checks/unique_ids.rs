@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 
 use super::context::{Context, ResultBuilder, conclude, not_observed};
 use crate::history::{Json, OpId, Operation};
-use crate::render::who;
-use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
-use crate::witness::{aside, witness};
+use crate::verdict::{AnomalyKind, CheckResult, Verdict};
 
 pub(super) fn check(context: Context<'_>) -> CheckResult {
     let mut builder = ResultBuilder::new("unique-ids");
@@ -26,16 +24,8 @@ pub(super) fn check(context: Context<'_>) -> CheckResult {
     }
     builder.count("ids", first.len());
     let verdict = conclude(&twice, |(id, before, after)| {
-        let operation = context.operation(*after);
-        Anomaly {
-            kind: AnomalyKind::DuplicateId,
-            sentence: format!(
-                "duplicate id: {id} was given to {before} and to {after} of {}{}",
-                who(operation),
-                aside(context.history, operation)
-            ),
-            witness: witness(context.history, &[*before, *after], &[*before, *after], Vec::new()),
-        }
+        let sentence = format!("duplicate id: {id} was given to {before} and to {}", context.mention(*after));
+        context.anomaly(AnomalyKind::DuplicateId, sentence, &[*before, *after])
     });
     let compared = if first.len() < 2 && twice.is_empty() { not_observed("two ids") } else { verdict };
     let is_blank = |operation: &&Operation| operation.answer().is_some_and(Json::is_null);

@@ -10,9 +10,7 @@ use crate::history::lint::{Problem, ProblemKind};
 use crate::history::{Json, Operation, Outcome};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 use crate::watch::{Change, Log, Watch, WatchOutcome, WatchRequest, WatchViolation, Write, judge, replay};
-use crate::witness::{circumstances, witness};
 
-/// The decoded operations of a history.
 #[derive(Default)]
 struct WatchOperations {
     writes: Vec<Write>,
@@ -68,14 +66,8 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
 fn explain(context: Context<'_>, broken: WatchViolation) -> Anomaly {
     let WatchViolation { kind, text, ops } = broken;
     let watch = context.operation(ops[0]);
-    let sentence = format!(
-        "{text}; the {} is {} of {} ({})",
-        watch.f,
-        watch.id,
-        crate::render::who(watch),
-        circumstances(context.history, watch)
-    );
-    Anomaly { kind, sentence, witness: witness(context.history, &ops, &ops, Vec::new()) }
+    let sentence = format!("{text}; the {} is {}", watch.f, context.cite(watch.id));
+    context.anomaly(kind, sentence, &ops)
 }
 
 fn read(operation: &Operation, watched: &mut WatchOperations) -> Result<(), ProblemKind> {

@@ -36,7 +36,6 @@ pub(crate) fn lists(history: &History) -> Result<Lists, Vec<Problem>> {
     Ok(lists)
 }
 
-/// Returns a function that decodes the operations of a history.
 fn typed_txn(history: &History) -> impl FnMut(&Operation) -> Result<Typed<ListTxn>, ProblemKind> {
     let mut keys: FxHashMap<String, Arc<str>> = FxHashMap::default();
     move |operation| {

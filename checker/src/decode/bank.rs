@@ -15,7 +15,6 @@ use crate::linearizability::Call;
 pub(crate) struct Bank {
     /// The accounts that any read shows, with their places in [`Read::balances`].
     pub(crate) accounts: BTreeMap<String, usize>,
-    /// The reads that were answered.
     pub(crate) reads: Vec<Call<Read>>,
     /// The transfers that did not fail; `None` for one without `from`, `to` and a whole `amount`.
     pub(crate) transfers: Vec<Option<Call<Transfer>>>,
@@ -93,7 +92,6 @@ impl Bank {
         Some(Transfer { from: place("from")?, to: place("to")?, amount: whole(asked.get("amount")?)? })
     }
 
-    /// Returns the name of the account at a place.
     pub(crate) fn name(&self, place: usize) -> &str {
         self.accounts.iter().find(|(_, other)| **other == place).map_or("", |(name, _)| name)
     }

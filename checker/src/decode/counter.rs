@@ -51,7 +51,6 @@ pub(crate) fn additions(history: &History) -> Decoded<Addition> {
     Decoded { calls: all(calls), serializable: all(serializable), failed: all(failed), problems }
 }
 
-/// Returns which total the additions of a history return.
 pub(crate) fn totals(history: &History) -> Totals {
     let tells_more =
         || history.operations().iter().filter_map(answered).any(|(amount, answer)| amount != answer);

@@ -136,7 +136,6 @@ pub fn logs(history: &History) -> Result<Logs, ProblemKind> {
     Ok(logs)
 }
 
-/// Adds an operation on one log.
 fn add(log: &mut Log, operation: &Operation) -> Result<(), ProblemKind> {
     let id = operation.id;
     match (operation.f.as_str(), operation.answer()) {

@@ -26,8 +26,8 @@ fn typed(operation: &Operation) -> Result<Typed<KvOp>, ProblemKind> {
     }
     let request: Request =
         operation.value.parse().map_err(|error| wrong(operation, format!("not a request: {error}")))?;
-    if name(&request) != operation.f {
-        return Err(wrong(operation, format!("the request is a {}", name(&request))));
+    if request.name() != operation.f {
+        return Err(wrong(operation, format!("the request is a {}", request.name())));
     }
     let answer = match &operation.outcome {
         Outcome::Fail { .. } | Outcome::Info { .. } => None,
@@ -44,16 +44,6 @@ fn typed(operation: &Operation) -> Result<Typed<KvOp>, ProblemKind> {
     Ok(Typed { op: KvOp { request, answer }, serializable })
 }
 
-fn name(request: &Request) -> &'static str {
-    match request {
-        Request::Range(_) => "range",
-        Request::Put(_) => "put",
-        Request::Delete(_) => "delete",
-        Request::Txn(_) => "txn",
-        Request::Compact { .. } => "compact",
-    }
-}
-
 /// Returns whether a member may answer from its local state: a serializable range request, or a transaction with
 /// nothing else. For etcd, this includes a transaction that only compares.
 pub(crate) fn serializable(request: &Request) -> bool {
@@ -67,7 +57,6 @@ pub(crate) fn serializable(request: &Request) -> bool {
     }
 }
 
-/// Returns whether a response has the form that the request requires.
 fn answers(request: &Request, response: &Response) -> bool {
     match (request, response) {
         (Request::Range(_), Response::Range { .. })
@@ -79,17 +68,6 @@ fn answers(request: &Request, response: &Response) -> bool {
             branch.len() == responses.len()
                 && branch.iter().zip(responses).all(|(request, response)| answers(request, response))
         }
-        (
-            Request::Range(_)
-            | Request::Put(_)
-            | Request::Delete(_)
-            | Request::Compact { .. }
-            | Request::Txn(_),
-            Response::Range { .. }
-            | Response::Put { .. }
-            | Response::Delete { .. }
-            | Response::Compact {}
-            | Response::Txn { .. },
-        ) => false,
+        _ => false,
     }
 }

@@ -59,7 +59,6 @@ pub struct Decoded<Op> {
     pub problems: Vec<Problem>,
 }
 
-/// The response to an operation, if there was one.
 enum Answered<'a> {
     Ok { value: &'a Value, rev: Option<i64> },
     No,
@@ -79,7 +78,6 @@ fn decode<Op>(
     decode_each(history, |operation| read(operation, |asked, answered| typed(operation, asked, answered)))
 }
 
-/// Decodes all operations of a history.
 fn decode_each<Op>(
     history: &History,
     typed: impl FnMut(&Operation) -> Result<Typed<Op>, ProblemKind>,

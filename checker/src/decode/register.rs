@@ -57,7 +57,6 @@ pub(crate) fn refusal_op(operation: &Operation, op: &RegisterOp, start: &Start) 
     Some(RegisterOp { key: op.key.clone(), action })
 }
 
-/// Returns a read that finds the register absent.
 fn absent(start: &Start) -> Action {
     Action::Read(start.found(&Value::Null).map(|value| Found { value, mod_revision: None, version: None }))
 }
@@ -78,7 +77,6 @@ pub(crate) fn register_op(
     Ok((!serializable).then_some(op))
 }
 
-/// How values are decoded.
 struct Values<'a> {
     start: &'a mut Start,
     /// Whether a response is the value itself, of any type.

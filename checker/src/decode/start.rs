@@ -8,7 +8,6 @@ use serde_json::Value;
 use crate::history::History;
 use crate::history::codes::Codes;
 
-/// Decodes the values of registers.
 #[derive(Clone, Debug)]
 pub(crate) struct Start {
     codes: Codes,
@@ -25,7 +24,6 @@ impl Start {
         Start { codes: history.codes().clone(), first, written: false, plain: false }
     }
 
-    /// For registers that are initially absent.
     pub(crate) fn absent() -> Start {
         Start { codes: Codes::default(), first: Value::Null, written: false, plain: false }
     }
@@ -35,7 +33,6 @@ impl Start {
         (self.plain || !self.is_first(value)).then(|| self.codes.number(value))
     }
 
-    /// Decodes a value that was written.
     pub(crate) fn wrote(&mut self, value: &Value) -> i64 {
         self.written |= self.is_first(value);
         self.codes.number(value)

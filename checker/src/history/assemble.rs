@@ -147,7 +147,6 @@ impl History {
             || self.finals.contains(&operation.id)
     }
 
-    /// Returns the line of the file that holds the header, if there is one.
     pub(crate) fn header_line(&self) -> Option<u64> {
         (!self.origin.foreign).then_some(1)
     }
@@ -266,7 +265,6 @@ pub struct Builder {
     last_t: u64,
 }
 
-/// How a call ended.
 pub(super) enum End {
     Ok(Json, Option<i64>),
     Fail(OpError),
@@ -367,7 +365,6 @@ impl Builder {
         &mut self.history.operations
     }
 
-    /// Gives importers access to the origin.
     pub(super) fn origin_mut(&mut self) -> &mut Origin {
         &mut self.history.origin
     }
@@ -417,7 +414,6 @@ impl Builder {
         self.last_t = self.last_t.max(event.t);
     }
 
-    /// Adds an invocation.
     pub(super) fn invoke(&mut self, line: u64, invocation: Invocation) {
         self.history.events += 1;
         let Invocation { at, client, node, f, key, value } = invocation;
@@ -493,7 +489,6 @@ impl Builder {
     }
 }
 
-/// An event that begins a call.
 pub(super) struct Invocation {
     pub(super) at: Moment,
     pub(super) client: ProcessId,

@@ -44,7 +44,6 @@ impl Conventions {
     };
 }
 
-/// Which total the additions of a history return.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Totals {
     Unknown,

@@ -41,6 +41,22 @@ pub struct Header {
     pub clock: String,
 }
 
+impl Header {
+    /// The header of a history with real times, and without a seed, faults or known nodes.
+    #[doc(hidden)]
+    pub fn new(scenario: &str, system: &str) -> Header {
+        Header {
+            v: VERSION,
+            seed: 0,
+            scenario: scenario.to_owned(),
+            faults: Vec::new(),
+            system: system.to_owned(),
+            nodes: 0,
+            clock: "monotonic_ns".to_owned(),
+        }
+    }
+}
+
 /// The first line of a file: the header, and fields that only some histories have.
 #[derive(Serialize, Deserialize)]
 pub(super) struct HeaderLine {

@@ -18,7 +18,6 @@ const LASTING: [Spec; 6] =
 /// Required number of successful operations, and of successful writes among them, for these workloads.
 const LASTING_MIN: (u64, u64) = (10, 5);
 
-/// The effect of a successful operation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Effect {
     writes: bool,
@@ -26,7 +25,6 @@ struct Effect {
     shows: bool,
 }
 
-/// Number of operations that were invoked, and that succeeded.
 #[derive(Clone, Copy, Debug, Default)]
 struct Count {
     asked: u64,

@@ -58,15 +58,7 @@ impl<R: BufRead> Reader<R> {
     /// # Errors
     /// [`ReadError`] if the input cannot be read or has no header of this version.
     pub fn new(input: R, path: &Path) -> Result<Self, ReadError> {
-        let placeholder = Header {
-            v: VERSION,
-            seed: 0,
-            scenario: String::new(),
-            faults: Vec::new(),
-            system: String::new(),
-            nodes: 0,
-            clock: String::new(),
-        };
+        let placeholder = Header { clock: String::new(), ..Header::new("", "") };
         let mut reader = Reader {
             input,
             path: path.to_owned(),

@@ -25,7 +25,6 @@ enum Kept {
     Parts(Box<str>),
 }
 
-/// The type of a JSON value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum JsonKind {
     Null,
@@ -37,7 +36,6 @@ pub(crate) enum JsonKind {
 }
 
 impl JsonKind {
-    /// Returns the type of a value from its text.
     pub(crate) fn of(text: &str) -> JsonKind {
         match text.as_bytes().first() {
             Some(b'n') => JsonKind::Null,
@@ -108,7 +106,6 @@ impl Json {
         }
     }
 
-    /// Returns the value if it is `true` or `false`.
     pub(crate) fn as_bool(&self) -> Option<bool> {
         match &self.0 {
             Kept::Plain(value) => value.as_bool(),
@@ -124,7 +121,6 @@ impl Json {
         }
     }
 
-    /// Returns the type of the value.
     pub(crate) fn kind(&self) -> JsonKind {
         match &self.0 {
             Kept::Plain(Value::Null) => JsonKind::Null,

@@ -8,7 +8,6 @@ use super::event::ProcessId;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Origin {
     pub(crate) foreign: bool,
-    /// Whether the history was read from a file of this program.
     pub(crate) stored: bool,
     pub(crate) workload_reason: String,
     pub(crate) start_known: bool,

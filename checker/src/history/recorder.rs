@@ -203,19 +203,10 @@ fn lock(inner: &Mutex<Inner>) -> MutexGuard<'_, Inner> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::event::VERSION;
     use serde_json::{Value, json};
 
     fn header() -> Header {
-        Header {
-            v: VERSION,
-            seed: 7,
-            scenario: "register".into(),
-            faults: vec!["kill".into()],
-            system: "assay".into(),
-            nodes: 3,
-            clock: "monotonic_ns".into(),
-        }
+        Header { seed: 7, faults: vec!["kill".into()], nodes: 3, ..Header::new("register", "assay") }
     }
 
     fn invoke(p: u64) -> What {

@@ -94,7 +94,6 @@ pub(crate) fn plain(text: &str) -> Cow<'_, str> {
     string(text).unwrap_or(Cow::Borrowed(text))
 }
 
-/// Shortens a value for a message.
 pub(super) fn short(value: &str) -> String {
     const CHARS_MAX: usize = 60;
     match value.char_indices().nth(CHARS_MAX) {

@@ -20,7 +20,6 @@ use crate::sort::SharedSort;
 const STEPS_PER_EDGE: usize = 2;
 const STEPS_MIN: usize = 2_000_000;
 
-/// Maximum number of reported cycles of one kind.
 const REPORTED_MAX: usize = 3;
 
 /// The kind of a cycle, ordered from the weakest isolation level that it violates to the strongest.
@@ -165,7 +164,6 @@ pub fn shortest_cycle(graph: &Graph, mask: Mask, budget: &Budget) -> Result<Vec<
     Ok(cycle.expect("a component holds a cycle"))
 }
 
-/// Searches inside components.
 struct Search<'a> {
     graph: &'a Graph,
     all: Components<'a>,

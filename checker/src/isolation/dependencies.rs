@@ -34,7 +34,6 @@ pub fn of_lists(lists: &Lists, versions: &lists::Versions, budget: &Budget) -> R
     builder.build(budget)
 }
 
-/// Adds the dependencies that one list shows.
 fn list(list: &ListVersions<'_>, builder: &mut Builder) {
     let mut before = NOBODY;
     // Connect each known writer with the next one.

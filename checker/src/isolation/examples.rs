@@ -5,16 +5,12 @@ use std::fmt::Write as _;
 /// A step of an example: function, key, and the value written or read, in EDN.
 type Step = (&'static str, &'static str, &'static str);
 
-/// The timing of an example's transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum When {
-    /// One after the other.
     InTurn,
-    /// All concurrently.
     Together,
 }
 
-/// A transaction of an example.
 #[derive(Clone, Copy, Debug)]
 struct Txn {
     process: u32,

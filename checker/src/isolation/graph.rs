@@ -82,7 +82,6 @@ impl Graph {
         node >= self.time
     }
 
-    /// Returns the number of edges into each node.
     pub(super) fn in_degrees(&self) -> Vec<u32> {
         let mut degrees = vec![0; self.nodes()];
         self.targets.iter().for_each(|to| degrees[*to as usize] += 1);

@@ -14,9 +14,8 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use crate::anomaly_kind::AnomalyKind;
-use AnomalyKind as Kind;
+use crate::verdict::AnomalyKind::*;
 
-/// A consistency level.
 struct Level {
     name: &'static str,
     /// Weaker levels that it implies directly.
@@ -39,102 +38,87 @@ const LEVELS: [Level; 25] = [
     Level {
         name: "read-uncommitted",
         implies: &[],
-        forbids: &[
-            Kind::G0,
-            Kind::DuplicateElement,
-            Kind::CyclicVersions,
-            Kind::PhantomElement,
-            Kind::PhantomValue,
-            Kind::FutureRead,
-        ],
+        forbids: &[G0, DuplicateElement, CyclicVersions, PhantomElement, PhantomValue, FutureRead],
     },
     Level {
         name: "read-committed",
         implies: &["read-uncommitted"],
-        forbids: &[Kind::G1a, Kind::G1b, Kind::G1c, Kind::DirtyUpdate, Kind::IncompatibleOrder],
+        forbids: &[G1a, G1b, G1c, DirtyUpdate, IncompatibleOrder],
     },
-    Level { name: "monotonic-atomic-view", implies: &["read-committed"], forbids: &[Kind::NonMonotonicRead] },
-    Level { name: "cursor-stability", implies: &["read-committed"], forbids: &[Kind::LostUpdate] },
-    Level {
-        name: "read-atomic",
-        implies: &["monotonic-atomic-view"],
-        forbids: &[Kind::Internal, Kind::FracturedRead],
-    },
-    Level { name: "causal", implies: &["read-atomic"], forbids: &[Kind::CausalViolation] },
-    Level { name: "update-atomic", implies: &["read-atomic"], forbids: &[Kind::LostUpdate] },
-    Level { name: "prefix", implies: &["causal"], forbids: &[Kind::LongFork] },
+    Level { name: "monotonic-atomic-view", implies: &["read-committed"], forbids: &[NonMonotonicRead] },
+    Level { name: "cursor-stability", implies: &["read-committed"], forbids: &[LostUpdate] },
+    Level { name: "read-atomic", implies: &["monotonic-atomic-view"], forbids: &[Internal, FracturedRead] },
+    Level { name: "causal", implies: &["read-atomic"], forbids: &[CausalViolation] },
+    Level { name: "update-atomic", implies: &["read-atomic"], forbids: &[LostUpdate] },
+    Level { name: "prefix", implies: &["causal"], forbids: &[LongFork] },
     Level {
         name: "consistent-view",
         implies: &["cursor-stability", "causal", "update-atomic"],
-        forbids: &[Kind::GSingle],
+        forbids: &[GSingle],
     },
     Level { name: "parallel-snapshot-isolation", implies: &["consistent-view"], forbids: &[] },
     Level {
         name: "snapshot-isolation",
         implies: &["prefix", "parallel-snapshot-isolation"],
-        forbids: &[Kind::GNonadjacent],
+        forbids: &[GNonadjacent],
     },
     Level {
         name: "repeatable-read",
         implies: &["cursor-stability", "update-atomic", "prefix"],
-        forbids: &[Kind::GSingle, Kind::GNonadjacent, Kind::G2Item, Kind::NotSerializable],
+        forbids: &[GSingle, GNonadjacent, G2Item, NotSerializable],
     },
     Level { name: "serializable", implies: &["repeatable-read", "snapshot-isolation"], forbids: &[] },
-    Level {
-        name: "strong-session-read-uncommitted",
-        implies: &["read-uncommitted"],
-        forbids: &[Kind::G0Process],
-    },
+    Level { name: "strong-session-read-uncommitted", implies: &["read-uncommitted"], forbids: &[G0Process] },
     Level {
         name: "strong-session-read-committed",
         implies: &["read-committed", "strong-session-read-uncommitted"],
-        forbids: &[Kind::G1cProcess],
+        forbids: &[G1cProcess],
     },
     Level {
         name: "strong-session-monotonic-atomic-view",
         implies: &["monotonic-atomic-view", "strong-session-read-committed"],
-        forbids: &[Kind::NonMonotonicReadProcess],
+        forbids: &[NonMonotonicReadProcess],
     },
     Level {
         name: "strong-session-read-atomic",
         implies: &["read-atomic", "strong-session-monotonic-atomic-view"],
-        forbids: &[Kind::FracturedReadProcess, Kind::StaleReadProcess],
+        forbids: &[FracturedReadProcess, StaleReadProcess],
     },
     Level {
         name: "strong-session-causal",
         implies: &["causal", "strong-session-read-atomic"],
-        forbids: &[Kind::CausalViolationProcess],
+        forbids: &[CausalViolationProcess],
     },
     Level {
         name: "strong-session-snapshot-isolation",
         implies: &["snapshot-isolation", "strong-session-causal"],
-        forbids: &[Kind::GSingleProcess, Kind::GNonadjacentProcess],
+        forbids: &[GSingleProcess, GNonadjacentProcess],
     },
     Level {
         name: "strong-session-serializable",
         implies: &["serializable", "strong-session-snapshot-isolation"],
-        forbids: &[Kind::G2ItemProcess, Kind::NotSerializableProcess],
+        forbids: &[G2ItemProcess, NotSerializableProcess],
     },
     Level {
         name: "strong-read-uncommitted",
         implies: &["strong-session-read-uncommitted"],
-        forbids: &[Kind::G0Realtime],
+        forbids: &[G0Realtime],
     },
     Level {
         name: "strong-read-committed",
         implies: &["strong-session-read-committed", "strong-read-uncommitted"],
-        forbids: &[Kind::G1cRealtime],
+        forbids: &[G1cRealtime],
     },
     Level {
         name: "strong-snapshot-isolation",
         implies: &["strong-session-snapshot-isolation", "strong-read-committed"],
-        forbids: &[Kind::GSingleRealtime, Kind::GNonadjacentRealtime, Kind::LostAppend],
+        forbids: &[GSingleRealtime, GNonadjacentRealtime, LostAppend],
     },
-    Level { name: PER_KEY, implies: &["serializable"], forbids: &[Kind::NotLinearizable, Kind::LostAppend] },
+    Level { name: PER_KEY, implies: &["serializable"], forbids: &[NotLinearizable, LostAppend] },
     Level {
         name: "strict-serializable",
         implies: &["strong-session-serializable", "strong-snapshot-isolation", PER_KEY],
-        forbids: &[Kind::G2ItemRealtime, Kind::NotSerializableRealtime, Kind::WrongAnswer],
+        forbids: &[G2ItemRealtime, NotSerializableRealtime, WrongAnswer],
     },
 ];
 
@@ -289,28 +273,28 @@ mod tests {
     fn anomaly_rules_out_level_and_stronger_levels() {
         let none = levels([]);
         assert_eq!((none.broken.len(), none.possible), (0, vec!["strict-serializable"]));
-        let skew = levels([Kind::G2Item]);
+        let skew = levels([G2Item]);
         assert_eq!(skew.broken, ["repeatable-read"]);
         assert_eq!(skew.also_broken, ["serializable", "strong-session-serializable", PER_KEY, STRONGEST]);
         assert_eq!(skew.possible, ["strong-snapshot-isolation"]);
-        let stale = levels([Kind::GSingleRealtime]);
+        let stale = levels([GSingleRealtime]);
         assert_eq!(
             (stale.broken, stale.also_broken),
             (vec!["strong-snapshot-isolation"], vec!["strict-serializable"])
         );
         assert_eq!(stale.possible, ["strong-session-serializable", "strong-read-committed", PER_KEY]);
-        assert!(rules_out(Kind::Internal, "repeatable-read") && rules_out(Kind::Internal, "consistent-view"));
-        assert_eq!(levels([Kind::G0]).possible, Vec::<&str>::new());
-        assert_eq!(levels([Kind::LostUpdate]).broken, ["cursor-stability", "update-atomic"]);
+        assert!(rules_out(Internal, "repeatable-read") && rules_out(Internal, "consistent-view"));
+        assert_eq!(levels([G0]).possible, Vec::<&str>::new());
+        assert_eq!(levels([LostUpdate]).broken, ["cursor-stability", "update-atomic"]);
     }
 
     #[test]
     fn session_anomaly_keeps_levels_without_sessions() {
-        let late = levels([Kind::CausalViolationProcess]);
+        let late = levels([CausalViolationProcess]);
         assert_eq!(late.broken, ["strong-session-causal"]);
         assert_eq!(late.possible, ["strong-session-read-atomic", "strong-read-committed", PER_KEY]);
-        assert!(rules_out(Kind::NotSerializable, "strict-serializable"));
-        assert!(!rules_out(Kind::NotSerializableRealtime, "strong-session-serializable"));
+        assert!(rules_out(NotSerializable, "strict-serializable"));
+        assert!(!rules_out(NotSerializableRealtime, "strong-session-serializable"));
         assert!(implies("serializable", "causal") && !implies("causal", "serializable"));
         assert_eq!(named("linearizable"), Some(STRONGEST));
         assert_eq!((named("eventual"), named(STRONGEST_OF_SESSIONS)), (None, Some(STRONGEST_OF_SESSIONS)));

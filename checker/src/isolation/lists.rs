@@ -322,7 +322,6 @@ impl Versions {
     }
 }
 
-/// The current transaction's view of the lists that it has touched.
 struct TransactionView {
     /// For each key, the last transaction that touched it, and the index in `touched`.
     stamps: Vec<(u32, u32)>,
@@ -415,7 +414,6 @@ impl TransactionView {
     }
 }
 
-/// Returns the elements that the steps append to a list.
 pub(super) fn appended(steps: &[ListAccess], list: Key) -> impl Iterator<Item = i64> + '_ {
     steps.iter().filter_map(move |step| match *step {
         ListAccess::Append { key, element } => (key == list).then_some(element),
@@ -423,7 +421,6 @@ pub(super) fn appended(steps: &[ListAccess], list: Key) -> impl Iterator<Item = 
     })
 }
 
-/// An append of an element by a transaction.
 #[derive(Clone, Copy, Debug)]
 struct Appended {
     element: i64,
@@ -528,7 +525,6 @@ impl AppendTable {
     }
 }
 
-/// Finds the anomalies of one list.
 struct ListInspector<'a> {
     lists: &'a Lists,
     table: &'a AppendTable,

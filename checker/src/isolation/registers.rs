@@ -482,7 +482,6 @@ impl<'a> VersionCollector<'a> {
         }
     }
 
-    /// Orders versions with known revisions.
     fn by_revision(&mut self) {
         self.revisions_of_writers();
         let versions = &mut self.versions;

@@ -17,10 +17,8 @@ use crate::sort::SharedSort;
 /// Maximum number of transactions; larger histories are not checked.
 pub const TXNS_MAX: usize = 4_000;
 
-/// Pairs of writes between two checks of the budget.
 const PAIRS_PER_LOOK: usize = 256;
 
-/// Maximum number of states tried.
 const TRIES_MAX: usize = 200;
 
 /// Maximum number of undecided pairs of writes for which states are tried, because each state has its own list of them.

@@ -19,7 +19,6 @@ const SLACKS: [u64; 4] = [8, 32, 128, 512];
 /// Maximum number of states in such a try, for each transaction.
 const STATES_PER_TXN: usize = 32;
 
-/// A transaction's use of a register.
 #[derive(Clone, Copy)]
 enum Use {
     /// It read the version of this writer; `None` for the absent one.

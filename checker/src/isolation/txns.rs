@@ -197,7 +197,6 @@ impl Lists {
         }
     }
 
-    /// Adds a decoded operation that certainly failed.
     pub(crate) fn add_failed(&mut self, call: &Call<ListTxn>) {
         for step in &call.op.0 {
             if let ListStep::Append { key, element } = step {

@@ -11,7 +11,6 @@ const WIDER: usize = 8;
 /// Least number of returns between two saved moments.
 const SPACING: u64 = 64;
 
-/// A moment of the search.
 #[derive(Clone, Debug)]
 pub(super) struct Moment<Window> {
     pub(super) event: usize,
@@ -93,12 +92,10 @@ impl<Window> Backtrack<Window> {
         }
     }
 
-    /// The frontiers of all saved moments.
     pub(super) fn frontiers(&mut self) -> impl Iterator<Item = &mut Frontier> {
         self.moments.iter_mut().map(|moment| &mut moment.frontier)
     }
 
-    /// The number of saved configurations.
     pub(super) fn len(&self) -> usize {
         self.moments.iter().map(|moment| moment.frontier.len()).sum()
     }

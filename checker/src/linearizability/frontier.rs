@@ -19,7 +19,6 @@ pub(super) struct Layout {
 }
 
 impl Layout {
-    /// Returns the layout for the given number of bits of each kind.
     pub(super) fn for_bits(writes: usize, reads: usize, infos: usize) -> Layout {
         Layout { writes: writes.div_ceil(64), reads: reads.div_ceil(64), infos: infos.div_ceil(64) }
     }
@@ -41,7 +40,6 @@ impl Layout {
     }
 }
 
-/// The position of one bit in a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Bit {
     word: usize,

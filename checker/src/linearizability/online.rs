@@ -47,7 +47,6 @@ pub struct OnlineSearch<'s, S: SequentialSpec> {
     decided: u64,
 }
 
-/// The state of the check for one part.
 struct Window<S: SequentialSpec> {
     /// Invocation positions of the open operations.
     open: FxHashMap<OpId, u64>,

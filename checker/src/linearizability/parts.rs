@@ -107,7 +107,6 @@ struct Groups<'a> {
 }
 
 impl<'a> Groups<'a> {
-    /// Adds a call that touches these parts.
     fn add(&mut self, parts: &[&'a str]) {
         // Calls that touch no part form a group of their own.
         let parts = if parts.is_empty() { &[""] } else { parts };
@@ -158,7 +157,6 @@ fn named(mut parts: Vec<&str>) -> String {
     format!("{}{more}", parts.join(", "))
 }
 
-/// Disjoint sets of numbers (union-find).
 #[derive(Default)]
 struct UnionFind {
     above: Vec<usize>,

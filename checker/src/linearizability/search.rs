@@ -26,7 +26,6 @@ pub(crate) const WIDTH_FIRST: usize = 8;
 const STATES_KEPT: usize = 1 << 16;
 /// Number of calls that are announced before their invocation.
 pub(crate) const CALLS_AHEAD: usize = 8;
-/// Steps between two checks of the budget.
 const STEPS_PER_LOOK: u32 = 512;
 
 /// The result of a search.
@@ -124,7 +123,6 @@ pub(crate) struct Configuration {
     pub(crate) used: Vec<usize>,
 }
 
-/// Why a search ended early.
 pub(crate) enum End {
     /// The response of a call is impossible in all these states.
     DeadEnd { call: usize, states: Vec<StateId> },
@@ -158,7 +156,6 @@ pub(crate) fn explore(
     end.map(|frontier| search.configurations(&frontier))
 }
 
-/// An open operation.
 #[derive(Clone, Copy, Debug)]
 struct OpenCall {
     call: usize,

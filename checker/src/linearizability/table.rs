@@ -7,7 +7,6 @@ use rustc_hash::{FxHashMap, FxHasher};
 use super::SequentialSpec;
 use super::call::Call;
 
-/// Number of a state.
 pub(crate) type StateId = u32;
 /// Number of an operation's content. Operations with the same number are interchangeable.
 pub(crate) type Class = u32;
@@ -77,7 +76,6 @@ impl<T: Eq + Hash> Interner<T> {
 
 /// The calls on one part as the search sees them: all are numbers, so one search serves every spec.
 pub(crate) trait Problem {
-    /// Number of calls.
     fn calls(&self) -> usize;
     fn invoked(&self, call: usize) -> u64;
     fn returned(&self, call: usize) -> Option<u64>;
@@ -103,7 +101,6 @@ pub(crate) trait Problem {
         _next: &mut dyn Iterator<Item = usize>,
     ) {
     }
-    /// Number of states.
     fn states(&self) -> usize;
     /// Drops all states except the given ones, which get new numbers.
     fn keep_only(&mut self, kept: &mut [StateId]);

@@ -103,7 +103,6 @@ pub fn decide(accesses: &[Access], budget: &Budget) -> Result<Option<Answer>, St
 enum End {
     /// No order exists.
     Conflict(Conflict),
-    /// The budget ran out.
     Stop(Stop),
 }
 
@@ -170,7 +169,6 @@ impl Bounds {
     }
 }
 
-/// The writer of each value.
 struct Writers {
     /// Index of the write of each value.
     of: FxHashMap<i64, usize>,

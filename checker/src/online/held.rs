@@ -32,7 +32,6 @@ pub trait Object: Default + Send {
 
 /// A violated guarantee.
 pub struct Violation {
-    /// The object.
     pub(super) name: String,
     /// The guarantee and the observation that violates it.
     pub(super) why: String,
@@ -60,7 +59,6 @@ pub struct TrackedObjects<T> {
     size_max: usize,
 }
 
-/// An object that is held.
 #[derive(Debug, Default)]
 struct TrackedObject<T> {
     object: T,
@@ -89,7 +87,6 @@ impl<T: Object> TrackedObjects<T> {
         Some((&mut one.object, floor))
     }
 
-    /// Returns an object if it is held.
     pub(super) fn get(&mut self, name: &str) -> Option<&mut T> {
         self.objects.get_mut(name).map(|one| &mut one.object)
     }

@@ -39,7 +39,6 @@ impl Intervals {
         self.0.insert(start, end);
     }
 
-    /// Adds all keys of another set.
     pub(super) fn add_all(&mut self, other: &Intervals) {
         for (start, end) in &other.0 {
             let end = match end {

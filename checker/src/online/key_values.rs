@@ -47,7 +47,6 @@ pub struct KeyValues {
     waiting: BTreeMap<(Place, OpId), (Operation, KvOp)>,
     store: Store,
     forgotten: i64,
-    /// Keys whose content is unknown.
     unknown: Intervals,
     /// Keys that operations with unknown outcome may write, now or later.
     lost: Intervals,
@@ -180,7 +179,6 @@ impl KeyValues {
         None
     }
 
-    /// Replays one operation.
     fn step(&mut self, operation: &Operation, op: &KvOp, rev: i64) -> Option<String> {
         let answer = op.answer.as_ref()?;
         let write = mutates(&op.request, &answer.response);

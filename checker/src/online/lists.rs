@@ -46,7 +46,6 @@ struct Appended {
     failed: bool,
 }
 
-/// A step of a transaction on one list.
 enum Step {
     Append(i64),
     /// The elements found; `None` without a response.

@@ -5,7 +5,6 @@ use rustc_hash::FxHashMap;
 use crate::history::event::{Event, ProcessId, What};
 use crate::history::{Moment, OpId, Operation, Outcome};
 
-/// The open operations.
 #[derive(Debug, Default)]
 pub(super) struct Pairing {
     open: FxHashMap<ProcessId, Operation>,
@@ -13,11 +12,8 @@ pub(super) struct Pairing {
     next: u32,
 }
 
-/// An operation that has begun or ended.
 pub(super) enum Paired<'a> {
-    /// It has begun.
     Invoked(&'a Operation),
-    /// It has ended.
     Ended(Operation),
 }
 

@@ -173,7 +173,6 @@ impl SetState {
     }
 }
 
-/// The request of an operation on a set.
 #[derive(Clone, Copy)]
 enum SetRequest {
     Add(i64),

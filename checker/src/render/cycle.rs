@@ -18,7 +18,6 @@ const KEY_CHARS: usize = 12;
 /// Of a longer transaction, only the steps on the keys of the cycle are drawn.
 const STEPS_MAX: usize = 8;
 
-/// A transaction in the drawing.
 struct Node<'a> {
     operation: &'a Operation,
     /// Each is `[name, key, value]`.

@@ -75,7 +75,6 @@ pub fn answer(operation: &Operation) -> String {
     text
 }
 
-/// Returns whether an error has neither a kind nor a text.
 fn is_nameless(error: &OpError) -> bool {
     error.kind == "unknown" && error.text.is_empty()
 }

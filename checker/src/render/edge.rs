@@ -6,11 +6,8 @@ use crate::history::OpId;
 /// Why one transaction precedes another. Source: Adya, "Weak Consistency", section 3.1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Dependency {
-    /// The second overwrote what the first wrote.
     WriteWrite,
-    /// The second read what the first wrote.
     WriteRead,
-    /// The second overwrote what the first read.
     ReadWrite,
     Process,
     RealTime,

@@ -20,7 +20,6 @@ use super::step::{Expectation, Step};
 use crate::spec::kv::covers;
 use crate::spec::kv_types::{KeyRange, Request, Response};
 
-/// The step that was chosen as the creator of a revision.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Creation {
     pub(super) by: Creator,

@@ -18,7 +18,6 @@ use crate::budget::{Pace, Stop};
 use crate::spec::kv::Store;
 use crate::spec::kv_types::{KeyRange, Request, TxnRequest};
 
-/// The creator of a revision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Creator {
     /// The step with this index, whose outcome is unknown.
@@ -68,7 +67,6 @@ impl Cursor {
     }
 }
 
-/// How the creator of a revision is searched for.
 #[derive(Clone, Debug)]
 pub(super) struct Strategy {
     pub(super) first: First,
@@ -153,7 +151,6 @@ const KNOWN_LOOK: usize = 4;
 /// Stands for the list of steps that write ranges, in place of an index of a key's list.
 const WIDE: usize = usize::MAX;
 
-/// How a key is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum WriteKind {
     Put,
@@ -464,7 +461,6 @@ impl Candidates<'_> {
         places.heap.push(ListEntry { due, rank, index, list, place: Some((place, last)), kind });
     }
 
-    /// Removes and returns the candidate to try next.
     fn next_of(&self, places: &mut MergedLists) -> Option<usize> {
         loop {
             let ListEntry { due, index, list, place, kind, .. } = places.heap.pop()?;

@@ -17,7 +17,6 @@ pub(super) struct Deadlines {
     pub(super) delete: Option<i64>,
 }
 
-/// Cached requirements of a key.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct CachedDeadlines {
     due: Deadlines,

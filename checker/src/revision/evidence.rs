@@ -56,7 +56,6 @@ pub(super) struct Evidence<'a> {
 /// Responses of registers do not tell the creation revision; registers are never deleted.
 pub(super) type VersionedWrite = (i64, Option<i64>, i64);
 
-/// Observations of a key besides its writes.
 #[derive(Debug, Default)]
 struct KeyEvidence<'a> {
     /// Spans in which the key was not written.
@@ -105,7 +104,6 @@ impl<'a> Evidence<'a> {
         Evidence { unnamed, ..Evidence::default() }
     }
 
-    /// Records what a step's response shows.
     pub(super) fn add(&mut self, step: &'a Step<'a>) {
         match &step.expect {
             Expectation::Response(response) => {

@@ -38,7 +38,6 @@ pub(super) fn planned(candidates: &Candidates<'_>, pace: &mut Pace<'_>) -> Resul
     Ok(plan)
 }
 
-/// Free places for unreported puts.
 struct FreePlaces<'a> {
     candidates: &'a Candidates<'a>,
     /// Revisions with a known creator, sorted.

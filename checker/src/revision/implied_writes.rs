@@ -19,7 +19,6 @@ use crate::spec::kv_types::{Compare, CompareOp, CompareTarget, KeyRange, KeyValu
 /// Maximum number of absent keys recorded from one response.
 const ABSENT_MAX: usize = 256;
 
-/// Facts that responses tell about one key.
 #[derive(Debug, Default)]
 pub(super) struct KeyFacts<'a> {
     /// Key-value pairs in responses, by the revision of their latest write.
@@ -189,7 +188,6 @@ impl<'a> ImpliedWrites<'a> {
         implied
     }
 
-    /// Records what a step's response tells.
     pub(super) fn add(&mut self, step: &'a Step<'a>) {
         if step.is_write() {
             self.made.push(step.rev);

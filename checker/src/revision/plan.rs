@@ -125,7 +125,6 @@ impl Room {
     }
 }
 
-/// State of the search for a plan.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct State<'a> {
     gap: usize,

@@ -149,11 +149,9 @@ struct Furthest {
 enum Progress {
     /// One missing revision was filled.
     Gap,
-    /// The step was replayed.
     Step,
 }
 
-/// Why the replay could not continue.
 enum Interruption {
     Contradiction(Contradiction),
     Stop(Stop),

@@ -14,7 +14,6 @@ use crate::spec::kv_types::{KeyRange, RangeRequest, Request, Response};
 #[derive(Debug, Default)]
 pub(super) struct StateSnapshots<'a>(FxHashMap<i64, StateSnapshot<'a>>);
 
-/// A range request and its response.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StateSnapshot<'a> {
     range: &'a RangeRequest,
@@ -83,7 +82,6 @@ impl<'a> StateSnapshot<'a> {
         store.answers_range(self.range, self.answer)
     }
 
-    /// Returns the requested keys.
     pub(super) fn keys(self) -> &'a KeyRange {
         &self.range.keys
     }

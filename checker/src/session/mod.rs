@@ -73,7 +73,6 @@ fn omit_leases(request: &Request, answer: &Answer, right: &mut Answer) {
     }
 }
 
-/// Formats a value for a message.
 fn json(value: &impl serde::Serialize) -> String {
     const CHARS_MAX: usize = 600;
     let text = serde_json::to_string(value).expect("records are JSON");

@@ -2,11 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::spec::kv_types::{Compare, DeleteRequest, KeyRange};
-
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
-    *value == T::default()
-}
+use crate::spec::kv_types::{Compare, DeleteRequest, KeyRange, is_default};
 
 /// The result of a session.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -29,6 +29,18 @@ pub enum Request {
 }
 
 impl Request {
+    /// Its function in a history.
+    #[doc(hidden)]
+    pub fn name(&self) -> &'static str {
+        match self {
+            Request::Range(_) => "range",
+            Request::Put(_) => "put",
+            Request::Delete(_) => "delete",
+            Request::Txn(_) => "txn",
+            Request::Compact { .. } => "compact",
+        }
+    }
+
     /// Calls `visit` with the request and its response; for a transaction, with those of its branch that was carried out.
     pub fn visit_answered<'a>(
         &'a self,
@@ -379,6 +391,6 @@ impl KeyValue {
     }
 }
 
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }

@@ -149,7 +149,6 @@ fn unknown_write(call: &mut Call<RegisterOp>) -> Option<&mut i64> {
     }
 }
 
-/// Returns the value that an operation read or compared with.
 fn compared(call: &Call<RegisterOp>) -> Option<i64> {
     match call.op.action {
         Action::Read(found) => found.map(|found| found.value),

@@ -118,7 +118,6 @@ impl Session {
         Failure(format!("{sentence}; the request was {}{log}", quoted(request)))
     }
 
-    /// Replaces the model's list of operations.
     pub(super) fn load(&mut self, operations: &[String]) -> Result<(), Failure> {
         for (number, chunk) in operations.chunks(CHUNK).enumerate() {
             let request =

@@ -13,7 +13,6 @@ use crate::anomaly_kind::AnomalyKind;
 use crate::history::{History, OpId};
 use crate::sort::SharedSort;
 
-/// The violations of a history.
 #[derive(Default)]
 pub(crate) struct Replayed {
     pub(crate) violations: Vec<WatchViolation>,

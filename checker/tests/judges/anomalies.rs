@@ -81,14 +81,8 @@ fn serializable_read_may_be_stale_but_not_wrong() {
     good.did(1, "read", "k1", serializable(), json!({"value": 2, "mod_revision": 3, "version": 2}), 3);
     good.assert_valid();
     let mut bare = register();
-    bare.write(0, "k1", 1, 0).write(0, "k1", 2, 0).did(
-        1,
-        "read",
-        "k1",
-        serializable(),
-        json!({"value": 1}),
-        0,
-    );
+    bare.write(0, "k1", 1, 0).write(0, "k1", 2, 0);
+    bare.did(1, "read", "k1", serializable(), json!({"value": 1}), 0);
     bare.read(2, "k1", Some((2, 0, 0)), 0);
     bare.assert_valid();
     bare.did(1, "read", "k1", serializable(), json!({"value": 3}), 0).assert_finds(AnomalyKind::PhantomValue);
@@ -173,7 +167,7 @@ fn read_below_acknowledged_compaction_is_found() {
     let mut bad = Script::new("kv");
     bad.did(0, "put", "", put("a", "1"), json!({"put": {}}), 2);
     bad.did(0, "put", "", put("a", "2"), json!({"put": {}}), 3);
-    bad.did(1, "compact", "", json!({"compact": {"revision": 3}}), json!({"compact": {}}), 3);
+    bad.kv(1, "compact", json!({"revision": 3}), json!({}), 3);
     bad.did(0, "range", "", range(), found(), 3);
     let text = bad.assert_finds(AnomalyKind::ReadBelowCompaction);
     assert!(text.contains("`range a at 2` of process 0 on n1"), "{text}");
@@ -187,14 +181,7 @@ fn transaction_takes_the_branch_selected_by_its_compares() {
     let mut script = Script::new("kv");
     script.did(0, "put", "", put("a", "0"), json!({"put": {}}), 2);
     script.did(1, "txn", "", txn, json!({"txn": {"succeeded": true, "responses": [{"put": {}}]}}), 3);
-    script.did(
-        0,
-        "range",
-        "",
-        json!({"range": {"key": "a"}}),
-        json!({"range": {"kvs": [pair("a", "1", 2, 3, 2)], "count": 1}}),
-        3,
-    );
+    script.kv(0, "range", json!({"key": "a"}), json!({"kvs": [pair("a", "1", 2, 3, 2)], "count": 1}), 3);
     let text = script.assert_finds(AnomalyKind::WrongAnswer);
     assert!(text.contains("txn if version(a) = 0 then [put a=1] else [range a]"), "{text}");
 }
@@ -212,8 +199,7 @@ fn reads(script: &mut Script, p: u64, elements: Value) -> &mut Script {
 #[test]
 fn lost_and_phantom_set_elements_are_found() {
     reads(&mut set(), 1, json!([1, 2])).assert_valid();
-    let mut lost = set();
-    reads(&mut lost, 1, json!([2])).assert_finds(AnomalyKind::LostElement);
+    reads(&mut set(), 1, json!([2])).assert_finds(AnomalyKind::LostElement);
     let mut stale = set();
     reads(&mut stale, 1, json!([2]));
     let text = reads(&mut stale, 2, json!([1, 2])).assert_finds(AnomalyKind::StaleElement);
@@ -221,10 +207,8 @@ fn lost_and_phantom_set_elements_are_found() {
     let mut vanished = set();
     reads(&mut vanished, 1, json!([1, 2]));
     reads(&mut vanished, 2, json!([1])).assert_finds(AnomalyKind::StaleElement);
-    let mut doubled = set();
-    reads(&mut doubled, 1, json!([1, 2, 2])).assert_finds(AnomalyKind::DuplicateElement);
-    let mut phantom = set();
-    reads(&mut phantom, 1, json!([1, 2, 3])).assert_finds(AnomalyKind::PhantomElement);
+    reads(&mut set(), 1, json!([1, 2, 2])).assert_finds(AnomalyKind::DuplicateElement);
+    reads(&mut set(), 1, json!([1, 2, 3])).assert_finds(AnomalyKind::PhantomElement);
     let mut failed = set();
     failed.invoke(3, "add", "s", json!(3)).fail(3);
     reads(&mut failed, 1, json!([1, 2, 3])).assert_finds(AnomalyKind::FailedOpObserved);
@@ -269,11 +253,11 @@ fn anomalies_of_single_transactions_are_found_in_lists() {
     overlapping("append", &incompatible).assert_finds(AnomalyKind::IncompatibleOrder);
     let mut aborted = Script::new("append");
     aborted.invoke(0, "txn", "", json!([["append", "x", 1]])).fail(0);
-    aborted.did(1, "txn", "", json!([["r", "x", null]]), json!([["r", "x", [1]]]), 0);
+    aborted.txn(1, json!([["r", "x", [1]]]), 0);
     aborted.assert_finds(AnomalyKind::G1a);
     let mut lost = Script::new("append");
-    lost.did(0, "txn", "", json!([["append", "x", 1]]), json!([["append", "x", 1]]), 0);
-    lost.did(1, "txn", "", json!([["r", "x", null]]), json!([["r", "x", []]]), 0);
+    lost.txn(0, json!([["append", "x", 1]]), 0);
+    lost.txn(1, json!([["r", "x", []]]), 0);
     lost.assert_finds(AnomalyKind::LostAppend);
 }
 
@@ -306,33 +290,26 @@ fn cycles_are_named_by_the_weakest_violated_level() {
 #[test]
 fn realtime_cycles_have_realtime_names() {
     let mut script = Script::new("append");
-    script.did(0, "txn", "", json!([["append", "x", 1]]), json!([["append", "x", 1]]), 0);
-    script.did(1, "txn", "", json!([["r", "x", null]]), json!([["r", "x", []]]), 0);
-    script.did(2, "txn", "", json!([["r", "x", null]]), json!([["r", "x", [1]]]), 0);
+    script.txn(0, json!([["append", "x", 1]]), 0);
+    script.txn(1, json!([["r", "x", []]]), 0);
+    script.txn(2, json!([["r", "x", [1]]]), 0);
     let text = script.assert_finds(AnomalyKind::GSingleRealtime);
     assert!(text.contains("#0 had returned before #1 began"), "{text}");
     let mut script = Script::new("append");
-    script.did(0, "txn", "", json!([["append", "x", 1]]), json!([["append", "x", 1]]), 0);
-    script.did(1, "txn", "", json!([["append", "x", 2]]), json!([["append", "x", 2]]), 0);
-    script.did(2, "txn", "", json!([["r", "x", null]]), json!([["r", "x", [2, 1]]]), 0);
+    script.txn(0, json!([["append", "x", 1]]), 0);
+    script.txn(1, json!([["append", "x", 2]]), 0);
+    script.txn(2, json!([["r", "x", [2, 1]]]), 0);
     script.assert_finds(AnomalyKind::G0Realtime);
     let mut future = Script::new("append");
-    future.did(0, "txn", "", json!([["r", "x", null]]), json!([["r", "x", [1]]]), 0);
-    future.did(1, "txn", "", json!([["append", "x", 1]]), json!([["append", "x", 1]]), 0);
+    future.txn(0, json!([["r", "x", [1]]]), 0);
+    future.txn(1, json!([["append", "x", 1]]), 0);
     future.assert_finds(AnomalyKind::G1cRealtime);
     let mut skew = Script::new("append");
     skew.invoke(0, "txn", "", json!([["r", "x", null]]));
     skew.invoke(1, "txn", "", json!([["r", "y", null]]));
     skew.ok(0, json!([["r", "x", []]]), 0).ok(1, json!([["r", "y", []]]), 0);
-    skew.did(2, "txn", "", json!([["append", "x", 1]]), json!([["append", "x", 1]]), 0);
-    skew.did(
-        2,
-        "txn",
-        "",
-        json!([["r", "x", null], ["r", "y", null]]),
-        json!([["r", "x", [1]], ["r", "y", []]]),
-        0,
-    );
+    skew.txn(2, json!([["append", "x", 1]]), 0);
+    skew.txn(2, json!([["r", "x", [1]], ["r", "y", []]]), 0);
     skew.assert_valid();
 }
 
@@ -357,11 +334,8 @@ fn members_converge_without_lost_writes() {
     assert!(text.contains("n1 is at revision 1"), "{text}");
     members([2, 2, 2], [9, 9, 8], [5, 5, 5]).assert_unknown("one applied index");
     let mut script = register();
-    script
-        .write(0, "k1", 1, 2)
-        .read(0, "k1", Some((1, 2, 1)), 2)
-        .phase("final")
-        .assert_unknown("3 of 3 members");
+    script.write(0, "k1", 1, 2).read(0, "k1", Some((1, 2, 1)), 2);
+    script.phase("final").assert_unknown("3 of 3 members");
     let mut back = members([3, 3, 3], [9, 9, 9], [5, 5, 5]);
     back.observe("n1", "status", json!({"revision": 2, "raft_applied_index": 9}));
     back.assert_finds(AnomalyKind::RevisionWentBack);

@@ -142,11 +142,8 @@ fn on_every_layer(judge: impl Fn(&str, &Work<'_>)) {
     }
     let puts = puts();
     let steps = revision::from_kv(&puts, &[]).expect("every answer has a revision");
-    let replay = |budget: &Budget| match revision::replay(
-        &steps,
-        InitialStore { revision: Some(1), shared: false },
-        budget,
-    ) {
+    let initial = InitialStore { revision: Some(1), shared: false };
+    let replay = |budget: &Budget| match revision::replay(&steps, initial, budget) {
         Outcome::Fits(_) => None,
         Outcome::Undecided(stop, _) => Some(stop),
         Outcome::Wrong(wrong, _) => panic!("it was made legal: {wrong:?}"),
@@ -170,6 +167,9 @@ fn every_layer_ends_when_cancelled() {
 
 #[test]
 fn every_layer_ends_at_its_time_and_memory_limit() {
+    let full = Budget::new(&Options { memory_max: Some(0), time_limit: Duration::MAX, ..Options::default() });
+    // Exceeds the memory at the creation of the budget, even if other tests free memory meanwhile.
+    let _more = std::hint::black_box(vec![1_u8; 512 << 20]);
     on_every_layer(|name, work| {
         for time_limit in [Duration::ZERO, Duration::from_millis(1), Duration::from_millis(5)] {
             let started = Instant::now();
@@ -178,11 +178,7 @@ fn every_layer_ends_at_its_time_and_memory_limit() {
             assert!(stop.is_none() && !time_limit.is_zero() || stop == Some(Stop::Time), "{name}: {stop:?}");
             assert!(started.elapsed() < time_limit + SOON, "{name}: {:?}", started.elapsed());
         }
-        let budget = Budget::new(&Options { memory_max: Some(0), ..Options::default() });
-        // Exceeds the memory at the creation of the budget, even if other tests free memory meanwhile.
-        let more = std::hint::black_box(vec![1_u8; 512 << 20]);
-        assert_eq!(work(&budget), Some(Stop::Memory), "{name}");
-        drop(more);
+        assert_eq!(work(&full), Some(Stop::Memory), "{name}");
     });
 }
 
@@ -200,14 +196,12 @@ fn a_check_that_is_cancelled_is_never_valid_and_says_so() {
     let mut txn = Script::new("txn");
     for at in 1..50 {
         register.write(0, "k", at, at + 1).read(1, "k", Some((at, at + 1, at)), at + 1);
-        let appended = json!([["append", "l", at]]);
-        append.did(0, "txn", "", appended.clone(), appended, 0);
+        append.txn(0, json!([["append", "l", at]]), 0);
         let read = (1..=at).collect::<Vec<i64>>();
-        append.did(1, "txn", "", json!([["r", "l", null]]), json!([["r", "l", read]]), 0);
-        let wrote = json!([["w", "x", at]]);
-        txn.did(0, "txn", "", wrote.clone(), wrote, at + 1);
+        append.txn(1, json!([["r", "l", read]]), 0);
+        txn.txn(0, json!([["w", "x", at]]), at + 1);
         let found = json!([["r", "x", {"value": at, "mod_revision": at + 1}]]);
-        txn.did(1, "txn", "", json!([["r", "x", null]]), found, at + 1);
+        txn.txn(1, found, at + 1);
     }
     for script in [&register, &append, &txn] {
         script.assert_valid();

@@ -62,12 +62,8 @@ pub fn differ<S: SequentialSpec>(
     answer: impl Fn(&S::State, &S::Op) -> S::Op,
     mut spoil: impl FnMut(&mut ChaCha8Rng, &mut S::Op),
 ) {
-    let rounds = random_histories::rounds(rounds);
-    let mut illegal = 0;
-    for seed in random_histories::seeds(rounds) {
-        let mut rng = random_histories::rng(seed);
-        let shape = &SHAPES[seed as usize % SHAPES.len()];
-        let mut calls = random_histories::linearizable(spec, shape, &mut rng, &mut ask, &answer);
+    random_histories::trials(rounds, &SHAPES, 10, |seed, rng, shape| {
+        let mut calls = random_histories::linearizable(spec, shape, rng, &mut ask, &answer);
         // Events with the same coarse time share a position, and are concurrent.
         let unit = 1 + seed / 3 % 3;
         for call in &mut calls {
@@ -77,18 +73,14 @@ pub fn differ<S: SequentialSpec>(
         assert!(agree(spec, &calls, seed), "seed {seed} was made legal: {calls:#?}");
         let returned: Vec<usize> = (0..calls.len()).filter(|i| calls[*i].returned.is_some()).collect();
         if returned.is_empty() {
-            continue;
+            return true;
         }
         for _ in 0..rng.random_range(1..3) {
             let victim = returned[rng.random_range(0..returned.len())];
-            spoil(&mut rng, &mut calls[victim].op);
+            spoil(rng, &mut calls[victim].op);
         }
-        illegal += u64::from(!agree(spec, &calls, seed));
-    }
-    assert!(
-        illegal > rounds / 10 && illegal < rounds * 9 / 10,
-        "{illegal} of {rounds} spoilt ones are illegal"
-    );
+        agree(spec, &calls, seed)
+    });
 }
 
 fn register_op(action: Action) -> RegisterOp {
@@ -248,11 +240,9 @@ fn lists() {
         for step in &mut op.0 {
             if let ListStep::Read { found: Some(found), .. } = step
                 && rng.random_bool(0.7)
+                && found.pop().is_none()
             {
-                match found.pop() {
-                    Some(_) => {}
-                    None => found.push(1),
-                }
+                found.push(1);
             }
         }
     };

@@ -1,8 +1,8 @@
 //! Histories of other tools: functions with several arguments, and additions that return totals.
 
-use checker::AnomalyKind as Kind;
+use checker::AnomalyKind::*;
 
-use crate::imported_histories::{Want, compare, judge, load};
+use crate::imported_histories::{Want::*, compare, judge, load};
 
 /// A line for each whole call, one after the other.
 fn sequence(all: &[&str]) -> String {
@@ -15,33 +15,33 @@ fn sequence(all: &[&str]) -> String {
 
 #[test]
 fn totals_of_additions_are_compared() {
-    let read = |total: &str| format!("\"op\":\"get\",\"key\":\"c\",\"result\":{total}");
-    let add = |f: &str, answer: &str| format!("\"op\":\"{f}\",\"key\":\"c\",\"result\":{answer}");
+    let read = |total: &str| format!(r#""op":"get","key":"c","result":{total}"#);
+    let add = |f: &str, answer: &str| format!(r#""op":"{f}","key":"c","result":{answer}"#);
     let by = |f: &str, amount: &str, answer: &str| add(f, answer) + &format!(",\"value\":{amount}");
-    let broken = || Want::Broken(Kind::WrongTotal);
+    let broken = || Broken(WrongTotal);
     for (calls, want) in [
-        ([add("incr", "1"), add("incr", "2"), read("2")], Want::Valid),
+        ([add("incr", "1"), add("incr", "2"), read("2")], Valid),
         ([add("incr", "1"), add("incr", "1"), read("2")], broken()),
         ([add("incr", "1"), add("incr", "2"), add("INCR", "2")], broken()),
         ([add("increment", "1"), add("increment", "3"), read("2")], broken()),
-        ([add("incr", "1"), add("incr", "2"), add("decr", "1")], Want::Valid),
+        ([add("incr", "1"), add("incr", "2"), add("decr", "1")], Valid),
         ([add("incr", "1"), add("incr", "2"), add("decr", "3")], broken()),
-        ([add("getAndIncrement", "0"), add("getAndIncrement", "1"), read("2")], Want::Valid),
+        ([add("getAndIncrement", "0"), add("getAndIncrement", "1"), read("2")], Valid),
         ([add("getAndIncrement", "0"), add("getAndIncrement", "0"), read("2")], broken()),
-        ([add("inc", "0"), add("inc", "1"), read("2")], Want::Valid),
-        ([by("incrby", "5", "5"), by("incrby", "2", "7"), read("7")], Want::Valid),
+        ([add("inc", "0"), add("inc", "1"), read("2")], Valid),
+        ([by("incrby", "5", "5"), by("incrby", "2", "7"), read("7")], Valid),
         ([by("incrby", "5", "5"), by("incrby", "2", "5"), read("7")], broken()),
-        ([by("add", "5", "5"), by("add", "2", "7"), read("7")], Want::Valid),
+        ([by("add", "5", "5"), by("add", "2", "7"), read("7")], Valid),
         // Numbers of changed rows, and words.
-        ([by("add", "5", "1"), by("add", "2", "1"), read("7")], Want::Valid),
-        ([add("increment", "\"OK\""), add("increment", "\"OK\""), read("2")], Want::Valid),
-        ([add("increment", "1"), add("increment", "1"), read("2")], Want::Unknown("number of changed rows")),
+        ([by("add", "5", "1"), by("add", "2", "1"), read("7")], Valid),
+        ([add("increment", "\"OK\""), add("increment", "\"OK\""), read("2")], Valid),
+        ([add("increment", "1"), add("increment", "1"), read("2")], Unknown("number of changed rows")),
         ([add("increment", "1"), add("increment", "1"), read("1")], broken()),
     ] {
         judge(&sequence(&calls.each_ref().map(String::as_str)), want);
     }
     // The sums of the weaker workload are compared with these totals too.
-    for (second, want) in [("2", Want::Valid), ("1", Want::Broken(Kind::WrongTotal))] {
+    for (second, want) in [("2", Valid), ("1", Broken(WrongTotal))] {
         let calls = [add("incr", "1"), add("incr", second), read("2")];
         let history = load(&sequence(&calls.each_ref().map(String::as_str))).expect("reads");
         assert_eq!(history.header().scenario, "linearizable-counter");
@@ -51,23 +51,23 @@ fn totals_of_additions_are_compared() {
 
 #[test]
 fn values_of_a_compare_and_set_may_have_names() {
-    let write = "\"op\":\"write\",\"value\":1";
-    let read = "\"op\":\"read\",\"result\":2";
+    let write = r#""op":"write","value":1"#;
+    let read = r#""op":"read","result":2"#;
     for arguments in [
-        "\"expected\":E,\"value\":2",
-        "\"expected\":E,\"new\":2",
-        "\"old_value\":E,\"new_value\":2",
-        "\"oldValue\":E,\"newValue\":2",
-        "\"expect\":E,\"update\":2",
-        "\"args\":{\"expected\":E,\"desired\":2}",
-        "\"value\":{\"old\":E,\"new\":2}",
+        r#""expected":E,"value":2"#,
+        r#""expected":E,"new":2"#,
+        r#""old_value":E,"new_value":2"#,
+        r#""oldValue":E,"newValue":2"#,
+        r#""expect":E,"update":2"#,
+        r#""args":{"expected":E,"desired":2}"#,
+        r#""value":{"old":E,"new":2}"#,
         "\"value\":[E,2]",
     ] {
-        for (expected, want) in [("1", Want::Valid), ("7", Want::Broken(Kind::NotLinearizable))] {
-            let cas = format!("\"op\":\"compare_and_set\",{}", arguments.replace('E', expected));
+        for (expected, want) in [("1", Valid), ("7", Broken(NotLinearizable))] {
+            let cas = format!(r#""op":"compare_and_set",{}"#, arguments.replace('E', expected));
             judge(&sequence(&[write, &format!("{cas},\"success\":true"), read]), want);
         }
     }
-    let cas = "\"op\":\"cas\",\"value\":2,\"success\":true";
-    judge(&sequence(&[write, cas, read]), Want::Unknown("the fields `expected` and `new`"));
+    let cas = r#""op":"cas","value":2,"success":true"#;
+    judge(&sequence(&[write, cas, read]), Unknown("the fields `expected` and `new`"));
 }

@@ -1,12 +1,10 @@
 //! A field that may decide the outcome of a request is judged, or the verdict names it.
 
-use checker::AnomalyKind as Kind;
+use checker::AnomalyKind::*;
 use serde_json::json;
 
-use crate::imported_histories::{Want, calls};
+use crate::imported_histories::{Want::*, calls};
 use crate::imported_mappings::judge;
-
-const WRONG: Want = Want::Broken(Kind::NotLinearizable);
 
 /// Formats calls that do not overlap. Spaces separate the rows.
 fn table(columns: &str, rows: &str) -> String {
@@ -38,22 +36,24 @@ fn lab(all: &[(u8, &str, u8, &str)]) -> String {
 #[test]
 fn counted_versions_and_their_refusals_are_judged() {
     for (calls, want) in [
-        ([(1, "b", 1, "OK"), (1, "c", 1, "ErrVersion")], Want::Valid),
-        ([(1, "b", 1, "ErrMaybe"), (0, "b", 2, "OK")], Want::Valid),
-        ([(1, "b", 1, "ErrMaybe"), (0, "a", 1, "OK")], Want::Valid),
-        ([(1, "b", 1, "OK"), (1, "c", 1, "OK")], WRONG),
-        ([(1, "b", 1, "OK"), (1, "c", 7, "OK")], WRONG),
-        ([(1, "b", 1, "OK"), (1, "c", 2, "ErrVersion")], WRONG),
-        ([(1, "b", 1, "OK"), (1, "c", 7, "ErrNoKey")], WRONG),
-        ([(1, "b", 7, "ErrMaybe"), (0, "b", 2, "OK")], WRONG),
-        ([(1, "b", 1, "OK"), (0, "b", 3, "OK")], Want::Unknown("--spec etag-register")),
+        ([(1, "b", 1, "OK"), (1, "c", 1, "ErrVersion")], Valid),
+        ([(1, "b", 1, "ErrMaybe"), (0, "b", 2, "OK")], Valid),
+        ([(1, "b", 1, "ErrMaybe"), (0, "a", 1, "OK")], Valid),
+        ([(1, "b", 1, "OK"), (1, "c", 1, "OK")], Broken(NotLinearizable)),
+        ([(1, "b", 1, "OK"), (1, "c", 7, "OK")], Broken(NotLinearizable)),
+        ([(1, "b", 1, "OK"), (1, "c", 2, "ErrVersion")], Broken(NotLinearizable)),
+        ([(1, "b", 1, "OK"), (1, "c", 7, "ErrNoKey")], Broken(NotLinearizable)),
+        ([(1, "b", 7, "ErrMaybe"), (0, "b", 2, "OK")], Broken(NotLinearizable)),
+        ([(1, "b", 1, "OK"), (0, "b", 3, "OK")], Unknown("--spec etag-register")),
     ] {
         judge(&lab(&calls), "", want);
     }
-    judge(&table("value,ifVersion,result", "put,a,0,1 put,b,1,2 put,c,1,false get,,,b"), "", Want::Valid);
-    for (last, want) in
-        [("set,d,1,BadVersion", Want::Valid), ("set,d,2,BadVersion", WRONG), ("create,d,,", WRONG)]
-    {
+    judge(&table("value,ifVersion,result", "put,a,0,1 put,b,1,2 put,c,1,false get,,,b"), "", Valid);
+    for (last, want) in [
+        ("set,d,1,BadVersion", Valid),
+        ("set,d,2,BadVersion", Broken(NotLinearizable)),
+        ("create,d,,", Broken(NotLinearizable)),
+    ] {
         let rows =
             format!("set,a,0,NoNode create,a,, getData,a,0, setData,b,0, setData,c,-1, getData,c,2, {last}");
         judge(&table("value,version,error", &rows), "version=version", want);
@@ -63,13 +63,13 @@ fn counted_versions_and_their_refusals_are_judged() {
 #[test]
 fn opaque_versions_are_learned_from_answers() {
     for (rest, want) in [
-        ("put,c,x1,,412 get,b,,y2,200", Want::Valid),
-        ("put,a,,,200 put,c,x1,,200", Want::Valid),
-        ("put,c,x1,,200", WRONG),
-        ("put,c,,,200 put,d,x1,,200", WRONG),
-        ("put,c,y2,,412 get,b,,y2,200", WRONG),
-        ("put,c,y2,,409 get,b,,y2,200", Want::Unknown("means that the expected version was wrong")),
-        ("put,c,z3,,200", Want::Unknown("an answer with the version \"z3\"")),
+        ("put,c,x1,,412 get,b,,y2,200", Valid),
+        ("put,a,,,200 put,c,x1,,200", Valid),
+        ("put,c,x1,,200", Broken(NotLinearizable)),
+        ("put,c,,,200 put,d,x1,,200", Broken(NotLinearizable)),
+        ("put,c,y2,,412 get,b,,y2,200", Broken(NotLinearizable)),
+        ("put,c,y2,,409 get,b,,y2,200", Unknown("means that the expected version was wrong")),
+        ("put,c,z3,,200", Unknown("an answer with the version \"z3\"")),
     ] {
         let rows = format!("put,a,,,200 get,a,,x1,200 put,b,x1,,200 {rest}");
         judge(&table("value,If-Match,ETag,status", &rows), "", want);
@@ -80,11 +80,11 @@ fn opaque_versions_are_learned_from_answers() {
 #[test]
 fn appends_keep_to_their_position() {
     for (rows, want) in [
-        ("append,a,0,0, append,b,0,,412 append,c,1,1, read,1,,c,", Want::Valid),
-        ("append,a,-1,, append,b,-1,,WrongExpectedVersion append,c,0,,", Want::Valid),
-        ("append,a,0,, append,b,0,, read,1,,b,", WRONG),
-        ("append,a,0,, append,b,1,,412", WRONG),
-        ("append,a,1,, append,b,2,,", Want::Unknown("how the log counts")),
+        ("append,a,0,0, append,b,0,,412 append,c,1,1, read,1,,c,", Valid),
+        ("append,a,-1,, append,b,-1,,WrongExpectedVersion append,c,0,,", Valid),
+        ("append,a,0,, append,b,0,, read,1,,b,", Broken(NotLinearizable)),
+        ("append,a,0,, append,b,1,,412", Broken(NotLinearizable)),
+        ("append,a,1,, append,b,2,,", Unknown("how the log counts")),
     ] {
         judge(&table("value,expected_offset,result,error", rows), "", want);
     }
@@ -99,18 +99,14 @@ fn other_conditions_are_named_until_they_are_ignored() {
             ["write,1,7 read,1,", "enqueue,1,7 dequeue,1,"].iter().take(if field == "mode" { 1 } else { 2 })
         {
             let text = table(&format!("value,{field}"), rows);
-            judge(&text, "", Want::Unknown(field));
-            judge(&text, &format!("ignore={field}"), Want::Valid);
+            judge(&text, "", Unknown(field));
+            judge(&text, &format!("ignore={field}"), Valid);
         }
     }
-    judge(
-        &table("value,options", "write,1,{'nx':true} read,1,{'fast':true}"),
-        "",
-        Want::Unknown("`options`"),
-    );
+    judge(&table("value,options", "write,1,{'nx':true} read,1,{'fast':true}"), "", Unknown("`options`"));
     let transfer = "{:from 0 :to 1 :amount 1 :floor 5}";
     for text in [
-        lab(&[]).replace("\"Op\":1", "\"Op\":1,\"floor\":5"),
+        lab(&[]).replace("\"Op\":1", r#""Op":1,"floor":5"#),
         calls(&[("0", "write", "{:value 1 :floor 5}", "nil"), ("0", "read", "nil", "1")]),
         calls(&[("0", "write", "1", "1"), ("0", "read", "{:floor 5}", "1")]),
         calls(&[
@@ -119,13 +115,13 @@ fn other_conditions_are_named_until_they_are_ignored() {
             ("0", "read", "nil", "{0 1 1 1}"),
         ]),
     ] {
-        judge(&text, "", Want::Unknown("--map ignore=floor"));
-        judge(&text, "ignore=floor", Want::Valid);
+        judge(&text, "", Unknown("--map ignore=floor"));
+        judge(&text, "ignore=floor", Valid);
     }
     judge(
         &calls(&[("0", "write", "[1 :nx]", "nil"), ("0", "read", "nil", "1")]),
         "",
-        Want::Unknown("last argument"),
+        Unknown("last argument"),
     );
 }
 
@@ -146,21 +142,21 @@ fn own_histories_drop_no_field() {
                 "\n{{\"i\":{i},\"t\":{i},\"type\":\"{kind}\",\"p\":0,\"f\":\"{f}\",\"key\":\"k\",{rest}}}"
             );
         }
-        judge(&text, "", Want::Unknown("--map ignore=nx"));
-        judge(&text, "ignore=nx", Want::Valid);
+        judge(&text, "", Unknown("--map ignore=nx"));
+        judge(&text, "ignore=nx", Valid);
     }
 }
 
 #[test]
 fn metadata_and_data_are_no_conditions() {
-    for (token, want) in [(5, Want::Valid), (4, Want::Unknown("`token`"))] {
+    for (token, want) in [(5, Valid), (4, Unknown("`token`"))] {
         judge(
             &format!("client,op,token,start,end\n1,lock,5,1,2\n1,unlock,{token},3,4\n2,lock,6,5,6\n"),
             "",
             want,
         );
     }
-    for (found, want) in [(2, Want::Valid), (1, WRONG)] {
+    for (found, want) in [(2, Valid), (1, Broken(NotLinearizable))] {
         let rows = format!("write,1,t1,9,v1,x,e1 write,2,t2,8,v1,y,e2 read,{found},t3,,v1,z,e{found}");
         judge(&table("value,trace_id,size_bytes,version,colour,etag", &rows), "", want);
         let [one, two, found] = [1, 2, found].map(|number| format!("{{:name :a :version {number} :ttl 5}}"));

@@ -1,10 +1,10 @@
 //! EDN has the values that Clojure's reader gives it.
 
-use checker::AnomalyKind as Kind;
+use checker::AnomalyKind::*;
 use checker::history::import::{Elements, Notation};
 use serde_json::{Value, json};
 
-use crate::imported_histories::{Want, calls, judge, load};
+use crate::imported_histories::{Want::*, calls, judge, load};
 
 fn values(edn: &str) -> Value {
     let text = format!("{{:v [{edn}]}}");
@@ -65,13 +65,13 @@ fn wrong_numbers_are_refused() {
         ("37r1", "is no number"),
         (&long, "more than 1024 digits"),
     ] {
-        judge(&calls(&[("0", "write", number, number)]), Want::Refused(why));
+        judge(&calls(&[("0", "write", number, number)]), Refused(why));
     }
 }
 
 #[test]
 fn forms_around_events_do_not_change_the_verdict() {
-    for (found, want) in [("171", Want::Valid), ("0xac", Want::Broken(Kind::PhantomValue))] {
+    for (found, want) in [("171", Valid), ("0xac", Broken(PhantomValue))] {
         let events = calls(&[("0", "write", "0xab", "0253"), ("1", "read", "nil", found)]);
         for before in ["", "#_ {:a 1} ", "^{:a 1} ", "#my/history ", "'", "; r=200 t=10 c=30 v=10 f=5\n"] {
             judge(&format!("{before}[{events}] #_ x"), want);

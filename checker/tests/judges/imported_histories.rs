@@ -9,7 +9,8 @@ use checker::history::import::file::read_plain;
 use checker::{AnomalyKind as Kind, CheckReport, History, Options, check, render};
 use serde_json::{Value, json};
 
-/// The expected result.
+use Want::*;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Want {
     Valid,
@@ -26,25 +27,29 @@ pub fn compare(name: &str, history: &History, want: Want) {
     let report: CheckReport = check(history, &Options::default());
     let text = render::report(&report);
     match want {
-        Want::Valid => assert!(report.verdict.is_valid(), "{name}:\n{text}"),
-        Want::Unknown(because) => {
+        Valid => assert!(report.verdict.is_valid(), "{name}:\n{text}"),
+        Unknown(because) => {
             assert_eq!(report.verdict.name(), "unknown", "{name}:\n{text}");
             assert!(text.contains(because), "{name}: `{because}` is not in\n{text}");
         }
-        Want::Broken(kind) => {
+        Broken(kind) => {
             let found = report.verdict.anomalies().iter().any(|anomaly| anomaly.kind == kind);
             assert!(found, "{name}: no {kind} in\n{text}");
             let has_times = history.header().clock != "position";
             assert!(has_times || !text.contains("0.000000 s"), "{name}: the history has no times:\n{text}");
         }
-        Want::Refused(_) => panic!("{name} was read:\n{text}"),
+        Refused(_) => panic!("{name} was read:\n{text}"),
     }
 }
 
 pub fn judge(text: &str, want: Want) {
-    match (load(text), want) {
+    judge_loaded(text, load(text), want);
+}
+
+pub fn judge_loaded(text: &str, loaded: Result<History, String>, want: Want) {
+    match (loaded, want) {
         (Ok(history), want) => compare(text, &history, want),
-        (Err(why), Want::Refused(because)) => assert!(why.contains(because), "{text}\n{why}"),
+        (Err(why), Refused(because)) => assert!(why.contains(because), "{text}\n{why}"),
         (Err(why), _) => panic!("{text}\n{why}"),
     }
 }
@@ -72,11 +77,11 @@ fn values_of_any_type_are_compared() {
         ["{:a 1}", "{:a 2}"],
     ] {
         let read = |found: &str| calls(&[("0", "write", one, one), ("1", "read", "nil", found)]);
-        judge(&read(one), Want::Valid);
-        judge(&read(other), Want::Broken(Kind::PhantomValue));
+        judge(&read(one), Valid);
+        judge(&read(other), Broken(Kind::PhantomValue));
         let set = |found: &str| calls(&[("0", "add", one, one), ("1", "read", "nil", found)]);
-        judge(&set(&format!("[{one}]")), Want::Valid);
-        judge(&set(&format!("[{one} {other}]")), Want::Broken(Kind::PhantomElement));
+        judge(&set(&format!("[{one}]")), Valid);
+        judge(&set(&format!("[{one} {other}]")), Broken(Kind::PhantomElement));
         let list = |found: &str| {
             let append = format!("[[:append :x {one}]]");
             calls(&[
@@ -84,8 +89,8 @@ fn values_of_any_type_are_compared() {
                 ("1", "txn", "[[:r :x nil]]", &format!("[[:r :x {found}]]")),
             ])
         };
-        judge(&list(&format!("[{one}]")), Want::Valid);
-        judge(&list(&format!("[{other}]")), Want::Broken(Kind::PhantomElement));
+        judge(&list(&format!("[{one}]")), Valid);
+        judge(&list(&format!("[{other}]")), Broken(Kind::PhantomElement));
     }
 }
 
@@ -107,40 +112,37 @@ fn stores_of_keys_are_registers() {
         ]
         .concat()
     };
-    judge(&deleted("null"), Want::Valid);
-    judge(&deleted("5"), Want::Broken(Kind::NotLinearizable));
+    judge(&deleted("null"), Valid);
+    judge(&deleted("5"), Broken(Kind::NotLinearizable));
 }
 
 #[test]
 fn lists_may_be_read_and_appended_to_one_at_a_time() {
     let list =
         |found| calls(&[("0", "append", "1", "1"), ("0", "append", "2", "2"), ("1", "read", "nil", found)]);
-    judge(&list("[1 2]"), Want::Valid);
-    judge(&list("[2 1]"), Want::Broken(Kind::G0Process));
+    judge(&list("[1 2]"), Valid);
+    judge(&list("[2 1]"), Broken(Kind::G0Process));
     let log = |found| calls(&[("0", "append", "5", "0"), ("1", "read", "0", found)]);
-    judge(&log("5"), Want::Valid);
-    judge(&log("6"), Want::Broken(Kind::PhantomElement));
+    judge(&log("5"), Valid);
+    judge(&log("6"), Broken(Kind::PhantomElement));
 }
 
 #[test]
 fn valid_requires_evidence() {
     let failed =
         |f: &str| format!("{{:process 3 :type :invoke :f :{f}}} {{:process 3 :type :fail :f :{f}}}\n");
-    judge(&calls(&[("0", "read", "nil", "nil")]), Want::Unknown("no writes were asked for"));
-    judge(
-        &calls(&[("0", "write", "1", "1")]),
-        Want::Unknown("no reads after the first write were asked for"),
-    );
+    judge(&calls(&[("0", "read", "nil", "nil")]), Unknown("no writes were asked for"));
+    judge(&calls(&[("0", "write", "1", "1")]), Unknown("no reads after the first write were asked for"));
     judge(
         &(calls(&[("0", "add", "1", "1")]) + &failed("read")),
-        Want::Unknown("none of 1 reads after the first write succeeded"),
+        Unknown("none of 1 reads after the first write succeeded"),
     );
     let hardly = calls(&[("0", "write", "1", "1"), ("1", "read", "nil", "1")]) + &failed("write").repeat(60);
-    judge(&hardly, Want::Unknown("only 1 of 61 writes succeeded; at least 3 needed"));
-    judge(&calls(&[("0", "acquire", "nil", "nil")]), Want::Valid);
+    judge(&hardly, Unknown("only 1 of 61 writes succeeded; at least 3 needed"));
+    judge(&calls(&[("0", "acquire", "nil", "nil")]), Valid);
     // A read before all writes cannot show any of them.
     let early = calls(&[("1", "read", "nil", "[]"), ("0", "add", "1", "1")]) + &failed("read");
-    judge(&early, Want::Unknown("none of 1 reads after the first write succeeded"));
+    judge(&early, Unknown("none of 1 reads after the first write succeeded"));
 }
 
 #[test]
@@ -149,44 +151,44 @@ fn violations_of_queues_stacks_and_locks_are_described() {
     let with = |more: &[(&'static str, &'static str, &'static str, &'static str)]| {
         calls(&[&queue[..], more].concat())
     };
-    judge(&with(&[("1", "drain", "nil", "[2 1]")]), Want::Valid);
-    judge(&with(&[("1", "drain", "nil", "[2]")]), Want::Broken(Kind::LostElement));
-    judge(&with(&[("1", "dequeue", "nil", "7")]), Want::Broken(Kind::PhantomElement));
+    judge(&with(&[("1", "drain", "nil", "[2 1]")]), Valid);
+    judge(&with(&[("1", "drain", "nil", "[2]")]), Broken(Kind::LostElement));
+    judge(&with(&[("1", "dequeue", "nil", "7")]), Broken(Kind::PhantomElement));
     judge(
         &with(&[("1", "dequeue", "nil", "1"), ("2", "dequeue", "nil", "1")]),
-        Want::Broken(Kind::DuplicateElement),
+        Broken(Kind::DuplicateElement),
     );
     judge(
         &with(&[("1", "drain", "nil", ":exhausted")]),
-        Want::Unknown("a drain answers the elements that it took"),
+        Unknown("a drain answers the elements that it took"),
     );
     // A later enqueue explains no earlier delivery.
     judge(
         &with(&[("1", "drain", "nil", "[1 2 1]"), ("0", "enqueue", "1", "1")]),
-        Want::Broken(Kind::DuplicateElement),
+        Broken(Kind::DuplicateElement),
     );
     // An element may have gone to a consumer that timed out.
     let timed_out = "{:process 5 :type :invoke :f :dequeue} {:process 5 :type :info :f :dequeue}";
-    judge(&(with(&[]) + timed_out + &calls(&[("1", "drain", "nil", "[2]")])), Want::Valid);
+    judge(&(with(&[]) + timed_out + &calls(&[("1", "drain", "nil", "[2]")])), Valid);
     for (workload, taken, want) in [
-        ("fifo-queue", ["1", "2"], Want::Valid),
-        ("fifo-queue", ["2", "1"], Want::Broken(Kind::OutOfOrder)),
-        ("fifo-queue", ["1", "nil"], Want::Broken(Kind::LostElement)),
-        ("fifo-queue", ["1", "1"], Want::Broken(Kind::DuplicateElement)),
-        ("unordered-queue", ["2", "1"], Want::Valid),
-        ("unordered-queue", ["2", "3"], Want::Broken(Kind::PhantomElement)),
-        ("stack", ["2", "1"], Want::Valid),
-        ("stack", ["1", "2"], Want::Broken(Kind::OutOfOrder)),
+        ("fifo-queue", ["1", "2"], Valid),
+        ("fifo-queue", ["2", "1"], Broken(Kind::OutOfOrder)),
+        ("fifo-queue", ["1", "nil"], Broken(Kind::LostElement)),
+        ("fifo-queue", ["1", "1"], Broken(Kind::DuplicateElement)),
+        ("unordered-queue", ["2", "1"], Valid),
+        ("unordered-queue", ["2", "3"], Broken(Kind::PhantomElement)),
+        ("stack", ["2", "1"], Valid),
+        ("stack", ["1", "2"], Broken(Kind::OutOfOrder)),
     ] {
         let text = with(&[("1", "dequeue", "nil", taken[0]), ("1", "dequeue", "nil", taken[1])]);
         compare(workload, &load(&text).expect("reads").with_scenario(workload), want);
     }
     let drained = with(&[("1", "drain", "nil", "[2 1]")]);
     let history = load(&drained).expect("reads");
-    compare("in order", &history.clone().with_scenario("fifo-queue"), Want::Broken(Kind::OutOfOrder));
-    compare("newest first", &history.with_scenario("stack"), Want::Valid);
+    compare("in order", &history.clone().with_scenario("fifo-queue"), Broken(Kind::OutOfOrder));
+    compare("newest first", &history.with_scenario("stack"), Valid);
     let lock = [("0", "acquire", "nil", "nil"), ("1", "acquire", "nil", "nil")];
-    judge(&calls(&lock), Want::Broken(Kind::TwoHolders));
+    judge(&calls(&lock), Broken(Kind::TwoHolders));
 }
 
 #[test]
@@ -194,33 +196,33 @@ fn missing_initial_value_is_suggested() {
     let start = "{:process 0 :type :invoke :f :write :value 3} {:process 1 :type :invoke :f :read}
         {:process 1 :type :ok :f :read :value 0} {:process 0 :type :ok :f :write :value 3}\n";
     let with_first = |text: &str, first: Value| load(text).expect("reads").with_initial(first);
-    judge(start, Want::Unknown("set it with --initial 0"));
-    judge(&start.replace(":value 0", ":value \"a\""), Want::Unknown("set it with --initial '\"a\"'"));
-    compare("0", &with_first(start, json!(0)), Want::Valid);
-    compare("1", &with_first(start, json!(1)), Want::Broken(Kind::PhantomValue));
+    judge(start, Unknown("set it with --initial 0"));
+    judge(&start.replace(":value 0", ":value \"a\""), Unknown("set it with --initial '\"a\"'"));
+    compare("0", &with_first(start, json!(0)), Valid);
+    compare("1", &with_first(start, json!(1)), Broken(Kind::PhantomValue));
     // If the initial value is written again, it is treated like any other value.
     let again = start.to_owned() + &calls(&[("2", "write", "0", "0"), ("2", "read", "nil", "0")]);
-    judge(&again, Want::Unknown("set it with --initial 0"));
-    compare("again", &with_first(&again, json!(0)), Want::Valid);
+    judge(&again, Unknown("set it with --initial 0"));
+    compare("again", &with_first(&again, json!(0)), Valid);
     let lost = again.clone() + &calls(&[("2", "read", "nil", "3")]);
-    compare("lost", &with_first(&lost, json!(0)), Want::Broken(Kind::NotLinearizable));
+    compare("lost", &with_first(&lost, json!(0)), Broken(Kind::NotLinearizable));
     let counter = calls(&[("0", "read", "nil", "10"), ("0", "add", "2", "2"), ("0", "read", "nil", "12")]);
-    judge(&counter, Want::Unknown("--initial 10"));
-    compare("counter", &with_first(&counter, json!(10)), Want::Valid);
+    judge(&counter, Unknown("--initial 10"));
+    compare("counter", &with_first(&counter, json!(10)), Valid);
     let exact = |history: History| history.with_scenario("linearizable-counter");
-    compare("exact", &exact(load(&counter).expect("reads")), Want::Unknown("--initial 10"));
-    compare("exact", &exact(with_first(&counter, json!(10))), Want::Valid);
+    compare("exact", &exact(load(&counter).expect("reads")), Unknown("--initial 10"));
+    compare("exact", &exact(with_first(&counter, json!(10))), Valid);
     let txns = calls(&[
         ("0", "txn", "[[:r :x nil]]", "[[:r :x 0]]"),
         ("0", "txn", "[[:w :x 3]]", "[[:w :x 3]]"),
         ("0", "txn", "[[:r :x nil]]", "[[:r :x 3]]"),
     ]);
-    judge(&txns, Want::Unknown("set it with --initial 0"));
-    compare("txns", &with_first(&txns, json!(0)), Want::Valid);
+    judge(&txns, Unknown("set it with --initial 0"));
+    compare("txns", &with_first(&txns, json!(0)), Valid);
     compare(
         "a set",
         &with_first(&calls(&[("0", "add", "1", "1"), ("1", "read", "nil", "[1]")]), json!(0)),
-        Want::Unknown("an initial value is for registers and counters, not for set"),
+        Unknown("an initial value is for registers and counters, not for set"),
     );
 }
 
@@ -231,7 +233,7 @@ fn sums_that_no_additions_explain_are_anomalies() {
     for found in 0..8 {
         let found_text = found.to_string();
         let text = calls(&[("2", "add", "0", "0")]) + open + &calls(&[("3", "read", "nil", &found_text)]);
-        let want = if [0, 2, 5, 7].contains(&found) { Want::Valid } else { Want::Broken(Kind::WrongTotal) };
+        let want = if [0, 2, 5, 7].contains(&found) { Valid } else { Broken(Kind::WrongTotal) };
         judge(&text, want);
     }
 }
@@ -261,13 +263,13 @@ fn client_continues_after_a_timeout() {
             + "{:process 1 :type :invoke :f :cas :value [3 8]} {:process 1 :type :info :f :cas :value [3 8] :error :timeout}\n"
             + &calls(&[("1", "read", "nil", "3"), ("2", "read", "nil", last)])
     };
-    judge(&text("8"), Want::Valid);
-    judge(&text("3"), Want::Valid);
-    judge(&text("6"), Want::Broken(Kind::PhantomValue));
+    judge(&text("8"), Valid);
+    judge(&text("3"), Valid);
+    judge(&text("6"), Broken(Kind::PhantomValue));
     // Further information from a client does not matter either.
     judge(
         &(text("8") + "{:process 2 :type :info :f :reconnected} {:process :setup :type :info :f :done}"),
-        Want::Valid,
+        Valid,
     );
 }
 
@@ -289,11 +291,11 @@ fn lines_in_another_order_are_put_in_order_or_refused() {
         let reader = [event("b", 30, "invoke", "read", "null"), event("b", 40, "ok", "read", found)];
         writer.concat() + &reader.concat()
     };
-    judge(&logs("1"), Want::Valid);
-    judge(&logs("2"), Want::Broken(Kind::NotLinearizable));
+    judge(&logs("1"), Valid);
+    judge(&logs("2"), Broken(Kind::NotLinearizable));
     // Events with the same time have no known order.
-    judge(&logs("2").replace(":40,", ":50,"), Want::Valid);
-    judge(&(logs("1") + &logs("1")), Want::Refused("the times of a go back here"));
+    judge(&logs("2").replace(":40,", ":50,"), Valid);
+    judge(&(logs("1") + &logs("1")), Refused("the times of a go back here"));
     let counted = |order: [usize; 4]| {
         let lines = [
             "{:index 0 :process 0 :type :invoke :f :write :value 1}",
@@ -303,22 +305,17 @@ fn lines_in_another_order_are_put_in_order_or_refused() {
         ];
         order.map(|at| lines[at]).join("\n")
     };
-    judge(&counted([3, 2, 1, 0]), Want::Valid);
-    judge(
-        &(counted([0, 1, 2, 3]) + &counted([0, 1, 2, 3])),
-        Want::Refused("if several histories were joined"),
-    );
+    judge(&counted([3, 2, 1, 0]), Valid);
+    judge(&(counted([0, 1, 2, 3]) + &counted([0, 1, 2, 3])), Refused("if several histories were joined"));
     judge(
         "[{:process 0 :type :invoke :f :read}] [{:process 0 :type :ok :f :read}]",
-        Want::Refused("another list begins here"),
+        Refused("another list begins here"),
     );
 }
 
 #[test]
 fn an_addition_without_a_result_returns_no_total() {
-    for (second, want) in
-        [(json!(null), Want::Valid), (json!("OK"), Want::Valid), (json!(2), Want::Broken(Kind::WrongTotal))]
-    {
+    for (second, want) in [(json!(null), Valid), (json!("OK"), Valid), (json!(2), Broken(Kind::WrongTotal))] {
         let calls = [("add", json!(1), json!(1)), ("add", json!(2), second), ("add", json!(4), json!(7))];
         let events = calls.into_iter().chain([("read", json!(null), json!(7))]).map(|(f, value, result)| {
             let invoke = json!({"process": 0, "type": "invoke", "f": f, "value": value});

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use checker::AnomalyKind as Kind;
+use checker::AnomalyKind::*;
 use checker::history::import::file::read_plain;
 
-use crate::imported_histories::{Want, calls, compare, judge};
+use crate::imported_histories::{Want::*, calls, compare, judge};
 
 /// The text before a message: in the file, on the console, and with the defaults of logging libraries.
 const LAYOUTS: [&str; 4] = [
@@ -34,7 +34,7 @@ fn head_and_layout_do_not_change_the_verdict() {
         "##[group]Run lein\n",
     ] {
         for layout in LAYOUTS {
-            for (found, want) in [(1, Want::Valid), (2, Want::Broken(Kind::PhantomValue))] {
+            for (found, want) in [(1, Valid), (2, Broken(PhantomValue))] {
                 let events = events(layout, found);
                 judge(&format!("{head}{events}"), want);
                 judge(&format!("{START}{head}{events}").replace('\t', "  "), want);
@@ -48,20 +48,20 @@ fn head_may_be_long_and_have_any_bytes() {
     let log =
         [START.as_bytes(), &b"unpacking caf\xe9\n".repeat(30_000), events(LAYOUTS[0], 1).as_bytes()].concat();
     let (_, history) = read_plain(log.as_slice(), Path::new("jepsen.log")).expect("reads");
-    compare("a long head", &history, Want::Valid);
+    compare("a long head", &history, Valid);
 }
 
 #[test]
 fn log_needs_the_operations_of_one_test() {
     for rest in ["", "{:name \"t=10 c=30 v=10 f=5\"}", ":nemesis\t:info\t:start\tnil"] {
-        judge(&format!("{START}{rest}"), Want::Refused("a log of Jepsen without operations"));
+        judge(&format!("{START}{rest}"), Refused("a log of Jepsen without operations"));
     }
-    judge(&format!("{START}{}", events(LAYOUTS[0], 1)).repeat(2), Want::Refused("a second test"));
+    judge(&format!("{START}{}", events(LAYOUTS[0], 1)).repeat(2), Refused("a second test"));
 }
 
 #[test]
 fn history_may_quote_a_log() {
     let value = "\"INFO jepsen.core: done\"";
     let events = calls(&[("0", "write", value, value), ("0", "read", "nil", value)]);
-    judge(&format!("; {START}{events}"), Want::Valid);
+    judge(&format!("; {START}{events}"), Valid);
 }

@@ -1,8 +1,8 @@
 //! Histories in the logs of programs, and calls with a duration instead of an end.
 
-use checker::AnomalyKind as Kind;
+use checker::AnomalyKind::*;
 
-use crate::imported_histories::{Want, judge};
+use crate::imported_histories::{Want::*, judge};
 
 #[test]
 fn heads_of_log_lines_complete_their_events() {
@@ -15,8 +15,8 @@ fn heads_of_log_lines_complete_their_events() {
              2024-05-01 12:00:00,009 [client-1] INFO  StoreTest - OK op=READ key=x result={found}\n"
         )
     };
-    judge(&log("1"), Want::Valid);
-    judge(&log("2"), Want::Broken(Kind::PhantomValue));
+    judge(&log("1"), Valid);
+    judge(&log("2"), Broken(PhantomValue));
     // A logger writes a line with a duration at the end of the call.
     let log = |took: &str| {
         format!(
@@ -24,8 +24,8 @@ fn heads_of_log_lines_complete_their_events() {
              2024-05-01T10:00:00.040Z  INFO client: completed client=1 op=Read key=\"x\" result=Ok(None) elapsed={took}\n"
         )
     };
-    judge(&log("25ms"), Want::Valid);
-    judge(&log("5ms"), Want::Broken(Kind::NotLinearizable));
+    judge(&log("25ms"), Valid);
+    judge(&log("5ms"), Broken(NotLinearizable));
 }
 
 #[test]
@@ -36,8 +36,8 @@ fn a_duration_tells_the_end_of_a_call() {
             {{"client":1,"type":"read","key":"x","result":null,"start":1714564800.050,"duration_ms":2.5}}"#
         )
     };
-    judge(&calls("60"), Want::Valid);
-    judge(&calls("30"), Want::Broken(Kind::NotLinearizable));
+    judge(&calls("60"), Valid);
+    judge(&calls("30"), Broken(NotLinearizable));
 }
 
 #[test]
@@ -49,16 +49,16 @@ fn arguments_may_be_a_list_or_name_the_call() {
             {{"client":0,"method":"removeItem","args":["c"],"start":20,"end":25}}"#
         )
     };
-    judge(&storage("1"), Want::Valid);
-    judge(&storage("2"), Want::Broken(Kind::PhantomValue));
+    judge(&storage("1"), Valid);
+    judge(&storage("2"), Broken(PhantomValue));
     let enums = |found: &str| {
         format!(
             r#"{{"client":0,"op":{{"Write":{{"key":"x","value":1}}}},"result":{{"Ok":null}},"start":{{"secs":0,"nanos":12}},"end":{{"secs":0,"nanos":17}}}}
             {{"client":1,"op":{{"Read":{{"key":"x"}}}},"result":{{"Ok":{found}}},"start":{{"secs":0,"nanos":20}},"end":{{"secs":0,"nanos":42}}}}"#
         )
     };
-    judge(&enums("1"), Want::Valid);
-    judge(&enums("2"), Want::Broken(Kind::PhantomValue));
+    judge(&enums("1"), Valid);
+    judge(&enums("2"), Broken(PhantomValue));
 }
 
 #[test]
@@ -72,9 +72,9 @@ fn a_set_is_read_as_a_whole_and_by_element() {
             {{"client":1,"op":"members","result":{found},"start":40,"end":45}}"#
         )
     };
-    judge(&calls(r#"["a","b"]"#), Want::Valid);
-    judge(&calls(r#"["b"]"#), Want::Valid);
-    judge(&calls(r#"["a"]"#), Want::Broken(Kind::NotLinearizable));
+    judge(&calls(r#"["a","b"]"#), Valid);
+    judge(&calls(r#"["b"]"#), Valid);
+    judge(&calls(r#"["a"]"#), Broken(NotLinearizable));
 }
 
 #[test]
@@ -82,5 +82,5 @@ fn a_field_of_unknown_meaning_may_hold_the_answers() {
     let text = r#"{"client":0,"op":"write","key":"x","value":1,"start":0,"end":5}
         {"client":1,"op":"read","key":"x","payload_read":1,"start":10,"end":15}
         {"client":1,"op":"read","key":"x","payload_read":2,"start":20,"end":25}"#;
-    judge(text, Want::Unknown("if `payload_read` holds it"));
+    judge(text, Unknown("if `payload_read` holds it"));
 }

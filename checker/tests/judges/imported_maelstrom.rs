@@ -1,8 +1,8 @@
 //! Histories as Maelstrom records them.
 
-use checker::AnomalyKind as Kind;
+use checker::AnomalyKind::*;
 
-use crate::imported_histories::{Want, calls, compare, judge, load};
+use crate::imported_histories::{Want::*, calls, compare, judge, load};
 
 /// Formats calls that take a millisecond each: start in ms, process, function, argument, answer, and further fields.
 fn timed(all: &[(u64, u8, &str, &str, &str, &str)]) -> String {
@@ -59,8 +59,8 @@ fn echo_is_taken_from_the_body() {
     let echo = |echoed| {
         calls(&[("0", "echo", "\"a\"", &format!("{{:type \"echo_ok\" :echo {echoed} :in_reply_to 1}}"))])
     };
-    judge(&echo("\"a\""), Want::Valid);
-    judge(&echo("\"b\""), Want::Broken(Kind::WrongAnswer));
+    judge(&echo("\"a\""), Valid);
+    judge(&echo("\"b\""), Broken(WrongAnswer));
 }
 
 #[test]
@@ -71,8 +71,8 @@ fn workloads_of_run_name_their_specs() {
         ("0", "read", "[1 nil]", "[1 2]"),
     ]);
     let history = load(&text).expect("reads");
-    compare(&text, &history, Want::Unknown("--initial 4"));
-    compare(&text, &history.with_scenario("lin-kv"), Want::Broken(Kind::PhantomValue));
+    compare(&text, &history, Unknown("--initial 4"));
+    compare(&text, &history.with_scenario("lin-kv"), Broken(PhantomValue));
     for (holder, workload) in [("1", "try-lock"), ("nil", "mutex")] {
         let history = load(&calls(&[("0", "acquire", holder, holder)])).expect("reads");
         assert_eq!(history.with_scenario("lock").header().scenario, workload);

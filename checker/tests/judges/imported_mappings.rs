@@ -2,11 +2,9 @@
 
 use checker::budget::Budget;
 use checker::history::import::Mapping;
-use checker::{AnomalyKind as Kind, History};
+use checker::{AnomalyKind::*, History};
 
-use crate::imported_histories::{Want, compare};
-
-const STALE: Want = Want::Broken(Kind::NotLinearizable);
+use crate::imported_histories::{Want, Want::*, judge_loaded};
 
 /// Reads a file with settings that spaces separate.
 fn load(text: &str, settings: &str) -> Result<History, String> {
@@ -19,11 +17,7 @@ fn load(text: &str, settings: &str) -> Result<History, String> {
 }
 
 pub fn judge(text: &str, settings: &str, want: Want) {
-    match (load(text, settings), want) {
-        (Ok(history), want) => compare(&format!("{text}\n{settings}"), &history, want),
-        (Err(why), Want::Refused(because)) => assert!(why.contains(because), "{text}\n{why}"),
-        (Err(why), _) => panic!("{text}\n{why}"),
-    }
+    judge_loaded(&format!("{text}\n{settings}"), load(text, settings), want);
 }
 
 /// Two writes and a read with these times, as a table. The read finds `found`.
@@ -34,8 +28,8 @@ fn table(times: [&str; 6], found: u8) -> String {
 
 /// Asserts that the three calls of [`table`] are read as one after the other.
 fn in_sequence(times: [&str; 6], settings: &str) {
-    judge(&table(times, 2), settings, Want::Valid);
-    judge(&table(times, 1), settings, STALE);
+    judge(&table(times, 2), settings, Valid);
+    judge(&table(times, 1), settings, Broken(NotLinearizable));
 }
 
 #[test]
@@ -53,26 +47,22 @@ fn nested_fields_and_words_are_mapped() {
         call(1, "G", r#"["x"]"#, r#"{"code":8,"body":"gone"}"#, 0)
             + &call(1, "S", r#"["x",1]"#, r#"{"code":7}"#, 10)
             + &call(2, "S", r#"["x",2]"#, &format!("{{\"code\":{code}}}"), 20)
-            + &call(3, "G", r#"["x"]"#, &format!("{{\"code\":7,\"body\":{found}}}"), 30)
+            + &call(3, "G", r#"["x"]"#, &format!(r#"{{"code":7,"body":{found}}}"#), 30)
     };
     for (code, found, want) in [
-        ("7", "2", Want::Valid),
-        ("7", "1", STALE),
-        ("200", "1", Want::Valid),
-        ("200", "2", Want::Broken(Kind::FailedOpObserved)),
-        ("201", "1", Want::Valid),
-        ("null", "2", Want::Valid),
+        ("7", "2", Valid),
+        ("7", "1", Broken(NotLinearizable)),
+        ("200", "1", Valid),
+        ("200", "2", Broken(FailedOpObserved)),
+        ("201", "1", Valid),
+        ("null", "2", Valid),
     ] {
         judge(&file(code, found), settings, want);
     }
     let history = load(&file("7", "2"), settings).expect("reads");
     assert_eq!(history.origin().assumptions(), [""; 0]);
     assert!(history.origin().rest().contains_key("fields `ctx.rack` without a known meaning"));
-    judge(
-        &file("7", "2"),
-        &format!("{settings} key=req.key"),
-        Want::Refused("no event has the field `req.key`"),
-    );
+    judge(&file("7", "2"), &format!("{settings} key=req.key"), Refused("no event has the field `req.key`"));
 }
 
 #[test]
@@ -80,14 +70,14 @@ fn named_fields_are_not_guessed() {
     // `key` holds the client's API key, and `get` takes from a queue.
     let text =
         "client,op,key,slot,value,start,end\n1,write,a,x,1,10,20\n2,write,b,x,2,30,40\n1,read,a,x,1,50,60\n";
-    judge(text, "", Want::Valid);
-    judge(text, "key=slot", STALE);
-    judge(text, "key=", STALE);
-    judge(text, "key=slot,key", Want::Valid);
+    judge(text, "", Valid);
+    judge(text, "key=slot", Broken(NotLinearizable));
+    judge(text, "key=", Broken(NotLinearizable));
+    judge(text, "key=slot,key", Valid);
     let swapped = text.replace("write", "W").replace("read", "write");
-    judge(&swapped, "key=slot function.write=W function.read=write", STALE);
+    judge(&swapped, "key=slot function.write=W function.read=write", Broken(NotLinearizable));
     let missing = "client,op,value,start,end\n1,read,-7,1,2\n1,write,1,10,20\n1,read,1,50,60\n";
-    judge(missing, "result.absent=-7", Want::Valid);
+    judge(missing, "result.absent=-7", Valid);
 }
 
 #[test]
@@ -101,8 +91,8 @@ fn events_and_arguments_are_mapped() {
     };
     let settings = "process=n outcome=step function=did expected=alt value=neu function.cas=tausch function.write=setze \
                     function.read=lies outcome.invoke=go outcome.ok=fine outcome.fail=bad";
-    judge(&text(2), settings, Want::Valid);
-    judge(&text(1), settings, STALE);
+    judge(&text(2), settings, Valid);
+    judge(&text(1), settings, Broken(NotLinearizable));
 }
 
 #[test]
@@ -115,9 +105,9 @@ fn refusal_proposes_a_mapping_that_works() {
     for text in [table, &json] {
         let why = load(text, "").expect_err("a refusal");
         let proposed = why.lines().find(|line| line.starts_with("  --map ")).expect(&why);
-        judge(text, &proposed.replace("--map ", ""), STALE);
+        judge(text, &proposed.replace("--map ", ""), Broken(NotLinearizable));
     }
-    judge(&table.replace("read", "lies"), "", Want::Refused("as in --map function.read=lies: lies"));
+    judge(&table.replace("read", "lies"), "", Refused("as in --map function.read=lies: lies"));
 }
 
 #[test]
@@ -142,11 +132,7 @@ fn separator_in_a_time_needs_proof() {
         let marked = |times: [&str; 6]| times.map(|time| time.replace('_', mark));
         let with = |times, then: &dyn Fn([&str; 6])| then(marked(times).each_ref().map(String::as_str));
         with(["900", "950", "1_001", "1_020", "1_050", "1_100"], &|times| {
-            judge(
-                &table(times, 2),
-                "",
-                Want::Refused("may be 1020 or 1.020, and the other times do not tell"),
-            );
+            judge(&table(times, 2), "", Refused("may be 1020 or 1.020, and the other times do not tell"));
             in_sequence(times, &format!("thousands={mark}"));
         });
         for decided in [
@@ -165,7 +151,7 @@ fn separator_in_a_time_needs_proof() {
             judge(
                 &table(times, 2),
                 &format!("thousands={mark}"),
-                Want::Refused("is no number with the decimal mark"),
+                Refused("is no number with the decimal mark"),
             );
         });
     }
@@ -177,7 +163,7 @@ fn zones_and_dates_need_proof() {
         let [a, b, c] = times.map(|time| [time.replace('S', "0"), time.replace('S', "1")]);
         then([&a[0], &a[1], &b[0], &b[1], &c[0], &c[1]]);
     };
-    let refused = |times: [&str; 6], why| judge(&table(times, 2), "", Want::Refused(why));
+    let refused = |times: [&str; 6], why| judge(&table(times, 2), "", Refused(why));
     at(["2024-03-04 10:00:0S UTC", "2024-03-04 11:00:1S CET", "2024-03-04 10:00:2S UTC"], &|times| {
         refused(times, "--map zone.CET=");
         in_sequence(times, "zone.CET=+01:00");
@@ -205,11 +191,11 @@ fn durations_are_added_in_the_unit_of_the_times() {
     let text = |start: &str, duration: &str| {
         format!("client,op,value,{start},{duration}\n1,write,1,0.5,1\n2,write,2,10.5,30\n3,read,1,20.5,1\n")
     };
-    judge(&text("start_ms", "duration_ms"), "", Want::Valid);
-    judge(&text("start", "duration"), "unit=ms", Want::Valid);
-    judge(&text("start", "duration"), "unit=ms duration-unit=us", STALE);
-    judge(&text("start", "duration"), "", Want::Refused("--map duration-unit=ms"));
+    judge(&text("start_ms", "duration_ms"), "", Valid);
+    judge(&text("start", "duration"), "unit=ms", Valid);
+    judge(&text("start", "duration"), "unit=ms duration-unit=us", Broken(NotLinearizable));
+    judge(&text("start", "duration"), "", Refused("--map duration-unit=ms"));
     let days = "client,op,value,start,duration_s\n1,write,1,45355.1,2\n2,write,2,45355.2,2\n3,read,1,45355.3,2\n4,write,3,45355.4,\n";
-    judge(days, "", Want::Refused("may count seconds, or days"));
-    judge(days, "unit=d", STALE);
+    judge(days, "", Refused("may count seconds, or days"));
+    judge(days, "unit=d", Broken(NotLinearizable));
 }

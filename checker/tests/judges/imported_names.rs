@@ -1,8 +1,8 @@
 //! Histories of other tools: names of fields and functions, and names of anomalies.
 
-use checker::AnomalyKind as Kind;
+use checker::AnomalyKind::*;
 
-use crate::imported_histories::{Want, calls, compare, judge, load};
+use crate::imported_histories::{Want, Want::*, calls, compare, judge, load};
 
 /// Two writes and a stale read, in JSON.
 fn stale_read() -> String {
@@ -18,7 +18,7 @@ fn stale_read() -> String {
 #[test]
 fn fields_and_functions_have_their_common_names() {
     let text = stale_read();
-    judge(&text, Want::Broken(Kind::NotLinearizable));
+    judge(&text, Broken(NotLinearizable));
     for (from, to) in [
         ("\"value\"", "\"val\""),
         ("\"value\"", "\"v\""),
@@ -28,7 +28,7 @@ fn fields_and_functions_have_their_common_names() {
         ("\"write\"", "\"WRITE\""),
         ("\"write\"", "\"set\""),
     ] {
-        judge(&text.replace(from, to), Want::Broken(Kind::NotLinearizable));
+        judge(&text.replace(from, to), Broken(NotLinearizable));
     }
     // Each client has its own register.
     let keyed = |field: &str| {
@@ -36,40 +36,37 @@ fn fields_and_functions_have_their_common_names() {
         lines.map(|(line, key)| line.replace("}", &format!(",\"{field}\":\"{key}\"}}\n"))).collect::<String>()
     };
     for field in ["key", "k", "register", "Key"] {
-        judge(&keyed(field), Want::Valid);
+        judge(&keyed(field), Valid);
     }
     // The field may be important.
     let (unknown, history) = (keyed("shelf"), load(&keyed("shelf")).expect("reads"));
-    judge(&unknown, Want::Unknown("whether the field `shelf` names what each call is about"));
+    judge(&unknown, Unknown("whether the field `shelf` names what each call is about"));
     assert_eq!(history.origin().rest().get("fields `shelf` without a known meaning"), Some(&6));
 }
 
 #[test]
 fn writes_without_a_value_prove_nothing() {
-    judge(&stale_read().replace("\"value\"", "\"blob\""), Want::Unknown("no writes were asked for"));
+    judge(&stale_read().replace("\"value\"", "\"blob\""), Unknown("no writes were asked for"));
     for (change, look) in [("add", "contains"), ("append", "read")] {
         let asked = "{:process 1 :type :invoke :f F :value 7} {:process 1 :type :fail :f F :value 7}\n";
         let failed = asked.replace('F', &format!(":{change}"));
         let found = if look == "read" { "nil" } else { "false" };
-        judge(&(failed + &calls(&[("0", look, "0", found)])), Want::Unknown("none of 1 writes succeeded"));
+        judge(&(failed + &calls(&[("0", look, "0", found)])), Unknown("none of 1 writes succeeded"));
     }
     judge(
         &calls(&[("0", "add", "1", "nil"), ("0", "remove", "1", "nil")]),
-        Want::Unknown("no reads after the first write"),
+        Unknown("no reads after the first write"),
     );
     // Some clients choose the value only when they send it.
-    judge(&calls(&[("0", "write", "nil", "5"), ("1", "read", "nil", "5")]), Want::Valid);
-    judge(&calls(&[("0", "write", "nil", "5"), ("1", "read", "nil", "6")]), Want::Broken(Kind::PhantomValue));
+    judge(&calls(&[("0", "write", "nil", "5"), ("1", "read", "nil", "5")]), Valid);
+    judge(&calls(&[("0", "write", "nil", "5"), ("1", "read", "nil", "6")]), Broken(PhantomValue));
 }
 
 #[test]
 fn whole_numbers_may_be_text() {
-    judge(&calls(&[("0", "write", "1", "1"), ("1", "read", "nil", "\"1\"")]), Want::Valid);
-    judge(&calls(&[("0", "add", "1", "1"), ("1", "read", "nil", "[\"1\"]")]), Want::Valid);
-    judge(
-        &calls(&[("0", "write", "1", "1"), ("1", "read", "nil", "\"01\"")]),
-        Want::Broken(Kind::PhantomValue),
-    );
+    judge(&calls(&[("0", "write", "1", "1"), ("1", "read", "nil", "\"1\"")]), Valid);
+    judge(&calls(&[("0", "add", "1", "1"), ("1", "read", "nil", "[\"1\"]")]), Valid);
+    judge(&calls(&[("0", "write", "1", "1"), ("1", "read", "nil", "\"01\"")]), Broken(PhantomValue));
 }
 
 #[test]
@@ -88,25 +85,25 @@ fn queue_that_ends_empty_must_have_given_out_everything() {
     let refused = exhausted.replace(":exhausted", ":connection-refused");
     let drain = calls(&[("2", "drain", "nil", "[]")]);
     for found in [&empty, exhausted, &drain] {
-        judge(&(calls(&two) + found), Want::Broken(Kind::LostElement));
-        judge(&(calls(&one) + &calls(&two) + found), Want::Valid);
+        judge(&(calls(&two) + found), Broken(LostElement));
+        judge(&(calls(&one) + &calls(&two) + found), Valid);
     }
-    judge(&(calls(&one) + &refused), Want::Valid);
+    judge(&(calls(&one) + &refused), Valid);
     // The element may have gone to a consumer that timed out, but only one.
     let timed_out = "{:process 5 :type :invoke :f :dequeue} {:process 5 :type :info :f :dequeue}\n";
-    judge(&(timed_out.to_owned() + &calls(&two) + &drain), Want::Valid);
-    judge(&(timed_out.to_owned() + &drain), Want::Broken(Kind::LostElement));
+    judge(&(timed_out.to_owned() + &calls(&two) + &drain), Valid);
+    judge(&(timed_out.to_owned() + &drain), Broken(LostElement));
     // An element that was put in twice must come out twice.
     judge(
         &(calls(&[("0", "enqueue", "2", "2")]) + &calls(&one) + &calls(&two) + &drain),
-        Want::Broken(Kind::LostElement),
+        Broken(LostElement),
     );
     // A queue without an order may be found empty by mistake.
     let late = calls(&one) + &empty + &calls(&two);
     compare(
         "late",
         &load(&(calls(&[("0", "enqueue", "1", "1"), ("0", "enqueue", "2", "2")]) + &late)).expect("reads"),
-        Want::Valid,
+        Valid,
     );
 }
 
@@ -115,28 +112,28 @@ fn anomalies_of_logs_and_members_are_named() {
     let log = |offset: &'static str, found: &'static str| {
         calls(&[("0", "append", "7", "0"), ("0", "append", "8", "1"), ("1", "read", offset, found)])
     };
-    judge(&log("1", "8"), Want::Valid);
-    judge(&log("1", "nil"), Want::Broken(Kind::LostElement));
+    judge(&log("1", "8"), Valid);
+    judge(&log("1", "nil"), Broken(LostElement));
     let offsets = |first: &'static str, second: &'static str| {
         let appends = [("0", "append", "7", "0"), ("0", "append", "8", first), ("1", "append", "9", second)];
         calls(&appends) + &calls(&[("1", "read", "0", "7")])
     };
-    judge(&offsets("1", "1"), Want::Broken(Kind::DuplicateOffset));
-    judge(&offsets("2", "1"), Want::Broken(Kind::OffsetWentBack));
+    judge(&offsets("1", "1"), Broken(DuplicateOffset));
+    judge(&offsets("2", "1"), Broken(OffsetWentBack));
     // The client repeats the element instead of telling its offset.
-    judge(&calls(&[("0", "append", "7", "7"), ("1", "read", "0", "7")]), Want::Valid);
-    judge(&log("1", "9"), Want::Broken(Kind::PhantomElement));
-    judge(&(log("0", "7") + &calls(&[("1", "read", "1", "7")])), Want::Broken(Kind::DuplicateElement));
-    judge(&(log("1", "nil") + &calls(&[("1", "read", "1", "8")])), Want::Broken(Kind::StaleElement));
+    judge(&calls(&[("0", "append", "7", "7"), ("1", "read", "0", "7")]), Valid);
+    judge(&log("1", "9"), Broken(PhantomElement));
+    judge(&(log("0", "7") + &calls(&[("1", "read", "1", "7")])), Broken(DuplicateElement));
+    judge(&(log("1", "nil") + &calls(&[("1", "read", "1", "8")])), Broken(StaleElement));
     let members = |first: &'static str, then: &'static str| {
         calls(&[("0", "add", "7", "nil"), ("1", "contains", "7", first), ("1", "contains", "8", then)])
     };
-    judge(&members("true", "false"), Want::Valid);
-    judge(&calls(&[("0", "add", ":a", ":a"), ("1", "contains", ":a", "true")]), Want::Valid);
-    judge(&members("false", "false"), Want::Broken(Kind::LostElement));
-    judge(&members("true", "true"), Want::Broken(Kind::PhantomElement));
+    judge(&members("true", "false"), Valid);
+    judge(&calls(&[("0", "add", ":a", ":a"), ("1", "contains", ":a", "true")]), Valid);
+    judge(&members("false", "false"), Broken(LostElement));
+    judge(&members("true", "true"), Broken(PhantomElement));
     let failed = "{:process 3 :type :invoke :f :add :value 8} {:process 3 :type :fail :f :add :value 8}\n";
-    judge(&(failed.to_owned() + &members("true", "true")), Want::Broken(Kind::FailedOpObserved));
+    judge(&(failed.to_owned() + &members("true", "true")), Broken(FailedOpObserved));
 }
 
 #[test]
@@ -144,8 +141,8 @@ fn long_fork_reads_only_written_values() {
     let read = |found: &'static str| {
         calls(&[("0", "write", "[[:w 0 1]]", "[[:w 0 1]]"), ("1", "read", "[[:r 0 nil] [:r 1 nil]]", found)])
     };
-    judge(&read("[[:r 0 1] [:r 1 nil]]"), Want::Valid);
-    judge(&read("[[:r 0 7] [:r 1 nil]]"), Want::Broken(Kind::PhantomValue));
+    judge(&read("[[:r 0 1] [:r 1 nil]]"), Valid);
+    judge(&read("[[:r 0 7] [:r 1 nil]]"), Broken(PhantomValue));
 }
 
 #[test]
@@ -153,9 +150,9 @@ fn values_of_locks_may_be_names_of_locks() {
     let two = |first: &'static str, second: &'static str| {
         calls(&[("0", "lock", first, first), ("1", "lock", second, second), ("0", "unlock", first, first)])
     };
-    judge(&two("nil", "nil"), Want::Broken(Kind::TwoHolders));
-    judge(&two(":a", ":a"), Want::Broken(Kind::TwoHolders));
-    judge(&two(":a", ":b"), Want::Unknown("name the lock in the field `key`"));
+    judge(&two("nil", "nil"), Broken(TwoHolders));
+    judge(&two(":a", ":a"), Broken(TwoHolders));
+    judge(&two(":a", ":b"), Unknown("name the lock in the field `key`"));
 }
 
 #[test]
@@ -167,42 +164,40 @@ fn balances_and_ids_may_be_missing() {
             ("0", "read", "nil", found),
         ])
     };
-    judge(&bank("[5 15]"), Want::Valid);
-    judge(&bank("[5 10]"), Want::Broken(Kind::WrongTotal));
-    judge(&bank("[5 nil]"), Want::Broken(Kind::WrongTotal));
-    judge(&bank("{\"0\" \"5\", \"1\" 15.0}"), Want::Valid);
+    judge(&bank("[5 15]"), Valid);
+    judge(&bank("[5 10]"), Broken(WrongTotal));
+    judge(&bank("[5 nil]"), Broken(WrongTotal));
+    judge(&bank(r#"{"0" "5", "1" 15.0}"#), Valid);
     let ids =
         |second: &'static str| calls(&[("0", "generate", "nil", "1"), ("1", "generate", "nil", second)]);
-    judge(&ids("2"), Want::Valid);
-    judge(&ids("1"), Want::Broken(Kind::DuplicateId));
-    judge(&ids("nil"), Want::Unknown("two ids"));
+    judge(&ids("2"), Valid);
+    judge(&ids("1"), Broken(DuplicateId));
+    judge(&ids("nil"), Unknown("two ids"));
     let counter =
         load(&calls(&[("0", "add", "\"5\"", "nil"), ("1", "read", "nil", "\"5\"")])).expect("reads");
-    compare("quoted numbers", &counter.with_scenario("counter"), Want::Valid);
+    compare("quoted numbers", &counter.with_scenario("counter"), Valid);
 }
 
 #[test]
 fn workloads_of_jepsens_library_are_known() {
     // jepsen.tests.adya
     let insert = |process, ids| (process, "insert", ids, ids);
-    judge(&calls(&[insert("0", "[1 [nil 1]]"), insert("1", "[1 [2 nil]]")]), Want::Broken(Kind::G2));
+    judge(&calls(&[insert("0", "[1 [nil 1]]"), insert("1", "[1 [2 nil]]")]), Broken(G2));
     let one = insert("0", "[1 [nil 1]]");
-    judge(&(calls(&[one]) + &calls(&[insert("1", "[1 [2 nil]]")]).replace(":ok", ":fail")), Want::Valid);
+    judge(&(calls(&[one]) + &calls(&[insert("1", "[1 [2 nil]]")]).replace(":ok", ":fail")), Valid);
     // jepsen.tests.causal
-    for (last, want) in
-        [("[0 1]", Want::Unknown("set it with --initial 0")), ("[0 0]", Want::Broken(Kind::PhantomValue))]
-    {
+    for (last, want) in [("[0 1]", Unknown("set it with --initial 0")), ("[0 0]", Broken(PhantomValue))] {
         let first = ("0", "read-init", "[0 nil]", "[0 0]");
         judge(&calls(&[first, ("0", "write", "[0 1]", "[0 1]"), ("0", "read", "[0 nil]", last)]), want);
     }
     // jepsen.tests.kafka
     for (polled, want) in [
-        ("{0 [[0 7] [2 8]], 1 [[0 9]]}", Want::Valid),
+        ("{0 [[0 7] [2 8]], 1 [[0 9]]}", Valid),
         // The last message was not polled, which is no loss yet.
-        ("{0 [[0 7]]}", Want::Unknown("not observed: a read of each log to its end")),
-        ("{0 [[2 8]]}", Want::Broken(Kind::LostElement)),
-        ("{0 [[0 8]]}", Want::Broken(Kind::DuplicateOffset)),
-        ("{0 [[0 7] [2 8] [3 10]]}", Want::Broken(Kind::PhantomElement)),
+        ("{0 [[0 7]]}", Unknown("not observed: a read of each log to its end")),
+        ("{0 [[2 8]]}", Broken(LostElement)),
+        ("{0 [[0 8]]}", Broken(DuplicateOffset)),
+        ("{0 [[0 7] [2 8] [3 10]]}", Broken(PhantomElement)),
     ] {
         let txn = (
             "0",
@@ -226,14 +221,14 @@ fn workloads_of_jepsens_library_are_known() {
 #[test]
 fn reads_in_another_form_than_writes_are_not_compared() {
     for (added, found, want) in [
-        ("1", "[\"1\"]", Want::Valid),
-        ("1", "[2]", Want::Broken(Kind::PhantomElement)),
+        ("1", "[\"1\"]", Valid),
+        ("1", "[2]", Broken(PhantomElement)),
         (
             "{:id 1}",
             "[{:id 1, :node 2}]",
-            Want::Unknown("reads find maps of id, node, but maps of id were written"),
+            Unknown("reads find maps of id, node, but maps of id were written"),
         ),
-        ("1", "[\"row-1\"]", Want::Unknown("reads find text, but numbers were written")),
+        ("1", "[\"row-1\"]", Unknown("reads find text, but numbers were written")),
     ] {
         judge(&calls(&[("0", "add", added, added), ("0", "read", "nil", found)]), want);
     }
@@ -256,7 +251,7 @@ fn steps_of_transactions_have_their_common_names() {
     };
     for (append, read) in [("append", "r"), ("APPEND", "R"), (" append", "Read ")] {
         let text = lost_append(append, read).concat();
-        judge(&text, Want::Broken(Kind::GSingleRealtime));
+        judge(&text, Broken(GSingleRealtime));
         assert_eq!(load(&text).expect("reads").operations()[0].process, 0, "1.0 is the number 1");
     }
 }

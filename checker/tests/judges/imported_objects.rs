@@ -58,121 +58,100 @@ const NULL: Value = Value::Null;
 
 #[test]
 fn queues_locks_and_counters() {
-    read_as(
-        decode::queue,
-        |op| op.action,
-        vec![
-            (("enqueue", json!(1), Some(NULL)), QueueAction::Put(1)),
-            (("push", json!(1), None), QueueAction::Put(1)),
-            (("pop", NULL, Some(json!(2))), QueueAction::Take(Some(2))),
-            (("dequeue", NULL, Some(NULL)), QueueAction::Take(None)),
-            (("dequeue", NULL, None), QueueAction::TakeUnknown),
-        ],
-        vec![
-            (("drain", NULL, Some(json!("exhausted"))), "a drain answers the elements that it took"),
-            (("peek", NULL, Some(NULL)), "no function `peek`"),
-        ],
-    );
-    read_as(
-        decode::mutex,
-        |op| op.action,
-        vec![
-            (("acquire", NULL, Some(NULL)), MutexAction::Acquire),
-            (("release", NULL, None), MutexAction::Release),
-        ],
-        vec![(("lock", NULL, Some(NULL)), "no function `lock`")],
-    );
-    read_as(
-        decode::counter,
-        |op| op.action,
-        vec![
-            (("add", json!(-2), None), CounterAction::Add(-2)),
-            (("read", NULL, Some(json!(7))), CounterAction::Read(7)),
-            (("read", NULL, None), CounterAction::Read(0)),
-        ],
-        vec![
-            (("add", NULL, None), "null is not a whole number"),
-            (("read", NULL, Some(json!([1]))), "[1] is not a whole number"),
-            (("reset", NULL, Some(NULL)), "no function `reset`"),
-        ],
-    );
+    let good = vec![
+        (("enqueue", json!(1), Some(NULL)), QueueAction::Put(1)),
+        (("push", json!(1), None), QueueAction::Put(1)),
+        (("pop", NULL, Some(json!(2))), QueueAction::Take(Some(2))),
+        (("dequeue", NULL, Some(NULL)), QueueAction::Take(None)),
+        (("dequeue", NULL, None), QueueAction::TakeUnknown),
+    ];
+    let bad = vec![
+        (("drain", NULL, Some(json!("exhausted"))), "a drain answers the elements that it took"),
+        (("peek", NULL, Some(NULL)), "no function `peek`"),
+    ];
+    read_as(decode::queue, |op| op.action, good, bad);
+    let good = vec![
+        (("acquire", NULL, Some(NULL)), MutexAction::Acquire),
+        (("release", NULL, None), MutexAction::Release),
+    ];
+    let bad = vec![(("lock", NULL, Some(NULL)), "no function `lock`")];
+    read_as(decode::mutex, |op| op.action, good, bad);
+    let good = vec![
+        (("add", json!(-2), None), CounterAction::Add(-2)),
+        (("read", NULL, Some(json!(7))), CounterAction::Read(7)),
+        (("read", NULL, None), CounterAction::Read(0)),
+    ];
+    let bad = vec![
+        (("add", NULL, None), "null is not a whole number"),
+        (("read", NULL, Some(json!([1]))), "[1] is not a whole number"),
+        (("reset", NULL, Some(NULL)), "no function `reset`"),
+    ];
+    read_as(decode::counter, |op| op.action, good, bad);
 }
 
 #[test]
 fn sets_by_element_and_logs() {
-    read_as(
-        decode::members,
-        |op| op.action,
-        vec![
-            (("add", json!(1), Some(json!(true))), MembersAction::Add(Some(true))),
-            (("add", json!(1), Some(NULL)), MembersAction::Add(None)),
-            (("remove", json!(1), Some(json!(1))), MembersAction::Remove(None)),
-            (("contains", json!(1), Some(json!(false))), MembersAction::Contains(false)),
-            (("contains", json!(1), None), MembersAction::Contains(false)),
-        ],
-        vec![
-            (("add", json!(1), Some(json!("yes"))), "the answer is true, false or nothing, not \"yes\""),
-            (("contains", json!(1), Some(NULL)), "`contains` answers true or false"),
-            (("toggle", json!(1), Some(NULL)), "no function `toggle`"),
-        ],
-    );
-    read_as(
-        decode::log,
-        |op| op.action,
-        vec![
-            (("append", json!(5), Some(json!(0))), LogAction::Append { element: 5, offset: Some(0) }),
-            (("append", json!(5), None), LogAction::Append { element: 5, offset: None }),
-            (("read", json!(3), Some(json!(8))), LogAction::Read { offset: 3, found: Some(8) }),
-            (("read", json!(3), Some(NULL)), LogAction::Read { offset: 3, found: None }),
-        ],
-        vec![
-            (("append", json!(5), Some(json!(-1))), "-1 is no offset, which counts from 0"),
-            (("read", json!(-1), None), "-1 is no offset"),
-            (("truncate", json!(0), Some(NULL)), "no function `truncate`"),
-        ],
-    );
+    let good = vec![
+        (("add", json!(1), Some(json!(true))), MembersAction::Add(Some(true))),
+        (("add", json!(1), Some(NULL)), MembersAction::Add(None)),
+        (("remove", json!(1), Some(json!(1))), MembersAction::Remove(None)),
+        (("contains", json!(1), Some(json!(false))), MembersAction::Contains(false)),
+        (("contains", json!(1), None), MembersAction::Contains(false)),
+    ];
+    let bad = vec![
+        (("add", json!(1), Some(json!("yes"))), "the answer is true, false or nothing, not \"yes\""),
+        (("contains", json!(1), Some(NULL)), "`contains` answers true or false"),
+        (("toggle", json!(1), Some(NULL)), "no function `toggle`"),
+    ];
+    read_as(decode::members, |op| op.action, good, bad);
+    let good = vec![
+        (("append", json!(5), Some(json!(0))), LogAction::Append { element: 5, offset: Some(0) }),
+        (("append", json!(5), None), LogAction::Append { element: 5, offset: None }),
+        (("read", json!(3), Some(json!(8))), LogAction::Read { offset: 3, found: Some(8) }),
+        (("read", json!(3), Some(NULL)), LogAction::Read { offset: 3, found: None }),
+    ];
+    let bad = vec![
+        (("append", json!(5), Some(json!(-1))), "-1 is no offset, which counts from 0"),
+        (("read", json!(-1), None), "-1 is no offset"),
+        (("truncate", json!(0), Some(NULL)), "no function `truncate`"),
+    ];
+    read_as(decode::log, |op| op.action, good, bad);
 }
 
 #[test]
 fn strings_and_registers_that_are_accessed_together() {
     let text = |text: &str| text.to_owned();
-    read_as(
-        decode::strings,
-        |op| op.action.clone(),
-        vec![
-            (("get", NULL, Some(json!("ab"))), StringAction::Get(text("ab"))),
-            (("get", NULL, Some(NULL)), StringAction::Get(text(""))),
-            (("get", NULL, None), StringAction::Get(text(""))),
-            (("put", json!("a"), Some(NULL)), StringAction::Put(text("a"))),
-            (("append", NULL, Some(NULL)), StringAction::Append(text(""))),
-        ],
-        vec![
-            (("get", NULL, Some(json!([1]))), "[1] is not text"),
-            (("put", json!(["a"]), None), "[\"a\"] is not text"),
-            (("append", json!(true), None), "true is not text"),
-            (("cut", NULL, Some(NULL)), "no function `cut`"),
-        ],
-    );
+    let good = vec![
+        (("get", NULL, Some(json!("ab"))), StringAction::Get(text("ab"))),
+        (("get", NULL, Some(NULL)), StringAction::Get(text(""))),
+        (("get", NULL, None), StringAction::Get(text(""))),
+        (("put", json!("a"), Some(NULL)), StringAction::Put(text("a"))),
+        (("append", NULL, Some(NULL)), StringAction::Append(text(""))),
+    ];
+    let bad = vec![
+        (("get", NULL, Some(json!([1]))), "[1] is not text"),
+        (("put", json!(["a"]), None), "[\"a\"] is not text"),
+        (("append", json!(true), None), "true is not text"),
+        (("cut", NULL, Some(NULL)), "no function `cut`"),
+    ];
+    read_as(decode::strings, |op| op.action.clone(), good, bad);
     let (key, step) = ("k".into(), json!([["r", "k", null]]));
     let read = |found| vec![MultiRegisterStep::Read { key: "k".into(), found }];
-    read_as(
-        decode::multi_register,
-        |op| op.0.clone(),
-        vec![
-            (("txn", step.clone(), Some(json!([["r", "k", 4]]))), read(Some(Some(4)))),
-            (("txn", step.clone(), Some(step.clone())), read(Some(None))),
-            (("txn", step.clone(), None), read(None)),
-            (("txn", json!([["w", "k", 1]]), None), vec![MultiRegisterStep::Write { key, value: 1 }]),
-        ],
-        vec![
-            (("txn", step.clone(), Some(NULL)), "a transaction answers its steps"),
-            (("txn", step, Some(json!([["r", "x", 4]]))), "has other steps than the request"),
-            (("txn", json!("r k"), Some(NULL)), "a transaction is an array of steps"),
-            (("txn", json!([["r", "k"]]), None), "a step is [\"r\" or \"w\", key, value], not [\"r\",\"k\"]"),
-            (("txn", json!([["x", "k", 1]]), None), "a step is"),
-            (("txn", json!([7]), None), "not 7"),
-        ],
-    );
+    let good = vec![
+        (("txn", step.clone(), Some(json!([["r", "k", 4]]))), read(Some(Some(4)))),
+        (("txn", step.clone(), Some(step.clone())), read(Some(None))),
+        (("txn", step.clone(), None), read(None)),
+        (("txn", json!([["w", "k", 1]]), None), vec![MultiRegisterStep::Write { key, value: 1 }]),
+    ];
+    let bad = vec![
+        (("txn", step.clone(), Some(NULL)), "a transaction answers its steps"),
+        (("txn", step, Some(json!([["r", "x", 4]]))), "has other steps than the request"),
+        (("txn", json!("r k"), Some(NULL)), "a transaction is an array of steps"),
+        (("txn", json!([["r", "k"]]), None), "a step is [\"r\" or \"w\", key, value], not [\"r\",\"k\"]"),
+        (("txn", json!([["x", "k", 1]]), None), "a step is"),
+        (("txn", json!([7]), None), "not 7"),
+    ];
+    read_as(decode::multi_register, |op| op.0.clone(), good, bad);
 }
 
 fn log(lines: &[&str]) -> Result<History, String> {

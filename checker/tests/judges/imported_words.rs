@@ -1,8 +1,8 @@
 //! Histories of other tools: words and flags for what a call did, and names of what it was about.
 
-use checker::AnomalyKind as Kind;
+use checker::AnomalyKind::*;
 
-use crate::imported_histories::{Want, judge};
+use crate::imported_histories::{Want::*, calls, judge};
 
 /// A table of whole calls, one after the other: client, function, and the other columns.
 fn table(columns: &str, rows: &[&str]) -> String {
@@ -15,21 +15,18 @@ fn nothing_has_many_names() {
     for nothing in ["(nil)", "<nil>", "undefined", "N/A", "-", "NOT_FOUND", "not found", "KeyError"] {
         let read = format!("1,get,x,{nothing}");
         let text = |last: &str| table("key,value", &["1,set,x,a", "2,get,x,a", last, &read]);
-        judge(&text("1,del,x,"), Want::Valid);
-        judge(&text("1,set,x,b"), Want::Broken(Kind::NotLinearizable));
+        judge(&text("1,del,x,"), Valid);
+        judge(&text("1,set,x,b"), Broken(NotLinearizable));
     }
     // A word that was written is a value.
     let text = |last: &str| table("key,value", &["1,set,x,missing", "2,get,x,missing", "1,del,x,", last]);
-    judge(&text("1,get,x,"), Want::Valid);
-    judge(&text("1,get,x,missing"), Want::Broken(Kind::NotLinearizable));
+    judge(&text("1,get,x,"), Valid);
+    judge(&text("1,get,x,missing"), Broken(NotLinearizable));
     for error in ["redis: nil", "sql: no rows in result set", "NoNode for x", "HTTP 404"] {
         let gone = format!("1,get,x,,{error}");
-        judge(
-            &table("key,value,error", &["1,put,x,a,", "1,get,x,a,", &gone]),
-            Want::Broken(Kind::NotLinearizable),
-        );
+        judge(&table("key,value,error", &["1,put,x,a,", "1,get,x,a,", &gone]), Broken(NotLinearizable));
     }
-    judge(&table("key,value,error", &["1,put,x,a,", "1,get,x,a,", "1,get,x,,no such host"]), Want::Valid);
+    judge(&table("key,value,error", &["1,put,x,a,", "1,get,x,a,", "1,get,x,,no such host"]), Valid);
 }
 
 #[test]
@@ -37,22 +34,22 @@ fn answers_tell_what_was_refused() {
     for refusal in ["NOT_STORED", "CONFLICT", "VersionMismatch"] {
         let second = format!("2,set,x,b,{refusal}");
         let text = |second: &str| table("key,value,result", &["1,set,x,a,STORED", second, "2,get,x,,a"]);
-        judge(&text(&second), Want::Valid);
-        judge(&text("2,set,x,b,STORED"), Want::Broken(Kind::NotLinearizable));
+        judge(&text(&second), Valid);
+        judge(&text("2,set,x,b,STORED"), Broken(NotLinearizable));
     }
     let held = |second: &str| table("lock,result", &["1,tryLock,L,OK", &format!("2,tryLock,L,{second}")]);
     for refusal in ["WAIT", "0", "EWOULDBLOCK", "locked", ""] {
-        judge(&held(refusal), Want::Valid);
+        judge(&held(refusal), Valid);
     }
-    judge(&held("OK"), Want::Broken(Kind::TwoHolders));
-    judge(&table("lock,result", &["1,lock,L,locked", "1,unlock,L,OK", "2,lock,L,locked"]), Want::Valid);
+    judge(&held("OK"), Broken(TwoHolders));
+    judge(&table("lock,result", &["1,lock,L,locked", "1,unlock,L,OK", "2,lock,L,locked"]), Valid);
     let cas = |second: &str| {
         let second = format!("2,cas,x,,1,3,{second}");
         table("key,value,old,new,result", &["1,write,x,1,,,", "2,cas,x,,1,2,ok", &second, "1,read,x,,,,2"])
     };
-    judge(&cas("conflict"), Want::Valid);
-    judge(&cas("ok"), Want::Broken(Kind::NotLinearizable));
-    judge(&table("lock,", &["1,lock,L,", "1,lock,L,", "1,unlock,L,"]), Want::Unknown("may acquire it again"));
+    judge(&cas("conflict"), Valid);
+    judge(&cas("ok"), Broken(NotLinearizable));
+    judge(&table("lock,", &["1,lock,L,", "1,lock,L,", "1,unlock,L,"]), Unknown("may acquire it again"));
 }
 
 #[test]
@@ -62,17 +59,17 @@ fn a_status_of_unknown_meaning_proves_nothing() {
         table("key,value,status", &["1,write,x,1,ok", &write, &read])
     };
     for success in ["written", "OK (1 row)", "INSERT 0 1"] {
-        judge(&text(success, "2"), Want::Valid);
-        judge(&text(success, "1"), Want::Broken(Kind::NotLinearizable));
+        judge(&text(success, "2"), Valid);
+        judge(&text(success, "1"), Broken(NotLinearizable));
     }
-    judge(&text("queued", "2"), Want::Valid);
-    judge(&text("queued", "1"), Want::Unknown("whether the status `queued` means that a call succeeded"));
+    judge(&text("queued", "2"), Valid);
+    judge(&text("queued", "1"), Unknown("whether the status `queued` means that a call succeeded"));
     for open in ["timed out", "connection reset"] {
-        judge(&text(open, "1"), Want::Valid);
-        judge(&text(open, "2"), Want::Valid);
+        judge(&text(open, "1"), Valid);
+        judge(&text(open, "2"), Valid);
     }
     let undone = ["1,write,x,1,", "1,write,x,2,could not serialize access", "2,read,x,2,"];
-    judge(&table("key,value,error", &undone), Want::Broken(Kind::FailedOpObserved));
+    judge(&table("key,value,error", &undone), Broken(FailedOpObserved));
 }
 
 #[test]
@@ -81,17 +78,17 @@ fn objects_may_have_a_field_of_another_name() {
         let text = |last: &str| {
             table(&format!("{field},value"), &["1,write,p,1", "1,write,q,2", "2,read,p,1", last])
         };
-        judge(&text("2,read,q,2"), Want::Valid);
-        judge(&text("2,read,q,1"), Want::Broken(Kind::PhantomValue));
+        judge(&text("2,read,q,2"), Valid);
+        judge(&text("2,read,q,1"), Broken(PhantomValue));
     }
     let buckets = |last: &str| {
         let rows = ["1,set,eu,x,a", "2,set,us,x,b", "2,get,eu,x,a", last];
         table("bucket,key,value", &rows)
     };
-    judge(&buckets("2,get,us,x,b"), Want::Unknown("make it a part of the `key`"));
-    judge(&buckets("1,get,us,x,a"), Want::Broken(Kind::NotLinearizable));
+    judge(&buckets("2,get,us,x,b"), Unknown("make it a part of the `key`"));
+    judge(&buckets("1,get,us,x,a"), Broken(NotLinearizable));
     let other = ["1,set,eu,x,a", "2,set,eu,x,b", "2,get,us,x,b"];
-    judge(&table("bucket,key,value", &other), Want::Unknown("make it a part of the `key`"));
+    judge(&table("bucket,key,value", &other), Unknown("make it a part of the `key`"));
 }
 
 #[test]
@@ -104,12 +101,12 @@ fn numbers_in_tables_keep_their_notation() {
                 [format!("1,write,{one},a"), format!("1,write,{other},b"), format!("2,read,{one},{found}")];
             table("key,value", &rows.each_ref().map(String::as_str))
         };
-        judge(&text("a"), Want::Valid);
-        judge(&text("b"), Want::Broken(Kind::PhantomValue));
+        judge(&text("a"), Valid);
+        judge(&text("b"), Broken(PhantomValue));
     }
-    judge(&table("key,value", &["1,write,x,7", "2,read,x,7.0"]), Want::Valid);
+    judge(&table("key,value", &["1,write,x,7", "2,read,x,7.0"]), Valid);
     // Databases shorten fractions.
-    judge(&table("key,value", &["1,write,x,2.50", "2,read,x,2.5"]), Want::Unknown("another encoding"));
+    judge(&table("key,value", &["1,write,x,2.50", "2,read,x,2.5"]), Unknown("another encoding"));
 }
 
 #[test]
@@ -119,22 +116,22 @@ fn a_client_keeps_its_order_within_a_moment() {
             "client,op,key,value,start,end\n1,write,x,1,5,5\n1,write,x,2,5,6\n3,read,x,1,5,5\n2,read,x,{found},9,9\n"
         )
     };
-    judge(&text(2), Want::Valid);
-    judge(&text(1), Want::Broken(Kind::NotLinearizable));
+    judge(&text(2), Valid);
+    judge(&text(1), Broken(NotLinearizable));
 }
 
 #[test]
 fn fields_of_a_value_name_no_object() {
     for field in ["version", "checksum", "retries", "cached"] {
         let text = |found: &str| table(&format!("key,value,{field}"), &["1,set,x,a,1", "1,set,x,b,2", found]);
-        judge(&text("2,get,x,b,2"), Want::Valid);
-        judge(&text("2,get,x,a,1"), Want::Broken(Kind::NotLinearizable));
+        judge(&text("2,get,x,b,2"), Valid);
+        judge(&text("2,get,x,a,1"), Broken(NotLinearizable));
     }
     let strong = |level: &str| {
         table("key,value,consistency", &["1,set,x,a,", "1,set,x,b,", &format!("2,get,x,a,{level}")])
     };
-    judge(&strong("strong"), Want::Broken(Kind::NotLinearizable));
-    judge(&strong("eventual"), Want::Unknown("whether `consistency` allows the answers"));
+    judge(&strong("strong"), Broken(NotLinearizable));
+    judge(&strong("eventual"), Unknown("whether `consistency` allows the answers"));
 }
 
 #[test]
@@ -144,7 +141,7 @@ fn a_success_is_no_total() {
     {
         let first = if second == "ok" { "1,add,3,ok" } else { "1,add,3,3" };
         let rows = [first.to_owned(), format!("2,add,4,{second}"), format!("1,read,,{found}")];
-        let want = if want == "valid" { Want::Valid } else { Want::Broken(Kind::WrongTotal) };
+        let want = if want == "valid" { Valid } else { Broken(WrongTotal) };
         judge(&table("value,result", &rows.each_ref().map(String::as_str)), want);
     }
 }
@@ -156,31 +153,28 @@ fn errors_have_many_names() {
             let second = format!("1,write,x,2,{error}");
             table(&format!("key,value,{name}"), &["1,write,x,1,", &second, "2,read,x,1,"])
         };
-        judge(&text("timed out"), Want::Valid);
-        judge(&text(""), Want::Broken(Kind::NotLinearizable));
+        judge(&text("timed out"), Valid);
+        judge(&text(""), Broken(NotLinearizable));
     }
 }
 
 #[test]
 fn functions_of_client_libraries_are_known() {
     for (put, take) in [("RPUSH", "LPOP"), ("lpush", "rpop"), ("enqueue", "dequeue")] {
-        let text = |found: &str| {
-            let rows = [format!("1,{put},q,a"), format!("1,{take},q,{found}")];
-            table("key,value", &rows.each_ref().map(String::as_str))
-        };
-        judge(&text("a"), Want::Valid);
-        judge(&text("b"), Want::Broken(Kind::PhantomElement));
+        let text =
+            |found: &str| table("key,value", &[&format!("1,{put},q,a"), &format!("1,{take},q,{found}")]);
+        judge(&text("a"), Valid);
+        judge(&text("b"), Broken(PhantomElement));
     }
     for [write, read] in [["setItem", "getItem"], ["upsert", "select"], ["insertOne", "findOne"]] {
         let text = |found: &str| {
-            let rows = [format!("1,{write},x,a"), "2,ping,x,".to_owned(), format!("2,{read},x,{found}")];
-            table("key,value", &rows.each_ref().map(String::as_str))
+            table("key,value", &[&format!("1,{write},x,a"), "2,ping,x,", &format!("2,{read},x,{found}")])
         };
-        judge(&text("a"), Want::Valid);
-        judge(&text("b"), Want::Broken(Kind::PhantomValue));
+        judge(&text("a"), Valid);
+        judge(&text("b"), Broken(PhantomValue));
     }
     let totals = table("key,value", &["1,incr,x,1", "2,incr,x,2", "1,get,x,2"]);
-    judge(&totals, Want::Unknown("the values of additions are the new totals"));
+    judge(&totals, Unknown("the values of additions are the new totals"));
 }
 
 #[test]
@@ -193,18 +187,18 @@ fn log_lines_and_drawn_tables_are_read() {
              time=1.4 level=INFO msg=ok client=2 op=get key=k value=\"{found}\"\n"
         )
     };
-    judge(&logfmt("a b"), Want::Valid);
-    judge(&logfmt("a"), Want::Broken(Kind::PhantomValue));
+    judge(&logfmt("a b"), Valid);
+    judge(&logfmt("a"), Broken(PhantomValue));
     let drawn = |found: u8| {
         format!(
             "| client | op | key | value | start | end |\n|---|---|---|---|---|---|\n| 1 | write | x | 1 | 1 | 2 |\n\
              | 2 | read | x | {found} | 3 | 4 |\n"
         )
     };
-    judge(&drawn(1), Want::Valid);
-    judge(&drawn(2), Want::Broken(Kind::PhantomValue));
-    judge("client,key,value,start,end\n1,x,1,1,2\n", Want::Refused("a table of events has a column `f`"));
-    judge("client,op,key,value,sent\n1,write,x,1,5\n", Want::Refused("needs its times `start` and `end`"));
+    judge(&drawn(1), Valid);
+    judge(&drawn(2), Broken(PhantomValue));
+    judge("client,key,value,start,end\n1,x,1,1,2\n", Refused("a table of events has a column `f`"));
+    judge("client,op,key,value,sent\n1,write,x,1,5\n", Refused("needs its times `start` and `end`"));
 }
 
 #[test]
@@ -219,8 +213,8 @@ fn a_client_may_have_several_requests_at_once() {
         let ended = event(2, "ok", "set", "b", "2") + &event(1, "ok", "set", "a", "1");
         begun + &ended + &event(3, "invoke", "get", "a", "null") + &event(3, "ok", "get", "a", found)
     };
-    judge(&text("1"), Want::Valid);
-    judge(&text("2"), Want::Broken(Kind::PhantomValue));
+    judge(&text("1"), Valid);
+    judge(&text("2"), Broken(PhantomValue));
 }
 
 #[test]
@@ -231,15 +225,15 @@ fn a_queue_is_only_judged_by_its_own_calls() {
         let rows = [one, two, taken("y"), taken("x"), format!("2,{take},,empty")];
         let text =
             |rows: &[String]| table("value,error", &rows.iter().map(String::as_str).collect::<Vec<_>>());
-        judge(&text(&rows), Want::Valid);
-        judge(&text(&[&rows[..3], &rows[4..]].concat()), Want::Broken(Kind::LostElement));
+        judge(&text(&rows), Valid);
+        judge(&text(&[&rows[..3], &rows[4..]].concat()), Broken(LostElement));
     }
     // A call that timed out at another queue took nothing here.
     let rows =
         ["1,enqueue,a,1,", "1,enqueue,a,2,", "2,dequeue,b,,timeout", "1,dequeue,a,1,", "1,dequeue,a,,empty"];
-    judge(&table("queue,value,error", &rows), Want::Broken(Kind::LostElement));
+    judge(&table("queue,value,error", &rows), Broken(LostElement));
     let rows = rows.map(|row| row.replace("2,dequeue,b", "2,dequeue,a"));
-    judge(&table("queue,value,error", &rows.each_ref().map(String::as_str)), Want::Valid);
+    judge(&table("queue,value,error", &rows.each_ref().map(String::as_str)), Valid);
 }
 
 #[test]
@@ -248,25 +242,22 @@ fn a_failed_call_may_give_a_reason() {
         let read = format!("1,read,{total},ok,");
         table("value,status,error", &["1,add,5,ok,", "1,add,2,fail,unavailable", &read])
     };
-    judge(&text(5), Want::Valid);
-    judge(&text(7), Want::Broken(Kind::WrongTotal));
+    judge(&text(5), Valid);
+    judge(&text(7), Broken(WrongTotal));
 }
 
 #[test]
 fn words_in_tables_may_be_values() {
     for word in ["none", "true", "false", "null"] {
-        let set = |found: &str| {
-            let rows = [format!("1,add,{word}"), format!("1,read,\"[\"\"{found}\"\"]\"")];
-            table("value", &rows.each_ref().map(String::as_str))
-        };
-        judge(&set(word), Want::Valid);
-        judge(&set("other"), Want::Broken(Kind::LostElement));
+        let set =
+            |found: &str| table("value", &[&format!("1,add,{word}"), &format!(r#"1,read,"[""{found}""]""#)]);
+        judge(&set(word), Valid);
+        judge(&set("other"), Broken(LostElement));
         let register = |found: &str| {
-            let rows = ["1,write,b".to_owned(), format!("1,write,{word}"), format!("2,read,{found}")];
-            table("value", &rows.each_ref().map(String::as_str))
+            table("value", &["1,write,b", &format!("1,write,{word}"), &format!("2,read,{found}")])
         };
-        judge(&register(word), Want::Valid);
-        judge(&register("b"), Want::Broken(Kind::NotLinearizable));
+        judge(&register(word), Valid);
+        judge(&register("b"), Broken(NotLinearizable));
     }
 }
 
@@ -278,38 +269,33 @@ fn flags_in_tables_are_answers() {
             &["1,add,x,true", "2,contains,x,true", "1,remove,x,true", last, "1,add,y,true"],
         )
     };
-    judge(&text("2,contains,x,false"), Want::Valid);
-    judge(&text("2,contains,x,true"), Want::Broken(Kind::NotLinearizable));
+    judge(&text("2,contains,x,false"), Valid);
+    judge(&text("2,contains,x,true"), Broken(NotLinearizable));
     let deleted = |last: &str| table("key,value", &["1,set,x,True", "1,get,x,true", "1,delete,x,None", last]);
-    judge(&deleted("2,get,x,None"), Want::Valid);
-    judge(&deleted("2,get,x,true"), Want::Broken(Kind::NotLinearizable));
+    judge(&deleted("2,get,x,None"), Valid);
+    judge(&deleted("2,get,x,true"), Broken(NotLinearizable));
 }
 
 #[test]
 fn the_key_may_be_the_first_argument_of_any_call() {
     let text = |all: &[(&str, &str, &str)]| {
-        let call = |(f, asked, answered): &(&str, &str, &str)| {
-            format!(
-                "{{:process 0 :type :invoke :f :{f} :value {asked}}}\n{{:process 0 :type :ok :f :{f} :value {answered}}}\n"
-            )
-        };
-        all.iter().map(call).collect::<String>()
+        calls(&Vec::from_iter(all.iter().map(|&(f, asked, answered)| ("0", f, asked, answered))))
     };
     for [put, take] in [["push", "pop"], ["enqueue", "dequeue"]] {
         let puts = [(put, "[:a 1]", "[:a 1]"), (put, "[:b 2]", "[:b 2]")];
         let takes = |one| [(take, "[:a nil]", one), (take, "[:b nil]", "[:b 2]")];
-        judge(&text(&[puts, takes("[:a 1]")].concat()), Want::Valid);
-        judge(&text(&[puts, takes("[:a 2]")].concat()), Want::Broken(Kind::PhantomElement));
+        judge(&text(&[puts, takes("[:a 1]")].concat()), Valid);
+        judge(&text(&[puts, takes("[:a 2]")].concat()), Broken(PhantomElement));
     }
     let members = |found| {
         text(&[("add", "[:a 1]", "[:a 1]"), ("contains", "[:a 1]", found), ("remove", "[:a 1]", "[:a 1]")])
     };
-    judge(&members("[:a true]"), Want::Valid);
-    judge(&members("[:a false]"), Want::Broken(Kind::NotLinearizable));
+    judge(&members("[:a true]"), Valid);
+    judge(&members("[:a false]"), Broken(NotLinearizable));
     let locks = |second| {
         text(&[("acquire", "[:a nil]", "[:a nil]")])
             + &text(&[("acquire", second, second)]).replace("process 0", "process 1")
     };
-    judge(&locks("[:b nil]"), Want::Valid);
-    judge(&locks("[:a nil]"), Want::Broken(Kind::TwoHolders));
+    judge(&locks("[:b nil]"), Valid);
+    judge(&locks("[:a nil]"), Broken(TwoHolders));
 }

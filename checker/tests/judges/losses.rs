@@ -101,11 +101,8 @@ fn bank_that_ends_as_it_began_is_not_valid() {
 /// Appends to the lists `a` and `b` in turn; a later client finds them like this.
 fn two_lists(a: &Value, b: &Value) -> Script {
     let mut script = Script::new("append");
-    for steps in [json!([["append", "a", 1]]), json!([["append", "b", 2]])] {
-        script.did(0, "txn", "", steps.clone(), steps, 0);
-    }
-    let asked = json!([["r", "a", null], ["r", "b", null]]);
-    script.phase("final").did(1, "txn", "", asked, json!([["r", "a", a], ["r", "b", b]]), 0);
+    script.txn(0, json!([["append", "a", 1]]), 0).txn(0, json!([["append", "b", 2]]), 0);
+    script.phase("final").txn(1, json!([["r", "a", a], ["r", "b", b]]), 0);
     script
 }
 

@@ -30,12 +30,8 @@ fn broken_assumptions_are_named_with_their_line() {
     twice.assert_unknown("line 7: process 0 invokes while its operation #2 is open");
     let mut after_info = script();
     // A client that continues after a timeout counts as a new process.
-    after_info.invoke(5, "write", "k1", json!(2)).info(5).write(5, "k1", 3, 0).read(
-        6,
-        "k1",
-        Some((2, 0, 0)),
-        0,
-    );
+    after_info.invoke(5, "write", "k1", json!(2)).info(5).write(5, "k1", 3, 0);
+    after_info.read(6, "k1", Some((2, 0, 0)), 0);
     after_info.assert_valid();
     script()
         .push(ok(9, "read", Value::Null))

@@ -13,17 +13,10 @@ use crate::random_histories::{self, Shape};
 /// The first finding, and the maximum number of operations held.
 type Fed<S> = (Option<OnlineResult<<S as SequentialSpec>::Op, <S as SequentialSpec>::State>>, usize);
 
-/// Feeds a history in the order of its events.
 fn feed<S: SequentialSpec>(spec: &S, calls: &[Call<S::Op>]) -> Fed<S> {
-    let mut events: Vec<(u64, bool, usize)> = Vec::new();
-    for (index, call) in calls.iter().enumerate() {
-        events.push((call.invoked, false, index));
-        events.extend(call.returned.map(|at| (at, true, index)));
-    }
-    events.sort_unstable();
     let mut online = OnlineSearch::new(spec, Budget::new(&Options::default()), 1000);
     let mut held = 0;
-    for (at, returns, index) in events {
+    for (at, returns, index) in random_histories::timeline(calls) {
         let Call { id, op, returned, .. } = &calls[index];
         let found = if returns {
             online.returned("k", *id, op.clone(), at)
@@ -46,27 +39,22 @@ fn it_agrees_with_brute_force() {
         Shape { calls: 7, processes: 2, info_percent: 10 },
         Shape { calls: 7, processes: 3, info_percent: 30 },
     ];
-    let rounds = random_histories::rounds(1000);
-    let mut illegal = 0;
-    for seed in random_histories::seeds(rounds) {
-        let mut rng = random_histories::rng(seed);
-        let shape = &shapes[seed as usize % shapes.len()];
+    random_histories::trials(1000, &shapes, 5, |seed, rng, shape| {
         let spec = Register::default();
-        let mut calls = random_histories::linearizable(&spec, shape, &mut rng, ask_register, answer_register);
+        let mut calls = random_histories::linearizable(&spec, shape, rng, ask_register, answer_register);
         assert_eq!(feed(&spec, &calls).0, None, "seed {seed} was made legal: {calls:#?}");
         let spoilt = calls.iter_mut().filter(|call| call.returned.is_some()).nth(seed as usize % 4);
         if let Some(Call { op: RegisterOp { action: Action::Read(found), .. }, .. }) = spoilt {
             *found = Some(Value { value: (seed % 3) as i64, mod_revision: None, version: None });
         }
         let legal = brute_force::linearizable(&spec, &calls);
-        illegal += u64::from(!legal);
         match feed(&spec, &calls).0 {
             None => assert!(legal, "seed {seed}: not found, {calls:#?}"),
             Some(OnlineResult::Anomaly { .. }) => assert!(!legal, "seed {seed}: found, {calls:#?}"),
             Some(OnlineResult::Undecided { stop, .. }) => panic!("seed {seed}: undecided, {stop:?}"),
         }
-    }
-    assert!(illegal > rounds / 20, "{illegal} of {rounds} are illegal");
+        legal
+    });
 }
 
 #[test]
@@ -74,13 +62,8 @@ fn online_check_uses_bounded_memory() {
     let spec = Register::default();
     let make = |calls| {
         let shape = Shape { calls, processes: 3, info_percent: 0 };
-        random_histories::linearizable(
-            &spec,
-            &shape,
-            &mut random_histories::rng(1),
-            ask_register,
-            answer_register,
-        )
+        let mut rng = random_histories::rng(1);
+        random_histories::linearizable(&spec, &shape, &mut rng, ask_register, answer_register)
     };
     let (short, long) = (feed(&spec, &make(300)), feed(&spec, &make(3000)));
     assert_eq!((short.0, long.0), (None, None));

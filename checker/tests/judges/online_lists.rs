@@ -83,20 +83,16 @@ fn single_steps_agree_with_brute_force() {
         Shape { calls: 7, processes: 3, info_percent: 30 },
         Shape { calls: 7, processes: 6, info_percent: 10 },
     ];
-    let (rounds, mut illegal) = (random_histories::rounds(1500), 0);
-    for seed in random_histories::seeds(rounds) {
-        let mut rng = random_histories::rng(seed);
+    random_histories::trials(1500, &shapes, 20, |seed, rng, shape| {
         let mut appended = 0;
-        let shape = &shapes[seed as usize % shapes.len()];
         let mut calls =
-            random_histories::linearizable(&Lists, shape, &mut rng, ask(1, 1, &mut appended), answer_lists);
+            random_histories::linearizable(&Lists, shape, rng, ask(1, 1, &mut appended), answer_lists);
         assert_eq!(feed(&events(&calls)).0, None, "seed {seed} was made legal: {calls:#?}");
-        spoil(&mut rng, &mut calls, appended);
+        spoil(rng, &mut calls, appended);
         let legal = brute_force::linearizable(&Lists, &calls);
-        illegal += u64::from(!legal);
         assert_eq!(feed(&events(&calls)).0.is_none(), legal, "seed {seed}: {calls:#?}");
-    }
-    assert!(illegal > rounds / 5 && illegal < rounds * 9 / 10, "{illegal} of {rounds} are illegal");
+        legal
+    });
 }
 
 #[test]
@@ -128,8 +124,8 @@ fn memory_does_not_grow_with_the_number_of_lists() {
     let mut script = Script::new("append");
     for list in 0..1_000 {
         let key = format!("l{list}");
-        script.did(0, "txn", "", json!([["append", key, 1]]), json!([["append", key, 1]]), 0);
-        script.did(0, "txn", "", json!([["r", key, null]]), json!([["r", key, [1]]]), 0);
+        script.txn(0, json!([["append", key, 1]]), 0);
+        script.txn(0, json!([["r", key, [1]]]), 0);
     }
     let (found, seen) = feed(&script.events);
     assert_eq!(found, None);
@@ -137,12 +133,11 @@ fn memory_does_not_grow_with_the_number_of_lists() {
 }
 
 fn append(script: &mut Script, p: u64, element: i64) {
-    let step = json!([["append", "x", element]]);
-    script.did(p, "txn", "", step.clone(), step, 0);
+    script.txn(p, json!([["append", "x", element]]), 0);
 }
 
 fn read(script: &mut Script, p: u64, found: &[i64]) {
-    script.did(p, "txn", "", json!([["r", "x", null]]), json!([["r", "x", found]]), 0);
+    script.txn(p, json!([["r", "x", found]]), 0);
 }
 
 #[test]

@@ -72,20 +72,15 @@ fn it_agrees_with_brute_force() {
         Shape { calls: 7, processes: 3, info_percent: 30 },
         Shape { calls: 7, processes: 6, info_percent: 10 },
     ];
-    let rounds = random_histories::rounds(1500);
-    let mut illegal = 0;
-    for seed in random_histories::seeds(rounds) {
-        let mut rng = random_histories::rng(seed);
+    random_histories::trials(1500, &shapes, 20, |seed, rng, shape| {
         let mut added = 0;
-        let shape = &shapes[seed as usize % shapes.len()];
-        let mut calls = random_histories::linearizable(&Set, shape, &mut rng, ask(&mut added), answer_set);
+        let mut calls = random_histories::linearizable(&Set, shape, rng, ask(&mut added), answer_set);
         assert_eq!(feed(&events(&calls)), None, "seed {seed} was made legal: {calls:#?}");
-        spoil(&mut rng, &mut calls, added);
+        spoil(rng, &mut calls, added);
         let legal = brute_force::linearizable(&Set, &calls);
-        illegal += u64::from(!legal);
         assert_eq!(feed(&events(&calls)).is_none(), legal, "seed {seed}: {calls:#?}");
-    }
-    assert!(illegal > rounds / 5 && illegal < rounds * 9 / 10, "{illegal} of {rounds} are illegal");
+        legal
+    });
 }
 
 #[test]
@@ -112,76 +107,39 @@ fn online_check_agrees_with_the_full_check() {
     assert!(illegal > rounds / 10, "{illegal} of {rounds} are illegal");
 }
 
+fn read<'a>(script: &'a mut Script, found: &[i64]) -> &'a mut Script {
+    script.did(9, "read", "s", Value::Null, json!(found), 0)
+}
+
 #[test]
 fn each_kind_of_set_anomaly_is_reported() {
-    let read = |script: &mut Script, found: Value| {
-        script.did(9, "read", "s", Value::Null, found, 0);
-    };
     let good = || {
         let mut script = Script::new("set");
         script.did(0, "add", "s", json!(1), Value::Null, 0).did(0, "add", "s", json!(2), Value::Null, 0);
-        read(&mut script, json!([1, 2]));
-        script.invoke(1, "add", "s", json!(3)).info(1);
+        read(&mut script, &[1, 2]).invoke(1, "add", "s", json!(3)).info(1);
         script
     };
-    let wrong = |spoil: fn(&mut Script)| {
-        let mut script = good();
-        assert_eq!(feed(&script.events), None);
-        spoil(&mut script);
-        feed(&script.events).expect("it is found")
+    assert_eq!(feed(&good().events), None);
+    let finds = |script: &Script, what: &str| {
+        let text = feed(&script.events).expect(what);
+        assert!(text.contains(what), "{text}");
     };
-    let assert_says = |text: String, what: &str| assert!(text.contains(what), "{text}");
-    assert_says(
-        wrong(|script| {
-            script.did(9, "read", "s", Value::Null, json!([1, 2, 2]), 0);
-        }),
-        "#4 has 2 twice",
-    );
-    assert_says(
-        wrong(|script| {
-            script.did(9, "read", "s", Value::Null, json!([1, 2, 4]), 0);
-        }),
-        "#4 has 4, which no client had added",
-    );
-    assert_says(
-        wrong(|script| {
-            script.did(9, "read", "s", Value::Null, json!([1]), 0);
-        }),
-        "2 is not in #4, although #1 had told of it before that began",
-    );
-    assert_says(
-        wrong(|script| {
-            script.invoke(2, "add", "s", json!(4)).fail(2);
-            script.did(9, "read", "s", Value::Null, json!([1, 2, 4]), 0);
-        }),
-        "#5 has 4 of #4",
-    );
+    finds(read(&mut good(), &[1, 2, 2]), "#4 has 2 twice");
+    finds(read(&mut good(), &[1, 2, 4]), "#4 has 4, which no client had added");
+    finds(read(&mut good(), &[1]), "2 is not in #4, although #1 had told of it before that began");
+    finds(read(good().invoke(2, "add", "s", json!(4)).fail(2), &[1, 2, 4]), "#5 has 4 of #4");
     // The failure is reported after the read.
-    assert_says(
-        wrong(|script| {
-            script.invoke(2, "add", "s", json!(4));
-            script.did(9, "read", "s", Value::Null, json!([1, 2, 4]), 0);
-            script.fail(2);
-        }),
-        "4 of #4 is in the read #5",
-    );
+    finds(read(good().invoke(2, "add", "s", json!(4)), &[1, 2, 4]).fail(2), "4 of #4 is in the read #5");
     // The two reads overlap.
-    assert_says(
-        wrong(|script| {
-            script.invoke(2, "add", "s", json!(4)).invoke(3, "read", "s", Value::Null);
-            script.invoke(4, "read", "s", Value::Null).ok(3, json!([1, 2, 3]), 0).ok(4, json!([1, 2, 4]), 0);
-        }),
-        "#6 has 4 and not 3",
-    );
+    let mut forked = good();
+    forked.invoke(2, "add", "s", json!(4)).invoke(3, "read", "s", Value::Null);
+    forked.invoke(4, "read", "s", Value::Null).ok(3, json!([1, 2, 3]), 0).ok(4, json!([1, 2, 4]), 0);
+    finds(&forked, "#6 has 4 and not 3");
     // The read began before 5 was acknowledged, but it contains an element whose addition began only after that.
-    assert_says(
-        wrong(|script| {
-            script.invoke(2, "read", "s", Value::Null);
-            script.did(3, "add", "s", json!(5), Value::Null, 0);
-            script.invoke(4, "add", "s", json!(6)).ok(2, json!([1, 2, 6]), 0);
-        }),
-        "5 is not in #4, although #5 had told of it before that of #6, which #4 has, began",
-    );
+    let mut skipped = good();
+    skipped.invoke(2, "read", "s", Value::Null).did(3, "add", "s", json!(5), Value::Null, 0);
+    skipped.invoke(4, "add", "s", json!(6)).ok(2, json!([1, 2, 6]), 0);
+    finds(&skipped, "5 is not in #4, although #5 had told of it before that of #6, which #4 has, began");
 }
 
 #[test]

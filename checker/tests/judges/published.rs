@@ -2,24 +2,13 @@
 //! may be redistributed. Without it, the test does nothing.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use checker::history::import::file;
 use checker::{Options, Verdict, check};
 
-/// Collects all histories below a folder.
-fn below(folder: &Path, found: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display())) {
-        let path = entry.expect("an entry").path();
-        let ending = path.extension().unwrap_or_default().to_string_lossy().into_owned();
-        if path.is_dir() {
-            below(&path, found);
-        } else if ["edn", "json", "log", "txt"].contains(&ending.as_str()) {
-            found.push(path);
-        }
-    }
-}
+use crate::published_transactions::{files, folder};
 
 /// Returns the known verdict: whether the history is linearizable.
 fn is_legal(path: &Path, verdicts: &str) -> bool {
@@ -33,18 +22,13 @@ fn is_legal(path: &Path, verdicts: &str) -> bool {
 
 #[test]
 fn published_histories_have_the_known_verdicts() {
-    let Some(folder) =
-        std::env::var_os("ASSAY_HISTORIES").filter(|folder| !folder.is_empty()).map(PathBuf::from)
-    else {
-        println!("nothing to do: ASSAY_HISTORIES names no folder");
-        return;
-    };
+    let Some(folder) = folder() else { return };
     let verdicts = fs::read_to_string(folder.join("porcupine/verdicts.tsv")).expect("verdicts.tsv");
-    let mut files = Vec::new();
-    for part in ["porcupine", "synthetic", "knossos", "elle-cli/knossos"] {
-        below(&folder.join(part), &mut files);
-    }
-    files.sort();
+    let parts = ["porcupine", "synthetic", "knossos", "elle-cli/knossos"];
+    let mut files = parts.map(|part| files(&folder.join(part))).concat();
+    files.retain(|path| {
+        ["edn", "json", "log", "txt"].iter().any(|ending| path.extension() == Some(ending.as_ref()))
+    });
     let options = Options { ok_min: 0, time_limit: Duration::from_secs(300), ..Options::default() };
     let started = Instant::now();
     let mut wrong = Vec::new();

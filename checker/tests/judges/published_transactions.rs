@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use checker::history::import::file;
 use checker::isolation::levels::named;
-use checker::{AnomalyKind, CheckResult, Options, check};
+use checker::{AnomalyKind, AnomalyKind::*, CheckResult, Options, check};
 
-fn folder() -> Option<PathBuf> {
-    let folder = std::env::var_os("ASSAY_HISTORIES").map(PathBuf::from);
+pub fn folder() -> Option<PathBuf> {
+    let folder = std::env::var_os("ASSAY_HISTORIES").filter(|name| !name.is_empty()).map(PathBuf::from);
     if folder.is_none() {
         println!("nothing is judged: ASSAY_HISTORIES names no folder");
     }
@@ -35,33 +35,33 @@ fn elle_histories_get_the_verdicts_of_elle() {
         (
             "elle/huge-scc.edn",
             &["strong-snapshot-isolation", "serializable-per-key-linearizable"],
-            &[AnomalyKind::GSingleRealtime],
+            &[GSingleRealtime],
         ),
-        ("elle/paper-example.edn", &["consistent-view", "repeatable-read"], &[AnomalyKind::GSingle]),
+        ("elle/paper-example.edn", &["consistent-view", "repeatable-read"], &[GSingle]),
         (
             "elle/si-without-g-single.edn",
             &["repeatable-read", "strong-snapshot-isolation"],
-            &[AnomalyKind::G2Item, AnomalyKind::GSingleRealtime],
+            &[G2Item, GSingleRealtime],
         ),
-        ("elle-cli/elle/list-append-gh-30.edn", &["repeatable-read"], &[AnomalyKind::G2Item]),
+        ("elle-cli/elle/list-append-gh-30.edn", &["repeatable-read"], &[G2Item]),
         // Here one process runs all transactions.
-        ("elle-cli/elle/paper-example.edn", in_one_process, &[AnomalyKind::GSingle]),
-        ("elle-cli/elle/paper-example.json", in_one_process, &[AnomalyKind::GSingle]),
-        ("elle-cli/elle/rw-register.edn", &["read-uncommitted"], &[AnomalyKind::PhantomValue]),
-        ("elle-cli/elle/rw-register.json", &["read-uncommitted"], &[AnomalyKind::PhantomValue]),
+        ("elle-cli/elle/paper-example.edn", in_one_process, &[GSingle]),
+        ("elle-cli/elle/paper-example.json", in_one_process, &[GSingle]),
+        ("elle-cli/elle/rw-register.edn", &["read-uncommitted"], &[PhantomValue]),
+        ("elle-cli/elle/rw-register.json", &["read-uncommitted"], &[PhantomValue]),
         ("elle-sim/list-append-ssi-n5000-c10.edn", &[], &[]),
         ("elle-sim/list-append-ssi-n5000-c50.edn", &[], &[]),
-        ("elle-sim/list-append-si-n500-c10.edn", &["repeatable-read"], &[AnomalyKind::G2Item]),
-        ("elle-sim/list-append-si-n5000-c10.edn", &["repeatable-read"], &[AnomalyKind::G2Item]),
+        ("elle-sim/list-append-si-n500-c10.edn", &["repeatable-read"], &[G2Item]),
+        ("elle-sim/list-append-si-n5000-c10.edn", &["repeatable-read"], &[G2Item]),
         (
             "elle-sim/list-append-prefix-n300-c5.edn",
             &["read-uncommitted"],
-            &[AnomalyKind::G0, AnomalyKind::LostUpdate, AnomalyKind::IncompatibleOrder],
+            &[G0, LostUpdate, IncompatibleOrder],
         ),
         (
             "elle-sim/list-append-prefix-n5000-c10.edn",
             &["read-uncommitted"],
-            &[AnomalyKind::G0, AnomalyKind::LostUpdate, AnomalyKind::IncompatibleOrder],
+            &[G0, LostUpdate, IncompatibleOrder],
         ),
     ];
     for (name, broken, kinds) in cases {
@@ -76,7 +76,7 @@ fn elle_histories_get_the_verdicts_of_elle() {
     }
 }
 
-fn files(folder: &Path) -> Vec<PathBuf> {
+pub fn files(folder: &Path) -> Vec<PathBuf> {
     let mut files: Vec<PathBuf> = Vec::new();
     for entry in std::fs::read_dir(folder).expect("a folder") {
         let path = entry.expect("an entry").path();
@@ -130,9 +130,9 @@ fn the_banks_and_forks_of_elle_cli_get_their_verdicts() {
         ("bank.edn", "bank", None),
         ("bank.json", "bank", None),
         ("bank-neg.edn", "bank", None),
-        ("bank-tidb.edn", "bank", Some(AnomalyKind::WrongTotal)),
-        ("bank-negative-balances.json", "bank", Some(AnomalyKind::NegativeBalance)),
-        ("long-fork.edn", "long-fork", Some(AnomalyKind::LongFork)),
+        ("bank-tidb.edn", "bank", Some(WrongTotal)),
+        ("bank-negative-balances.json", "bank", Some(NegativeBalance)),
+        ("long-fork.edn", "long-fork", Some(LongFork)),
     ];
     for (name, check_name, kind) in cases {
         let (_, history) =

@@ -11,7 +11,6 @@ use serde_json::Value;
 
 use crate::script::error;
 
-/// Returns a generator that depends only on the seed.
 pub fn rng(seed: u64) -> ChaCha8Rng {
     ChaCha8Rng::seed_from_u64(seed)
 }
@@ -32,11 +31,25 @@ pub fn variable(name: &str) -> Option<u64> {
     Some(value.parse().unwrap_or_else(|_| panic!("{name} is a number, not `{value}`")))
 }
 
-/// The parameters of a history.
 pub struct Shape {
     pub calls: usize,
     pub processes: usize,
     pub info_percent: u32,
+}
+
+/// Runs `is_legal` for each seed, with a generator and one of the shapes. To prove anything, more than
+/// `illegal_percent_min` and less than 90 % of its histories must be illegal.
+pub fn trials(
+    count: u64,
+    shapes: &[Shape],
+    illegal_percent_min: u64,
+    mut is_legal: impl FnMut(u64, &mut ChaCha8Rng, &Shape) -> bool,
+) {
+    let rounds = rounds(count);
+    let is_illegal = |&seed: &u64| !is_legal(seed, &mut rng(seed), &shapes[seed as usize % shapes.len()]);
+    let illegal = seeds(rounds).filter(is_illegal).count() as u64;
+    let is_mixed = illegal > rounds * illegal_percent_min / 100 && illegal < rounds * 9 / 10;
+    assert!(is_mixed, "{illegal} of {rounds} are illegal");
 }
 
 /// A history, and the order in which its operations took effect. Operations that never did are not in that order.
@@ -148,21 +161,26 @@ pub fn executed<S: SequentialSpec, R: Rng>(
     }
 }
 
+/// The invocations and returns in order: time, whether it is a return, and the index of the call.
+pub fn timeline<Op>(calls: &[Call<Op>]) -> Vec<(u64, bool, usize)> {
+    let mut order = Vec::new();
+    for (index, call) in calls.iter().enumerate() {
+        order.push((call.invoked, false, index));
+        order.extend(call.returned.map(|at| (at, true, index)));
+    }
+    order.sort_unstable();
+    order
+}
+
 /// Converts calls to events as they would be recorded. Each call has its own process, and the lack of a response is
 /// known immediately. `describe` returns the function, the key, the request and the response.
 pub fn events<Op>(
     calls: &[Call<Op>],
     describe: impl Fn(&Op) -> (&'static str, Option<String>, Value, Value),
 ) -> Vec<Event> {
-    let mut order: Vec<(u64, bool, usize)> = Vec::new();
-    for (index, call) in calls.iter().enumerate() {
-        order.push((call.invoked, false, index));
-        order.extend(call.returned.map(|at| (at, true, index)));
-    }
-    order.sort_unstable();
     let mut events: Vec<Event> = Vec::new();
     let mut push = |what| events.push(Event { i: events.len() as u64, t: events.len() as u64, what });
-    for (_, returns, index) in order {
+    for (_, returns, index) in timeline(calls) {
         let (p, (f, key, request, response)) = (index as u64, describe(&calls[index].op));
         if returns {
             push(What::Ok { p, f: f.to_owned(), key, value: response.into(), rev: None });

@@ -13,24 +13,10 @@ fn verdict(request: &Value, kind: &str, text: &str, compacted: i64) -> &'static 
     let mut script = Script::new("kv");
     script.observe("n1", "base", json!({"revision": 1, "alone": true}));
     for rev in 2..=5 {
-        script.did(
-            0,
-            "put",
-            "",
-            json!({"put": {"key": "a", "value": format!("v{rev}")}}),
-            json!({"put": {}}),
-            rev,
-        );
+        script.kv(0, "put", json!({"key": "a", "value": format!("v{rev}")}), json!({}), rev);
     }
     let pair = json!({"key": "a", "value": "v5", "create_revision": 2, "mod_revision": 5, "version": 4});
-    script.did(
-        0,
-        "range",
-        "",
-        json!({"range": {"key": "a"}}),
-        json!({"range": {"kvs": [pair], "count": 1}}),
-        5,
-    );
+    script.kv(0, "range", json!({"key": "a"}), json!({"kvs": [pair], "count": 1}), 5);
     script.invoke(1, "compact", "", json!({"compact": {"revision": compacted}})).info(1);
     let f = request.as_object().and_then(|request| request.keys().next()).expect("a request");
     script.invoke(0, f, "", request.clone()).fail_with(0, OpError { kind: kind.into(), text: text.into() });

@@ -58,44 +58,27 @@ fn the_order_of_revisions_agrees_with_brute_force() {
         Shape { calls: 7, processes: 5, info_percent: 20 },
         Shape { calls: 7, processes: 4, info_percent: 50 },
     ];
-    let mut illegal = 0;
-    let rounds = random_histories::rounds(3000);
-    for seed in random_histories::seeds(rounds) {
-        let mut rng = random_histories::rng(seed);
-        let shape = &shapes[seed as usize % shapes.len()];
+    random_histories::trials(3000, &shapes, 10, |seed, rng, shape| {
         let ask = |rng: &mut _| KvOp { request: ask_kv(rng, 0), answer: None };
-        let mut calls = random_histories::linearizable(&Kv::default(), shape, &mut rng, ask, answer_kv);
+        let mut calls = random_histories::linearizable(&Kv::default(), shape, rng, ask, answer_kv);
         assert_eq!(by_revision(&calls, &[], BEGINNING), Some(true), "seed {seed} was made legal: {calls:#?}");
         for call in &mut calls {
             let Some(answer) = &mut call.op.answer else { continue };
-            match rng.random_range(0..12) {
-                0 => answer.rev = answer.rev.map(|rev| rev + 1),
-                1 => answer.rev = answer.rev.map(|rev| (rev - 1).max(1)),
-                2 => {
-                    if let Response::Range { kvs, .. } = &mut answer.response
-                        && let Some(pair) = kvs.first_mut()
-                    {
-                        pair.value = "9".to_owned();
-                    }
-                }
-                3 => {
-                    if let Response::Range { kvs, .. } = &mut answer.response
-                        && let Some(pair) = kvs.last_mut()
-                    {
-                        pair.version += 1;
-                    }
-                }
+            match (rng.random_range(0..12), &mut answer.response) {
+                (0, _) => answer.rev = answer.rev.map(|rev| rev + 1),
+                (1, _) => answer.rev = answer.rev.map(|rev| (rev - 1).max(1)),
+                (2, Response::Range { kvs, .. }) if !kvs.is_empty() => kvs[0].value = "9".to_owned(),
+                (3, Response::Range { kvs, .. }) if !kvs.is_empty() => kvs.last_mut().unwrap().version += 1,
                 _ => {}
             }
         }
         let brute = brute_force::linearizable(&Kv::default(), &calls);
-        illegal += u64::from(!brute);
         let found = by_revision(&calls, &[], BEGINNING);
         if found != Some(true) || !may_be_refused(&calls) {
             assert_eq!(found, Some(brute), "seed {seed}: {calls:#?}");
         }
-    }
-    assert!(illegal > rounds / 10 && illegal < rounds * 9 / 10, "{illegal} of {rounds} are illegal");
+        brute
+    });
 }
 
 /// Generates a request of a burst: mostly deletions of ranges, alone and in transactions, between puts and reads of all
@@ -125,12 +108,9 @@ fn unknown_range_deletions_agree_with_brute_force() {
         Shape { calls: 8, processes: 7, info_percent: 80 },
         Shape { calls: 7, processes: 3, info_percent: 40 },
     ];
-    let (rounds, mut illegal) = (random_histories::rounds(1500), 0);
-    for seed in random_histories::seeds(rounds) {
-        let mut rng = random_histories::rng(seed);
-        let shape = &shapes[seed as usize % shapes.len()];
+    random_histories::trials(1500, &shapes, 10, |seed, rng, shape| {
         let ask = |rng: &mut _| KvOp { request: ask_burst(rng), answer: None };
-        let mut calls = random_histories::linearizable(&Kv::default(), shape, &mut rng, ask, answer_kv);
+        let mut calls = random_histories::linearizable(&Kv::default(), shape, rng, ask, answer_kv);
         assert_eq!(by_revision(&calls, &[], BEGINNING), Some(true), "seed {seed} was made legal: {calls:#?}");
         for call in &mut calls {
             let Some(answer) = &mut call.op.answer else { continue };
@@ -149,10 +129,9 @@ fn unknown_range_deletions_agree_with_brute_force() {
             }
         }
         let brute = brute_force::linearizable(&Kv::default(), &calls);
-        illegal += u64::from(!brute);
         assert_eq!(by_revision(&calls, &[], BEGINNING), Some(brute), "seed {seed}: {calls:#?}");
-    }
-    assert!(illegal > rounds / 10 && illegal < rounds * 9 / 10, "{illegal} of {rounds} are illegal");
+        brute
+    });
 }
 
 /// Generates a request with reads of old revisions, which count the keys of a range, between writes and reads of the
@@ -180,12 +159,9 @@ fn reads_at_old_revisions_agree_with_brute_force() {
         Shape { calls: 8, processes: 6, info_percent: 50 },
         Shape { calls: 8, processes: 3, info_percent: 40 },
     ];
-    let (rounds, mut illegal) = (random_histories::rounds(1500), 0);
-    for seed in random_histories::seeds(rounds) {
-        let mut rng = random_histories::rng(seed);
-        let shape = &shapes[seed as usize % shapes.len()];
+    random_histories::trials(1500, &shapes, 5, |seed, rng, shape| {
         let ask = |rng: &mut _| KvOp { request: ask_past(rng), answer: None };
-        let mut calls = random_histories::linearizable(&Kv::default(), shape, &mut rng, ask, answer_kv);
+        let mut calls = random_histories::linearizable(&Kv::default(), shape, rng, ask, answer_kv);
         assert_eq!(by_revision(&calls, &[], BEGINNING), Some(true), "seed {seed} was made legal: {calls:#?}");
         for call in &mut calls {
             let (Request::Range(range), Some(answer)) = (&call.op.request, &mut call.op.answer) else {
@@ -201,13 +177,11 @@ fn reads_at_old_revisions_agree_with_brute_force() {
             }
         }
         let brute = brute_force::linearizable(&Kv::default(), &calls);
-        illegal += u64::from(!brute);
         assert_eq!(by_revision(&calls, &[], BEGINNING), Some(brute), "seed {seed}: {calls:#?}");
-    }
-    assert!(illegal > rounds / 20 && illegal < rounds * 9 / 10, "{illegal} of {rounds} are illegal");
+        brute
+    });
 }
 
-/// The effect of an operation.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
     Answered,
@@ -378,17 +352,25 @@ impl Burst {
     }
 }
 
+/// Replays the steps of a legal history.
+fn replay(steps: &[Step<'_>], beginning: InitialStore, seed: u64) -> Replay {
+    match revision::replay(steps, beginning, &Budget::new(&Options::default())) {
+        Outcome::Fits(replay) => replay,
+        other => panic!("seed {seed} was executed: {other:?}"),
+    }
+}
+
+fn replay_calls(calls: &[Call<KvOp>], seed: u64) -> Replay {
+    replay(&revision::from_kv(calls, &[]).expect("every answer has a revision"), BEGINNING, seed)
+}
+
 #[test]
 fn late_unknown_operations_are_explained_by_key() {
     for seed in 0..40 {
         let steps = late_bursts(seed, 12, 6, seed % 2 == 1);
         let beginning = InitialStore { revision: Some(1), shared: true };
-        match revision::replay(&steps, beginning, &Budget::new(&Options::default())) {
-            Outcome::Fits(replay) => {
-                assert!(replay.taken_back < 500, "seed {seed}: {} were taken back", replay.taken_back);
-            }
-            other => panic!("seed {seed} was made legal: {other:?}"),
-        }
+        let taken_back = replay(&steps, beginning, seed).taken_back;
+        assert!(taken_back < 500, "seed {seed}: {taken_back} were taken back");
     }
 }
 
@@ -396,45 +378,20 @@ fn late_unknown_operations_are_explained_by_key() {
 /// response.
 #[test]
 fn later_writes_are_not_blamed_for_an_old_read() {
-    let put =
-        |key: &str| Request::Put(PutRequest { key: key.to_owned(), value: "v".to_owned(), prev_kv: false });
-    let delete = |key: &str| {
-        let keys = KeyRange { key: key.to_owned(), end: None };
-        Request::Delete(DeleteRequest { keys, prev_kv: false })
-    };
-    let mut asked = Vec::new();
-    for at in 1..=3 {
-        asked.push((put(&format!("k/a{at}")), Some((Response::Put { prev: None }, 1 + at))));
-    }
+    let put = |key: &str| json!({"put": {"key": key, "value": "v"}});
+    let mut asked = Vec::from_iter((1..=3).map(|at| (put(&format!("k/a{at}")), Effect::Answered)));
     // Fourteen operations without a response; the search tries the last ones first.
-    asked.extend((0..8).map(|at| (put(&format!("z/{at}")), None)));
-    asked.extend((1..=3).map(|at| (delete(&format!("k/a{at}")), None)));
-    asked.extend((1..=3).map(|at| (put(&format!("k/b{at}")), None)));
-    asked.push((put("end"), Some((Response::Put { prev: None }, 19))));
-    let range = RangeRequest {
-        keys: KeyRange { key: "k/".to_owned(), end: Some("k0".to_owned()) },
-        revision: 7,
-        count_only: true,
-        ..RangeRequest::default()
-    };
-    let found = Response::Range { kvs: Vec::new(), count: 0, more: false };
-    asked.push((Request::Range(range), Some((found, 19))));
-    let calls: Vec<Call<KvOp>> = (0..)
-        .zip(asked)
-        .map(|(at, (request, answered))| {
-            let invoked = 10 * u64::from(at) + 1;
-            let returned = answered.is_some().then_some(invoked + 1);
-            let answer = answered.map(|(response, rev)| Answer { response, rev: Some(rev) });
-            Call { id: OpId(at), op: KvOp { request, answer }, invoked, returned }
-        })
-        .collect();
-    let steps = revision::from_kv(&calls, &[]).expect("every answer has a revision");
-    match revision::replay(&steps, BEGINNING, &Budget::new(&Options::default())) {
-        Outcome::Fits(replay) => {
-            assert!(replay.taken_back < 200, "{} were taken back", replay.taken_back);
-        }
-        other => panic!("all three are deleted first: {other:?}"),
-    }
+    asked.extend((0..8).map(|at| (put(&format!("z/{at}")), Effect::Unknown)));
+    asked.extend((1..=3).map(|at| (json!({"delete": {"key": format!("k/a{at}")}}), Effect::Unknown)));
+    asked.extend((1..=3).map(|at| (put(&format!("k/b{at}")), Effect::Unknown)));
+    let count = json!({"range": {"key": "k/", "end": "k0", "revision": 7, "count_only": true}});
+    asked.extend([(put("end"), Effect::Answered), (count, Effect::Answered)]);
+    let mut calls = in_turn(asked);
+    // Only the three deletions, placed first, explain this answer.
+    let response = Response::Range { kvs: Vec::new(), count: 0, more: false };
+    calls.last_mut().expect("the count").op.answer = Some(Answer { response, rev: Some(19) });
+    let taken_back = replay_calls(&calls, 0).taken_back;
+    assert!(taken_back < 200, "{taken_back} were taken back");
 }
 
 fn asked(request: Value) -> Request {
@@ -482,31 +439,14 @@ fn bursts_in_order(seed: u64, looks: bool) -> Vec<Call<KvOp>> {
     calls
 }
 
-/// Returns how many choices the replay of such bursts takes back.
-fn taken_back(seed: u64, looks: bool) -> u64 {
-    let calls = bursts_in_order(seed, looks);
-    let steps = revision::from_kv(&calls, &[]).expect("every answer has a revision");
-    match revision::replay(&steps, BEGINNING, &Budget::new(&Options::default())) {
-        Outcome::Fits(replay) => replay.taken_back,
-        other => panic!("seed {seed} was executed: {other:?}"),
-    }
-}
-
 #[test]
 fn required_writes_are_placed_in_free_revisions() {
     let (mut all_taken_back, mut all_resolved) = (0, 0);
     for seed in 0..5 {
         let calls = busy_stores::make(20_000, 100, 2, seed);
-        let steps = revision::from_kv(&calls, &[]).expect("every answer has a revision");
-        let beginning = InitialStore { revision: None, shared: false };
-        match revision::replay(&steps, beginning, &Budget::new(&Options::default())) {
-            Outcome::Fits(Replay { taken_back, resolved, .. }) => {
-                println!("seed {seed}: {taken_back} of {resolved} were taken back");
-                all_taken_back += taken_back;
-                all_resolved += resolved;
-            }
-            other => panic!("seed {seed} was executed: {other:?}"),
-        }
+        let replay = replay_calls(&calls, seed);
+        all_taken_back += replay.taken_back;
+        all_resolved += replay.resolved;
     }
     assert!(all_taken_back < all_resolved / 2, "{all_taken_back} of {all_resolved} were taken back");
 }
@@ -514,7 +454,7 @@ fn required_writes_are_placed_in_free_revisions() {
 #[test]
 fn reads_of_each_revision_avoid_backtracking() {
     for seed in 0..50 {
-        let taken_back = taken_back(seed, true);
+        let taken_back = replay_calls(&bursts_in_order(seed, true), seed).taken_back;
         assert!(taken_back < 20, "seed {seed}: {taken_back} were taken back");
     }
 }
@@ -522,14 +462,14 @@ fn reads_of_each_revision_avoid_backtracking() {
 #[test]
 fn ordered_bursts_are_explained() {
     for seed in 0..25 {
-        let taken_back = taken_back(seed, false);
+        let taken_back = replay_calls(&bursts_in_order(seed, false), seed).taken_back;
         assert!(taken_back < 20_000, "seed {seed}: {taken_back} were taken back");
     }
 }
 
 /// Simulates three members that queue requests while they are paused, and forward them one member after the other after
 /// the clients have timed out. Then come operations with responses, each followed by a read of all keys.
-fn kept_by_members(seed: u64) -> Outcome {
+fn kept_by_members(seed: u64) -> Replay {
     let mut rng = random_histories::rng(seed);
     let mut store = Store::new();
     let mut value = 0;
@@ -576,18 +516,13 @@ fn kept_by_members(seed: u64) -> Outcome {
     for (at, step) in (0..).zip(&mut steps) {
         step.member = 1 + at % 3;
     }
-    revision::replay(&steps, BEGINNING, &Budget::new(&Options::default()))
+    replay(&steps, BEGINNING, seed)
 }
 
 #[test]
 fn queued_requests_of_members_are_explained() {
     for seed in 0..20 {
-        match kept_by_members(seed) {
-            Outcome::Fits(replay) => {
-                println!("seed {seed}: {} of {} were taken back", replay.taken_back, replay.resolved);
-                assert!(replay.taken_back < 2_000, "seed {seed}: {} were taken back", replay.taken_back);
-            }
-            other => panic!("seed {seed} was executed: {other:?}"),
-        }
+        let taken_back = kept_by_members(seed).taken_back;
+        assert!(taken_back < 2_000, "seed {seed}: {taken_back} were taken back");
     }
 }

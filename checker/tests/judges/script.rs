@@ -28,13 +28,8 @@ impl Script {
     pub fn invoke(&mut self, p: u64, f: &str, key: &str, value: Value) -> &mut Script {
         let key = (!key.is_empty()).then(|| key.to_owned());
         self.open.push((p, f.to_owned(), key.clone()));
-        self.push(What::Invoke {
-            p,
-            node: Some(format!("n{}", p % 3 + 1)),
-            f: f.to_owned(),
-            key,
-            value: value.into(),
-        })
+        let node = Some(format!("n{}", p % 3 + 1));
+        self.push(What::Invoke { p, node, f: f.to_owned(), key, value: value.into() })
     }
 
     fn close(&mut self, process: u64) -> (String, Option<String>) {
@@ -84,6 +79,16 @@ impl Script {
     /// Adds a read that found `(value, mod_revision, version)`.
     pub fn read(&mut self, p: u64, key: &str, found: Option<(i64, i64, i64)>, rev: i64) -> &mut Script {
         self.did(p, "read", key, Value::Null, found_json(found), rev)
+    }
+
+    /// Adds a transaction that was answered with these steps.
+    pub fn txn(&mut self, p: u64, steps: Value, rev: i64) -> &mut Script {
+        self.did(p, "txn", "", without_results(&steps), steps, rev)
+    }
+
+    /// Adds a call of the workload `kv`.
+    pub fn kv(&mut self, p: u64, f: &str, request: Value, response: Value, rev: i64) -> &mut Script {
+        self.did(p, f, "", json!({f: request}), json!({f: response}), rev)
     }
 
     pub fn observe(&mut self, node: &str, f: &str, value: Value) -> &mut Script {
@@ -155,15 +160,16 @@ pub fn options() -> Options {
     Options { ok_min: 1, ..Options::default() }
 }
 
+fn without_results(steps: &Value) -> Value {
+    let asked = |step: &Value| if step[0] == "r" { json!(["r", step[1], null]) } else { step.clone() };
+    steps.as_array().expect("steps").iter().map(asked).collect()
+}
+
 /// Creates transactions that all overlap, so that real time gives no order.
 pub fn overlapping(scenario: &str, txns: &[Value]) -> Script {
     let mut script = Script::new(scenario);
     for (p, txn) in txns.iter().enumerate() {
-        let steps = txn.as_array().expect("steps").iter();
-        let asked: Vec<Value> = steps
-            .map(|step| if step[0] == "r" { json!(["r", step[1], null]) } else { step.clone() })
-            .collect();
-        script.invoke(p as u64, "txn", "", json!(asked));
+        script.invoke(p as u64, "txn", "", without_results(txn));
     }
     for (p, txn) in txns.iter().enumerate() {
         script.ok(p as u64, txn.clone(), 0);

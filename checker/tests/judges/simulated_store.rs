@@ -17,11 +17,12 @@ use checker::spec::kv_types::{
 };
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
+use serde_json::json;
 
 use crate::brute_force;
 use crate::engines::{answer_kv, ask_kv, bounded};
 use crate::random_histories::{self, Executed, Shape};
-use crate::revisions::{BEGINNING, by_revision};
+use crate::revisions::{BEGINNING, Effect, by_revision, in_turn};
 
 /// Generates a request, given the newest revision.
 type Ask = fn(&mut ChaCha8Rng, i64) -> Request;
@@ -67,6 +68,11 @@ fn look(rng: &mut ChaCha8Rng, keys: KeyRange, revision: i64) -> Request {
     })
 }
 
+fn look_at_some(rng: &mut ChaCha8Rng, revision: i64) -> Request {
+    let keys = some(rng);
+    look(rng, keys, revision)
+}
+
 /// Transactions that mostly fail their compares and then make other changes; some are nested.
 fn guards(rng: &mut ChaCha8Rng, newest: i64) -> Request {
     fn compare(rng: &mut ChaCha8Rng, newest: i64) -> Compare {
@@ -88,10 +94,7 @@ fn guards(rng: &mut ChaCha8Rng, newest: i64) -> Request {
             3 => delete(one(key(rng)), rng.random()),
             4 => delete(bounded(some(rng)), rng.random()),
             5 if depth == 0 => Request::Txn(txn(rng, newest, 1)),
-            _ => {
-                let keys = some(rng);
-                look(rng, keys, 0)
-            }
+            _ => look_at_some(rng, 0),
         };
         (0..rng.random_range(0..3)).map(|_| request(rng)).collect()
     }
@@ -105,10 +108,7 @@ fn guards(rng: &mut ChaCha8Rng, newest: i64) -> Request {
     match rng.random_range(0..10) {
         0..2 => put(rng),
         2 => delete(one(key(rng)), true),
-        3..5 => {
-            let keys = some(rng);
-            look(rng, keys, 0)
-        }
+        3..5 => look_at_some(rng, 0),
         _ => Request::Txn(txn(rng, newest, 0)),
     }
 }
@@ -123,10 +123,7 @@ fn deleted(rng: &mut ChaCha8Rng, _: i64) -> Request {
             let success = vec![delete(bounded(some(rng)), true), put(rng)];
             Request::Txn(TxnRequest { compare: Vec::new(), success, failure: Vec::new() })
         }
-        _ => {
-            let keys = some(rng);
-            look(rng, keys, 0)
-        }
+        _ => look_at_some(rng, 0),
     }
 }
 
@@ -136,20 +133,13 @@ fn past(rng: &mut ChaCha8Rng, newest: i64) -> Request {
     match rng.random_range(0..10) {
         0..3 => put(rng),
         3 => delete(some(rng), rng.random()),
-        4..7 => {
-            let keys = some(rng);
-            look(rng, keys, old)
-        }
+        4..7 => look_at_some(rng, old),
         7 => Request::Compact { revision: old },
         8 => {
-            let keys = some(rng);
-            let success = vec![look(rng, keys, old), put(rng)];
+            let success = vec![look_at_some(rng, old), put(rng)];
             Request::Txn(TxnRequest { compare: Vec::new(), success, failure: Vec::new() })
         }
-        _ => {
-            let keys = some(rng);
-            look(rng, keys, 0)
-        }
+        _ => look_at_some(rng, 0),
     }
 }
 
@@ -174,7 +164,11 @@ fn values(rng: &mut ChaCha8Rng, newest: i64) -> Request {
 }
 
 /// Generates a history that is legal by construction.
-fn executed(shape: &Shape, rng: &mut ChaCha8Rng, ask: Ask) -> Executed<KvOp> {
+fn executed(
+    shape: &Shape,
+    rng: &mut ChaCha8Rng,
+    ask: impl Fn(&mut ChaCha8Rng, i64) -> Request,
+) -> Executed<KvOp> {
     let newest = Cell::new(1);
     let ask = |rng: &mut ChaCha8Rng| KvOp { request: ask(rng, newest.get()), answer: None };
     let answer = |state: &Store, op: &KvOp| {
@@ -193,7 +187,6 @@ fn smallest_alarm(
     executed.smallest(&Kv::default(), answer_kv, |calls| judged(calls.to_vec()) == Some(false))
 }
 
-/// Changes a part of a response, if possible.
 fn spoil_response(rng: &mut ChaCha8Rng, response: &mut Response) {
     match response {
         Response::Range { kvs, count, more } => match rng.random_range(0..6) {
@@ -318,25 +311,13 @@ fn executed_histories_are_valid() {
 /// A key that one transaction deletes and puts again is new at that revision, although it was there before.
 #[test]
 fn keys_put_again_cause_no_anomaly() {
-    let all = KeyRange { key: "a".to_owned(), end: Some("\0".to_owned()) };
-    let put = |value: &str| {
-        Request::Put(PutRequest { key: "b".to_owned(), value: value.to_owned(), prev_kv: false })
-    };
-    let success = vec![delete(all.clone(), false), put("2")];
-    let again = Request::Txn(TxnRequest { compare: Vec::new(), success, failure: Vec::new() });
-    let read = Request::Range(RangeRequest { keys: all, ..RangeRequest::default() });
-    let mut store = Store::new();
-    store.apply(&put("1")).expect("a put is not refused");
-    store.apply(&again).expect("etcd accepts it");
-    let reply = store.apply(&read).expect("a read of the newest revision");
-    let answer = Answer { response: reply.response, rev: Some(reply.rev) };
-    let call = |id, request, answer: Option<Answer>| Call {
-        id: OpId(id),
-        invoked: u64::from(id),
-        returned: answer.is_some().then_some(9),
-        op: KvOp { request, answer },
-    };
-    let calls = [call(0, put("1"), None), call(1, again, None), call(2, read, Some(answer))];
+    let all = json!({"key": "a", "end": "\0"});
+    let put = |value: &str| json!({"put": {"key": "b", "value": value}});
+    let calls = in_turn([
+        (put("1"), Effect::Unknown),
+        (json!({"txn": {"success": [{"delete": all}, put("2")]}}), Effect::Unknown),
+        (json!({"range": all}), Effect::Answered),
+    ]);
     assert_ne!(by_revision(&calls, &[], BEGINNING), Some(false));
 }
 
@@ -423,22 +404,15 @@ fn writes_of_other_clients_cause_no_anomaly() {
     for seed in random_histories::seeds(random_histories::rounds(300)) {
         let mut rng = random_histories::rng(seed);
         let (name, asked) = ASKS[seed as usize % ASKS.len()];
-        let newest = Cell::new(1);
-        let ask = |rng: &mut ChaCha8Rng| {
-            let mut request = asked(rng, newest.get());
+        let executed = executed(&shape, &mut rng, |rng, newest| {
+            let mut request = asked(rng, newest);
             if rng.random_ratio(1, 3) {
                 let value = rng.random_range(0..3).to_string();
                 request = Request::Put(PutRequest { key: "others".to_owned(), value, prev_kv: false });
             }
             within(&mut request);
-            KvOp { request, answer: None }
-        };
-        let answer = |state: &Store, op: &KvOp| {
-            let op = answer_kv(state, op);
-            newest.set(op.answer.as_ref().and_then(|answer| answer.rev).unwrap_or(1));
-            op
-        };
-        let executed = random_histories::executed(&Kv::default(), &shape, &mut rng, ask, answer);
+            request
+        });
         let judged = |mut calls: Vec<Call<KvOp>>| {
             calls.retain(|call| !matches!(&call.op.request, Request::Put(put) if put.key == "others"));
             by_revision(&calls, &[], beginning)

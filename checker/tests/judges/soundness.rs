@@ -30,17 +30,13 @@ impl Timed {
     }
 
     fn invoke(&mut self, t_s: u64, p: u64, f: &str, value: Value) -> &mut Timed {
-        self.at(
-            t_s,
-            What::Invoke { p, node: None, f: f.to_owned(), key: Some("k".to_owned()), value: value.into() },
-        )
+        let key = Some("k".to_owned());
+        self.at(t_s, What::Invoke { p, node: None, f: f.to_owned(), key, value: value.into() })
     }
 
     fn ok(&mut self, t_s: u64, p: u64, f: &str, value: Value) -> &mut Timed {
-        self.at(
-            t_s,
-            What::Ok { p, f: f.to_owned(), key: Some("k".to_owned()), value: value.into(), rev: None },
-        )
+        let key = Some("k".to_owned());
+        self.at(t_s, What::Ok { p, f: f.to_owned(), key, value: value.into(), rev: None })
     }
 
     fn fail(&mut self, t_s: u64, p: u64, f: &str, kind: &str) -> &mut Timed {
@@ -51,6 +47,23 @@ impl Timed {
     fn read(&mut self, t_s: u64) -> &mut Timed {
         self.invoke(t_s, 0, "read", Value::Null).ok(t_s, 0, "read", Value::Null)
     }
+}
+
+#[test]
+fn store_without_responses_after_fault_has_not_recovered() {
+    let with_answer_at = |answered_s: u64, stale: bool| {
+        let mut timed = Timed::after_a_fault("register");
+        timed.invoke(3, 0, "read", Value::Null);
+        if stale {
+            timed.invoke(4, 1, "read", json!({"serializable": true})).ok(5, 1, "read", Value::Null);
+        }
+        timed.ok(answered_s, 0, "read", Value::Null);
+        timed.0
+    };
+    with_answer_at(9, false).assert_sound();
+    with_answer_at(40, false).assert_finds(Kind::NoRecovery);
+    // A response from a single member does not prove that the store has recovered.
+    with_answer_at(40, true).assert_finds(Kind::NoRecovery);
 }
 
 #[test]
@@ -153,14 +166,8 @@ fn only_a_winning_candidate_leads_for_one_term() {
     assert!(text.contains("saw 4 lead e"), "{text}");
     // It campaigned only later.
     let mut later = good();
-    later.did(0, "observe", "e", Value::Null, leader(15, 4), 0).did(
-        1,
-        "campaign",
-        "e",
-        json!(4),
-        leader(15, 4),
-        0,
-    );
+    later.did(0, "observe", "e", Value::Null, leader(15, 4), 0);
+    later.did(1, "campaign", "e", json!(4), leader(15, 4), 0);
     later.assert_finds(Kind::PhantomValue);
     let text =
         good().did(0, "observe", "e", Value::Null, leader(15, 8), 0).assert_finds(Kind::FailedOpObserved);

@@ -76,12 +76,8 @@ fn large_legal_histories_are_valid() {
         let events = synthetic::kv(operations, clients, info, 7, mixed(unique));
         let history = synthetic::kv_history(events);
         let report = check(&history, &Options::default());
-        println!("{operations} {clients} {info} {unique} {:?}\n{}", report.elapsed, render::report(&report));
-        assert!(
-            report.verdict.is_valid(),
-            "{operations} {clients} {info} {unique}: {}",
-            render::report(&report)
-        );
+        let text = render::report(&report);
+        assert!(report.verdict.is_valid(), "{operations} {clients} {info} {unique}: {text}");
     }
 }
 

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use checker::History;
-use checker::history::event::{Event, Header, OpError, VERSION, What};
+use checker::history::event::{Event, Header, OpError, What};
 use checker::spec::kv::Store;
 use checker::spec::kv_types::Request;
 use rand::RngExt;
@@ -15,25 +15,7 @@ use serde_json::Value;
 use crate::random_histories;
 
 pub fn header(scenario: &str) -> Header {
-    Header {
-        v: VERSION,
-        seed: 0,
-        scenario: scenario.to_owned(),
-        faults: Vec::new(),
-        system: "simulated".to_owned(),
-        nodes: 3,
-        clock: "monotonic_ns".to_owned(),
-    }
-}
-
-pub fn request_name(request: &Request) -> &'static str {
-    match request {
-        Request::Range(_) => "range",
-        Request::Put(_) => "put",
-        Request::Delete(_) => "delete",
-        Request::Txn(_) => "txn",
-        Request::Compact { .. } => "compact",
-    }
+    Header { nodes: 3, ..Header::new(scenario, "simulated") }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,7 +29,6 @@ struct Client {
     process: u64,
     request: Request,
     answer: Option<(Value, i64)>,
-    refused: bool,
     info: bool,
 }
 
@@ -70,7 +51,7 @@ pub fn kv(
     let mut states: Vec<Client> = Vec::new();
     for client in 0..clients {
         let request = Request::Compact { revision: 0 };
-        states.push(Client { process: client as u64, request, answer: None, refused: false, info: false });
+        states.push(Client { process: client as u64, request, answer: None, info: false });
         queue.push(Reverse((rng.random_range(0..1000), client, Turn::Invoke)));
     }
     let mut invoked = 0;
@@ -93,7 +74,7 @@ pub fn kv(
                 push(What::Invoke {
                     p: state.process,
                     node: Some(format!("n{}", client % 3 + 1)),
-                    f: request_name(&state.request).to_owned(),
+                    f: state.request.name().to_owned(),
                     key: None,
                     value: serde_json::to_value(&state.request).expect("a request is JSON").into(),
                 });
@@ -107,7 +88,6 @@ pub fn kv(
                     }
                 } else {
                     let reply = store.apply(&state.request);
-                    state.refused = reply.is_err();
                     state.answer = reply.ok().map(|reply| {
                         (serde_json::to_value(&reply.response).expect("a response is JSON"), reply.rev)
                     });
@@ -115,7 +95,7 @@ pub fn kv(
                 queue.push(Reverse((t + rng.random_range(1..2000), client, Turn::Return)));
             }
             Turn::Return => {
-                let (p, f) = (state.process, request_name(&state.request).to_owned());
+                let (p, f) = (state.process, state.request.name().to_owned());
                 let error = OpError { kind: "deadline".to_owned(), text: String::new() };
                 match state.answer.take() {
                     Some((value, rev)) => {
@@ -135,7 +115,6 @@ pub fn kv(
     events
 }
 
-/// Builds a history of the `kv` workload from events.
 pub fn kv_history(events: Vec<Event>) -> History {
     History::new(header("kv"), events)
 }

@@ -60,18 +60,14 @@ fn the_graph_agrees_with_the_search() {
         Shape { calls: 10, processes: 5, info_percent: 10 },
         Shape { calls: 8, processes: 5, info_percent: 40 },
     ];
-    let (rounds, mut illegal) = (random_histories::rounds(2000), 0);
-    for seed in random_histories::seeds(rounds) {
-        let mut rng = random_histories::rng(seed);
-        let shape = &shapes[seed as usize % shapes.len()];
-        let mut calls = random_histories::linearizable(&Lists, shape, &mut rng, &mut ask, answer_lists);
+    random_histories::trials(2000, &shapes, 10, |seed, rng, shape| {
+        let mut calls = random_histories::linearizable(&Lists, shape, rng, &mut ask, answer_lists);
         assert!(by_graph(&calls), "seed {seed} was made legal: {calls:?}");
-        spoil(&mut rng, &mut calls);
+        spoil(rng, &mut calls);
         let legal = by_search(&calls);
-        illegal += u64::from(!legal);
         assert_eq!(by_graph(&calls), legal, "seed {seed}: {calls:?}");
-    }
-    assert!(illegal > rounds / 10 && illegal < rounds * 9 / 10, "{illegal} of {rounds} are illegal");
+        legal
+    });
 }
 
 /// Changes reads, and moves some transactions in time.

@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use checker::history::event::{Event, Header, OpError, What};
+use checker::history::event::{Event, Header, What};
 use checker::user_model::{Channel, Failure, Session, check};
 use checker::{History, Options, Verdict, history::Operation};
 use rand::RngExt;
 use serde_json::{Value, json};
 
 use crate::random_histories::{rng, rounds, seeds};
+use crate::script::error;
 
 /// A counter modulo 5. An `add` may add one more than it should.
 fn next(state: u64, f: &str, input: &Value, output: &Value) -> Vec<u64> {
@@ -66,20 +67,11 @@ fn history(calls: &[(&str, u64, u64, Option<u64>)]) -> History {
         events.push((start, What::Invoke { p, node: None, f: f.clone(), key: None, value: input.into() }));
         events.push(match end {
             Some(end) => (end, What::Ok { p, f, key: None, value: output.into(), rev: None }),
-            None => (
-                start,
-                What::Info {
-                    p,
-                    f,
-                    key: None,
-                    error: OpError { kind: "deadline".into(), text: String::new() },
-                },
-            ),
+            None => (start, What::Info { p, f, key: None, error: error("deadline") }),
         });
     }
     events.sort_by_key(|(t, _)| *t);
-    let header = r#"{"v":1,"seed":0,"scenario":"model","system":"test","nodes":0,"clock":"monotonic_ns"}"#;
-    let header: Header = serde_json::from_str(header).unwrap();
+    let header = Header::new("model", "test");
     History::new(header, (0..).zip(events).map(|(i, (t, what))| Event { i, t, what }))
 }
 

@@ -399,53 +399,12 @@ fn registers_show_the_same_anomalies_as_lists() {
 }
 
 #[test]
-fn store_without_responses_after_fault_has_not_recovered() {
-    use checker::history::event::{Event, What};
-    // A fault lasts from 1 s to 2 s. After it, one operation gets a late response, and with `stale` a serializable read
-    // gets an early one.
-    let with_answer_at = |answered_s: u64, stale: bool| {
-        let mut script = Script::new("register");
-        let mut push = |t_s: u64, what: What| {
-            let i = script.events.len() as u64;
-            script.events.push(Event { i, t: t_s * 1_000_000_000, what });
-        };
-        let (key, null) = (Some("k0".to_owned()), Value::Null);
-        push(1, What::NemesisStart { f: "kill".into(), fault: 0, value: null.clone(), proof: json!("gone") });
-        push(2, What::NemesisEnd { f: "kill".into(), fault: 0, proof: json!("back") });
-        let f = "read".to_owned();
-        push(
-            3,
-            What::Invoke { p: 0, node: None, f: f.clone(), key: key.clone(), value: null.clone().into() },
-        );
-        if stale {
-            let (f, value) = (f.clone(), json!({ "serializable": true }));
-            push(4, What::Invoke { p: 1, node: None, f: f.clone(), key: key.clone(), value: value.into() });
-            push(5, What::Ok { p: 1, f, key: key.clone(), value: null.clone().into(), rev: None });
-        }
-        push(answered_s, What::Ok { p: 0, f, key, value: null.into(), rev: None });
-        script
-    };
-    with_answer_at(9, false).assert_sound();
-    with_answer_at(40, false).assert_finds(Kind::NoRecovery);
-    // A response from a single member does not prove that the store has recovered.
-    with_answer_at(40, true).assert_finds(Kind::NoRecovery);
-}
-
-#[test]
 fn one_read_orders_all_writes_of_an_unknown_transaction() {
     let mut script = Script::new("txn");
     script.invoke(0, "txn", "", json!([["w", "x", -1], ["w", "y", -1]])).info(0);
-    script.did(
-        1,
-        "txn",
-        "",
-        json!([["r", "x", null]]),
-        json!([["r", "x", { "value": -1, "mod_revision": 2 }]]),
-        2,
-    );
+    script.txn(1, json!([["r", "x", { "value": -1, "mod_revision": 2 }]]), 2);
     for rev in 3..9 {
-        let write = json!([["w", "y", rev]]);
-        script.did(2, "txn", "", write.clone(), write, rev);
+        script.txn(2, json!([["w", "y", rev]]), rev);
     }
     let report = script.report();
     assert!(report.verdict.is_valid(), "{}", render::report(&report));

@@ -154,7 +154,6 @@ impl fmt::Display for Action {
     }
 }
 
-/// Formats a message in one line.
 pub(super) fn describe(message: &Message) -> String {
     let Message { from, to, term, body } = message;
     let body = match body {

@@ -218,7 +218,6 @@ impl Bounds {
         if errors.is_empty() { Ok(()) } else { Err(errors) }
     }
 
-    /// Returns the initial membership.
     pub(super) fn membership(&self) -> Membership {
         let voters = self.nodes - self.learners;
         Membership {
@@ -259,7 +258,6 @@ impl Bounds {
     }
 }
 
-/// The part of the bounds that has been used.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Used {
     pub(super) puts: u8,

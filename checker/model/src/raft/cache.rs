@@ -16,7 +16,6 @@ use raft::{Message, NodeId, Rename, Role, Term};
 use rustc_hash::FxHashMap;
 use std::{hash::Hash, sync::Arc};
 
-/// The cached result of an act.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ActResult {
     pub(super) node: u32,
@@ -24,7 +23,6 @@ pub(super) struct ActResult {
     effects: u32,
     /// Start and number of the messages to members of the model, stored as [`Act::Receive`].
     sent: (u32, u16),
-    /// Whether the node's log or role changed.
     pub(super) log_or_role_changed: bool,
     /// Whether messages to the node may have become dead.
     pub(super) may_kill_messages: bool,
@@ -67,7 +65,6 @@ impl<T: Clone + Hash + Rename, B> PartCache<T, B> {
     }
 }
 
-/// The frequently used data of a node.
 #[derive(Clone, Copy)]
 struct NodeSummary {
     receiver_state: ReceiverState,
@@ -221,7 +218,6 @@ impl<'a> WorkerCache<'a> {
         done
     }
 
-    /// Returns the messages that an act sent.
     pub(super) fn sent(&self, done: &ActResult) -> &[u32] {
         part_of(&self.sent, done.sent)
     }
@@ -315,7 +311,6 @@ impl<'a> WorkerCache<'a> {
         self.nodes.line(node).summary.receiver_state.lowest_term()
     }
 
-    /// Returns whether two nodes' logs satisfy log matching.
     pub(super) fn match_logs(&mut self, left: u32, right: u32) -> bool {
         let [one, other] = [left, right].map(|node| self.nodes.line(node).summary.log);
         let nodes = &self.nodes;

@@ -63,7 +63,6 @@ impl Successor<'_> {
         }
     }
 
-    /// Builds the full state.
     pub(super) fn build(&self, cluster: &mut ClusterState) {
         let Parts { nodes, moved: (at, node), observer, used, network } = self.parts();
         cluster.nodes.clear();
@@ -74,13 +73,11 @@ impl Successor<'_> {
         cluster.network.extend_from_slice(network);
     }
 
-    /// Returns the node of the act.
     pub(super) fn node(&self) -> NodeId {
         NodeId(self.at as u64 + 1)
     }
 }
 
-/// Reused buffers.
 #[derive(Default)]
 pub(super) struct Buffers {
     network: Vec<u32>,
@@ -118,7 +115,6 @@ fn hash_of(sums: &Hashes) -> u64 {
 }
 
 impl ClusterState {
-    /// Creates the initial state.
     pub(super) fn first(cache: &mut WorkerCache<'_>) -> ClusterState {
         let bounds = cache.tables.bounds.clone();
         let nodes = (1..=bounds.nodes).map(|id| cache.node_number(Node::new(NodeId(id), &bounds)));
@@ -338,7 +334,6 @@ impl ClusterState {
     }
 }
 
-/// Returns a step as an [`Action`].
 pub(super) fn action(cache: &WorkerCache<'_>, node: NodeId, act: u32) -> Action {
     Action { node, act: cache.act(act).clone() }
 }

@@ -37,7 +37,6 @@ enum HandledBy {
     ByLeader,
 }
 
-/// The properties of a message that are needed to deliver it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct MessageHeader {
     /// Sort key that is the same in every run, unlike the numbers of messages.

@@ -6,15 +6,12 @@ use raft::{Entry, LogIndex, Payload, Term};
 /// An effect of an act that the observer must know.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Effect {
-    /// The node is the leader of this term.
     Leads(Term),
     /// A node in `term` released an entry to be applied.
     Applied { entry: Entry, term: Term },
     /// A snapshot replaced a node's state.
     Installed,
-    /// A client requested a write.
     AskedPut { client: u8, value: u8 },
-    /// A client requested a read.
     AskedRead { client: u8 },
     /// A client got the response to its write.
     PutDone { client: u8 },
@@ -24,7 +21,6 @@ pub(super) enum Effect {
     Broke(PropertyViolation),
 }
 
-/// Returns the value that a command writes.
 pub(super) fn command_value(entry: &Entry) -> Option<u8> {
     match &entry.payload {
         Payload::Command(bytes) => std::str::from_utf8(bytes).ok()?.parse().ok(),

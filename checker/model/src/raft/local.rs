@@ -51,7 +51,6 @@ impl Rename for Node {
     }
 }
 
-/// The result of an act.
 pub(super) struct Transition {
     pub(super) node: Node,
     pub(super) sent: Vec<Message>,
@@ -89,7 +88,6 @@ impl Node {
         Some(Transition { node, sent, effects })
     }
 
-    /// Applies a write to the disk.
     fn write(&mut self, write: &Write) {
         let disk = &mut self.durable;
         if let Some(image) = &write.install {
@@ -148,7 +146,6 @@ struct Execution<'a> {
 }
 
 impl Execution<'_> {
-    /// Returns whether the act was possible.
     fn take(&mut self, act: &Act) -> bool {
         match act {
             Act::Campaign => self.step(Input::Campaign),
@@ -260,7 +257,6 @@ impl Execution<'_> {
         true
     }
 
-    /// Processes everything that the node has ready.
     fn process_output(&mut self) {
         while self.node.raft.has_ready() {
             let mut ready = self.node.raft.ready();

@@ -4,12 +4,10 @@
 //! contains the newest few messages of each link, in the order in which they were sent. Each message may be delivered
 //! at any time and repeatedly; a message that leaves the window is lost.
 
-/// The result of sending a message.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum SendResult<T> {
     /// It was already in the network and is not added again.
     Known,
-    /// It was added.
     Added,
     /// It replaced the oldest message of its link.
     Replaced(T),

@@ -49,7 +49,6 @@ impl Rename for ObserverState {
 }
 
 impl ObserverState {
-    /// Creates the observer of a model in which clients request at most `reads` reads.
     pub(super) fn new(reads: u8) -> ObserverState {
         let clients = (reads > 0).then(|| (LinearizabilityTester::new(Register(0)), reads));
         ObserverState { first_led: None, leaders: Vec::new(), committed: Vec::new(), clients }

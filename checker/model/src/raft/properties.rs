@@ -38,7 +38,6 @@ pub const ALWAYS: [&str; 10] = [
 
 type Condition = fn(&RaftModel, &State) -> bool;
 
-/// Returns all properties of the model within `bounds`, for stateright.
 pub(super) fn all(bounds: &Bounds) -> Vec<Property<RaftModel>> {
     fn holds<const AT: usize>(_: &RaftModel, state: &State) -> bool {
         state.broken().is_none_or(|broken| broken.name() != ALWAYS[AT])

@@ -212,7 +212,6 @@ impl Found {
     }
 }
 
-/// The state shared by all workers.
 struct Run<'a> {
     search: &'a Search,
     tables: &'a Tables,

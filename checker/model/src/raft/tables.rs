@@ -67,7 +67,6 @@ impl Renamings {
         Renamings(all)
     }
 
-    /// Returns the number of distinct renamings.
     pub(super) fn count(&self) -> usize {
         self.0.len()
     }
@@ -90,7 +89,6 @@ impl Renamings {
     }
 }
 
-/// A part of a state, with its hashes.
 pub(super) struct Part<T> {
     pub(super) value: T,
     pub(super) hashes: Hashes,
@@ -126,7 +124,6 @@ impl<T: Clone + Hash + Rename> Pool<T> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the parts from number `known` on.
     pub(super) fn later(&self, known: usize) -> Vec<Arc<Part<T>>> {
         self.lock().1[known..].to_vec()
     }
@@ -136,7 +133,6 @@ impl<T: Clone + Hash + Rename> Pool<T> {
     }
 }
 
-/// The tables shared by the workers of one search.
 pub(super) struct Tables {
     pub(super) bounds: Bounds,
     pub(super) renamings: Renamings,

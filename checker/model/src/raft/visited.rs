@@ -65,7 +65,6 @@ fn insert(shard: &[Slot], home: usize, hash: u64, parent: u64) -> bool {
 }
 
 impl Visited {
-    /// Creates a table with room for at least `states` states.
     pub(super) fn new(states: usize) -> Visited {
         let bits = (states.max(1 << 16) * 8 / 5).next_power_of_two().ilog2();
         let shards = std::iter::repeat_with(|| shard(bits)).take(1 << SHARD_BITS).collect();

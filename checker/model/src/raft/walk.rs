@@ -81,7 +81,6 @@ struct Preferences {
     excluded: [bool; KINDS],
 }
 
-/// Number of kinds of acts that a walk can exclude.
 const KINDS: usize = 7;
 
 /// Returns the kind of an act, if a walk can exclude it.

@@ -8,7 +8,6 @@ use crate::calls::{
 };
 use serde_json::json;
 
-/// etcd's `MaxLeaseTTL`, in s.
 const TTL_S_MAX: i64 = 9_000_000_000;
 /// A store may raise a TTL to its minimum, and extend a lease after an election, by at most this many s.
 const EXTENSION_S: i64 = 60;

@@ -48,7 +48,6 @@ impl Input<'_> {
 pub(in crate::calls) struct State {
     /// A lower bound of the number of changes of users and roles; 0 until the store has told it.
     pub(super) auth_revision: u64,
-    /// Whether a call has enabled authentication.
     pub(super) auth_enabled: bool,
     /// In the order of their creation.
     pub(super) pairs: Vec<Pair>,
@@ -67,7 +66,6 @@ pub(in crate::calls) struct State {
     pub(super) has_ballast: bool,
     /// Empty until the store has listed them.
     pub(super) members: Vec<Member>,
-    /// The target version of a downgrade.
     pub(super) downgrade: Option<String>,
 }
 

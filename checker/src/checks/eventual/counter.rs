@@ -12,7 +12,7 @@ use crate::render::who;
 use crate::sort::SharedSort;
 use crate::spec::counter::Addition;
 use crate::verdict::{Anomaly, AnomalyKind};
-use crate::witness::{aside, witness};
+use crate::witness::aside;
 
 /// Maximum number of separate ranges of sums. Beyond that, only the least and the greatest sum count.
 const RANGES_MAX: usize = 1024;
@@ -91,9 +91,5 @@ fn explain(context: Context<'_>, &Impossible { read, found, bounds: (least, most
         who(operation),
         aside(context.history, operation)
     );
-    Anomaly {
-        kind: AnomalyKind::WrongTotal,
-        sentence,
-        witness: witness(context.history, &[read], &[read], Vec::new()),
-    }
+    context.anomaly(AnomalyKind::WrongTotal, sentence, &[read])
 }

@@ -6,11 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use rustc_hash::FxHashMap;
 
 use super::Checked;
-use crate::checks::context::{Context, REPORTED_MAX, ResultBuilder, not_observed, sound};
+
+use crate::checks::context::{Context, REPORTED_MAX, ResultBuilder, call_of, not_observed, sound};
 use crate::checks::losses::Losses;
 use crate::decode;
 use crate::history::{Moment, OpId, Operation};
-use crate::render::{invocation, who};
+use crate::render::who;
 use crate::sort::SharedSort;
 use crate::spec::set::SetAction;
 use crate::verdict::{Anomaly, AnomalyKind, Progress, Verdict};
@@ -174,11 +175,7 @@ impl<'a> Set<'a> {
             let by = findings.context.operation(*by);
             let proof = if by.f == "read" { "had returned it" } else { "had been acknowledged" };
             findings.add(kind, read, Some(by.id), |reader| {
-                format!(
-                    "{finding}: {reader} is final, and lacks {value}{more}; `{}` of {} {proof}",
-                    invocation(by),
-                    who(by)
-                )
+                format!("{finding}: {reader} is final, and lacks {value}{more}; {} {proof}", call_of(by))
             });
             let acknowledged = missing.iter().filter(|(.., element)| element.acknowledged.is_some());
             for (_, value, element) in acknowledged {

@@ -13,9 +13,8 @@ use crate::isolation::weak::{LevelResult, RequiredOrder, WeakLevel};
 use crate::render::{Dependency, Edge, answer, excerpt, who};
 use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind};
-use crate::witness::{aside, when, witness};
+use crate::witness::{when, witness};
 
-/// Returns the name of a cycle.
 pub(super) fn kind(cycle: &Cycle) -> AnomalyKind {
     match (cycle.order, cycle.shape) {
         _ if is_long_fork(cycle) => AnomalyKind::LongFork,
@@ -37,12 +36,10 @@ pub(super) fn kind(cycle: &Cycle) -> AnomalyKind {
     }
 }
 
-/// Converts findings to anomalies.
 #[derive(Clone, Copy)]
 pub(super) struct Explainer<'a> {
     pub(super) context: Context<'a>,
     pub(super) keys: &'a [Arc<str>],
-    /// The operation of each transaction.
     pub(super) ids: &'a [OpId],
     pub(super) reason: &'a dyn Fn(Txn, Txn, Mask) -> Option<Reason>,
     /// Whether the keys hold lists, not registers.
@@ -55,31 +52,21 @@ impl Explainer<'_> {
     pub(super) fn all_wrong(&self, wrong: &[VersionAnomaly]) -> Vec<Anomaly> {
         let mut wrong: Vec<&VersionAnomaly> = wrong.iter().collect();
         wrong.shared_sort_by_key(|wrong| wrong.kind());
-        let mut anomalies = Vec::new();
-        let (mut last, mut same) = (None, 0);
-        for wrong in wrong {
-            same = if last == Some(wrong.kind()) { same + 1 } else { 0 };
-            last = Some(wrong.kind());
-            if same < REPORTED_MAX {
-                anomalies.push(self.wrong(wrong));
-            }
-        }
-        anomalies
+        let kinds = wrong.chunk_by(|one, other| one.kind() == other.kind());
+        kinds.flat_map(|same| same.iter().take(REPORTED_MAX)).map(|wrong| self.wrong(wrong)).collect()
     }
 
     pub(super) fn by(&self, id: OpId) -> String {
-        let operation = self.context.operation(id);
-        format!("{id} of {}{}", who(operation), aside(self.context.history, operation))
+        self.context.mention(id)
     }
 
     fn wrong(&self, wrong: &VersionAnomaly) -> Anomaly {
         let (sentence, ids) = self.sentence(wrong);
-        let witness = witness(self.context.history, &ids, &ids, Vec::new());
         let kind = match wrong.kind() {
             AnomalyKind::PhantomElement if !self.lists => AnomalyKind::PhantomValue,
             kind => kind,
         };
-        Anomaly { kind, sentence, witness }
+        self.context.anomaly(kind, sentence, &ids)
     }
 
     fn sentence(&self, wrong: &VersionAnomaly) -> (String, Vec<OpId>) {
@@ -122,8 +109,7 @@ impl Explainer<'_> {
             }
             VersionAnomaly::Intermediate { reader, key, value, writer } => {
                 let text = format!(
-                    "intermediate read: {} read {} up to {value}, in the middle of \
-                     what {} wrote",
+                    "intermediate read: {} read {} up to {value}, in the middle of what {} wrote",
                     by(reader),
                     name(key),
                     by(writer)
@@ -136,68 +122,40 @@ impl Explainer<'_> {
                     format!("future read: {} read {value} in {} before it {wrote} that", by(txn), name(key));
                 (text, vec![*txn])
             }
-            VersionAnomaly::DirtyUpdate { .. }
-            | VersionAnomaly::LostUpdate { .. }
-            | VersionAnomaly::OtherRevision { .. } => self.sentence_of_update(wrong),
-            VersionAnomaly::IncompatibleOrder { .. }
-            | VersionAnomaly::CyclicVersions { .. }
-            | VersionAnomaly::OwnOrder { .. }
-            | VersionAnomaly::Lost { .. } => self.sentence_of_order(wrong),
-        }
-    }
-
-    /// Formats the content of a list or a register.
-    fn held(&self, values: &[i64]) -> String {
-        match (self.lists, values) {
-            (false, []) => "nothing".to_owned(),
-            (false, [value]) => value.to_string(),
-            _ => excerpt(values, values.len()),
-        }
-    }
-
-    fn sentence_of_update(&self, wrong: &VersionAnomaly) -> (String, Vec<OpId>) {
-        match wrong {
             VersionAnomaly::DirtyUpdate { failed, dirty, writer, key, element } => {
                 let text = format!(
                     "a failed operation took effect: in {} the {element} of {} stands after the {dirty} \
                      of {}, which failed",
-                    self.keys[*key as usize],
-                    self.by(*writer),
-                    self.by(*failed)
+                    name(key),
+                    by(writer),
+                    by(failed)
                 );
                 (text, vec![*failed, *writer])
             }
             VersionAnomaly::OtherRevision { reader, key, value, rev, writer, known } => {
                 let text = format!(
-                    "wrong revision: {} read {value} in {} as of revision {rev}, and \
-                     {} wrote it at {known}",
-                    self.by(*reader),
-                    self.keys[*key as usize],
-                    self.by(*writer)
+                    "wrong revision: {} read {value} in {} as of revision {rev}, and {} wrote it at {known}",
+                    by(reader),
+                    name(key),
+                    by(writer)
                 );
                 (text, vec![*writer, *reader])
             }
             VersionAnomaly::LostUpdate { key, one, other } => {
                 let text = format!(
                     "lost update: {} and {} both wrote over the same version of {}",
-                    self.by(*one),
-                    self.by(*other),
-                    self.keys[*key as usize]
+                    by(one),
+                    by(other),
+                    name(key)
                 );
                 (text, vec![*one, *other])
             }
-            other => self.sentence(other),
-        }
-    }
-
-    fn sentence_of_order(&self, wrong: &VersionAnomaly) -> (String, Vec<OpId>) {
-        match wrong {
             VersionAnomaly::IncompatibleOrder { key, one, other } => {
                 let same = one.1.iter().zip(&other.1).take_while(|(one, other)| one == other).count();
                 let next = |list: &[i64]| list.get(same).map_or("nothing".to_owned(), i64::to_string);
                 let text = format!(
                     "two reads of list {} disagree after {same} elements: {} has {} next, {} has {}",
-                    self.keys[*key as usize],
+                    name(key),
                     self.by(one.0),
                     next(&one.1),
                     self.by(other.0),
@@ -211,9 +169,8 @@ impl Explainer<'_> {
                     .map(|value| value.map_or("absent".to_owned(), |value| value.to_string()))
                     .collect();
                 let text = format!(
-                    "cyclic versions: of {} each of {} must come before the next, \
-                     in a circle",
-                    self.keys[*key as usize],
+                    "cyclic versions: of {} each of {} must come before the next, in a circle",
+                    name(key),
                     values.join(", ")
                 );
                 (text, txns.clone())
@@ -222,22 +179,30 @@ impl Explainer<'_> {
                 let text = format!(
                     "appends out of order: {} read {element} in {} without the \
                      {before} that {} had appended first before it",
-                    self.by(*reader),
-                    self.keys[*key as usize],
-                    self.by(*writer)
+                    by(reader),
+                    name(key),
+                    by(writer)
                 );
                 (text, vec![*writer, *reader])
             }
             VersionAnomaly::Lost { writer, key, element, reader } => {
                 let text = format!(
                     "lost write: {} appended {element} to list {}, but no read has it, not even the later {}",
-                    self.by(*writer),
-                    self.keys[*key as usize],
-                    self.by(*reader)
+                    by(writer),
+                    name(key),
+                    by(reader)
                 );
                 (text, vec![*writer, *reader])
             }
-            other => self.sentence(other),
+        }
+    }
+
+    /// Formats the content of a list or a register.
+    fn held(&self, values: &[i64]) -> String {
+        match (self.lists, values) {
+            (false, []) => "nothing".to_owned(),
+            (false, [value]) => value.to_string(),
+            _ => excerpt(values, values.len()),
         }
     }
 
@@ -256,8 +221,7 @@ impl Explainer<'_> {
             self.by(ids[1]),
             self.keys[key as usize]
         );
-        let witness = witness(self.context.history, &ids, &ids, Vec::new());
-        Anomaly { kind, sentence, witness }
+        self.context.anomaly(kind, sentence, &ids)
     }
 
     /// Describes the transactions that were under way where no serial order continues. The first one returned first.

@@ -49,7 +49,6 @@ pub(super) enum Known {
     All,
 }
 
-/// What is known about the levels of a history.
 pub(super) struct Findings {
     pub(super) builder: ResultBuilder,
     pub(super) anomalies: Vec<Anomaly>,
@@ -57,7 +56,6 @@ pub(super) struct Findings {
     pub(super) complete: Vec<&'static str>,
     /// The reasons why other levels were not.
     pub(super) doubts: Vec<Why>,
-    /// Whether the history has real-time order.
     pub(super) real_time: bool,
 }
 

@@ -24,7 +24,6 @@ use findings::Findings;
 pub(super) use lists::lists;
 pub(super) use registers::registers;
 
-/// Transactions on lists or on registers.
 trait Transactions: Sized {
     type Step;
 

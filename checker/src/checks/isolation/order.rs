@@ -90,7 +90,6 @@ fn find_serial(
     None
 }
 
-/// The result of [`check_keys`].
 enum Keys {
     Proven,
     Violated(Anomaly),
@@ -217,18 +216,15 @@ fn linearize(context: Context<'_>, registers: &Registers) -> Verdict {
     };
     let spec = MultiRegister { unknown_start: false };
     let calls = txns.all().map(call).collect();
-    let verdict = match registers.first {
+    let mut verdict = match registers.first {
         None => linearizable::order(context, &spec, calls),
         Some(first) => {
             let state = txns.keys.iter().map(|key| (key.clone(), Some(first))).collect();
             linearizable::order(context, &StartsAt { spec, state }, calls)
         }
     };
-    match verdict {
-        Verdict::Anomaly(mut anomalies) => {
-            anomalies.iter_mut().for_each(|anomaly| anomaly.kind = AnomalyKind::NotSerializableRealtime);
-            Verdict::Anomaly(anomalies)
-        }
-        other @ (Verdict::Valid | Verdict::Unknown(_)) => other,
+    if let Verdict::Anomaly(anomalies) = &mut verdict {
+        anomalies.iter_mut().for_each(|anomaly| anomaly.kind = AnomalyKind::NotSerializableRealtime);
     }
+    verdict
 }

@@ -6,7 +6,6 @@ use crate::isolation::txns::{NEVER, Txn, number};
 use crate::revision::{Stamp, backwards, twice};
 use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind};
-use crate::witness::witness;
 
 /// Returns an anomaly if the revisions of two transactions contradict their order. `writes` tells whether a transaction
 /// made its revision; one that only reads follows that writer. `shown` has the revisions that reads show of transactions
@@ -44,8 +43,7 @@ pub(super) fn check(
     let [one, other] = ids.map(|id| explain.by(id));
     let sentence =
         format!("{one} and {other} have the revisions {first} and {then}, which contradicts {why}");
-    let witness = witness(explain.context.history, &ids, &ids, Vec::new());
-    Some(Anomaly { kind: AnomalyKind::WrongAnswer, sentence, witness })
+    Some(explain.context.anomaly(AnomalyKind::WrongAnswer, sentence, &ids))
 }
 
 /// Returns a transaction and one that depends on it, but has no later place. Dependencies through nodes without a

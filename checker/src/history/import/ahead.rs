@@ -3,9 +3,7 @@
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::{thread, vec};
 
-/// Number of items that are handed over at once.
 const BATCH_ITEMS: usize = 512;
-/// Maximum number of batches that wait for the consumer.
 const WAITING_MAX: usize = 4;
 
 /// The producer's end of the channel. Sends items in batches.
@@ -28,7 +26,6 @@ impl<T, E> BatchSender<T, E> {
     }
 }
 
-/// The consumer's end of the channel.
 pub(super) struct BatchReceiver<T, E> {
     batch: vec::IntoIter<T>,
     channel: Receiver<Result<Vec<T>, E>>,
@@ -75,7 +72,6 @@ pub(super) fn ahead<T: Send, E: Send, R>(
 mod tests {
     use super::*;
 
-    /// Counts the items until the end or an error.
     fn count(items: &mut BatchReceiver<usize, &'static str>) -> Result<usize, &'static str> {
         let mut count = 0;
         while let Some(item) = items.next()? {

@@ -25,7 +25,6 @@ struct Field {
     functions: BTreeSet<String>,
     holds_condition: bool,
     first: String,
-    /// Whether it has several values.
     varies: bool,
     numbers: FxHashMap<String, u32>,
     /// The number of the value in each call; `None` if not every call has a text or number there.

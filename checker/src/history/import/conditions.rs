@@ -6,12 +6,10 @@ use super::guards::{effect, noun};
 use super::hints::{Condition, Hints};
 use crate::workloads::Spec;
 
-/// The anomalies that the checks found.
 pub(crate) struct Findings {
     pub(crate) any: bool,
     /// Whether a read found a value that was never written.
     pub(crate) phantom: bool,
-    /// The operations with wrong answers.
     pub(crate) culprits: Vec<OpId>,
 }
 

@@ -3,7 +3,6 @@
 /// Separators of thousands that are never a decimal mark.
 const SPACES: [char; 6] = [' ', '\u{a0}', '\u{202f}', '\'', '’', '_'];
 
-/// A number as text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Digits<'a> {
     text: &'a str,
@@ -22,7 +21,6 @@ pub(super) enum Marks {
     Either(char),
 }
 
-/// Returns the point for the comma, and the comma for the point.
 pub(super) fn other(mark: char) -> char {
     if mark == ',' { '.' } else { ',' }
 }
@@ -67,7 +65,6 @@ impl<'a> Digits<'a> {
         }
     }
 
-    /// Returns whether the number can have this decimal mark.
     pub(super) fn allows(self, decimal: char) -> bool {
         matches!(self.marks, Marks::None | Marks::Either(_)) || self.decimal_mark() == decimal
     }

@@ -11,7 +11,6 @@ use super::words::letters;
 const NAMES: [&str; 6] = ["duration", "elapsed", "latency", "took", "dur", "rtt"];
 /// Words that may stand before the unit.
 const FILLERS: [&str; 3] = ["time", "in", ""];
-/// Names of units, and their nanoseconds.
 const UNITS: [(&[&str], f64); 6] = [
     (&["ns", "nanos", "nanoseconds"], 1.0),
     (&["us", "µs", "μs", "micros", "microseconds"], 1e3),
@@ -24,7 +23,6 @@ const UNITS: [(&[&str], f64); 6] = [
 /// Maximum number of seconds. A larger number is a time.
 const SECONDS_MAX: f64 = 1e6;
 
-/// How long a call took.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Duration {
     pub(super) number: f64,
@@ -43,7 +41,6 @@ pub(super) fn unit_in_name(name: &str) -> Option<usize> {
     })
 }
 
-/// Returns the nanoseconds in a unit with this name.
 pub(super) fn unit_ns(name: &str) -> Option<f64> {
     Some(UNITS[unit(name)?.checked_sub(1)?].1)
 }

@@ -70,11 +70,9 @@ pub struct Elements<R> {
     line: u64,
     /// The current element as JSON text.
     text: Output,
-    /// The fields of the current element.
     fields: Vec<Field>,
 }
 
-/// An element as JSON text.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Element<'a> {
     /// Its first line.
@@ -83,7 +81,6 @@ pub(super) struct Element<'a> {
     fields: &'a [Field],
 }
 
-/// An element that outlives the reading of the next one.
 #[derive(Debug)]
 pub(super) struct KeptElement {
     line: u64,
@@ -113,9 +110,7 @@ impl<'a> Element<'a> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Place {
-    /// Nothing has been read.
     Start,
-    /// In a sequence of elements.
     Sequence,
     /// Inside a list that ends with this byte.
     Within(u8),

@@ -11,7 +11,6 @@ use super::duration::{Duration, unit_in_name, unit_ns};
 use super::time::Time;
 use super::words::{is_no_error, is_status, is_type, tokens};
 
-/// The fields with a known meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Field {
     Type,
@@ -237,7 +236,6 @@ pub(super) const NAMES: [&[&str]; 15] = [
         "responsetime",
     ],
 ];
-/// The place of `responsetime`.
 pub(super) const RESPONSE_TIME: usize = 7;
 /// No known name is longer.
 const NAME_BYTES_MAX: usize = 48;

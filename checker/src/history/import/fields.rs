@@ -402,7 +402,6 @@ impl<'a> Fields<'a> {
         self.known[Field::End as usize] = self.known[Field::Time as usize].take();
     }
 
-    /// Returns the error, if there was one.
     pub(super) fn error(&self) -> Option<&'a str> {
         self.get(Field::Error)
     }
@@ -422,7 +421,6 @@ impl<'a> Fields<'a> {
         self.known[Field::Success as usize].is_some_and(|(place, value)| place < VAGUE_NAMES && value == NULL)
     }
 
-    /// Returns whether `value` only holds arguments.
     pub(super) fn has_only_argument(&self) -> bool {
         self.known[Field::Value as usize].is_some_and(|(place, _)| place >= VALUE_NAMES)
     }

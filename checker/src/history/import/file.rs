@@ -24,7 +24,6 @@ const BUFFER_BYTES: usize = 1 << 18;
 const LARGE_BYTES: u64 = 1 << 20;
 /// Number of bytes from which a mapping is proposed.
 const HEAD_BYTES: u64 = 1 << 15;
-/// The path of standard input.
 const STDIN: &str = "-";
 const GZIP: &[u8] = &[0x1f, 0x8b];
 const ZSTD: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
@@ -197,7 +196,6 @@ fn read_once(mut input: impl Read, path: &Path, mapping: &Mapping) -> Result<(Fo
     }
 }
 
-/// Returns the first bytes of an input.
 fn head(input: &mut impl Read, path: &Path) -> Result<Vec<u8>, ReadError> {
     let mut head = Vec::new();
     let read = input.take(HEAD_BYTES).read_to_end(&mut head);
@@ -408,7 +406,6 @@ fn packed(start: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// Determines the format from the first bytes of a file.
 fn form(start: &[u8]) -> Form {
     let first_line = start.split(|byte| *byte == b'\n').next().unwrap_or_default();
     if serde_json::from_slice::<Header>(first_line).is_ok() {

@@ -82,7 +82,6 @@ const NEW: [&str; 6] = ["incr", "incrby", "decr", "decrby", "incrementandget", "
 /// Functions of Porcupine's key-value operations by number.
 const NUMBERED: [&str; 3] = ["get", "put", "append"];
 
-/// Fields with the amount of an addition.
 const AMOUNTS: [&str; 6] = ["by", "delta", "amount", "n", "increment", "step"];
 /// Fields with the expected and the new value of a compare-and-set.
 const EXPECTED: [&str; 9] =
@@ -179,12 +178,10 @@ pub(super) fn step(name: &str) -> Option<&'static str> {
     is_increment.then_some("increment").or_else(|| is_decrement(name).then_some("decrement"))
 }
 
-/// Returns whether a function subtracts.
 pub(super) fn is_decrement(name: &str) -> bool {
     DECREMENTS.contains(&&*letters(name))
 }
 
-/// Returns the only argument of a function that takes one value, from its list of arguments.
 pub(super) fn only_argument(f: &str, value: Json) -> Json {
     const TAKE_ONE: [&str; 12] = [
         "add", "remove", "contains", "enqueue", "dequeue", "push", "pop", "offer", "send", "rpush", "lpush",

@@ -33,7 +33,6 @@ pub(super) struct Hints {
 impl Opaque for Hints {}
 
 impl Hints {
-    /// Returns the hints that the import left with a history.
     pub(super) fn of(history: &History) -> &Hints {
         static NONE: Hints = Hints {
             conditions: Vec::new(),

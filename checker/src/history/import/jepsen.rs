@@ -17,7 +17,7 @@ use rustc_hash::FxHashMap;
 
 use super::super::assemble::{End, Invocation};
 use super::super::conventions::Totals;
-use super::super::event::{CLOCK_POSITION, Event, Header, VERSION, What};
+use super::super::event::{CLOCK_POSITION, Event, Header, What};
 use super::super::file::{ReadError, ReadErrorKind};
 use super::super::{Builder, History, Json, Moment, OpId, Operation};
 use super::answers;
@@ -125,7 +125,6 @@ pub(super) fn foreign(path: &Path, line: u64, why: String) -> ReadError {
     ReadError::new(path, line, ReadErrorKind::Foreign(why))
 }
 
-/// A history that is being read.
 struct JepsenReader {
     builder: Builder,
     seen: Survey,
@@ -153,15 +152,7 @@ struct JepsenReader {
 
 impl JepsenReader {
     fn new(mapping: &Mapping) -> JepsenReader {
-        let header = Header {
-            v: VERSION,
-            seed: 0,
-            scenario: String::new(),
-            faults: Vec::new(),
-            system: "unknown".to_owned(),
-            nodes: 0,
-            clock: "monotonic_ns".to_owned(),
-        };
+        let header = Header::new("", "unknown");
         JepsenReader {
             builder: Builder::foreign(header),
             seen: Survey::default(),

@@ -12,7 +12,6 @@ use super::super::text::triple;
 use super::super::{History, Json, Operation};
 use crate::workloads::Spec;
 
-/// A kind of value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
     Number,
@@ -76,7 +75,6 @@ fn kind(value: &Value) -> Option<Kind> {
     })
 }
 
-/// Returns a value that the operation writes.
 fn written(spec: Spec, operation: &Operation) -> Option<Value> {
     match (spec, operation.f.as_str()) {
         (Spec::Set, "add" | "write")
@@ -87,7 +85,6 @@ fn written(spec: Spec, operation: &Operation) -> Option<Value> {
     }
 }
 
-/// Returns a value that the operation found.
 fn found(spec: Spec, operation: &Operation) -> Option<Value> {
     let answer = operation.answer()?;
     match (spec, operation.f.as_str()) {

@@ -26,7 +26,6 @@ pub(super) const NO_TYPE: &str = "the event has no `type`, which is invoke, ok, 
 /// The start of the zero value of Go's `time.Time`, as JSON.
 const ZERO_TIME: &str = "\"0001-01-01";
 
-/// The client of an event.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Client {
     Number(u64),
@@ -59,7 +58,6 @@ pub(super) struct Line {
     pub(super) source: Source,
 }
 
-/// The events in an element of a file.
 #[derive(Clone, Debug)]
 pub(super) struct Parsed {
     pub(super) line: Line,

@@ -57,7 +57,6 @@ fn other_line(mapping: &Mapping) -> Map<String, Value> {
         .collect()
 }
 
-/// Returns the event that a line describes.
 fn event(line: &str, mapping: &Mapping) -> Option<Map<String, Value>> {
     let line = line.trim();
     let names_event = |event: &Map<String, Value>| mapping.is_event_header(event.keys().map(String::as_str));

@@ -8,7 +8,6 @@ use super::guards::leaf;
 use super::timeline::TimeFormat;
 
 const DAY_NS: f64 = 86_400e9;
-/// The settings that name fields.
 pub(super) const ROLES: [(&str, Field); 14] = [
     ("process", Field::Client),
     ("function", Field::Function),
@@ -83,7 +82,6 @@ pub(super) enum Stated {
     Absent,
 }
 
-/// What a field of the file is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
     Field(Field),
@@ -197,7 +195,6 @@ impl Mapping {
         Ok(())
     }
 
-    /// Returns whether the user gave no setting.
     pub(super) fn is_empty(&self) -> bool {
         *self == Mapping { is_verbatim: self.is_verbatim, ..Mapping::default() }
     }
@@ -229,7 +226,6 @@ impl Mapping {
         self.fields.iter().any(|(role, _)| *role == Role::Field(field))
     }
 
-    /// Returns every path with its role.
     pub(super) fn paths(&self) -> impl Iterator<Item = (Role, &str)> {
         self.fields.iter().flat_map(|(role, paths)| paths.iter().map(|path| (*role, path.as_str())))
     }

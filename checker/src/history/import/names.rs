@@ -68,7 +68,6 @@ impl Names {
     }
 }
 
-/// Returns the number at the end of a name.
 fn last_number(name: &str) -> Option<u64> {
     let digits = name.len() - name.trim_end_matches(|letter: char| letter.is_ascii_digit()).len();
     name[name.len() - digits..].parse().ok()

@@ -11,12 +11,9 @@ use super::super::{Json, Operation, Outcome};
 use super::words::{Named, named};
 use crate::workloads::Spec;
 
-/// The key of the register in histories with only one.
 const ONLY_REGISTER: &str = "r";
-/// The key of the list in histories with only one.
 const ONLY_LIST: &str = "list";
 
-/// Converts an operation to the form of `spec`.
 pub(super) fn normalize(operation: &mut Operation, spec: Spec) {
     if let Some(txn) = name_keys(&operation.value) {
         operation.value = txn;
@@ -125,7 +122,6 @@ pub(super) fn take_key(operation: &mut Operation) {
     }
 }
 
-/// Names the functions of queues and stacks as the checks do.
 fn name_queue_functions(operation: &mut Operation, spec: Spec) {
     const PUTS: [&str; 8] = ["push", "put", "add", "offer", "send", "insert", "rpush", "lpush"];
     const TAKES: [&str; 8] = ["pop", "get", "remove", "poll", "receive", "take", "rpop", "lpop"];
@@ -260,7 +256,6 @@ impl<'a> Arguments<'a> {
         Some(Arguments { key: key?, first: rest.next(), others: rest.collect() })
     }
 
-    /// Returns whether there is only a key.
     pub(super) fn is_only_key(&self) -> bool {
         self.first.is_none()
     }

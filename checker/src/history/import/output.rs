@@ -6,7 +6,6 @@ use std::ops::{Deref, DerefMut};
 /// Number of bytes that are copied at once. Most names and numbers are shorter.
 const BLOCK_BYTES: usize = 16;
 
-/// Text that grows at its end.
 #[derive(Debug, Default)]
 pub(super) struct Output {
     /// The text, and spare room after it.
@@ -23,7 +22,6 @@ impl Output {
         self.length = self.length.min(length);
     }
 
-    /// Removes the text from `start` on, and returns it.
     pub(super) fn split_off(&mut self, start: usize) -> Vec<u8> {
         let end = self[start..].to_vec();
         self.truncate(start);
@@ -39,7 +37,6 @@ impl Output {
         self.length += 1;
     }
 
-    /// Adds the first `length` of some bytes.
     #[inline]
     pub(super) fn push_first(&mut self, length: usize, bytes: &[u8]) {
         // The compiler turns a copy of constant length into two instructions.
@@ -83,7 +80,6 @@ impl Output {
         self.length = end;
     }
 
-    /// Makes room for `more` bytes, and for some further ones.
     #[cold]
     fn grow(&mut self, more: usize) {
         let room = (self.length + more).max(2 * self.buffer.len()).max(4 * BLOCK_BYTES);

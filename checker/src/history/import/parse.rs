@@ -30,7 +30,6 @@ pub(super) struct Parser<'a> {
     /// Whether the file ends after `bytes`.
     pub(super) is_last: bool,
     pub(super) notation: Notation,
-    /// The JSON text of the values.
     pub(super) text: &'a mut Output,
     /// If the next map is an event: where to record its fields. They stay in the order of the file.
     pub(super) event: Option<&'a mut Vec<Field>>,
@@ -45,7 +44,6 @@ pub(super) struct Field {
 }
 
 impl<'a> Parser<'a> {
-    /// Skips whitespace, commas and comments.
     #[inline]
     pub(super) fn skip_space(&mut self) -> Result<(), ElementError> {
         while let Some(b' ' | b',') = self.bytes.get(self.at) {
@@ -145,7 +143,6 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Converts a keyword to a string.
     fn keyword(&mut self) -> Result<(), ElementError> {
         self.at += 1;
         let rest = &self.bytes[self.at..];

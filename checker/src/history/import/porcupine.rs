@@ -9,7 +9,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::super::event::{CLOCK_POSITION, Event, Header, OpError, ProcessId, VERSION, What};
+use super::super::event::{CLOCK_POSITION, Event, Header, OpError, ProcessId, What};
 use super::super::file::{ReadError, ReadErrorKind};
 use super::super::{Builder, History, Json};
 
@@ -38,15 +38,7 @@ pub(super) fn is_of_2014(start: &[u8]) -> bool {
 /// # Errors
 /// [`ReadError`] with the line, if an event cannot be parsed.
 pub fn read(mut input: impl BufRead, path: &Path) -> Result<History, ReadError> {
-    let header = Header {
-        v: VERSION,
-        seed: 0,
-        scenario: "register".to_owned(),
-        faults: Vec::new(),
-        system: "etcd".to_owned(),
-        nodes: 0,
-        clock: CLOCK_POSITION.to_owned(),
-    };
+    let header = Header { clock: CLOCK_POSITION.to_owned(), ..Header::new("register", "etcd") };
     let mut builder = Builder::foreign(header);
     builder.origin_mut().start_known = true;
     "it is a log of Jepsen's etcd test of 2014, on one register"

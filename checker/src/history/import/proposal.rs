@@ -225,7 +225,6 @@ pub(super) fn text(columns: &[Column], mapping: &Mapping) -> Option<String> {
     Some(text)
 }
 
-/// Formats an argument of a shell command.
 fn quoted(argument: &str) -> String {
     match argument.chars().all(|letter| letter.is_alphanumeric() || "=._-/@".contains(letter)) {
         true => argument.to_owned(),

@@ -12,11 +12,10 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::super::event::{CLOCK_SESSIONS, Event, Header, ProcessId, VERSION, What};
+use super::super::event::{CLOCK_SESSIONS, Event, Header, ProcessId, What};
 use super::super::file::{ReadError, ReadErrorKind};
 use super::super::{Builder, History};
 
-/// The start of a comment.
 const COMMENT: &[u8] = b"#";
 
 /// The text format.
@@ -111,15 +110,7 @@ fn add(txns: &mut Vec<Txn>, line: u64, number: i64, step: Step) -> Result<(), St
 }
 
 fn history(sessions: Sessions) -> History {
-    let header = Header {
-        v: VERSION,
-        seed: 0,
-        scenario: "rw-register".to_owned(),
-        faults: Vec::new(),
-        system: "unknown".to_owned(),
-        nodes: 0,
-        clock: CLOCK_SESSIONS.to_owned(),
-    };
+    let header = Header { clock: CLOCK_SESSIONS.to_owned(), ..Header::new("rw-register", "unknown") };
     let mut builder = Builder::foreign(header);
     "its lines are reads and writes by session".clone_into(&mut builder.origin_mut().workload_reason);
     let mut i = 0;

@@ -15,7 +15,6 @@ const UNIX_SECONDS: std::ops::Range<i64> = 1_200_000_000..3_000_000_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Time {
     units: i64,
-    /// Billionths of a unit.
     billionths: i64,
     /// Whether the unit is known to be a second.
     seconds: bool,

@@ -12,7 +12,6 @@ use super::time::{self, Time};
 
 const NO_UNIT: &str = "the unit of the duration is unknown; name it, as in --map duration-unit=ms";
 
-/// What the user said about the times.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct TimeFormat {
     pub(super) unit_ns: Option<f64>,
@@ -26,7 +25,6 @@ pub(super) struct TimeFormat {
 /// What a time with two readings leaves open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Question {
-    /// Whether this character is the decimal mark.
     IsDecimal(char),
     IsMonthFirst,
 }

@@ -2,7 +2,6 @@
 
 use super::super::text::{plain, string};
 
-/// The type of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Invoke,
@@ -11,7 +10,6 @@ pub(super) enum Kind {
     Info,
 }
 
-/// The outcome that a word describes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Named {
     Ok,
@@ -19,7 +17,6 @@ pub(super) enum Named {
     Fail,
     /// It had no effect if the call only acts under a condition.
     NotDone,
-    /// Its outcome is open.
     Open,
 }
 
@@ -148,7 +145,6 @@ pub(super) fn named_type(name: &str) -> Option<Kind> {
     others.into_iter().find(|(names, _)| names.iter().any(is)).map(|(_, kind)| kind)
 }
 
-/// Returns whether a value is the type of an event.
 pub(super) fn is_type(value: &str) -> bool {
     string(value).is_some_and(|name| named_type(&name).is_some())
 }

@@ -27,7 +27,6 @@ pub(super) struct Survey {
     /// Whether `remove` was called without saying what.
     removes_any: bool,
     reads_found: Found,
-    /// Whether an answer is text.
     has_text_answers: bool,
     /// Whether a whole list was written to a register.
     wrote_list: bool,
@@ -49,7 +48,6 @@ struct Found {
     number: bool,
 }
 
-/// The inferred workload and the reason.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Guess {
     pub(super) workload: &'static str,

@@ -8,14 +8,12 @@ use std::collections::BTreeSet;
 use super::super::kv_types::{KeyRange, Request};
 use super::store::covers;
 
-/// The keys that the requests of a branch write.
 #[derive(Default)]
 struct Writes<'a> {
     puts: BTreeSet<&'a str>,
     deletes: Vec<&'a KeyRange>,
 }
 
-/// Returns whether a request writes a key twice.
 pub(super) fn writes_twice(request: &Request) -> bool {
     match request {
         Request::Txn(txn) => branch_writes_twice(&txn.success) || branch_writes_twice(&txn.failure),

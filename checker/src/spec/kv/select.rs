@@ -12,7 +12,6 @@ impl Selection {
             && within(pair.create_revision, self.min_create_revision, self.max_create_revision)
     }
 
-    /// Compares two pairs by the sort order.
     pub(super) fn compare(&self, (a_key, a): (&str, &Pair), (b_key, b): (&str, &Pair)) -> Ordering {
         let order = match self.sort {
             None | Some(SortTarget::Key) => a_key.cmp(b_key),

@@ -100,7 +100,6 @@ impl Versions {
         self.own.last().expect("a key has a version")
     }
 
-    /// Returns the version at a revision.
     fn at(&self, rev: i64) -> Option<&Version> {
         if self.newest().rev <= rev {
             return self.own.last();
@@ -365,7 +364,6 @@ impl Hash for Store {
     }
 }
 
-/// Returns the bounds of a range: one key, `[key, end)`, or everything from `key` on.
 fn bounds(keys: &KeyRange) -> (Bound<&str>, Bound<&str>) {
     let from = keys.key.as_str();
     match keys.end.as_deref() {

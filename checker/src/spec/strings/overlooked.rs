@@ -17,14 +17,12 @@ use crate::sort::SharedSort;
 /// Maximum number of pairs of reads and writes; larger histories are not checked.
 const PAIRS_MAX: usize = 10_000_000;
 
-/// A write of a piece.
 struct Write<'a> {
     call: &'a Call<StringOp>,
     piece: &'a str,
     put: bool,
 }
 
-/// A read, and the first piece of the string.
 struct Read<'a> {
     call: &'a Call<StringOp>,
     found: &'a str,

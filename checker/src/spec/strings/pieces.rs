@@ -16,11 +16,9 @@ use crate::linearizability::Call;
 use crate::linearizability::unique::{Access, RegisterEffect};
 use crate::sort::SharedSort;
 
-/// The result of matching the pieces with their writes.
 pub(super) enum PieceMatch {
     /// The strings do not tell enough.
     Unclear,
-    /// Operations that contradict each other.
     Contradiction(Vec<OpId>),
     /// The operations as register operations, with the index of the newest piece's write as the value. There are
     /// several alternatives, of which one must have an order.
@@ -34,7 +32,6 @@ pub(super) enum PieceMatch {
 /// The node of the empty string.
 const ROOT: usize = 0;
 const NEVER: u64 = u64::MAX;
-/// Maximum number of alternatives that are tried.
 const ALTERNATIVES_MAX: usize = 32;
 
 /// A prefix of the strings that were read.

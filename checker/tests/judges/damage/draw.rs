@@ -21,7 +21,6 @@ const KEYS: [[&str; 2]; 6] = [
 /// Number of values that [`Draw::value`] repeats.
 const REPEATED: usize = 4;
 
-/// The values of a history.
 #[derive(Clone, Copy, Debug)]
 enum Values {
     From(i128),
@@ -71,7 +70,6 @@ impl Draw {
         (!all.is_empty()).then(|| all.swap_remove(self.below(all.len())))
     }
 
-    /// Returns one of a few values.
     pub fn value(&mut self) -> Value {
         let place = self.below(REPEATED);
         self.nth(place)

@@ -11,7 +11,6 @@ const LAG_PERCENT: usize = 40;
 /// An error that says nothing about the state.
 pub const UNAVAILABLE: &str = "unavailable";
 
-/// A mistake of the store.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Mistake {
     Dropped,

@@ -36,7 +36,6 @@ impl Format {
         Format::JepsenLog,
     ];
 
-    /// Returns the formats that can hold a history.
     pub fn all_for(reference: &impl Reference, ops: &[Op]) -> Vec<Format> {
         let fits = |format: &Format| match format {
             Format::Assay => true,
@@ -88,7 +87,6 @@ fn time(position: usize) -> Value {
     (1_000_000 * (position + 1)).into()
 }
 
-/// Returns the type of an event, and its error.
 fn kind(op: &Op, ends: bool) -> (&'static str, Option<&'static str>) {
     match op.outcome {
         _ if !ends => ("invoke", None),

@@ -19,7 +19,6 @@ pub fn request(f: &'static str, value: impl Into<Value>) -> Request {
 pub enum Outcome {
     /// The answer, and the store's revision.
     Ok(Value, Option<i64>),
-    /// The kind of error.
     Fail(&'static str),
     Info,
 }
@@ -37,7 +36,6 @@ pub struct Op {
     /// Positions of the invocation and the completion. No two events of a history share one.
     pub invoked: usize,
     pub ended: usize,
-    /// Whether it belongs to the phase `final`.
     pub is_final: bool,
 }
 
@@ -74,7 +72,6 @@ pub fn repeats_arguments(ops: &[Op], f: &str) -> bool {
     calls.peek().is_some() && calls.all(|op| op.answer() == Some(&op.request.value))
 }
 
-/// Returns the operations of each object.
 pub fn by_key(ops: &[Op]) -> Vec<Vec<Op>> {
     let keys: std::collections::BTreeSet<&Option<String>> = ops.iter().map(|op| &op.key).collect();
     keys.into_iter().map(|key| ops.iter().filter(|op| op.key == *key).cloned().collect()).collect()

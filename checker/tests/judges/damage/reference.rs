@@ -13,7 +13,6 @@ pub trait Reference: Sized {
     /// Each key has its own.
     type State: Clone + Default + Eq + Hash;
 
-    /// Chooses the variant of the spec for one history.
     fn new(spec: &'static str, draw: &mut Draw) -> Self;
 
     fn request(&self, state: &Self::State, draw: &mut Draw) -> Request;
@@ -26,7 +25,6 @@ pub trait Reference: Sized {
         Vec::new()
     }
 
-    /// The keys of the operations.
     fn keys(&self, draw: &mut Draw) -> Vec<Option<String>> {
         match draw.below(3) {
             0 => vec![None],

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::leases::Leases;
 use super::report::Call;
 use crate::history::clients::unnamed;
-use crate::history::event::{Event, Header, OpError, VERSION, What};
+use crate::history::event::{Event, Header, OpError, What};
 use crate::history::file::{ReadError, ReadErrorKind};
 use crate::history::{Builder, History};
 use crate::sort::SharedSort;
@@ -173,15 +173,7 @@ impl Reader {
     }
 
     fn finish(mut self) -> History {
-        let mut builder = Builder::foreign(Header {
-            v: VERSION,
-            seed: 0,
-            scenario: "kv".to_owned(),
-            faults: Vec::new(),
-            system: "etcd".to_owned(),
-            nodes: 0,
-            clock: "monotonic_ns".to_owned(),
-        });
+        let mut builder = Builder::foreign(Header::new("kv", "etcd"));
         self.events.shared_sort_by_key(|(t, ends, _)| (*t, *ends));
         for (i, (t, _, what)) in (0..).zip(self.events) {
             builder.push(0, Event { i, t, what });

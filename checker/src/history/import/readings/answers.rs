@@ -14,7 +14,6 @@ use crate::workloads::Spec;
 /// Maximum number of answers that are each taken for a refusal.
 const REFUSALS_MAX: usize = 8;
 
-/// Other meanings of answers.
 pub(super) fn all(history: &History) -> impl Iterator<Item = Reading> {
     as_nothing(history)
         .chain(as_batches(history))

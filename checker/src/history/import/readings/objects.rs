@@ -6,7 +6,6 @@ use super::reading::Reading;
 use crate::history::History;
 use crate::workloads::Spec;
 
-/// Other objects, or another workload.
 pub(super) fn all(history: &History) -> impl Iterator<Item = Reading> {
     by_field(history).chain(without_field(history)).chain(as_workload(history))
 }

@@ -9,7 +9,6 @@ use crate::history::event::OpError;
 use crate::history::{History, Json, Operation, Outcome};
 use crate::workloads::Spec;
 
-/// Other outcomes.
 pub(super) fn all(history: &History) -> impl Iterator<Item = Reading> {
     as_failed_timeouts(history).chain(as_reentrant(history))
 }

@@ -2,7 +2,6 @@
 
 use crate::history::History;
 
-/// Another reading of a history.
 pub(crate) struct Reading {
     pub(crate) history: History,
     /// The assumption, as a clause after "whether".

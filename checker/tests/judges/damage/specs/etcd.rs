@@ -158,7 +158,6 @@ pub fn keeps_types(changed: &Op, before: &Op) -> bool {
     changed.answer().zip(before.answer()).is_none_or(|(changed, before)| fits(changed, before))
 }
 
-/// Returns the revision in the header of an answer.
 pub fn header(op: &Op) -> Option<i64> {
     if let Outcome::Ok(_, revision) = op.outcome { revision } else { None }
 }
