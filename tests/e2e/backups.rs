@@ -98,7 +98,6 @@ fn compare_status(pair: &Pair, file: &Path) {
     assert_eq!(told, want, "{}", file.display());
 }
 
-/// etcd's hash of the history.
 fn hash(pair: &Pair, etcd: &Etcd) -> Value {
     let told = ok(pair.etcdctl(&etcd.endpoint, &[ROOT, "endpoint", "hashkv", "-w", "json"], ""));
     let told: Value = serde_json::from_str(&told).expect("JSON");

@@ -3,7 +3,6 @@
 use crate::pair::{Held, Outcome, Pair, etcdctl_help};
 use std::time::{Duration, Instant};
 
-/// Time limit for a mirror to copy a key.
 const COPY_MAX: Duration = Duration::from_secs(30);
 
 /// Commands that are not compared, with the reasons.

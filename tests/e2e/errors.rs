@@ -63,43 +63,35 @@ fn definite_errors_leave_the_store_as_it_was() {
         let without_lease = json!({"request_put": {"key": bytes("other"), "value": value, "lease": 99}});
         let put_then_lease = json!({"success": [put(&new), {"request_txn": {"success": [without_lease]}}]});
         let put_then_old = json!({"success": [put(&new), {"request_range": {"key": k, "revision": 1}}]});
-        check(
-            endpoint,
-            "",
-            vec![
-                ("", "kv/put", json!({"value": value}), "key is not provided"),
-                ("", "kv/put", json!({"key": k, "value": value, "ignore_value": true}), "value is provided"),
-                ("", "kv/put", json!({"key": k, "lease": 7, "ignore_lease": true}), "lease is provided"),
-                ("", "kv/put", json!({"key": new, "ignore_value": true}), "key not found"),
-                ("", "kv/put", json!({"key": new, "lease": 99}), "requested lease not found"),
-                (
-                    "",
-                    "kv/put",
-                    json!({"key": new, "value": bytes(&"x".repeat(1_600_000))}),
-                    "request is too large",
-                ),
-                ("", "kv/txn", twice, "duplicate key given in txn request"),
-                ("", "kv/txn", many, "too many operations in txn request"),
-                ("", "kv/txn", put_then_old, "required revision has been compacted"),
-                ("", "kv/txn", put_then_lease, "requested lease not found"),
-                ("", "kv/range", json!({"key": k, "revision": 1}), "required revision has been compacted"),
-                ("", "kv/range", json!({"key": k, "revision": 99}), "required revision is a future revision"),
-                ("", "kv/compaction", json!({"revision": 2}), "required revision has been compacted"),
-                ("", "kv/compaction", json!({"revision": 99}), "required revision is a future revision"),
-                ("", "lease/grant", json!({"ID": 7, "TTL": 5}), "lease already exists"),
-                ("", "lease/grant", json!({"TTL": 9_000_000_001_i64}), "too large lease TTL"),
-                ("", "lease/revoke", json!({"ID": 99}), "requested lease not found"),
-                ("", "cluster/member/remove", json!({"ID": 99}), "member not found"),
-                (
-                    "",
-                    "auth/authenticate",
-                    json!({"name": "a", "password": "b"}),
-                    "authentication is not enabled",
-                ),
-                ("", "auth/user/get", json!({"name": "nobody"}), "user name not found"),
-                ("", "auth/user/add", json!({"name": "", "password": "b"}), "user name is empty"),
-            ],
-        );
+        let rows = vec![
+            ("", "kv/put", json!({"value": value}), "key is not provided"),
+            ("", "kv/put", json!({"key": k, "value": value, "ignore_value": true}), "value is provided"),
+            ("", "kv/put", json!({"key": k, "lease": 7, "ignore_lease": true}), "lease is provided"),
+            ("", "kv/put", json!({"key": new, "ignore_value": true}), "key not found"),
+            ("", "kv/put", json!({"key": new, "lease": 99}), "requested lease not found"),
+            (
+                "",
+                "kv/put",
+                json!({"key": new, "value": bytes(&"x".repeat(1_600_000))}),
+                "request is too large",
+            ),
+            ("", "kv/txn", twice, "duplicate key given in txn request"),
+            ("", "kv/txn", many, "too many operations in txn request"),
+            ("", "kv/txn", put_then_old, "required revision has been compacted"),
+            ("", "kv/txn", put_then_lease, "requested lease not found"),
+            ("", "kv/range", json!({"key": k, "revision": 1}), "required revision has been compacted"),
+            ("", "kv/range", json!({"key": k, "revision": 99}), "required revision is a future revision"),
+            ("", "kv/compaction", json!({"revision": 2}), "required revision has been compacted"),
+            ("", "kv/compaction", json!({"revision": 99}), "required revision is a future revision"),
+            ("", "lease/grant", json!({"ID": 7, "TTL": 5}), "lease already exists"),
+            ("", "lease/grant", json!({"TTL": 9_000_000_001_i64}), "too large lease TTL"),
+            ("", "lease/revoke", json!({"ID": 99}), "requested lease not found"),
+            ("", "cluster/member/remove", json!({"ID": 99}), "member not found"),
+            ("", "auth/authenticate", json!({"name": "a", "password": "b"}), "authentication is not enabled"),
+            ("", "auth/user/get", json!({"name": "nobody"}), "user name not found"),
+            ("", "auth/user/add", json!({"name": "", "password": "b"}), "user name is empty"),
+        ];
+        check(endpoint, "", rows);
         for name in ["root", "guest"] {
             accepted("auth/user/add", json!({"name": name, "password": "secret"}));
         }
@@ -112,15 +104,12 @@ fn definite_errors_leave_the_store_as_it_was() {
         };
         let (root, guest) = (log_in("root"), log_in("guest"));
         let wrong = json!({"name": "guest", "password": "wrong"});
-        check(
-            endpoint,
-            &root,
-            vec![
-                ("", "kv/put", json!({"key": new, "value": value}), "user name is empty"),
-                (&guest, "kv/put", json!({"key": new, "value": value}), "permission denied"),
-                ("made.up", "kv/put", json!({"key": new, "value": value}), "invalid auth token"),
-                ("", "auth/authenticate", wrong, "authentication failed, invalid user ID or password"),
-            ],
-        );
+        let rows = vec![
+            ("", "kv/put", json!({"key": new, "value": value}), "user name is empty"),
+            (&guest, "kv/put", json!({"key": new, "value": value}), "permission denied"),
+            ("made.up", "kv/put", json!({"key": new, "value": value}), "invalid auth token"),
+            ("", "auth/authenticate", wrong, "authentication failed, invalid user ID or password"),
+        ];
+        check(endpoint, &root, rows);
     }
 }

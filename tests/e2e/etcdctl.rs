@@ -2,10 +2,8 @@
 
 use crate::pair::{Outcome, Pair, complaint, curl, mask_json, mask_words};
 
-/// How two outputs are compared.
 #[derive(Clone, Copy)]
 enum By {
-    /// As exact text.
     Text,
     /// As JSON documents, with store-specific values masked.
     Json,

@@ -2,7 +2,7 @@
 //! gRPC. The responses must be equal.
 
 use crate::{
-    pair::Pair,
+    pair::{Pair, assert_alike},
     transcript::{PATIENCE, Store, Watch, pair, prefix_end, put, revision, text},
 };
 use server::proto::{
@@ -20,11 +20,10 @@ use server::proto::{
 };
 use tokio::runtime::Runtime;
 
-/// Runs a script against both servers, and compares the output line by line. `exceptions` contains the beginnings of
-/// lines that may differ, each with the reason.
-fn compare(test: &str, script: impl AsyncFn(&mut Store), exceptions: &[(&str, &str)]) {
+/// Runs a script against both servers, and compares the output line by line.
+fn compare(test: &str, script: impl AsyncFn(&mut Store)) {
     let Some(pair) = Pair::start(test) else { return };
-    let version = pair.etcd_version();
+    println!("{}", pair.etcd_version());
     let run = |endpoint: &str| {
         Runtime::new().expect("a runtime").block_on(async {
             let mut store = Store::at(endpoint).await;
@@ -32,19 +31,7 @@ fn compare(test: &str, script: impl AsyncFn(&mut Store), exceptions: &[(&str, &s
             store.lines
         })
     };
-    let (theirs, ours) = (run(&pair.etcd.endpoint), run(&pair.ours.endpoint));
-    let differs = |(at, (theirs, ours)): (usize, (&String, &String))| {
-        let excepted =
-            exceptions.iter().any(|(begin, _)| theirs.starts_with(begin) && ours.starts_with(begin));
-        (theirs != ours && !excepted).then(|| format!("line {at}\n  etcd: {theirs}\n  ours: {ours}"))
-    };
-    let mut differences: Vec<String> = theirs.iter().zip(&ours).enumerate().filter_map(differs).collect();
-    if theirs.len() != ours.len() {
-        differences.push(format!("etcd has {} lines, ours {}", theirs.len(), ours.len()));
-    }
-    let first = version.lines().next().unwrap_or_default();
-    assert!(differences.is_empty(), "{test}, {first}: {}", differences.join("\n"));
-    assert!(theirs.len() > 10, "{test}: the script ran");
+    assert_alike(&run(&pair.etcd.endpoint), &run(&pair.ours.endpoint), 10);
 }
 
 fn create(key: &'static str, end: &'static str) -> WatchCreateRequest {
@@ -153,12 +140,12 @@ async fn history(store: &mut Store) {
 
 #[test]
 fn watches_answer_alike() {
-    compare("watches_answer_alike", watches, &[]);
+    compare("watches_answer_alike", watches);
 }
 
 #[test]
 fn watches_of_the_past_and_the_future_answer_alike() {
-    compare("watches_of_the_past_and_the_future_answer_alike", history, &[]);
+    compare("watches_of_the_past_and_the_future_answer_alike", history);
 }
 
 /// A deletion at exactly the compacted revision is still sent to a watch from that revision.
@@ -184,7 +171,7 @@ fn a_tombstone_at_the_compacted_revision_is_kept() {
         eprintln!("SKIPPED {test}: etcd 3.4 loses it");
         return;
     }
-    compare(test, tombstone, &[]);
+    compare(test, tombstone);
 }
 
 /// Newer etcd releases behave differently: up to about 3.5.21, a negative revision means the current one.
@@ -267,7 +254,7 @@ async fn leases(store: &mut Store) {
 
 #[test]
 fn leases_answer_alike() {
-    compare("leases_answer_alike", leases, &[]);
+    compare("leases_answer_alike", leases);
 }
 
 async fn locks(store: &mut Store) {
@@ -305,7 +292,7 @@ async fn locks(store: &mut Store) {
 
 #[test]
 fn locks_answer_alike() {
-    compare("locks_answer_alike", locks, &[]);
+    compare("locks_answer_alike", locks);
 }
 
 async fn elections(store: &mut Store) {
@@ -371,7 +358,7 @@ async fn elections(store: &mut Store) {
 
 #[test]
 fn elections_answer_alike() {
-    compare("elections_answer_alike", elections, &[]);
+    compare("elections_answer_alike", elections);
 }
 
 /// The requests of kube-apiserver's storage layer.
@@ -479,5 +466,5 @@ async fn kubernetes(store: &mut Store) {
 
 #[test]
 fn requests_of_kubernetes_are_answered_alike() {
-    compare("requests_of_kubernetes_are_answered_alike", kubernetes, &[]);
+    compare("requests_of_kubernetes_are_answered_alike", kubernetes);
 }

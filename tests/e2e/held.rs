@@ -1,7 +1,7 @@
 //! Tests commands of etcdctl that run until they are stopped, or whose output contains generated ids: leases, watches,
 //! locks, elections and backups. Their output must be the same for real etcd and our server, except for lease ids.
 
-use crate::pair::{Held, Outcome, Pair, complaint, mask_json};
+use crate::pair::{Held, Outcome, Pair, assert_alike, complaint, mask_json};
 use std::path::Path;
 
 /// A store, with the output of its etcdctl. Lease ids are replaced.
@@ -80,13 +80,7 @@ fn compare(test: &str, script: impl Fn(&mut Session<'_>)) {
         script(&mut session);
         session.said
     };
-    let (theirs, ours) = (run(&pair.etcd.endpoint), run(&pair.ours.endpoint));
-    let differing = theirs.iter().zip(&ours).filter(|(theirs, ours)| theirs != ours);
-    let shown: Vec<String> =
-        differing.map(|(theirs, ours)| format!("  etcd: {theirs}\n  ours: {ours}")).collect();
-    assert!(shown.is_empty(), "{test}: {} differences\n{}", shown.len(), shown.join("\n"));
-    assert_eq!(theirs.len(), ours.len(), "{test}");
-    assert!(theirs.len() > 3, "{test}: the script ran");
+    assert_alike(&run(&pair.etcd.endpoint), &run(&pair.ours.endpoint), 3);
 }
 
 #[test]

@@ -1,10 +1,9 @@
 //! Compares streaming responses of the JSON gateway line by line, together with the related calls. Real etcd and our
 //! server must return the same.
 
-use crate::pair::{Held, Pair, curl, follow, mask_json};
+use crate::pair::{Held, Pair, assert_alike, curl, follow, mask_json};
 use serde_json::Value;
 
-/// A store with its responses.
 struct Session<'a> {
     endpoint: &'a str,
     said: Vec<String>,
@@ -163,10 +162,5 @@ fn the_gateway_answers_alike() {
         }
         session.said
     };
-    let (theirs, ours) = (run(&pair.etcd.endpoint), run(&pair.ours.endpoint));
-    let differing = theirs.iter().zip(&ours).filter(|(theirs, ours)| theirs != ours);
-    let shown: Vec<String> =
-        differing.map(|(theirs, ours)| format!("  etcd: {theirs}\n  ours: {ours}")).collect();
-    assert!(shown.is_empty(), "{} differences\n{}", shown.len(), shown.join("\n"));
-    assert!(theirs.len() == ours.len() && theirs.len() > 60, "the scripts ran");
+    assert_alike(&run(&pair.etcd.endpoint), &run(&pair.ours.endpoint), 60);
 }

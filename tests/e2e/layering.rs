@@ -1,8 +1,7 @@
 //! Checks the dependencies between crates and between modules, based on `cargo metadata` and the sources.
 //!
-//! Within this workspace, a crate or module may only use what its row lists. ARCHITECTURE.md contains the same table of
-//! crates, which the tests in `manual` compare with this one. The files of a crate must not import each other in
-//! cycles.
+//! A crate may only use what its row in ARCHITECTURE.md lists; dev-dependencies are free. The files of a crate must not
+//! import each other in cycles.
 
 mod imports;
 
@@ -11,52 +10,6 @@ use std::{
     fs,
     path::{Path, PathBuf},
 };
-
-/// Crate -> crates of this workspace that it may depend on (build and run time; dev-dependencies are free).
-pub const CRATES: &[(&str, &[&str])] = &[
-    ("assay-raft", &[]),
-    ("assay-proto", &[]),
-    ("assay-http2", &[]),
-    ("assay-tls", &[]),
-    ("assay-held-port", &[]),
-    ("assay-store", &["assay-proto", "assay-raft"]),
-    (
-        "assay-server",
-        &["assay-raft", "assay-proto", "assay-http2", "assay-tls", "assay-held-port", "assay-store"],
-    ),
-    ("assay-model", &["assay-raft"]),
-    // The dependency is behind a feature that is disabled in this workspace.
-    ("assay-checker", &["assay-model"]),
-    ("assay-workload", &["assay-proto", "assay-checker"]),
-    ("assay-supervisor", &[]),
-    ("assay-cluster", &["assay-proto", "assay-checker", "assay-held-port", "assay-supervisor"]),
-    ("assay-load", &["assay-proto", "assay-checker", "assay-http2", "assay-tls", "assay-store"]),
-    ("assay-harness", &["assay-checker", "assay-cluster"]),
-    ("assay-program", &["assay-checker", "assay-workload", "assay-cluster", "assay-harness"]),
-    (
-        "assay-sim",
-        &["assay-raft", "assay-proto", "assay-server", "assay-model", "assay-checker", "assay-workload"],
-    ),
-    (
-        "assay",
-        &[
-            "assay-raft",
-            "assay-proto",
-            "assay-server",
-            "assay-model",
-            "assay-checker",
-            "assay-workload",
-            "assay-cluster",
-            "assay-harness",
-            "assay-supervisor",
-            "assay-load",
-            "assay-program",
-            "assay-sim",
-        ],
-    ),
-    ("tests", &["assay"]),
-    ("features", &["assay-checker"]),
-];
 
 /// For each module, words that its sources must not contain outside of tests, and why.
 const FORBIDDEN: &[(&str, &[&str], &str)] = &[
@@ -99,7 +52,6 @@ const FORBIDDEN: &[(&str, &[&str], &str)] = &[
 /// Names through which code learns where a history came from, or reaches the guesses of the import.
 const OF_IMPORT: [&str; 5] = ["import::", "imported::", "origin()", "Origin", "is_foreign"];
 
-/// The root folder of the workspace.
 pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("tests/ lies in the workspace").to_path_buf()
 }
@@ -144,18 +96,39 @@ pub fn metadata() -> cargo_metadata::Metadata {
     command.exec().expect("cargo metadata answers")
 }
 
+/// The table of ARCHITECTURE.md: each crate, with the crates that it may use.
+fn arrows() -> BTreeMap<String, BTreeSet<String>> {
+    let text = fs::read_to_string(root().join("ARCHITECTURE.md")).expect("a readable page");
+    let section =
+        text.split("\n## ").find(|section| section.starts_with("Crates\n")).expect("a section Crates");
+    let code =
+        |cell: &str| -> BTreeSet<String> { cell.split('`').skip(1).step_by(2).map(str::to_owned).collect() };
+    let mut listed = BTreeMap::new();
+    for row in section.lines().filter(|line| line.starts_with("| `")) {
+        let cells: Vec<&str> = row.trim_matches('|').split('|').collect();
+        let [folder, name, _, uses] = cells[..] else { panic!("not four cells: {row}") };
+        let (folder, name) =
+            (code(folder).pop_first().expect("a folder"), code(name).pop_first().expect("a name"));
+        let manifest =
+            fs::read_to_string(root().join(&folder).join("Cargo.toml")).expect("a readable manifest");
+        assert!(manifest.contains(&format!("name = \"{name}\"")), "{folder} does not hold {name}");
+        listed.insert(name, code(uses));
+    }
+    listed
+}
+
 #[test]
 fn crates_depend_only_along_the_arrows() {
     let metadata = metadata();
     let members: BTreeSet<&str> = metadata.packages.iter().map(|package| package.name.as_str()).collect();
-    let arrows: BTreeMap<&str, &[&str]> = CRATES.iter().copied().collect();
-    assert_eq!(members, arrows.keys().copied().collect(), "every crate has a row");
+    let arrows = arrows();
+    assert_eq!(members, arrows.keys().map(String::as_str).collect(), "every crate has a row");
     for package in &metadata.packages {
         for dependency in &package.dependencies {
             let name = dependency.name.as_str();
             if members.contains(name) && dependency.kind != cargo_metadata::DependencyKind::Development {
                 assert!(
-                    arrows[package.name.as_str()].contains(&name),
+                    arrows[package.name.as_str()].contains(name),
                     "{} must not depend on {name}",
                     package.name
                 );

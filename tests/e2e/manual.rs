@@ -1,13 +1,9 @@
-//! Checks that README.md, ARCHITECTURE.md and the pages in `docs/` match the program: links, paths, command lines,
-//! examples, and the table of crates. Also bounds their length.
+//! Checks that README.md, ARCHITECTURE.md and the pages in `docs/` match the program: links, paths, command lines
+//! and examples. Also bounds their length.
 
-use crate::layering::{CRATES, root};
+use crate::layering::root;
 use clap::Parser as _;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs,
-    path::{Component, Path, PathBuf},
-};
+use std::{collections::BTreeSet, fs, path::PathBuf};
 
 /// Folders whose paths must exist if they are mentioned in the text.
 const SOURCES: [&str; 5] = ["checker/", "server/", "tests/", "workloads/", ".ci/"];
@@ -15,14 +11,12 @@ const SOURCES: [&str; 5] = ["checker/", "server/", "tests/", "workloads/", ".ci/
 /// Keeps the manual readable in an afternoon. Words are counted as by `wc -w`.
 const WORDS_LIMIT: usize = 48_000;
 
-/// A page of the documentation.
 struct Page {
     /// Path relative to the workspace.
     path: PathBuf,
     text: String,
 }
 
-/// All pages of the documentation.
 fn pages() -> Vec<Page> {
     let root = root();
     let mut files = vec![root.join("README.md"), root.join("ARCHITECTURE.md")];
@@ -73,18 +67,6 @@ fn anchors(text: &str) -> BTreeSet<String> {
 fn anchor(heading: &str) -> String {
     let kept = heading.chars().filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
     kept.flat_map(char::to_lowercase).map(|c| if c == ' ' { '-' } else { c }).collect()
-}
-
-/// The path without `.` and `..`.
-fn normal(path: &Path) -> PathBuf {
-    path.components().fold(PathBuf::new(), |mut normal, component| {
-        match component {
-            Component::ParentDir => drop(normal.pop()),
-            Component::CurDir => {}
-            other => normal.push(other),
-        }
-        normal
-    })
 }
 
 /// Command lines in console blocks. They start with `$ `, and continue after a `\` at the end of a line.
@@ -187,7 +169,7 @@ fn links_lead_to_files_and_headings() {
             let (file, heading) = link.split_once('#').unwrap_or((link, ""));
             let path = match file {
                 "" => page.path.clone(),
-                _ => normal(&page.path.parent().expect("a page has a folder").join(file)),
+                _ => page.path.with_file_name(file),
             };
             let target = root.join(&path);
             let found = match heading {
@@ -257,30 +239,6 @@ fn examples_of_the_libraries_are_parts_of_doc_tests() {
     for (example, source) in examples.into_iter().zip(sources) {
         assert!(read(source).replace("//! ", "").contains(example), "{source} lacks:\n{example}");
     }
-}
-
-#[test]
-fn architecture_lists_the_crates_and_their_arrows() {
-    let text = fs::read_to_string(root().join("ARCHITECTURE.md")).expect("a readable page");
-    let section =
-        text.split("\n## ").find(|section| section.starts_with("Crates\n")).expect("a section Crates");
-    let code =
-        |cell: &str| -> BTreeSet<String> { cell.split('`').skip(1).step_by(2).map(str::to_owned).collect() };
-    let mut listed = BTreeMap::new();
-    for row in section.lines().filter(|line| line.starts_with("| `")) {
-        let cells: Vec<&str> = row.trim_matches('|').split('|').collect();
-        let [folder, name, _, uses] = cells[..] else { panic!("not four cells: {row}") };
-        let (folder, name) =
-            (code(folder).pop_first().expect("a folder"), code(name).pop_first().expect("a name"));
-        let manifest =
-            fs::read_to_string(root().join(&folder).join("Cargo.toml")).expect("a readable manifest");
-        assert!(manifest.contains(&format!("name = \"{name}\"")), "{folder} does not hold {name}");
-        listed.insert(name, code(uses));
-    }
-    let arrows = CRATES.iter().map(|(name, uses)| {
-        (name.to_string(), uses.iter().map(|name| name.to_string()).collect::<BTreeSet<_>>())
-    });
-    assert_eq!(listed, arrows.collect());
 }
 
 #[test]

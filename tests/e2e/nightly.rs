@@ -1,12 +1,6 @@
 //! `.ci/nightly`: its list drives the workflow and the manual, and each part gets its own result.
 
-use std::{
-    env, fs,
-    os::unix::fs::PermissionsExt,
-    path::Path,
-    process::{self, Command},
-    sync::atomic::{AtomicUsize, Ordering},
-};
+use std::{env, fs, os::unix::fs::PermissionsExt, path::Path, process::Command};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// Stands in for `assay`. Only `sim` fails, which is not the last step of the part `simulation`.
@@ -16,24 +10,20 @@ fn read(path: &str) -> String {
     fs::read_to_string(Path::new(ROOT).join(path)).unwrap()
 }
 
-/// Returns the script's exit status and output.
 fn nightly(arguments: &[&str], variables: &[(&str, &str)]) -> (i32, String) {
-    static CALLS: AtomicUsize = AtomicUsize::new(0);
-    let call = CALLS.fetch_add(1, Ordering::Relaxed);
-    let folder = env::temp_dir().join(format!("assay-nightly-{}-{call}", process::id()));
-    let program = folder.join("assay");
-    fs::create_dir_all(&folder).unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let program = folder.path().join("assay");
     fs::write(&program, PROGRAM).unwrap();
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
     let output = Command::new(Path::new(ROOT).join(".ci/nightly"))
         .args(arguments)
         .env_clear()
         .env("PATH", env::var_os("PATH").unwrap())
-        .envs([("ASSAY", &program), ("ASSAY_PLANTED", &program), ("CARGO_TARGET_DIR", &folder)])
+        .envs([("ASSAY", &program), ("ASSAY_PLANTED", &program)])
+        .env("CARGO_TARGET_DIR", folder.path())
         .envs(variables.iter().copied())
         .output()
         .unwrap();
-    fs::remove_dir_all(folder).unwrap();
     eprint!("{}", String::from_utf8_lossy(&output.stderr));
     (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
 }
@@ -48,7 +38,6 @@ fn summary(output: &str) -> Vec<String> {
     output.split_once("=== summary\n").unwrap().1.lines().map(without_seconds).collect()
 }
 
-/// The entries of one column of the list.
 fn column(number: usize) -> Vec<String> {
     let (_, rows) = nightly(&["--list"], &[]);
     rows.lines().map(|row| row.split('|').nth(number).unwrap().trim_matches([' ', '`']).to_owned()).collect()

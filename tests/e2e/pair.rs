@@ -22,10 +22,8 @@ use tokio::{runtime::Runtime, sync::oneshot};
 /// Environment variable with the folder of `etcd` and `etcdctl`.
 const BIN: &str = "ASSAY_ETCD_BIN";
 
-/// Time limit for a server to start.
 const START_MAX: Duration = Duration::from_secs(30);
 
-/// Timeout for a line of output.
 const LINE_MAX: Duration = Duration::from_secs(30);
 
 /// Names of store-specific fields, at any place in a JSON document.
@@ -75,7 +73,6 @@ pub struct Ours {
     _ports: [HeldPort; 2],
 }
 
-/// The result of a command.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Outcome {
     pub ok: bool,
@@ -106,7 +103,6 @@ impl Held {
         Held { child, input, lines }
     }
 
-    /// Returns the next line of output.
     pub fn line(&self) -> String {
         self.lines.recv_timeout(LINE_MAX).expect("a line in time")
     }
@@ -140,17 +136,14 @@ impl Pair {
         Some(Pair { etcd: Etcd::start(&bin, more), ours: Ours::start(more), bin })
     }
 
-    /// Whether the real etcd, if there is one, is a 3.4 release.
     pub fn is_3_4() -> bool {
         bin().is_some_and(|bin| version(&bin).contains("etcd Version: 3.4."))
     }
 
-    /// The version that the real etcd reports.
     pub fn etcd_version(&self) -> String {
         version(&self.bin)
     }
 
-    /// Runs etcdctl with one of the servers.
     pub fn etcdctl(&self, endpoint: &str, args: &[&str], stdin: &str) -> Outcome {
         run(&mut self.command(endpoint, args), stdin)
     }
@@ -181,7 +174,6 @@ fn bin() -> Option<PathBuf> {
     env::var_os(BIN).map(PathBuf::from)
 }
 
-/// The help of etcdctl, if it is installed.
 pub fn etcdctl_help() -> Option<String> {
     let mut command = Command::new(bin()?.join("etcdctl"));
     Some(run(command.env("ETCDCTL_API", "3").arg("--help"), "").stdout)
@@ -435,4 +427,15 @@ pub fn mask_words(text: &str) -> String {
 pub fn complaint(stderr: &str) -> String {
     let lines = stderr.lines().filter(|line| !line.starts_with('{') && !line.is_empty());
     lines.collect::<Vec<_>>().join("\n")
+}
+
+/// Asserts that the transcripts of etcd and of our server are equal, and longer than `lines_min`.
+pub fn assert_alike(theirs: &[String], ours: &[String], lines_min: usize) {
+    let differing = theirs.iter().zip(ours).enumerate().filter(|(_, (theirs, ours))| theirs != ours);
+    let shown: String = differing
+        .map(|(at, (theirs, ours))| format!("\nline {at}\n  etcd: {theirs}\n  ours: {ours}"))
+        .collect();
+    assert!(shown.is_empty(), "differences:{shown}");
+    assert_eq!(theirs.len(), ours.len(), "the lines of etcd, and ours");
+    assert!(theirs.len() > lines_min, "the script ran");
 }

@@ -19,12 +19,10 @@ use tonic::{
     transport::{Channel, Endpoint},
 };
 
-/// Timeout of a response.
 pub const PATIENCE: Duration = Duration::from_secs(30);
 /// Time to wait for a response that must not arrive.
 const SILENCE: Duration = Duration::from_millis(300);
 
-/// A store with its recorded responses.
 pub struct Store {
     pub channel: Channel,
     pub kv: KvClient<Channel>,
@@ -155,7 +153,6 @@ impl Store {
     }
 }
 
-/// A stream of watches.
 pub struct Watch {
     requests: mpsc::Sender<WatchRequest>,
     /// The opening call. etcd responds only after the first request on the stream.
@@ -238,7 +235,6 @@ fn txn(response: &TxnResponse) -> String {
     format!("rev {}: {} {}", revision(&response.header), response.succeeded, parts.join("; "))
 }
 
-/// The end of the range of all keys with this prefix.
 pub fn prefix_end(key: &str) -> Bytes {
     let mut end = key.as_bytes().to_vec();
     *end.last_mut().expect("a prefix") += 1;

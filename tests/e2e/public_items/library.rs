@@ -12,7 +12,6 @@ use syn::{Attribute, Ident, ImplItem, Item, TraitItem, Type, UseTree, Visibility
 /// A path from the root of the crate, or one as the source spells it.
 type Segments = Vec<String>;
 
-/// A name in a module.
 struct Name {
     /// `*` for a glob import.
     name: String,

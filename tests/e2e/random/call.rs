@@ -19,15 +19,12 @@ use tonic::{
 /// The result of a call: a response as JSON, or an error.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Said {
-    /// The response.
     Yes(Value),
-    /// The error code and message.
     No(i32, String),
 }
 
 macro_rules! calls {
     ($($name:ident($request:ty => $response:ty) $rpc:literal $gateway:literal;)*) => {
-        /// A call of any service.
         #[derive(Clone, Debug)]
         pub enum Call {
             $($name($request)),*
@@ -58,7 +55,6 @@ macro_rules! calls {
                 }
             }
 
-            /// Executes the call over the gateway.
             pub async fn over_http(&self, http: &mut Http, token: Option<&str>) -> Said {
                 match self {
                     $(Call::$name(request) => {
@@ -129,7 +125,6 @@ calls! {
     Resign(ResignRequest => ResignResponse) "v3electionpb.Election/Resign" "election/resign";
 }
 
-/// Adds a user's token to a request.
 pub fn with_token<T>(request: T, token: Option<&str>) -> tonic::Request<T> {
     with_metadata(request, token.map(|token| ("token", token)).as_slice())
 }
@@ -143,7 +138,6 @@ fn with_metadata<T>(request: T, metadata: &[(&'static str, &str)]) -> tonic::Req
     request
 }
 
-/// Converts an error status.
 pub fn no(status: &Status) -> Said {
     Said::No(status.code().into(), status.message().to_string())
 }

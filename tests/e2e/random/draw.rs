@@ -17,14 +17,10 @@ use std::collections::BTreeSet;
 /// Placeholder for the id of the last added member, which differs between the stores.
 pub const ADDED: u64 = 0xadded;
 
-/// The user that sends a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Who {
-    /// No user.
     Nobody,
-    /// The root user.
     Root,
-    /// An ordinary user.
     U,
     /// Another ordinary user.
     V,
@@ -49,9 +45,7 @@ impl Who {
 pub enum Step {
     /// A unary call over gRPC.
     Call(Call),
-    /// A unary call over the gateway.
     Gateway(Call),
-    /// A renewal of a lease.
     KeepAlive(i64),
     /// A watch that receives all events up to now, and two more.
     Watch(WatchCreateRequest),
@@ -62,7 +56,6 @@ pub enum Step {
 /// Known state of the stores, used to generate meaningful requests.
 #[derive(Clone, Debug, Default)]
 pub struct Known {
-    /// The current revision.
     pub revision: i64,
     /// The last compacted revision.
     pub compacted: i64,
@@ -72,7 +65,6 @@ pub struct Known {
     /// revision; range a. It keeps the delete, because a delete at the compacted revision must be kept, but loses the
     /// put that followed it.
     pub torn: BTreeSet<i64>,
-    /// Whether authentication is enabled.
     pub auth: bool,
     /// The active alarm, if any: its member and its type.
     pub alarm: Option<(u64, i32)>,
@@ -81,7 +73,6 @@ pub struct Known {
     pub is_3_4: bool,
 }
 
-/// The generator of requests.
 pub struct Draw<R> {
     rng: R,
     known: Known,
@@ -100,7 +91,6 @@ impl<R: Rng> Draw<R> {
         Draw { rng, known: Known::default(), names: 0 }
     }
 
-    /// Updates the known state.
     pub fn note(&mut self, known: Known) {
         self.known = known;
     }
@@ -148,7 +138,6 @@ impl<R: Rng> Draw<R> {
         if self.one_in(8) { self.revision() } else { 0 }
     }
 
-    /// The next request, and the user that sends it.
     pub fn next(&mut self) -> (Who, Step) {
         let alarm = self.known.alarm;
         match alarm {

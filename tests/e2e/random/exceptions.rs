@@ -14,7 +14,6 @@ struct Exception {
     times: u64,
 }
 
-/// The intended differences to a release of etcd.
 #[derive(Debug)]
 pub struct Exceptions(Vec<Exception>);
 

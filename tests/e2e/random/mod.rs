@@ -23,12 +23,10 @@ use std::{collections::BTreeSet, env, str::FromStr};
 use store::Store;
 use tokio::runtime::Runtime;
 
-/// Default number of requests.
 const REQUESTS: u64 = 1500;
 /// Number of requests between two periods with authentication, and length of these periods.
 const AUTH_EVERY: u64 = 400;
 const AUTH_FOR: u64 = 120;
-/// Number of requests between progress messages.
 const PROGRESS_EVERY: u64 = 1000;
 /// Number of compactions for which etcd keeps hashes.
 const COMPACTIONS: usize = 10;

@@ -31,7 +31,6 @@ pub struct Store {
 }
 
 impl Store {
-    /// Connects to a store.
     pub async fn at(endpoint: &str) -> Store {
         let channel = Endpoint::from_shared(endpoint.to_string()).expect("an address").connect().await;
         let channel = channel.expect("the store accepts");

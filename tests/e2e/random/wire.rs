@@ -14,7 +14,6 @@ pub struct Http {
 }
 
 impl Http {
-    /// Creates a connection to the store at this URL.
     pub fn to(endpoint: &str) -> Http {
         Http { address: endpoint.trim_start_matches("http://").to_string(), sender: None }
     }

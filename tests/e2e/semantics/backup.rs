@@ -6,7 +6,6 @@ use serde_json::Value;
 use server::proto::etcdserverpb::{SnapshotRequest, maintenance_client::MaintenanceClient};
 use tonic::transport::Channel;
 
-/// Requests a backup over gRPC.
 pub async fn over_grpc(channel: &Channel) -> String {
     let mut maintenance = MaintenanceClient::new(channel.clone());
     let mut parts = maintenance.snapshot(SnapshotRequest::default()).await.expect("a stream").into_inner();

@@ -19,7 +19,6 @@ pub struct Answer {
 }
 
 impl Answer {
-    /// Sends a request.
     pub async fn of(endpoint: &str, method: &str, path: &str, body: &str) -> Answer {
         let address = endpoint.trim_start_matches("http://");
         let socket = TcpStream::connect(address).await.expect("the store accepts");
@@ -38,12 +37,10 @@ impl Answer {
         self.field("content-type").map_or(code.to_string(), |kind| format!("{code} {kind}"))
     }
 
-    /// A header field.
     pub fn field(&self, name: &str) -> Option<&str> {
         self.head.headers().get(name)?.to_str().ok()
     }
 
-    /// Reads the whole body.
     pub async fn text(mut self) -> String {
         while self.more().await {}
         String::from_utf8(self.unread).expect("UTF-8")

@@ -40,7 +40,6 @@ struct Rule {
     output: String,
 }
 
-/// An exception from a rule.
 #[derive(Debug)]
 struct Exception {
     rule: String,

@@ -3,7 +3,6 @@
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Map, Value, json};
 
-/// Fields with bytes.
 const BYTES: &[&str] = &["key", "range_end", "value"];
 
 /// Converts a request to protobuf's JSON format.

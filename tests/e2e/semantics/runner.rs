@@ -39,7 +39,6 @@ pub struct Asked {
 }
 
 impl Asked {
-    /// Connects to a store.
     pub fn at(endpoint: &str, errors_twice: bool) -> Asked {
         let runtime = Runtime::new().expect("a runtime");
         let (store, member, peer) = runtime.block_on(async {

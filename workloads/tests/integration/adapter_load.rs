@@ -1,31 +1,25 @@
 //! `assay bench` of programs and system files.
 
+use crate::folder::{Folder, finish};
+use crate::program::{example, without_python};
 use serde_json::Value;
-use std::{fs, os::unix::fs::PermissionsExt, path::Path, process::Command};
 
 /// Runs a benchmark without warm-up, and returns its exit status and results; `None` if Python is missing.
-fn bench(dir: &Path, args: &str) -> Option<(i32, Value)> {
-    if Command::new("python3").arg("--version").output().is_err() {
-        eprintln!("SKIPPED: python3 is missing; on Debian: apt-get install python3");
+fn bench(dir: &Folder, args: &str) -> Option<(i32, Value)> {
+    if without_python() {
         return None;
     }
-    let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/program");
-    let words = args.split(' ').map(|word| word.replace("EXAMPLES", &examples.display().to_string()));
-    let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
-    command.args(["bench", "--warmup", "0s", "--format", "json", "--out", "out"]).args(words);
-    let output = command.current_dir(dir).env("PYTHONPATH", &examples).output().expect("assay runs");
-    let results = serde_json::from_slice(&output.stdout);
-    let results =
-        results.unwrap_or_else(|_| panic!("no results: {}", String::from_utf8_lossy(&output.stderr)));
-    Some((output.status.code().expect("an exit status"), results))
+    let mut command = dir.command(&format!("bench --warmup 0s --format json --out out {args}"));
+    let run = finish(command.env("PYTHONPATH", example("")));
+    Some((run.status.code().expect("an exit status"), serde_json::from_str(&run.stdout).expect(&run.text)))
 }
 
 /// The nodes pass each request on to a service, so the messages of both go through the borrowed pipes.
 #[test]
 fn program_is_measured_and_checked_across_a_restart() {
-    let dir = tempfile::tempdir().unwrap();
-    let args = "--program EXAMPLES/lin_kv.py --workload ycsb-a --keys 20 --rate 100 --time-limit 3s --deadline 1s --faults kill --check";
-    let Some((_, results)) = bench(dir.path(), args) else { return };
+    let dir = Folder::new();
+    let args = "--program @lin_kv.py --workload ycsb-a --keys 20 --rate 100 --time-limit 3s --deadline 1s --faults kill --check";
+    let Some((_, results)) = bench(&dir, args) else { return };
     assert_eq!(results["check"]["verdict"], "valid", "{}", results["check"]);
     assert!(
         results["faults"][0]["end_s"].is_number() && results["disconnects"] == 1,
@@ -35,20 +29,20 @@ fn program_is_measured_and_checked_across_a_restart() {
     assert!(results["all"]["ok"].as_u64() > Some(200), "{}", results["all"]);
     assert!(results["proofs"][0]["proof"].is_object(), "{}", results["proofs"]);
     for file in ["results.json", "report.html", "intervals.hlog", "history.jsonl"] {
-        assert!(dir.path().join("out").join(file).is_file(), "{file}");
+        assert!(dir.join("out").join(file).is_file(), "{file}");
     }
 }
 
 #[test]
 fn serial_adapter_is_named_as_the_limit() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = Folder::new();
     let adapter = "import time\nfrom maelstrom import Node\nnode = Node()\n\
         node.on('add')(lambda request: (time.sleep(0.02), node.reply(request, {'type': 'add_ok'})))\nnode.run(threads=1)\n";
     let system = "nodes = 1\nport = 17000\nstart = 'exec sleep 600'\nready = 'true'\nadapter = 'exec python3 adapter.py'\n[workloads.g-set]\n";
-    fs::write(dir.path().join("adapter.py"), adapter).unwrap();
-    fs::write(dir.path().join("store.toml"), system).unwrap();
+    dir.write("adapter.py", adapter);
+    dir.write("store.toml", system);
     let args = "--system-file store.toml --cluster local --rate 2000 --time-limit 2s --deadline 500ms";
-    let Some((status, results)) = bench(dir.path(), args) else { return };
+    let Some((status, results)) = bench(&dir, args) else { return };
     let reason = results["invalid"][0].as_str().unwrap_or_default();
     assert!(
         status == 3 && reason.contains("the adapter was the limit") && reason.contains("unread"),
@@ -63,7 +57,7 @@ fn serial_adapter_is_named_as_the_limit() {
 
 /// Measures a program that runs this line of Python before each answer. Returns the exit status, the results and the page.
 fn bench_node(line: &str, args: &str) -> Option<(i32, Value, String)> {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = Folder::new();
     let program = format!(
         "#!/usr/bin/env python3
 import json, sys, time
@@ -74,10 +68,9 @@ for message in map(json.loads, sys.stdin):
     print(json.dumps(dict(src=message['dest'], dest=message['src'], body=body)), flush=True)
 "
     );
-    fs::write(dir.path().join("node.py"), program).unwrap();
-    fs::set_permissions(dir.path().join("node.py"), fs::Permissions::from_mode(0o755)).unwrap();
-    let (status, results) = bench(dir.path(), &format!("--program ./node.py --time-limit 2s {args}"))?;
-    Some((status, results, fs::read_to_string(dir.path().join("out/report.html")).unwrap()))
+    dir.write_program("node.py", &program);
+    let (status, results) = bench(&dir, &format!("--program ./node.py --time-limit 2s {args}"))?;
+    Some((status, results, dir.read("out/report.html")))
 }
 
 #[test]

@@ -87,15 +87,8 @@ fn judge(case: &Case, python: &str, seed: &str, lane: &Mutex<()>) -> Result<(), 
     let (mut failure, mut has_other_anomaly) = (String::new(), false);
     for (millis, rate) in ATTEMPTS {
         let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
-        command.args([
-            "run",
-            "--program",
-            python,
-            "--arg",
-            &example("broken_node.py"),
-            "--arg",
-            &case.change,
-        ]);
+        command.args(["run", "--program", python, "--arg", &example("broken_node.py")]);
+        command.args(["--arg", &case.change]);
         command.args(["--workload", &case.workload, "--seed", seed, "--time-limit", &format!("{millis}ms")]);
         command.args(["--rate", &rate.to_string(), "--deadline", "20s", "--format", "json"]);
         command.args(["--nodes", &case.nodes.to_string(), "--concurrency", &case.nodes.to_string()]);

@@ -1,6 +1,8 @@
 //! `assay check-adapter` with a sound adapter of a small server, and with one bug at a time.
 
-use std::{fs, process::Command, thread};
+use crate::folder::{Folder, finish};
+use crate::program::example;
+use std::{process::Command, thread};
 
 const SYSTEM: &str = r#"
 nodes = 1
@@ -90,22 +92,16 @@ fn expect(arguments: &str, status: i32, texts: &[impl AsRef<str>]) {
     if Command::new("python3").arg("--version").output().is_err() || cluster::netns::available().is_err() {
         return eprintln!("SKIPPED: the check of adapters needs python3 and network namespaces");
     }
-    let dir = tempfile::tempdir().unwrap();
+    let dir = Folder::new();
     for (name, text) in [("store.toml", SYSTEM), ("server.py", SERVER), ("adapter.py", ADAPTER)] {
-        fs::write(dir.path().join(name), text).unwrap();
+        dir.write(name, text);
     }
-    let output = Command::new(env!("CARGO_BIN_EXE_assay"))
-        .args(["check-adapter", "--system-file", "store.toml", "--deadline", "3s"])
-        .args(arguments.split(' '))
-        .env("PYTHONPATH", concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/program"))
-        .env("PYTHONDONTWRITEBYTECODE", "1")
-        .current_dir(dir.path())
-        .output()
-        .unwrap();
-    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    assert_eq!(output.status.code(), Some(status), "{printed}");
-    for text in texts.iter().map(AsRef::as_ref) {
-        assert!(printed.contains(text), "`{text}` is not in:\n{printed}");
+    let mut command =
+        dir.command(&format!("check-adapter --system-file store.toml --deadline 3s {arguments}"));
+    command.env("PYTHONPATH", example("")).env("PYTHONDONTWRITEBYTECODE", "1");
+    let mut run = finish(&mut command).exits(status);
+    for text in texts {
+        run = run.says(text.as_ref());
     }
 }
 

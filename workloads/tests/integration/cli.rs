@@ -1,78 +1,62 @@
 //! The program's command line: what it refuses, with which message and exit status.
 
-use std::{
-    os::unix::process::CommandExt,
-    process::{Command, Output},
-};
-
-fn assay(args: &[&str], dir: &std::path::Path) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_assay")).args(args).current_dir(dir).output().expect("assay runs")
-}
-
-fn stderr(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stderr).into_owned()
-}
+use crate::folder::Folder;
+use std::{os::unix::process::CommandExt, process::Command};
 
 #[test]
 fn usage_errors_exit_with_2_and_leave_no_files() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = Folder::new();
     for (args, say) in [
-        (&["frobnicate"][..], "unrecognized subcommand"),
-        (&["run", "--frobnicate"], "--frobnicate"),
-        (&["run", "--workload", "banks"], "`assay list`"),
-        (&["run", "--faults", "meteor"], "known are all, none"),
-        (&["run", "--store", "oracle"], "possible values: assay, etcd"),
-        (&["run", "--store", "etcd", "--system", "assay"], "names another store"),
-        (&["run", "--store", "assay", "--env", "A=1"], "--env does not apply"),
-        (&["run", "--store", "etcd"], "--etcd-bin PATH"),
-        (
-            &["run", "--cluster", "local", "--store", "etcd", "--etcd-bin", "/nonexistent"],
-            "/nonexistent/etcd",
-        ),
-        (&["run", "--cluster", "local", "--faults", "packet"], "need --cluster netns"),
-        (&["run", "--cluster", "local", "--faults", "kill,disk-full"], "as root"),
-        (&["run", "--overlap", "0"], "1 to 8 faults"),
-        (&["run", "--settings", "speed=9"], "snapshot-count"),
-        (&["run", "--replay", "/nonexistent"], "/nonexistent/faults.jsonl"),
-        (&["shrink", "/nonexistent"], "/nonexistent"),
-        (&["gallery"], "--etcd-root"),
-        (&["gallery", "--store", "redis", "--bug", "none"], "the gallery has redis/"),
-        (&["run", "--store", "redsi"], "similar value exists: 'redis'"),
-        (&["run", "--store", "redis", "--env", "APENDFSYNC=no"], "did you mean `APPENDFSYNC`?"),
-        (&["run", "--store", "redis", "--program", "p"], "cannot be used with"),
-        (&["init", "--store", "redis", "--language", "go"], "--language is for the example"),
-        (&["gallery", "--etcd-root", "/nonexistent"], "/nonexistent/3.5.16/etcd"),
-        (&["gallery", "--etcd-root", ".", "--bug", "1"], "18667"),
-        (&["run", "--cluster", "moon"], "possible values: auto, netns, local"),
-        (&["run", "--nodes", "0"], "1 to 99"),
-        (&["run", "--rate", "0"], "1 or more"),
-        (&["run", "--time-limit", "soon"], "write 60s"),
-        (&["run", "--time-limit", "0s"], "longer than 0"),
-        (&["run", "--endpoints", "https://127.0.0.1:1"], "http://"),
-        (&["run", "--endpoints", "127.0.0.1:1", "--faults", "kill"], "no faults"),
-        (&["run", "--endpoints", "127.0.0.1:1", "--nodes", "5"], "cannot be used with"),
-        (&["check", "nothing.jsonl"], "nothing.jsonl"),
-        (&["report", "."], "results.json"),
-        (&["run", "--scenario", "calmer"], "`assay list`"),
-        (&["run", "--scenario", "calm", "--faults", "kill"], "cannot be used with"),
-        (&["run", "--profile", "sauna"], "possible values: smoke, regression, soak"),
-        (&["run", "--baseline", "nowhere"], "--baseline nowhere"),
-        (&["run", "--baseline-tolerance", "5"], "--baseline <DIR>"),
-        (&["model", "--validate", "/nonexistent"], "/nonexistent"),
-        (&["run", "--store", "etcd", "--etcd-bin", "/nonexistent", "--trace"], "--trace"),
-        (&["merge"], "<FILES>"),
-        (&["merge", "/nonexistent"], "/nonexistent"),
-        (&["sim", "--shard", "3/2"], "I from 1 to N"),
-        (&["model", "--replay", "/nonexistent"], "/nonexistent"),
-        (&["serve", "nowhere"], "name the folder that holds runs"),
-        (&["serve", "--listen", "everywhere"], "--listen"),
+        ("frobnicate", "unrecognized subcommand"),
+        ("run --frobnicate", "--frobnicate"),
+        ("run --workload banks", "`assay list`"),
+        ("run --faults meteor", "known are all, none"),
+        ("run --store oracle", "possible values: assay, etcd"),
+        ("run --store etcd --system assay", "names another store"),
+        ("run --store assay --env A=1", "--env does not apply"),
+        ("run --store etcd", "--etcd-bin PATH"),
+        ("run --cluster local --store etcd --etcd-bin /nonexistent", "/nonexistent/etcd"),
+        ("run --cluster local --faults packet", "need --cluster netns"),
+        ("run --cluster local --faults kill,disk-full", "as root"),
+        ("run --overlap 0", "1 to 8 faults"),
+        ("run --settings speed=9", "snapshot-count"),
+        ("run --replay /nonexistent", "/nonexistent/faults.jsonl"),
+        ("shrink /nonexistent", "/nonexistent"),
+        ("gallery", "--etcd-root"),
+        ("gallery --store redis --bug none", "the gallery has redis/"),
+        ("run --store redsi", "similar value exists: 'redis'"),
+        ("run --store redis --env APENDFSYNC=no", "did you mean `APPENDFSYNC`?"),
+        ("run --store redis --program p", "cannot be used with"),
+        ("init --store redis --language go", "--language is for the example"),
+        ("gallery --etcd-root /nonexistent", "/nonexistent/3.5.16/etcd"),
+        ("gallery --etcd-root . --bug 1", "18667"),
+        ("run --cluster moon", "possible values: auto, netns, local"),
+        ("run --nodes 0", "1 to 99"),
+        ("run --rate 0", "1 or more"),
+        ("run --time-limit soon", "write 60s"),
+        ("run --time-limit 0s", "longer than 0"),
+        ("run --endpoints https://127.0.0.1:1", "http://"),
+        ("run --endpoints 127.0.0.1:1 --faults kill", "no faults"),
+        ("run --endpoints 127.0.0.1:1 --nodes 5", "cannot be used with"),
+        ("check nothing.jsonl", "nothing.jsonl"),
+        ("report .", "results.json"),
+        ("run --scenario calmer", "`assay list`"),
+        ("run --scenario calm --faults kill", "cannot be used with"),
+        ("run --profile sauna", "possible values: smoke, regression, soak"),
+        ("run --baseline nowhere", "--baseline nowhere"),
+        ("run --baseline-tolerance 5", "--baseline <DIR>"),
+        ("model --validate /nonexistent", "/nonexistent"),
+        ("run --store etcd --etcd-bin /nonexistent --trace", "--trace"),
+        ("merge", "<FILES>"),
+        ("merge /nonexistent", "/nonexistent"),
+        ("sim --shard 3/2", "I from 1 to N"),
+        ("model --replay /nonexistent", "/nonexistent"),
+        ("serve nowhere", "name the folder that holds runs"),
+        ("serve --listen everywhere", "--listen"),
     ] {
-        let output = assay(args, dir.path());
-        assert_eq!(output.status.code(), Some(2), "{args:?}: {}", stderr(&output));
-        assert!(stderr(&output).contains(say), "{args:?} says {}", stderr(&output));
-        assert!(output.stdout.is_empty(), "{args:?} prints to stdout");
+        assert!(dir.run(args).refuses(say).stdout.is_empty(), "{args:?} prints to stdout");
     }
-    let left: Vec<_> = walk(dir.path());
+    let left: Vec<_> = walk(&dir.join(""));
     assert!(left.is_empty(), "left behind: {left:?}");
 }
 
@@ -90,10 +74,7 @@ fn walk(dir: &std::path::Path) -> Vec<std::path::PathBuf> {
 #[cfg(not(feature = "plant"))]
 #[test]
 fn bugs_cannot_be_planted_in_an_ordinary_build() {
-    let dir = tempfile::tempdir().unwrap();
-    let output = assay(&["run", "--plant", "local-read"], dir.path());
-    assert_eq!(output.status.code(), Some(2));
-    assert!(stderr(&output).contains("--features plant"), "{}", stderr(&output));
+    Folder::new().run("run --plant local-read").refuses("--features plant");
 }
 
 /// Without a terminal, the help has 100 columns.
@@ -119,44 +100,36 @@ fn every_short_help_fits_one_screen() {
 
 #[test]
 fn help_and_lists_end_in_0() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = Folder::new();
     for (args, say) in [
-        (&["--help"][..], "Commands:"),
-        (&["run", "--help"], "--time-limit"),
-        (&["--version"], "assay "),
-        (&["list"], "partition-one-way"),
-        (&["list"], "lost-leader"),
-        (&["list", "--format", "json"], "\"kill-leader\","),
+        ("--help", "Commands:"),
+        ("run --help", "--time-limit"),
+        ("--version", "assay "),
+        ("list", "partition-one-way"),
+        ("list", "lost-leader"),
+        ("list --format json", "\"kill-leader\","),
     ] {
-        let output = assay(args, dir.path());
-        let stdout = String::from_utf8_lossy(&output.stdout);
-        assert_eq!(output.status.code(), Some(0), "{args:?}: {}", stderr(&output));
-        assert!(stdout.contains(say), "{args:?} prints {stdout}");
+        dir.run(args).exits(0).prints(say);
     }
 }
 
 /// If the store does not answer, there is no verdict, and the report says so.
 #[test]
 fn a_store_that_is_not_there_is_unknown_and_reported() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = Folder::new();
     // Port 9 is outside the ephemeral range, and nothing listens on it here.
-    let args =
-        ["run", "--endpoints", "127.0.0.1:9", "--workload", "set", "--time-limit", "1s", "--out", "out"];
-    let output = assay(&args, dir.path());
-    let stdout = String::from_utf8_lossy(&output.stdout);
-    assert_eq!(output.status.code(), Some(3), "{stdout}{}", stderr(&output));
-    assert!(stdout.contains("no member answers a linearizable read"), "{stdout}");
+    let run = dir.run("run --endpoints 127.0.0.1:9 --workload set --time-limit 1s --out out");
+    let stdout = run.exits(3).prints("no member answers a linearizable read").stdout;
     let last = stdout.lines().last().unwrap_or_default();
     assert!(last.starts_with("repeat ") && last.contains("--endpoints 127.0.0.1:9"), "{last}");
-    let results = std::fs::read_to_string(dir.path().join("out/results.json")).unwrap();
+    let results = dir.read("out/results.json");
     assert!(results.contains("\"verdict\": \"unknown\""), "{results}");
-    let page = std::fs::read_to_string(dir.path().join("out/report.html")).unwrap();
+    let page = dir.read("out/report.html");
     assert!(page.contains("<h1>? unknown</h1>"), "{page}");
     // The report can be rebuilt.
-    std::fs::remove_file(dir.path().join("out/report.html")).unwrap();
-    let again = assay(&["report", "out", "--format", "json"], dir.path());
-    assert_eq!(again.status.code(), Some(0), "{}", stderr(&again));
-    assert_eq!(std::fs::read_to_string(dir.path().join("out/report.html")).unwrap(), page);
+    std::fs::remove_file(dir.join("out/report.html")).unwrap();
+    dir.run("report out --format json").exits(0);
+    assert_eq!(dir.read("out/report.html"), page);
 }
 
 /// Two transactions on registers, without times. The second one sees only half of the first one's writes.
@@ -167,64 +140,41 @@ const VALID: &str = "{:process 0 :type :invoke :f :write :value 1} {:process 0 :
 
 #[test]
 fn unreadable_file_does_not_hide_other_results() {
-    let dir = tempfile::tempdir().unwrap();
-    let write = |name: &str, text: &str| std::fs::write(dir.path().join(name), text).unwrap();
-    write("a.edn", VALID);
-    write("b.edn", "{:process 0 :type");
+    let dir = Folder::new();
+    dir.write("a.edn", VALID);
+    dir.write("b.edn", "{:process 0 :type");
     // A single unreadable file is a usage error. Among other files, it only makes the overall verdict unknown.
-    let alone = assay(&["check", "b.edn"], dir.path());
-    assert_eq!(alone.status.code(), Some(2), "{}", stderr(&alone));
-    assert!(
-        stderr(&alone).contains("b.edn:1: the file ends in the middle of an element"),
-        "{}",
-        stderr(&alone)
-    );
-    let folder = assay(&["check", "."], dir.path());
-    let stdout = String::from_utf8_lossy(&folder.stdout);
-    assert_eq!(folder.status.code(), Some(3), "{stdout}{}", stderr(&folder));
-    assert!(stdout.contains("unreadable") && stdout.contains("b.edn:1: the file ends"), "{stdout}");
-    assert!(
-        stdout.contains("2 histories in ") && stdout.contains("1 valid, 0 anomaly, 1 unknown"),
-        "{stdout}"
-    );
+    dir.run("check b.edn").refuses("b.edn:1: the file ends in the middle of an element");
+    let both = dir.run("check .").exits(3).prints("unreadable").prints("b.edn:1: the file ends");
+    both.prints("2 histories in ").prints("1 valid, 0 anomaly, 1 unknown");
     // The worst verdict is the overall one.
-    write("c.txt", FRACTURED);
-    let worst = assay(&["check", "."], dir.path());
-    assert_eq!(worst.status.code(), Some(1), "{}", String::from_utf8_lossy(&worst.stdout));
+    dir.write("c.txt", FRACTURED);
+    dir.run("check .").exits(1);
 }
 
 #[test]
 fn a_level_is_asked_for_by_name() {
-    let dir = tempfile::tempdir().unwrap();
-    std::fs::write(dir.path().join("h.txt"), FRACTURED).unwrap();
-    std::fs::write(dir.path().join("r.edn"), VALID).unwrap();
+    let dir = Folder::new();
+    dir.write("h.txt", FRACTURED);
+    dir.write("r.edn", VALID);
     for (args, status, say) in [
-        (&["check", "h.txt"][..], 1, "fractured-read"),
-        (&["check", "--level", "read-atomic", "h.txt"], 1, "fractured read: "),
-        (&["check", "--level", "read-committed", "h.txt"], 0, "valid"),
-        (&["check", "--level", "strict-serializable", "h.txt"], 1, "fractured-read"),
-        (&["check", "--level", "causal", "r.edn"], 3, "not of register"),
-        (&["check", "--explain", "causal"], 0, "sees all that its writer had seen"),
+        ("check h.txt", 1, "fractured-read"),
+        ("check --level read-atomic h.txt", 1, "fractured read: "),
+        ("check --level read-committed h.txt", 0, "valid"),
+        ("check --level strict-serializable h.txt", 1, "fractured-read"),
+        ("check --level causal r.edn", 3, "not of register"),
+        ("check --explain causal", 0, "sees all that its writer had seen"),
     ] {
-        let output = assay(args, dir.path());
-        let stdout = String::from_utf8_lossy(&output.stdout);
-        assert_eq!(output.status.code(), Some(status), "{args:?}: {stdout}{}", stderr(&output));
-        assert!(stdout.contains(say), "{args:?} prints {stdout}");
+        dir.run(args).exits(status).prints(say);
     }
-    let unknown = assay(&["check", "--level", "eventual", "h.txt"], dir.path());
-    assert_eq!(unknown.status.code(), Some(2));
-    assert!(stderr(&unknown).contains("strong-session-causal"), "{}", stderr(&unknown));
+    dir.run("check --level eventual h.txt").refuses("strong-session-causal");
 }
 
 #[test]
 fn a_verdict_is_printed_in_every_format() {
-    let dir = tempfile::tempdir().unwrap();
-    std::fs::write(dir.path().join("h.txt"), FRACTURED).unwrap();
-    let print = |format: &str| {
-        let output = assay(&["check", "--format", format, "h.txt"], dir.path());
-        assert_eq!(output.status.code(), Some(1), "{format}: {}", stderr(&output));
-        String::from_utf8(output.stdout).expect("text")
-    };
+    let dir = Folder::new();
+    dir.write("h.txt", FRACTURED);
+    let print = |format: &str| dir.run(&format!("check --format {format} h.txt")).exits(1).stdout;
     let json: serde_json::Value = serde_json::from_str(&print("json")).expect("one JSON document");
     assert_eq!((&json["verdict"], &json["name"]), (&"anomaly".into(), &"rw-register".into()));
     let junit = print("junit");

@@ -1,8 +1,8 @@
 //! A node that crashes, cannot start again or never serves again, with `--must-recover` and without.
 
+use crate::folder::{Folder, finish};
 use crate::program::without_python;
 use serde_json::Value;
-use std::{fs, process::Command};
 
 /// An echo node. Its argument names its trouble.
 const NODE: &str = r#"
@@ -29,16 +29,12 @@ for count, line in enumerate(sys.stdin):
 "#;
 
 fn run(trouble: &str, flags: &str) -> Value {
-    let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("node.py"), NODE).unwrap();
+    let folder = Folder::new();
+    folder.write("node.py", NODE);
     let common =
         "run --program /usr/bin/env --workload echo --nodes 1 --rate 50 --seed 1 --deadline 20s --out out";
-    let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
-    command.current_dir(&folder).args(common.split(' ')).args(flags.split(' '));
-    let output =
-        command.args(["--", "python3"]).arg(folder.path().join("node.py")).arg(trouble).output().unwrap();
-    let results = fs::read(folder.path().join("out/results.json")).unwrap_or_else(|_| panic!("{output:?}"));
-    serde_json::from_slice(&results).unwrap()
+    let mut command = folder.command(&format!("{common} {flags} -- python3"));
+    folder.results("out", &finish(command.arg(folder.join("node.py")).arg(trouble)))
 }
 
 #[test]

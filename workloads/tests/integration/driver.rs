@@ -33,7 +33,6 @@ async fn put(client: &mut Client) -> Result<PutResponse, DriverError> {
     client.put(PutRequest { key: "k".into(), ..PutRequest::default() }).await
 }
 
-/// A listener, and its address.
 async fn listen() -> (TcpListener, SocketAddr) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();

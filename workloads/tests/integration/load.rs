@@ -1,6 +1,7 @@
 //! Tests loads on our own server within this process: streams, leases, TLS, users, and histories.
 
 use super::store::{own_certificate, store, store_with, tls};
+use checker::history::event::Header;
 use server::{auth::Principal, backend::Backend as _, proto::internal::command::Request};
 use std::{
     path::Path,
@@ -141,16 +142,8 @@ fn a_user_is_let_in_with_a_token_and_nobody_without() {
     }
 }
 
-fn header() -> checker::history::event::Header {
-    checker::history::event::Header {
-        v: checker::history::event::VERSION,
-        seed: 1,
-        scenario: "register".into(),
-        faults: Vec::new(),
-        system: "fake".into(),
-        nodes: 1,
-        clock: "monotonic_ns".into(),
-    }
+fn header() -> Header {
+    Header { nodes: 1, ..Header::new("register", "fake") }
 }
 
 /// Only some of the written keys are recorded.

@@ -1,7 +1,6 @@
 //! `assay test` without clients, as Maelstrom's tutorial uses it to watch an election.
 
-use crate::program::without_python;
-use std::{fs, os::unix::fs::PermissionsExt, process::Command};
+use crate::{folder::Folder, program::without_python};
 
 const NODE: &str = r#"#!/usr/bin/env python3
 import json, sys
@@ -20,14 +19,9 @@ fn at_rate_zero_nodes_talk_and_get_no_request() {
     if without_python() {
         return;
     }
-    let dir = tempfile::tempdir().unwrap();
-    let node = dir.path().join("node.py");
-    fs::write(&node, NODE).unwrap();
-    fs::set_permissions(&node, fs::Permissions::from_mode(0o755)).unwrap();
-    let words = "test --bin node.py --node-count 2 --time-limit 1 --rate 0 --log-stderr".split(' ');
-    let run = Command::new(env!("CARGO_BIN_EXE_assay")).args(words).current_dir(&dir).output().unwrap();
-    let text = String::from_utf8([run.stdout, run.stderr].concat()).unwrap();
-    assert_eq!(run.status.code(), Some(3), "{text}");
-    assert!(text.contains("received ballot") && text.contains("the rate is 0"), "{text}");
+    let dir = Folder::new();
+    dir.write_program("node.py", NODE);
+    let run = dir.run("test --bin node.py --node-count 2 --time-limit 1 --rate 0 --log-stderr");
+    let text = run.exits(3).says("received ballot").says("the rate is 0").text;
     assert!(["read", "write", "cas"].iter().all(|f| !text.contains(&format!("received {f}"))), "{text}");
 }

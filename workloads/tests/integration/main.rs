@@ -9,6 +9,7 @@ mod cli;
 mod compose;
 mod dead_store;
 mod driver;
+mod folder;
 mod guest;
 mod init;
 mod load;

@@ -1,8 +1,9 @@
 //! `assay search`, and the faults that its rounds add.
 
+use crate::folder::{Folder, finish};
 use crate::program::{example, without_python};
 use serde_json::Value;
-use std::{fs, path::Path, process::Command};
+use std::fs;
 
 /// Registers on one node. With `SAVE=unsafe` there is no state between two renames.
 const NODE: &str = r#"
@@ -31,12 +32,9 @@ for line in sys.stdin:
 "#;
 
 /// Returns the exit status and the results.
-fn assay(folder: &Path, words: &str, program: &[&str]) -> (Option<i32>, Value) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
-    command.current_dir(folder).args(words.split(' ')).args(["--seed", "1", "--out", "out", "--program"]);
-    let output = command.args(program).output().unwrap();
-    let results = fs::read(folder.join("out/results.json")).unwrap_or_else(|_| panic!("{output:?}"));
-    (output.status.code(), serde_json::from_slice(&results).unwrap())
+fn assay(folder: &Folder, words: &str, program: &[&str]) -> (Option<i32>, Value) {
+    let run = finish(folder.command(&format!("{words} --seed 1 --out out --program")).args(program));
+    (run.status.code(), folder.results("out", &run))
 }
 
 #[test]
@@ -47,11 +45,11 @@ fn search_finds_a_crash_point_behind_a_drawn_setting() {
     if let Some(lack) = workloads::cluster::Ability::Syscalls.lack_of_hosts(workloads::cluster::Kind::Local) {
         return eprintln!("SKIPPED: {}", lack.text);
     }
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Folder::new();
     let words = "search -w lin-kv --nodes 1 --faults syscall-kill-at-rename --vary SAVE=unsafe --rate 50 --jobs 1 --shrink-time 0s";
-    let (status, results) = assay(folder.path(), words, &["/usr/bin/env", "--", "python3", "-c", NODE]);
+    let (status, results) = assay(&folder, words, &["/usr/bin/env", "--", "python3", "-c", NODE]);
     assert_eq!(status, Some(1), "{results}");
-    let (finding, out) = (&results["findings"][0], folder.path().join("out"));
+    let (finding, out) = (&results["findings"][0], folder.join("out"));
     assert_eq!(finding["faults"][0], "syscall-kill-at-rename", "{results}");
     assert!(out.join(finding["smallest"].as_str().unwrap()).join("report.html").is_file());
     assert!(fs::read_to_string(out.join("junit.xml")).unwrap().contains("<failure"));
@@ -62,20 +60,20 @@ fn program_without_files_is_not_killed() {
     if without_python() {
         return;
     }
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Folder::new();
     let (status, results) =
-        assay(folder.path(), "search -w echo --nodes 2 --time-limit 1s --on local:1", &[&example("echo.py")]);
+        assay(&folder, "search -w echo --nodes 2 --time-limit 1s --on local:1", &[&example("echo.py")]);
     assert_eq!((status, &results["coverage"]["rounds"]), (Some(0), &1.into()), "{results}");
     assert!(results["left_out"].to_string().contains("stores nothing"), "{results}");
-    let is_kept = folder.path().join("out/worker-1/search/round-0001").exists();
+    let is_kept = folder.join("out/worker-1/search/round-0001").exists();
     assert_eq!(is_kept, results["unknown"] != serde_json::json!({}), "{results}");
 }
 
 #[test]
 fn store_that_never_starts_ends_the_search_with_its_output() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Folder::new();
     let (status, results) = assay(
-        folder.path(),
+        &folder,
         "search -w echo --time-limit 24h",
         &["/bin/sh", "--", "-c", "echo no $((6 * 7)) >&2; exit 1"],
     );
@@ -88,9 +86,9 @@ fn dropped_messages_show_a_missing_retry() {
     if without_python() {
         return;
     }
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Folder::new();
     let words = "run -w broadcast --nodes 2 --faults message-drop --time-limit 3s --rate 100";
-    let (status, results) = assay(folder.path(), words, &[&example("broadcast_forgetful.py")]);
+    let (status, results) = assay(&folder, words, &[&example("broadcast_forgetful.py")]);
     assert_eq!(status, Some(1), "{}", results["reasons"]);
     assert!(results["faults"][0]["proof"]["messages"].is_object(), "{}", results["faults"]);
 }

@@ -1,10 +1,10 @@
 //! `--model`: the verdicts of models in Python, and of broken ones.
 
-use crate::program::{example, without_python};
+use crate::{folder::Folder, program::without_python};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
-use std::{fs, path::Path, process::Command};
+use std::fs;
 
 /// A model and a workload for the requests of `lin-kv`.
 const MODEL: &str = r#"
@@ -23,24 +23,8 @@ class Base(Model):
 "#;
 
 /// Writes `m.py` with one method replaced.
-fn write_model(dir: &Path, method: &str) {
-    fs::write(dir.join("m.py"), format!("{MODEL}class Own(Base):\n    {method}\nOwn().run()\n")).unwrap();
-}
-
-/// The exit status, and all output. `@` stands for the folder of the example programs.
-fn assay(dir: &Path, line: &str) -> (i32, String) {
-    let words = line.split(' ').map(|word| word.strip_prefix('@').map_or(word.to_owned(), example));
-    let output = Command::new(env!("CARGO_BIN_EXE_assay")).args(words).current_dir(dir).output().unwrap();
-    (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
-}
-
-fn expect(dir: &Path, line: &str, status: i32, part: &str) -> String {
-    let (found, text) = assay(dir, line);
-    assert!(
-        found == status && text.contains(part),
-        "{line}: wanted {status} and `{part}`, got {found}: {text}"
-    );
-    text
+fn write_model(dir: &Folder, method: &str) {
+    dir.write("m.py", &format!("{MODEL}class Own(Base):\n    {method}\nOwn().run()\n"));
 }
 
 const RUN: &str = "run --model m.py --time-limit 1s --seed 1 --program @single_node.py";
@@ -50,15 +34,13 @@ fn broken_model_gives_no_verdict() {
     if without_python() {
         return;
     }
-    let dir = tempfile::tempdir().unwrap();
-    let dir = dir.path();
-    write_model(dir, "pass");
-    let text = expect(dir, &format!("{RUN} --nodes 1 --out run"), 0, "--model m.py");
-    assert!(text.contains("/m.py (sha256:"), "{text}");
-    expect(dir, "check run", 3, "name it with --model");
-    expect(dir, "check run --model m.py", 0, "judged by the model m.py");
-    expect(dir, "check run --model absent.py", 2, "no such file");
-    expect(dir, "check run --model /bin/cat", 2, "neither `step` nor `judge`");
+    let dir = Folder::new();
+    write_model(&dir, "pass");
+    dir.run(&format!("{RUN} --nodes 1 --out run")).exits(0).says("--model m.py").says("/m.py (sha256:");
+    dir.run("check run").exits(3).says("name it with --model");
+    dir.run("check run --model m.py").exits(0).says("judged by the model m.py");
+    dir.run("check run --model absent.py").exits(2).says("no such file");
+    dir.run("check run --model /bin/cat").exits(2).says("neither `step` nor `judge`");
     for (step, part) in [
         ("return 1 / 0", "ZeroDivisionError('division by zero') for the operation {"),
         ("print('last words', flush=True); os._exit(7)", "last words"),
@@ -68,14 +50,14 @@ fn broken_model_gives_no_verdict() {
         ("return [op.f]", "changed the state"),
         ("return [state if op.f == 'read' else random.random()]", "in two ways"),
     ] {
-        write_model(dir, &format!("def step(self, state, op): {step}"));
-        expect(dir, "check run --model m.py", 3, part);
+        write_model(&dir, &format!("def step(self, state, op): {step}"));
+        dir.run("check run --model m.py").exits(3).says(part);
     }
-    write_model(dir, "def step(self, state, op): time.sleep(1000)");
-    expect(dir, "check run --model m.py --time 3s", 3, "did not answer within 3s");
-    write_model(dir, "def judge(self, history): yield Anomaly('<b>\\x1b[31m', history[-1])");
-    assert!(!expect(dir, "check run --model m.py", 1, "<b>").contains('\x1b'));
-    expect(dir, "check run --model m.py --format html", 1, "&lt;b&gt;");
+    write_model(&dir, "def step(self, state, op): time.sleep(1000)");
+    dir.run("check run --model m.py --time 3s").exits(3).says("did not answer within 3s");
+    write_model(&dir, "def judge(self, history): yield Anomaly('<b>\\x1b[31m', history[-1])");
+    assert!(!dir.run("check run --model m.py").exits(1).says("<b>").text.contains('\x1b'));
+    dir.run("check run --model m.py --format html").exits(1).says("&lt;b&gt;");
 }
 
 #[test]
@@ -83,21 +65,20 @@ fn workload_of_a_model_is_judged_in_runs_and_benchmarks() {
     if without_python() {
         return;
     }
-    let dir = tempfile::tempdir().unwrap();
-    let dir = dir.path();
-    write_model(dir, "pass");
+    let dir = Folder::new();
+    write_model(&dir, "pass");
     // Each node has data of its own.
-    expect(dir, &format!("{RUN} --nodes 2 --out run"), 1, "not-linearizable");
+    dir.run(&format!("{RUN} --nodes 2 --out run")).exits(1).says("not-linearizable");
     assert!(dir.join("run/model/witness-1.svg").is_file());
     let bench = "bench --model m.py --check all --program @single_node.py --rate 200 --time-limit 1s --warmup 0s --nodes 2";
-    expect(dir, bench, 1, "model: linearizable");
+    dir.run(bench).exits(1).says("model: linearizable");
     for (method, part) in [
         ("def init(self): return 7", "refuses its first answers"),
         ("def final_reads(self): return []", "no final reads"),
         ("def learn(self, op): 1 / 0", "ZeroDivisionError"),
     ] {
-        write_model(dir, method);
-        expect(dir, &format!("{RUN} --nodes 2 --must-recover"), 3, part);
+        write_model(&dir, method);
+        dir.run(&format!("{RUN} --nodes 2 --must-recover")).exits(3).says(part);
     }
 }
 
@@ -106,16 +87,16 @@ fn bank_with_debt_may_overdraw_but_keeps_its_total() {
     if without_python() {
         return;
     }
-    let dir = tempfile::tempdir().unwrap();
-    fs::write(dir.path().join("w.toml"), "[bank-with-debt]").unwrap();
+    let dir = Folder::new();
+    dir.write("w.toml", "[bank-with-debt]");
     let run = "run --nodes 1 --time-limit 2s --seed 1 --program @broken_node.py";
     for (flags, status, part) in [
         ("--workload-file w.toml --out run -- transfer-overdraws", 0, "--workload bank-with-debt"),
         ("-w bank-with-debt -- transfer-only-debits", 1, "wrong-total in bank-with-debt"),
     ] {
-        expect(dir.path(), &format!("{run} {flags}"), status, part);
+        dir.run(&format!("{run} {flags}")).exits(status).says(part);
     }
-    expect(dir.path(), "check run --spec bank", 1, "overdrawn account");
+    dir.run("check run --spec bank").exits(1).says("overdrawn account");
 }
 
 /// Overlapping calls on a register with values below 3, after a write and a read. Some reads are wrong.
@@ -162,15 +143,14 @@ fn register_in_python_agrees_with_the_spec() {
     if without_python() {
         return;
     }
-    let dir = tempfile::tempdir().unwrap();
+    let dir = Folder::new();
     for seed in 0..20 * std::env::var("ASSAY_ROUNDS").map_or(1, |rounds| rounds.parse().unwrap()) {
-        fs::write(dir.path().join(format!("seed-{seed}.jsonl")), small_history(seed)).unwrap();
+        fs::write(dir.join(&format!("seed-{seed}.jsonl")), small_history(seed)).unwrap();
     }
     let [of_spec, of_model] =
         ["--spec register --initial nil", "--model @../models/register.py"].map(|flags| {
             let all: Vec<Value> =
-                serde_json::from_str(&assay(dir.path(), &format!("check . --format json {flags}")).1)
-                    .unwrap();
+                serde_json::from_str(&dir.run(&format!("check . --format json {flags}")).text).unwrap();
             Vec::from_iter(all.iter().map(|result| format!("{} {}", result["verdict"], result["history"])))
         });
     assert_eq!(of_spec.len(), of_model.len());

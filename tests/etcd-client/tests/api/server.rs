@@ -16,7 +16,6 @@ use tempfile::TempDir;
 const PROGRAM: &str = "ASSAY_SERVER_BIN";
 /// Timeout for operations that do not depend on the clock.
 pub const HANG: Duration = Duration::from_secs(60);
-/// Polling interval.
 const POLL: Duration = Duration::from_millis(20);
 
 /// A cluster. Its processes end when this is dropped.
@@ -81,7 +80,6 @@ impl Cluster {
         cluster
     }
 
-    /// Creates a client of one member.
     pub async fn client(&self, at: usize) -> Client {
         let endpoint = &self.endpoints[at];
         await_some("a server that takes connections", async || Client::connect([endpoint], None).await.ok())

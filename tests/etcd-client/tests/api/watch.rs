@@ -1,7 +1,6 @@
 use super::server::{HANG, one};
 use etcd_client::{EventType, WatchFilterType, WatchOptions, WatchResponse, WatchStream};
 
-/// Returns the next message.
 async fn next(stream: &mut WatchStream) -> WatchResponse {
     let message = tokio::time::timeout(HANG, stream.message()).await;
     message.expect("a message comes").expect("no error").expect("the stream goes on")

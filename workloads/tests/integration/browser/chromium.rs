@@ -26,14 +26,12 @@ pub fn program() -> Option<PathBuf> {
         .find(|path| path.is_file())
 }
 
-/// A browser with a single page.
 pub struct Browser {
     child: Child,
     to: ChildStdin,
     from: Receiver<Value>,
     session: String,
     next: u64,
-    /// Errors of the page's scripts.
     pub errors: Vec<String>,
     _profile: tempfile::TempDir,
 }
@@ -61,15 +59,11 @@ impl Browser {
         let (to, output) = (child.stdin.take().unwrap(), child.stdout.take().unwrap());
         let (sender, from) = mpsc::channel();
         std::thread::spawn(move || {
-            let mut input = BufReader::new(output);
-            let mut message = Vec::new();
-            while input.read_until(0, &mut message).is_ok_and(|n| n > 0) {
-                message.pop();
+            for message in BufReader::new(output).split(0).map_while(Result::ok) {
                 let Ok(value) = serde_json::from_slice(&message) else { return };
                 if sender.send(value).is_err() {
                     return;
                 }
-                message.clear();
             }
         });
         let mut browser = Browser {
@@ -91,7 +85,6 @@ impl Browser {
         browser
     }
 
-    /// Calls a method, and returns its result.
     pub fn call(&mut self, method: &str, params: Value) -> Value {
         self.next += 1;
         let id = self.next;
@@ -130,13 +123,11 @@ impl Browser {
         self.call("Emulation.setDeviceMetricsOverride", metrics);
     }
 
-    /// Opens a page, and waits until the expression `ready` is true.
     pub fn open(&mut self, url: &str, ready: &str) {
         self.call("Page.navigate", json!({ "url": url }));
         self.wait(&format!("document.readyState === 'complete' && ({ready})"));
     }
 
-    /// Evaluates an expression in the page.
     pub fn eval(&mut self, expression: &str) -> Value {
         let params = json!({ "expression": expression, "returnByValue": true, "awaitPromise": true });
         let result = self.call("Runtime.evaluate", params);
@@ -144,7 +135,6 @@ impl Browser {
         result["result"]["value"].clone()
     }
 
-    /// Waits until an expression is true.
     pub fn wait(&mut self, expression: &str) {
         let end = Instant::now() + PATIENCE;
         while self.eval(expression) != json!(true) {
@@ -163,7 +153,6 @@ impl Browser {
         self.click_at(at[0].as_f64().expect(selector), at[1].as_f64().expect(selector));
     }
 
-    /// Clicks at a position.
     pub fn click_at(&mut self, x: f64, y: f64) {
         for kind in ["mouseMoved", "mousePressed", "mouseReleased"] {
             let button = if kind == "mouseMoved" { "none" } else { "left" };
@@ -172,7 +161,6 @@ impl Browser {
         }
     }
 
-    /// Turns the mouse wheel by `delta` with Ctrl pressed.
     pub fn ctrl_wheel(&mut self, x: f64, y: f64, delta: f64) {
         let params =
             json!({ "type": "mouseWheel", "x": x, "y": y, "deltaX": 0, "deltaY": delta, "modifiers": 2 });

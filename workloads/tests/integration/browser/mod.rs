@@ -27,7 +27,7 @@ const RANGE: &str = "document.getElementById('range').value";
 #[test]
 fn large_report_is_small_and_shows_its_evidence() {
     let dir = tempfile::tempdir().unwrap();
-    let anomalies = runs::large(dir.path(), 100_000);
+    let anomalies = runs::make(dir.path(), 100_000, true);
     assert!(anomalies > 0, "the forged history shows nothing");
     let bytes = std::fs::metadata(dir.path().join("report.html")).unwrap().len();
     println!("report.html of 100,000 operations: {bytes} bytes");
@@ -91,7 +91,7 @@ fn large_report_is_small_and_shows_its_evidence() {
 fn report_fits_phones_paper_and_dark_mode() {
     let Some(mut browser) = browser("the report on a phone") else { return };
     let dir = tempfile::tempdir().unwrap();
-    runs::large(dir.path(), 3000);
+    runs::make(dir.path(), 3000, true);
     browser.resize(390, 844, true);
     browser.open(&url(dir.path(), "report.html"), READY);
     let overflow = browser.eval("document.documentElement.scrollWidth - innerWidth");
@@ -116,7 +116,7 @@ fn the_store_lists_filters_compares_and_shows() {
     let Some(mut browser) = browser("the store in a browser") else { return };
     let dir = tempfile::tempdir().unwrap();
     for (name, forged) in [("all/1", false), ("all/2", true)] {
-        runs::small(&dir.path().join(name), forged);
+        runs::make(&dir.path().join(name), 300, forged);
     }
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let any = SocketAddr::from(([127, 0, 0, 1], 0));

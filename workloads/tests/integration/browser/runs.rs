@@ -16,30 +16,13 @@ use workloads::{
 const RATE: u64 = 2000;
 const PROCESSES: u64 = 9;
 
-/// Creates a run with this many operations, in which one read misses an element. Returns the number of anomalies found.
-pub fn large(dir: &Path, operations: u64) -> usize {
-    make(dir, operations, true)
-}
-
-/// Creates a run with a few operations.
-pub fn small(dir: &Path, forged: bool) -> usize {
-    make(dir, 300, forged)
-}
-
-fn make(dir: &Path, operations: u64, forged: bool) -> usize {
+/// Creates a run, in which one read misses an element if `forged`. Returns the number of anomalies found.
+pub fn make(dir: &Path, operations: u64, forged: bool) -> usize {
     fs::create_dir_all(dir.join("set")).unwrap();
     fs::create_dir_all(dir.join("nodes")).unwrap();
     let path = dir.join("set/history.jsonl");
     let mut out = std::io::BufWriter::new(fs::File::create(&path).unwrap());
-    let header = Header {
-        v: 1,
-        seed: 7,
-        scenario: "set".into(),
-        faults: vec!["kill-one".into()],
-        system: "assay".into(),
-        nodes: 3,
-        clock: "monotonic_ns".into(),
-    };
+    let header = Header { seed: 7, faults: vec!["kill-one".into()], nodes: 3, ..Header::new("set", "assay") };
     writeln!(out, "{}", serde_json::to_string(&header).unwrap()).unwrap();
     for (i, (t, what)) in events(operations, forged).into_iter().enumerate() {
         writeln!(out, "{}", serde_json::to_string(&Event { i: i as u64, t, what }).unwrap()).unwrap();
