@@ -19,7 +19,6 @@ const BATCH_MIN: usize = 4;
 const BATCH_QUICK: Duration = Duration::from_millis(500);
 /// Batches with a failed read may take this many times the limit for one answer, in all.
 const FAILING_TIMES: u32 = 3;
-/// Maximum number of keys in a sentence.
 const KEYS_SHOWN: usize = 5;
 
 /// Why a node has not answered all final reads.

@@ -34,7 +34,6 @@ const CRASHED_LIMIT: Duration = Duration::from_secs(2);
 const UNSETTLED_LIMIT: Duration = Duration::from_secs(5);
 /// Interval between checks whether the store has recovered from a fault.
 const RECOVERY_POLL: Duration = Duration::from_millis(100);
-/// Interval between checks for crashed servers.
 const CRASH_POLL: Duration = Duration::from_millis(250);
 
 /// The store of a run, as the loop sees it.

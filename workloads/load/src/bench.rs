@@ -26,7 +26,6 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-/// Clients that write the initial keys.
 const PRELOAD_CLIENTS: usize = 256;
 
 /// Consecutive intervals without a single written key after which the run gives up.
@@ -86,7 +85,6 @@ impl From<io::Error> for BenchError {
 }
 
 impl Bench {
-    /// Names of the measured operations.
     fn names(&self, adapters: Option<&Adapters>) -> Vec<&'static str> {
         let mut names = adapters.map_or_else(|| self.plan.workload.names(), |all| all.names(&self.plan));
         names.extend(self.plan.workload.watching.map(|_| EVENT));
@@ -109,9 +107,6 @@ impl Bench {
     }
 
     /// Like [`Bench::run`], but through `adapters` instead of the plan's endpoints, if they are given.
-    ///
-    /// # Errors
-    /// See [`BenchError`].
     pub fn run_through(
         &self,
         adapters: Option<&Adapters>,
@@ -129,17 +124,11 @@ impl Bench {
     }
 
     /// Writes the initial keys. A later [`Bench::run`] does not write them again.
-    ///
-    /// # Errors
-    /// See [`BenchError`].
     pub fn prepare(&mut self, stop: &AtomicBool) -> Result<(), BenchError> {
         self.prepare_through(None, stop)
     }
 
     /// Like [`Bench::prepare`], but through `adapters` if they are given. Then the plan's trace records the writes.
-    ///
-    /// # Errors
-    /// See [`BenchError`].
     pub fn prepare_through(
         &mut self,
         adapters: Option<&Adapters>,
@@ -154,9 +143,6 @@ impl Bench {
     }
 
     /// Writes one part of the initial keys, if the workload has any.
-    ///
-    /// # Errors
-    /// See [`BenchError`].
     #[doc(hidden)]
     pub fn prepare_part(&self, part: Part, stop: &AtomicBool) -> Result<(), BenchError> {
         let workload = &self.plan.workload;
@@ -168,9 +154,6 @@ impl Bench {
 
     /// Generates one part of a load of [`Kind::Calls`], without watches. `begin` waits for time 0 of the schedule, and
     /// returns it. The first part does the compactions.
-    ///
-    /// # Errors
-    /// See [`BenchError`].
     #[doc(hidden)]
     pub fn run_part(
         &self,
@@ -194,9 +177,6 @@ impl Bench {
 
     /// Like [`Bench::run`], for a load that other processes generate in `parts` parts. `drive` passes on the sums of
     /// their intervals, in order.
-    ///
-    /// # Errors
-    /// See [`BenchError`].
     #[doc(hidden)]
     pub fn record_parts(
         &self,
@@ -350,7 +330,6 @@ fn stamps(names: &[&str], interval: &Interval) -> u64 {
     names.iter().zip(&interval.tallies).filter(|(name, _)| stamped(name)).map(|(_, tally)| tally.ok).sum()
 }
 
-/// Background work during the load.
 struct BackgroundTasks {
     watchers: Option<Watchers>,
     compactor: Option<Compactor>,

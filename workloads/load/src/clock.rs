@@ -10,7 +10,6 @@ pub(super) fn ns_at(instant: Instant) -> u64 {
     u64::try_from(instant.saturating_duration_since(origin).as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// Current time of this clock, in ns.
 pub(super) fn now_ns() -> u64 {
     // Read before `ns_at`, which may set the origin.
     ns_at(Instant::now())

@@ -15,16 +15,13 @@ const KEPT: i64 = 1000;
 /// Timeout of each of the two calls.
 const CALL_LIMIT: Duration = Duration::from_secs(5);
 
-/// Counters of the compactions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(super) struct Compactions {
     pub done: u64,
     pub failed: u64,
-    /// Text of the last error.
     pub error: Option<String>,
 }
 
-/// Compacts the store regularly until it is stopped.
 #[derive(Debug)]
 pub(super) struct Compactor {
     end: watch::Sender<bool>,

@@ -185,7 +185,6 @@ pub(super) fn run_workers<T: Transport + Send>(
     });
 }
 
-/// Totals over all workers.
 #[derive(Default)]
 struct Totals {
     backlog: Arc<AtomicU64>,

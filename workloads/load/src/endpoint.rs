@@ -24,7 +24,6 @@ use tonic::{
     transport::{Channel, Endpoint as TonicEndpoint},
 };
 
-/// Timeout for connecting.
 const CONNECT_LIMIT: Duration = Duration::from_secs(2);
 
 /// TLS settings.

@@ -5,7 +5,6 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-/// The contribution of one worker.
 #[derive(Debug)]
 pub(super) struct WorkerGauge {
     total: Arc<AtomicU64>,
@@ -13,7 +12,6 @@ pub(super) struct WorkerGauge {
 }
 
 impl WorkerGauge {
-    /// Creates the contribution of a worker. All workers share `total`.
     pub(super) fn new(total: &Arc<AtomicU64>) -> WorkerGauge {
         WorkerGauge { total: Arc::clone(total), own: 0 }
     }

@@ -16,9 +16,7 @@ use std::{io, sync::Arc, time::Duration};
 
 /// Minimum and maximum delay before reconnecting, in ns. The delay doubles after each failure.
 const RETRY_NS: (u64, u64) = (10_000_000, 500_000_000);
-/// Timeout for connecting, in ns.
 const CONNECT_NS: u64 = 2_000_000_000;
-/// Read buffer size in bytes.
 const READ_BYTES: usize = 256 << 10;
 
 /// A connection with its state.
@@ -139,7 +137,6 @@ impl Transport for Grpc {
 }
 
 impl Grpc {
-    /// Prepares a connection for each of `endpoints`.
     pub(super) fn new(endpoints: Vec<Endpoint>, source: Source, trace: Option<Arc<Trace>>) -> Grpc {
         let slot = |endpoint| ConnectionSlot {
             endpoint,
@@ -172,7 +169,6 @@ impl Grpc {
         ledger.interval.error = Some(format!("{}: {error}", line.endpoint.address));
     }
 
-    /// Handles the events of a connection.
     fn handle_events(&mut self, ledger: &mut Ledger, at: usize, events: PollFlags) {
         let now = ledger.now();
         let line = &mut self.connections[at];
@@ -203,7 +199,6 @@ impl Grpc {
         }
     }
 
-    /// Reads all available data of a connection.
     fn read(&mut self, ledger: &mut Ledger, at: usize) -> io::Result<()> {
         let line = &mut self.connections[at];
         let State::Up { socket, connection, .. } = &mut line.state else { return Ok(()) };
@@ -238,7 +233,6 @@ impl Grpc {
         }
     }
 
-    /// Writes the pending output of a connection.
     fn write(&mut self, ledger: &mut Ledger, at: usize) {
         let line = &mut self.connections[at];
         let State::Up { socket, connection, .. } = &mut line.state else { return };

@@ -145,12 +145,10 @@ impl Interval {
         }
     }
 
-    /// The tallies of the mix's operations.
     fn operations(&self) -> &[Tally] {
         &self.tallies[..self.tallies.len().saturating_sub(self.extra_tallies)]
     }
 
-    /// Adds the tally of watches.
     pub(super) fn push_watch_tally(&mut self, tally: Tally) {
         self.tallies.push(tally);
         self.extra_tallies += 1;

@@ -92,7 +92,6 @@ pub(super) struct Zipfian {
 }
 
 impl Zipfian {
-    /// A generator over `items` items, at least 1.
     pub(super) fn new(items: u64) -> Zipfian {
         let mut zipfian = Zipfian { items: 0, zeta: 0.0, eta: 0.0 };
         zipfian.grow(items.max(1));

@@ -100,7 +100,6 @@ impl fmt::Display for Action {
 pub struct Mix(pub Vec<(Action, u32)>);
 
 impl Mix {
-    /// The largest weight.
     const WEIGHT_MAX: u32 = 1_000_000;
 
     /// A mix of a single operation.
@@ -318,7 +317,6 @@ impl Workload {
         }
     }
 
-    /// Appends the name of key number `number`.
     pub(super) fn write_key(&self, number: u64, out: &mut Vec<u8>) {
         let shown = if self.hashed { super::keys::fnv(number) } else { number };
         let start = out.len();

@@ -15,7 +15,6 @@ use std::{
 struct File {
     /// Name of that workload.
     based_on: Option<String>,
-    /// Weights of the operations.
     mix: Option<BTreeMap<String, u32>>,
     keys: Option<u64>,
     key_distribution: Option<String>,

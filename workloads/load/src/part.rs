@@ -6,7 +6,6 @@ use super::{
 };
 use serde::{Deserialize, Serialize};
 
-/// Maximum number of names in one message.
 const NAMES_MAX: usize = 8;
 
 /// One of several equal parts of a load. Together they follow one schedule.

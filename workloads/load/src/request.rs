@@ -24,7 +24,6 @@ fn octets(out: &mut Vec<u8>, field: u32, octets: &[u8]) {
     out.extend_from_slice(octets);
 }
 
-/// Encoded size of a bytes field.
 fn octets_bytes(octets: &[u8]) -> usize {
     1 + varint_bytes(octets.len() as u64) + octets.len()
 }
@@ -37,7 +36,6 @@ fn number(out: &mut Vec<u8>, field: u32, value: u64) {
     }
 }
 
-/// Options of a range request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct RangeOptions {
     pub limit: u64,
@@ -46,7 +44,6 @@ pub(super) struct RangeOptions {
     pub keys_only: bool,
 }
 
-/// Appends a `PutRequest`.
 pub(super) fn put(out: &mut Vec<u8>, key: &[u8], value: &[u8], lease: i64) {
     octets(out, 1, key);
     octets(out, 2, value);
@@ -65,7 +62,6 @@ pub(super) fn range(out: &mut Vec<u8>, key: &[u8], end: &[u8], options: RangeOpt
     number(out, 9, options.count_only.into());
 }
 
-/// Appends a `DeleteRangeRequest` for one key.
 pub(super) fn delete(out: &mut Vec<u8>, key: &[u8]) {
     octets(out, 1, key);
 }
@@ -75,7 +71,6 @@ pub(super) fn lease_grant(out: &mut Vec<u8>, ttl_s: i64) {
     number(out, 1, ttl_s.cast_unsigned());
 }
 
-/// Appends a comparison of a key's mod revision to a `TxnRequest`.
 pub(super) fn compare_mod_revision(out: &mut Vec<u8>, key: &[u8], revision: i64) {
     let revision = revision.cast_unsigned();
     // Target MOD, the key, and the revision. The revision belongs to a `oneof`, so it is sent even if it is 0.

@@ -18,7 +18,6 @@ use std::{
 
 /// Attempts to read a server's final metrics. The CPU usage of the whole run depends on them.
 const LAST_TRIES: u32 = 5;
-/// Timeout for reading a server's metrics.
 const METRICS_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Resource usage of a server at one time. Counters start at the server's start.

@@ -196,7 +196,6 @@ pub enum Arrivals {
     Poisson,
 }
 
-/// The due times of one worker.
 #[derive(Clone, Debug)]
 pub(super) struct Schedule {
     shape: Shape,

@@ -18,7 +18,6 @@ const EXCUSED_MAX: u32 = 2;
 const DOUBLINGS_MAX: u32 = 24;
 const CONFIRMATIONS_MAX: u32 = 6;
 
-/// A limit for one metric.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Bound {
     /// Response time at a quantile, in ms. Quantile 1 is the maximum.

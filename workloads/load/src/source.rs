@@ -28,7 +28,6 @@ pub(super) const CALLS_MAX: u8 = 200;
 const EVENT_TTL_S: i64 = 3600;
 const LEASE_KEYS_MAX: u32 = 1000;
 
-/// Identifies an in-flight call and its operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Token {
     /// Due time of the operation, in ns from the start.
@@ -37,7 +36,6 @@ pub(super) struct Token {
     pub sent_ns: u64,
     /// When this call was sent.
     pub call_ns: u64,
-    /// Number of the key.
     pub key: u64,
     /// Index of the operation in the mix.
     pub op: u8,
@@ -74,7 +72,6 @@ impl KeySpace {
     }
 }
 
-/// The operation generator of one worker.
 #[derive(Debug)]
 pub(super) struct Source {
     workload: Arc<Workload>,
@@ -97,7 +94,6 @@ pub(super) struct Source {
 }
 
 impl Source {
-    /// Creates the generator for one of `workers` workers.
     pub(super) fn new(
         workload: Arc<Workload>,
         space: Arc<KeySpace>,

@@ -4,9 +4,7 @@
 /// The times of a write, in ns on the clock of all threads, and its tag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Stamp {
-    /// Due time.
     pub due_ns: u64,
-    /// Send time.
     pub sent_ns: u64,
     /// Number of the write, or 0 if it is not needed.
     pub tag: u64,
@@ -16,7 +14,6 @@ pub(super) struct Stamp {
 const MARK: [u8; 4] = *b"asy1";
 
 impl Stamp {
-    /// Size of a stamp in bytes.
     pub(super) const BYTES: usize = 28;
 
     /// Writes the stamp over the first bytes of a value, if the value is long enough.
@@ -28,7 +25,6 @@ impl Stamp {
         }
     }
 
-    /// Reads the stamp of a value; `None` if there is none.
     pub(super) fn read(value: &[u8]) -> Option<Stamp> {
         let numbers = value.first_chunk::<{ Stamp::BYTES }>()?.strip_prefix(&MARK)?;
         let number = |at: usize| numbers[8 * at..][..8].try_into().ok().map(u64::from_le_bytes);

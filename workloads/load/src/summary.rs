@@ -68,7 +68,6 @@ impl Quantiles {
     }
 }
 
-/// Converts ns to ms.
 pub(crate) fn to_ms(ns: u64) -> f64 {
     ns as f64 / 1e6
 }
@@ -464,7 +463,6 @@ fn curve(histogram: &Histogram<u64>) -> Vec<(f64, f64)> {
         .collect()
 }
 
-/// Reasons why the run is invalid.
 fn invalid(results: &BenchResults) -> Vec<String> {
     let doubts = results.generator.doubts(results.all.response.p99_ms);
     let mut reasons: Vec<String> = doubts.into_iter().flatten().collect();

@@ -201,7 +201,6 @@ fn results_are_reported_even_if_files_cannot_be_written() {
     assert!(results.invalid.iter().any(|reason| reason.contains("are not whole")), "{:?}", results.invalid);
 }
 
-/// A complete run with its files, and a comparison of the run with itself.
 #[test]
 fn a_run_leaves_files_that_can_be_compared() {
     let server = NullServer::start(Behaviour::Echo).unwrap();

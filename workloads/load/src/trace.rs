@@ -24,7 +24,6 @@ pub struct Trace {
     recorder: Arc<Recorder>,
     /// Keys with lower numbers than this are recorded.
     keys: u64,
-    /// The part of the load that this process generates.
     pub(super) part: Part,
     /// Whether the store has revisions, as etcd does.
     has_revisions: bool,
@@ -232,22 +231,11 @@ pub(super) fn complete(tracer: &mut Option<Tracer>, token: &Token, outcome: &Res
 #[cfg(test)]
 mod tests {
     use super::*;
-    use checker::{
-        History,
-        history::event::{Header, VERSION},
-    };
+    use checker::{History, history::event::Header};
 
     fn traced(dir: &std::path::Path) -> (Arc<Trace>, std::path::PathBuf) {
         let path = dir.join("history.jsonl");
-        let header = Header {
-            v: VERSION,
-            seed: 1,
-            scenario: "register".into(),
-            faults: Vec::new(),
-            system: "none".into(),
-            nodes: 1,
-            clock: "monotonic_ns".into(),
-        };
+        let header = Header { nodes: 1, ..Header::new("register", "none") };
         (Arc::new(Trace::new(Arc::new(Recorder::create(&path, &header).unwrap()), 10)), path)
     }
 

@@ -15,11 +15,9 @@ use std::{
 use tokio::task::JoinSet;
 use tonic::{Request, Status, transport::Channel};
 
-/// Number of concurrent clients.
 const CLIENTS: u64 = 32;
 /// Time limit for one key, including retries.
 const KEY_LIMIT: Duration = Duration::from_secs(30);
-/// Delay before a retry.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -20,7 +20,6 @@ pub(super) trait Transport {
     /// Reconnects lost connections, and ends calls after their deadline.
     fn maintain(&mut self, ledger: &mut Ledger, now: u64);
 
-    /// Number of connections that are established.
     fn established(&self) -> usize;
 
     /// Draws an operation, and buffers its first call. Returns false, without drawing, if no connection has capacity.
@@ -29,14 +28,12 @@ pub(super) trait Transport {
     /// Draws an operation that is too late to be sent. Returns its index in the mix.
     fn skip(&mut self) -> u8;
 
-    /// Writes the buffered calls.
     fn flush(&mut self, ledger: &mut Ledger);
 
     /// Waits at most `timeout` for responses, and handles them.
     fn wait(&mut self, ledger: &mut Ledger, timeout: Duration);
 }
 
-/// How operations are generated.
 #[derive(Debug)]
 pub(super) enum Pace {
     /// Open loop: operations follow a schedule, independent of the server's speed.
@@ -56,7 +53,6 @@ pub(super) enum Pace {
     },
 }
 
-/// The state of a worker that its transport updates.
 #[derive(Debug)]
 pub(super) struct Ledger {
     /// Time 0 of the load.
@@ -75,7 +71,6 @@ impl Ledger {
         u64::try_from(self.start.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
 
-    /// Records the end of an in-flight operation.
     pub(super) fn end(&mut self, token: &Token, now: u64, outcome: &Result<Answer, Failure>) {
         self.interval.record(token.op, token.due_ns, Some(token.sent_ns), now, outcome);
         self.in_flight -= 1;

@@ -25,7 +25,6 @@ use std::{
 use tokio::{sync::watch, task::JoinSet};
 use tokio_stream::StreamExt;
 
-/// Time limit for creating all watches.
 const CREATE_LIMIT: Duration = Duration::from_secs(30);
 /// Maximum wait for outstanding events after the load.
 const LAST_EVENTS_LIMIT: Duration = Duration::from_secs(5);
@@ -150,7 +149,6 @@ impl Watchers {
         Ok(watchers)
     }
 
-    /// Takes the results since the last call.
     pub(super) fn take(&self) -> Tally {
         std::mem::take(&mut self.seen.tally.lock().unwrap_or_else(PoisonError::into_inner))
     }

@@ -27,7 +27,6 @@ const IDLE_NS: u64 = 5_000_000;
 /// Maximum number of requests per write, so that their send times are accurate and the server can start early.
 const BATCH: usize = 64;
 
-/// Settings of a worker.
 #[derive(Debug)]
 pub(super) struct Settings {
     pub interval_ns: u64,
@@ -37,7 +36,6 @@ pub(super) struct Settings {
     pub in_flight_max: usize,
     /// Number of operations that are due but not sent.
     pub backlog: WorkerGauge,
-    /// Number of in-flight operations.
     pub in_flight: WorkerGauge,
 }
 
@@ -51,7 +49,6 @@ pub(super) struct Worker<'a, T> {
     cpu_ns: u64,
 }
 
-/// CPU time of this thread, in ns.
 fn cpu_ns() -> u64 {
     let time = clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).map(Duration::from).unwrap_or_default();
     u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)

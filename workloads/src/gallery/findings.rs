@@ -90,10 +90,7 @@ mod tests {
 
     #[test]
     fn findings_of_etcd_name_existing_anomalies() {
-        use checker::AnomalyKind::{
-            Divergence, LeaseExpiredEarly, LeaseOutlived, LostRevision, StaleRead, WatchBookmarkBroken,
-            WatchDuplicate, WatchGap, WatchMissed, WatchNotAskedFor, WatchNotOrdered,
-        };
+        use checker::AnomalyKind::*;
         let kinds = [
             Divergence,
             LeaseExpiredEarly,

@@ -6,7 +6,6 @@ use checker::render::visible;
 use checker::sort::SharedSort;
 use serde::Serialize;
 
-/// A row of the table.
 #[derive(Debug, Default, PartialEq, Serialize)]
 pub(crate) struct Row {
     pub(super) bug: String,
@@ -23,7 +22,6 @@ pub(crate) struct Row {
     pub(super) time_to_find_s: Vec<f64>,
     /// The anomaly found, or why there is no result.
     pub(super) said: String,
-    /// Whether the result is as expected.
     pub(super) pass: bool,
     /// Whether the search could not run, or gave no verdict.
     pub(super) unknown: bool,

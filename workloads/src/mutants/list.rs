@@ -6,14 +6,11 @@ use raft::Mutation;
 use server::plant::{Area, Plant};
 use std::fmt;
 
-/// A planted bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mutant {
     /// No bug. Anything found is a false alarm, or a real bug.
     None,
-    /// A bug in the Raft core.
     Core(Mutation),
-    /// A bug in the server.
     Server(Plant),
 }
 
@@ -83,7 +80,6 @@ impl Mutant {
         }
     }
 
-    /// Whether the bug concerns membership changes.
     pub(crate) fn is_of_membership(self) -> bool {
         matches!(self, Mutant::Core(mutation) if OF_MEMBERSHIP.contains(&mutation))
     }

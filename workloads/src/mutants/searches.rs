@@ -17,18 +17,13 @@ pub(crate) struct Limits {
     pub(crate) cpu_limit: std::time::Duration,
     /// Distinct states of a breadth-first search.
     pub(crate) states: usize,
-    /// Simulated seeds of a search.
     pub(crate) seeds: u64,
 }
 
-/// A kind of search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Method {
-    /// Breadth-first search in the model.
     Bfs,
-    /// Random walks in the model.
     Walks,
-    /// Simulated clusters.
     Sim,
 }
 
@@ -60,7 +55,6 @@ pub(crate) struct Cell {
     found: Option<Finds>,
 }
 
-/// Statistics of the successful searches.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 struct Finds {
     count: u64,
@@ -119,7 +113,6 @@ impl Cell {
         Some(Cell { tried: tried.parse().ok()?, found: Some(finds) })
     }
 
-    /// Formats the cell for a table.
     pub(crate) fn text(&self) -> String {
         match (self.tried, &self.found) {
             (0, _) => "-".into(),
@@ -132,7 +125,6 @@ impl Cell {
     }
 }
 
-/// Searches for a mutant with one kind of search.
 pub(crate) fn search(limits: &Limits, mutant: Mutant, method: Method) -> Cell {
     let has_core = mutant == Mutant::None || mutant.core().is_some();
     match method {

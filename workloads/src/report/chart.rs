@@ -5,7 +5,6 @@ use maud::{Markup, html};
 
 /// Height in SVG units; the style sheet sets the height on the screen.
 pub(super) const HEIGHT: f64 = 100.0;
-/// Approximate number of axis marks.
 const MARKS: f64 = 6.0;
 
 pub(super) struct Line<'a> {
@@ -19,7 +18,6 @@ pub(super) struct Line<'a> {
 /// Maps values to heights.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Scale {
-    /// Linear, from 0.
     Linear,
     /// Logarithmic, from the power of ten below the smallest value.
     Log,
@@ -55,7 +53,6 @@ fn path(line: &Line<'_>, y: &Axis) -> String {
         .collect()
 }
 
-/// A vertical axis.
 pub(super) struct Axis {
     scale: Scale,
     low: f64,

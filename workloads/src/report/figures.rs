@@ -37,7 +37,6 @@ pub(super) fn uncompared(check: &Check) -> impl Iterator<Item = String> {
     gaps.map(|(name, count)| format!("{name}: {count}"))
 }
 
-/// Describes the figures of a check, if it has any.
 pub(super) fn describe(check: &Check) -> Option<String> {
     let count = |name: &str| check.counts.get(name).copied();
     if let [Some(median), Some(p95), Some(p99), Some(max)] = STABLE.map(count) {

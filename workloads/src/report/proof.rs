@@ -39,7 +39,6 @@ pub(super) fn proof_text(proof: &Value) -> String {
     parts.join("; ") + &after
 }
 
-/// Formats the state of a member.
 fn of_node(fields: &Map<String, Value>) -> String {
     let mut parts = Vec::new();
     for (name, value) in fields {

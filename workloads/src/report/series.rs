@@ -59,7 +59,6 @@ pub fn measure(history: &History, result: &mut WorkloadResult) {
     }
 }
 
-/// The statistics of one function.
 #[derive(Default)]
 struct Function {
     counts: Counts,
@@ -67,7 +66,6 @@ struct Function {
     punctual: Option<Latencies>,
 }
 
-/// The faults of a history.
 pub(crate) fn faults(history: &History, phase: usize) -> Vec<FaultResult> {
     let results = history.faults().iter().map(|fault| FaultResult {
         phase,
@@ -109,7 +107,6 @@ fn seconds(ns: u64) -> f64 {
 /// Counts and latencies over time, all workloads together.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Series {
-    /// Width of a bucket, in s.
     pub bucket_s: f64,
     /// Operations that ended in each bucket, from the start of the run.
     pub buckets: Vec<Bucket>,
@@ -125,7 +122,6 @@ impl Series {
     }
 }
 
-/// Operations that ended within one bucket.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Bucket {
     pub counts: Counts,
@@ -199,15 +195,7 @@ mod tests {
     const MS: u64 = 1_000_000;
 
     fn history(events: Vec<(u64, What)>) -> History {
-        let header = Header {
-            v: 1,
-            seed: 1,
-            scenario: "register".into(),
-            faults: Vec::new(),
-            system: "assay".into(),
-            nodes: 3,
-            clock: "monotonic_ns".into(),
-        };
+        let header = Header { nodes: 3, ..Header::new("register", "assay") };
         History::new(header, events.into_iter().zip(0..).map(|((t, what), i)| Event { i, t: t * MS, what }))
     }
 

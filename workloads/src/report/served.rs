@@ -162,12 +162,8 @@ mod tests {
             let outage =
                 FaultResult { impact: Some(Impact { during, ..Impact::default() }), ..fault(nodes, 0) };
             let (availability, nodes) = (Availability { due, served }, vec![NodeResult::default(); 3]);
-            too_little(
-                &Results { availability, nodes, faults: vec![outage], ..Results::default() },
-                due,
-                false,
-            )
-            .len()
+            let results = Results { availability, nodes, faults: vec![outage], ..Results::default() };
+            too_little(&results, due, false).len()
         };
         assert_eq!(doubts(10_000, 2800, &["n1", "n2", "n3"]), 0);
         assert_eq!(doubts(10_000, 2800, &["n1"]), 1, "a majority was there");

@@ -14,7 +14,6 @@ const STUDENT: [f64; 20] = [
 /// Maximum probability that all faults of a run take longer than every earlier one by chance.
 const CHANCE_MAX: f64 = 0.001;
 
-/// Result of a comparison.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Finding {
     Alike,

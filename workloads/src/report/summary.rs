@@ -13,9 +13,7 @@ use std::fmt::{self, Write as _};
 pub const FILE: &str = "summary.md";
 /// Anomalies shown in full; the report has all.
 const ANOMALIES_MAX: usize = 5;
-/// Maximum number of lines per witness.
 const WITNESS_LINES_MAX: usize = 60;
-/// Maximum number of listed faults.
 const FAULTS_MAX: usize = 100;
 /// Maximum size in bytes. GitHub accepts up to 1 MiB per step.
 const BYTES_MAX: usize = 512 * 1024;

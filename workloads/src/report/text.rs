@@ -215,7 +215,6 @@ fn by_count(errors: &BTreeMap<String, u64>) -> String {
     all.join(", ")
 }
 
-/// Formats a verdict, in its colour if `colour` is set.
 pub(crate) fn paint(verdict: Conclusion, colour: bool) -> String {
     if !colour {
         return verdict.to_string();

@@ -26,7 +26,6 @@ const CLIENTS: [usize; 4] = [1, 16, 100, 1000];
 const WRITTEN: u64 = 200_000;
 /// Minimum number of clients per worker. With fewer clients, a single worker is never the bottleneck.
 const CLIENTS_A_WORKER: usize = 16;
-/// The result of one measurement of one system.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Cell {
     nodes: usize,
@@ -121,7 +120,6 @@ fn measure_all(
     Ok(())
 }
 
-/// Measures one system once.
 fn cell(
     runtime: &tokio::runtime::Runtime,
     cluster: &Cluster,

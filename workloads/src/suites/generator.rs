@@ -2,11 +2,11 @@
 
 use super::{
     Measured,
-    measure::{MEASURED, WARMUP, closed},
+    measure::{MEASURED, WARMUP, closed, measure, stopped},
 };
 use crate::{
     failure::Failure,
-    load::{Behaviour, BenchResults, Client, Endpoint, Machine, NullServer},
+    load::{Behaviour, Client, Endpoint, Machine, NullServer},
 };
 use serde::{Deserialize, Serialize};
 use std::{
@@ -20,7 +20,6 @@ use std::{
 
 /// Numbers of clients in the closed loops. With the largest one, requests are sent in batches.
 const CLIENTS: [usize; 3] = [16, 256, 1000];
-/// Number of shared connections.
 const CONNECTIONS: usize = 8;
 /// Name of the other client's program, next to this one.
 const PROGRAM: &str = "etcd-client-bench";
@@ -29,7 +28,6 @@ const GRACE: Duration = Duration::from_secs(30);
 /// Interval between checks whether it has ended.
 const POLL: Duration = Duration::from_millis(20);
 
-/// The cost of one client.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 struct Cost {
     client: String,
@@ -38,12 +36,10 @@ struct Cost {
     cpu_us_per_put: f64,
 }
 
-/// The costs of all clients.
 #[derive(Debug, Serialize)]
 struct Costs {
     machine: Machine,
     costs: Vec<Cost>,
-    /// Reasons for missing rows.
     notes: Vec<String>,
 }
 
@@ -87,22 +83,13 @@ fn other_client(named: Option<&Path>) -> Result<Option<PathBuf>, Failure> {
     }
 }
 
-fn told_to_stop(stop: &AtomicBool) -> Result<(), Failure> {
-    match stop.load(Ordering::Relaxed) {
-        true => Err(Failure::Unknown("interrupted before the suite had finished".into())),
-        false => Ok(()),
-    }
-}
-
 /// Measures one of our own clients.
 fn own(address: &str, client: Client, clients: usize, stop: &AtomicBool) -> Result<Cost, Failure> {
     let endpoint = Endpoint::parse(address).map_err(Failure::Unknown)?;
     let mut bench = closed(vec![endpoint], "put", clients, client)?;
     bench.plan.connections = CONNECTIONS;
-    let base = BenchResults { machine: Machine::here(), ..BenchResults::default() };
-    let outcome = bench.run(None, base, stop, |_| {});
-    let (results, _) = outcome.map_err(|error| Failure::Unknown(error.to_string()))?;
-    told_to_stop(stop)?;
+    let results = measure(&bench, stop)?;
+    stopped(stop)?;
     if results.all.ok == 0 {
         let error = results.error.unwrap_or_else(|| "no put succeeded".to_owned());
         return Err(Failure::Unknown(format!("{client}, {clients} clients: {error}")));
@@ -137,13 +124,10 @@ fn foreign(program: &Path, address: &str, clients: usize, stop: &AtomicBool) -> 
         .spawn();
     let child = child.map_err(|error| unknown(error.to_string()))?;
     let output = wait(child, stop)?.wait_with_output()?;
-    told_to_stop(stop)?;
+    stopped(stop)?;
     if !output.status.success() {
-        return Err(unknown(format!(
-            "{}: {}",
-            output.status,
-            String::from_utf8_lossy(&output.stderr).trim()
-        )));
+        let errors = String::from_utf8_lossy(&output.stderr);
+        return Err(unknown(format!("{}: {}", output.status, errors.trim())));
     }
     let printed: Printed = serde_json::from_slice(&output.stdout)
         .map_err(|error| unknown(format!("its result cannot be read: {error}")))?;
@@ -165,7 +149,7 @@ fn wait(mut child: Child, stop: &AtomicBool) -> Result<Child, Failure> {
         if stop.load(Ordering::Relaxed) || start.elapsed() > WARMUP + MEASURED + GRACE {
             child.kill()?;
             child.wait()?;
-            told_to_stop(stop)?;
+            stopped(stop)?;
             return Err(Failure::Unknown(format!("{PROGRAM} did not end in time")));
         }
         thread::sleep(POLL);

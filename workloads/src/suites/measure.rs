@@ -63,7 +63,6 @@ pub(super) fn closed(
     Ok(Bench { plan, warmup: WARMUP, client, watched: Vec::new() })
 }
 
-/// Returns an error if the suite was stopped.
 pub(super) fn stopped(stop: &AtomicBool) -> Result<(), Failure> {
     match stop.load(Ordering::Relaxed) {
         true => Err(Failure::Unknown("interrupted before the suite had finished".into())),

@@ -5,7 +5,6 @@ pub(crate) mod generator;
 pub(crate) mod large;
 mod measure;
 
-/// The results of a suite.
 #[derive(Debug)]
 pub(crate) struct Measured {
     pub(crate) text: String,

@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 /// A value of the first and of the second run.
 type Pair = (Option<f64>, Option<f64>);
 
-/// The page that compares the runs in two folders.
 pub(super) fn compare(a: (&str, &Results), b: (&str, &Results)) -> String {
     let body = html! {
         p { a href="/" { "all runs" } }

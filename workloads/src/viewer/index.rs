@@ -7,10 +7,8 @@ use serde::Deserialize;
 use std::{fs, io, path::Path, sync::Arc};
 
 const STYLE: &str = include_str!("viewer.css");
-/// Number of runs per page.
 const PAGE_RUNS: usize = 200;
 
-/// Selects the runs to show.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Filter {
@@ -44,7 +42,6 @@ impl Filter {
     }
 }
 
-/// The frame of every page.
 pub(super) fn frame(title: &str, body: &Markup) -> String {
     let page = html! {
         (DOCTYPE)
@@ -62,7 +59,6 @@ pub(super) fn frame(title: &str, body: &Markup) -> String {
     page.into_string()
 }
 
-/// The list of runs.
 pub(super) fn index(runs: &[Arc<RunSummary>], filter: &Filter) -> String {
     let taken: Vec<&Arc<RunSummary>> = runs.iter().filter(|run| filter.takes(run)).collect();
     let first = filter.page.saturating_sub(1).saturating_mul(PAGE_RUNS).min(taken.len());

@@ -16,7 +16,6 @@ const DEPTH_MAX: usize = 5;
 /// Maximum number of listed runs. Older ones are still available as files.
 pub(super) const RUNS_MAX: usize = 5000;
 
-/// A run's entry in the list.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(super) struct RunSummary {
     /// Its folder relative to the store, separated by `/`.
@@ -78,7 +77,6 @@ impl RunSummary {
 /// Cached entries, with the time and the size of the file.
 type Known = HashMap<PathBuf, (SystemTime, u64, Arc<RunSummary>)>;
 
-/// A folder of runs.
 pub(super) struct RunFolders {
     /// Absolute path without links.
     pub root: PathBuf,
@@ -96,7 +94,6 @@ impl RunFolders {
         Ok(RunFolders { root, known: Mutex::default() })
     }
 
-    /// All runs, the latest first.
     pub(super) fn runs(&self) -> Vec<Arc<RunSummary>> {
         let mut found = Vec::new();
         self.walk(&self.root, 0, &mut found);

@@ -32,7 +32,6 @@ use std::{
 };
 use watches::Watches;
 
-/// Number of random steps in a session.
 const STEPS: std::ops::Range<usize> = 5..30;
 /// Pause after each step, in which the watches are read.
 const PAUSE: Duration = Duration::from_millis(80);

@@ -9,17 +9,16 @@
 use super::{
     Completion, Definition, Invocation, OnlineCheck, Phase, Space, Workload,
     list::{self, List},
-    operations,
+    operations, request,
 };
 use crate::{
     driver::{Client, DriverError, revision},
     generator::{Purpose, Shape, Source, Step, Weights, rng},
     seeded::Seeded,
 };
-use checker::history::event::OpError;
 use checker::online;
 use checker::sort::SharedSort;
-use proto::etcdserverpb::{RequestOp, ResponseOp, TxnRequest, request_op::Request, response_op::Response};
+use proto::etcdserverpb::{ResponseOp, request_op::Request, response_op::Response};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -79,12 +78,11 @@ impl Workload for Append {
         if written.is_empty() {
             return Completion::Ok { value, rev: Some(read_rev) };
         }
-        match self.write(&read, &written, client).await {
+        let unchanged = read.iter().map(|(key, list)| list::unchanged(&self.space, key, list.mod_revision));
+        let puts = written.iter().map(|(key, items)| list::put(&self.space, key, items));
+        match request::put_if(client, unchanged.collect(), puts.collect()).await {
             Ok(Some(rev)) => Completion::Ok { value, rev: Some(rev) },
-            Ok(None) => Completion::Fail(OpError {
-                kind: "guard".into(),
-                text: "a list changed after it was read".into(),
-            }),
+            Ok(None) => Completion::failed("guard", "a list changed after it was read"),
             Err(error) => Completion::of_write_error(&error),
         }
     }
@@ -108,14 +106,12 @@ impl Append {
         keys.shared_sort();
         keys.dedup();
         if let [key] = &keys[..] {
-            let answer = client.range(list::read(&self.space, key)).await?;
+            let answer = client.range(request::get(&self.space.key(key))).await?;
             let (list, rev) = List::of_range(&answer)?;
             return Ok((Lists::from([(key.clone(), list)]), rev));
         }
-        let range =
-            |key: &String| RequestOp { request: Some(Request::RequestRange(list::read(&self.space, key))) };
-        let request = TxnRequest { success: keys.iter().map(range).collect(), ..TxnRequest::default() };
-        let answer = client.txn(request).await?;
+        let range = |key: &String| Request::RequestRange(request::get(&self.space.key(key)));
+        let answer = client.txn(request::txn(Vec::new(), keys.iter().map(range))).await?;
         if answer.responses.len() != keys.len() {
             let text = format!("{} answers to {} ranges", answer.responses.len(), keys.len());
             return Err(DriverError::Malformed { text });
@@ -128,21 +124,6 @@ impl Append {
             lists.insert(key.clone(), List::of(&range.kvs)?);
         }
         Ok((lists, revision(answer.header.as_ref())?))
-    }
-
-    /// Writes the longer lists, if no list that was read has changed. Returns `None` otherwise.
-    async fn write(
-        &self,
-        read: &Lists,
-        written: &BTreeMap<String, Vec<u64>>,
-        client: &mut Client,
-    ) -> Result<Option<i64>, DriverError> {
-        let compare =
-            read.iter().map(|(key, list)| list::unchanged(&self.space, key, list.mod_revision)).collect();
-        let success = written.iter().map(|(key, items)| list::put(&self.space, key, items)).collect();
-        let answer = client.txn(TxnRequest { compare, success, failure: Vec::new() }).await?;
-        let rev = revision(answer.header.as_ref())?;
-        Ok(answer.succeeded.then_some(rev))
     }
 }
 

@@ -3,21 +3,14 @@
 //! Every account starts with the same balance, represented by an absent key. A transfer reads two accounts, and writes
 //! both if neither has changed. Transfers that would overdraw an account are not executed.
 
-use super::{
-    Completion, Definition, Invocation, Phase, Space, Workload,
-    list::{self},
-    operations,
-};
+use super::{Completion, Definition, Invocation, Phase, Space, Workload, list, operations, request};
 use crate::{
     driver::{Client, DriverError, revision},
     generator::{Purpose, Shape, Source, Weights, rng},
     seeded::Seeded,
 };
-use checker::history::event::OpError;
 use proto::{
-    etcdserverpb::{
-        PutRequest, RangeRequest, RequestOp, TxnRequest, request_op::Request, response_op::Response,
-    },
+    etcdserverpb::{request_op::Request, response_op::Response},
     mvccpb::KeyValue,
 };
 use rand::RngExt;
@@ -45,7 +38,6 @@ pub struct Bank {
     pub(crate) shape: Shape,
 }
 
-/// One operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BankOp {
     /// Reads all accounts, with one range or with a transaction of one range per account.
@@ -53,13 +45,9 @@ pub enum BankOp {
         /// Whether to use one range.
         whole: bool,
     },
-    /// Transfers an amount.
     Transfer {
-        /// Source account.
         from: usize,
-        /// Destination account.
         to: usize,
-        /// Amount.
         amount: i64,
     },
 }
@@ -118,11 +106,8 @@ fn account(number: usize) -> String {
 
 /// The balance, and the revision that guards a later write.
 fn balance(kvs: &[KeyValue], initial: i64) -> Result<(i64, i64), DriverError> {
-    match kvs {
-        [] => Ok((initial, 0)),
-        [kv] => Ok((super::number(&kv.value)?, kv.mod_revision)),
-        more => Err(DriverError::Malformed { text: format!("{} pairs for one key", more.len()) }),
-    }
+    let Some(kv) = request::only_pair(kvs)? else { return Ok((initial, 0)) };
+    Ok((super::number(&kv.value)?, kv.mod_revision))
 }
 
 impl Bank {
@@ -137,12 +122,8 @@ impl Bank {
         accounts: &[usize],
         client: &mut Client,
     ) -> Result<(Vec<(i64, i64)>, i64), DriverError> {
-        let range = |number: &usize| {
-            let key = self.space.key(&account(*number)).into();
-            RequestOp { request: Some(Request::RequestRange(RangeRequest { key, ..Default::default() })) }
-        };
-        let request = TxnRequest { success: accounts.iter().map(range).collect(), ..TxnRequest::default() };
-        let answer = client.txn(request).await?;
+        let range = |number: &usize| Request::RequestRange(request::get(&self.space.key(&account(*number))));
+        let answer = client.txn(request::txn(Vec::new(), accounts.iter().map(range))).await?;
         let malformed = || DriverError::Malformed { text: "ranges were answered as something else".into() };
         if answer.responses.len() != accounts.len() {
             return Err(malformed());
@@ -161,20 +142,12 @@ impl Bank {
         if !whole && found.len() <= RANGES_MAX {
             let accounts: Vec<usize> = (0..self.shape.accounts()).collect();
             let (balances, rev) = self.balances(&accounts, client).await?;
-            found.extend(
-                accounts
-                    .iter()
-                    .zip(balances)
-                    .map(|(number, (balance, _))| (account(*number), json!(balance))),
-            );
+            for (number, (balance, _)) in balances.into_iter().enumerate() {
+                found.insert(account(number), json!(balance));
+            }
             return Ok((found.into(), rev));
         }
-        let range = RangeRequest {
-            key: self.space.prefix().to_owned().into(),
-            range_end: self.space.end().into(),
-            ..RangeRequest::default()
-        };
-        let answer = client.range(range).await?;
+        let answer = client.range(request::range(self.space.prefix(), self.space.end())).await?;
         for kv in &answer.kvs {
             let name = self.space.strip(&kv.key)?;
             found.insert(name, json!(super::number(&kv.value)?));
@@ -187,36 +160,20 @@ impl Bank {
             Ok((balances, _)) => balances,
             Err(error) => return Completion::of_read_error(&error),
         };
-        let fail =
-            |kind: &str, text: &str| Completion::Fail(OpError { kind: kind.into(), text: text.into() });
         let [(source, source_mod), (target, target_mod)] = read[..] else {
-            return fail("malformed", "two accounts were asked for");
+            return Completion::failed("malformed", "two accounts were asked for");
         };
         if source < amount {
-            return fail("funds", "the account holds less");
+            return Completion::failed("funds", "the account holds less");
         }
-        let put = |number: usize, balance: i64| RequestOp {
-            request: Some(Request::RequestPut(PutRequest {
-                key: self.space.key(&account(number)).into(),
-                value: balance.to_string().into(),
-                ..PutRequest::default()
-            })),
-        };
-        let request = TxnRequest {
-            compare: vec![
-                list::unchanged(&self.space, &account(from), source_mod),
-                list::unchanged(&self.space, &account(to), target_mod),
-            ],
-            success: vec![put(from, source - amount), put(to, target + amount)],
-            failure: Vec::new(),
-        };
-        match client
-            .txn(request)
+        let unchanged = |number, revision| list::unchanged(&self.space, &account(number), revision);
+        let put = |number, balance| request::put(&self.space.key(&account(number)), balance);
+        let compare = vec![unchanged(from, source_mod), unchanged(to, target_mod)];
+        match request::put_if(client, compare, vec![put(from, source - amount), put(to, target + amount)])
             .await
-            .and_then(|answer| Ok((answer.succeeded, revision(answer.header.as_ref())?)))
         {
-            Ok((true, rev)) => Completion::Ok { value: Value::Null, rev: Some(rev) },
-            Ok((false, _)) => fail("guard", "an account changed after it was read"),
+            Ok(Some(rev)) => Completion::Ok { value: Value::Null, rev: Some(rev) },
+            Ok(None) => Completion::failed("guard", "an account changed after it was read"),
             Err(error) => Completion::of_write_error(&error),
         }
     }

@@ -7,14 +7,13 @@
 use super::{
     Completion, Definition, Generator, Invocation, Phase, Space, Workload,
     lock::{make_under_lease, release},
-    operations,
+    operations, request,
 };
 use crate::{
     driver::{Client, DriverError},
     generator::{Purpose, rng},
 };
 use checker::answers::Leader;
-use proto::etcdserverpb::RangeRequest;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -41,7 +40,6 @@ pub struct Election {
     space: Space,
 }
 
-/// An operation on the named election.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ElectionOp {
     election: String,
@@ -59,7 +57,6 @@ enum Act {
     Observe,
 }
 
-/// Generates the workload's operations.
 #[derive(Clone, Debug)]
 pub struct ElectionGenerator {
     rng: ChaCha8Rng,
@@ -113,10 +110,7 @@ impl Workload for Election {
     async fn execute(&self, op: &ElectionOp, client: &mut Client) -> Completion {
         let key = self.space.key(&op.election);
         match &op.act {
-            Act::Observe => match observe(&key, client).await {
-                Ok(leader) => Completion::Ok { value: json!(leader), rev: None },
-                Err(error) => Completion::of_read_error(&error),
-            },
+            Act::Observe => Completion::of_read(observe(&key, client).await),
             Act::Campaign { candidate, lead, resigns } => {
                 let lease = match client.lease_grant(TTL_S).await {
                     Ok(lease) => lease.id,
@@ -127,10 +121,7 @@ impl Workload for Election {
                     Ok(Some(term)) => term,
                     // The campaign was lost, so the current leader is read.
                     Ok(None) => {
-                        return match observe(&key, client).await {
-                            Ok(leader) => Completion::Ok { value: json!(leader), rev: None },
-                            Err(error) => Completion::of_read_error(&error),
-                        };
+                        return Completion::of_read(observe(&key, client).await);
                     }
                     Err(error) => return Completion::of_write_error(&error),
                 };
@@ -146,12 +137,8 @@ impl Workload for Election {
 }
 
 /// Reads the current leader with a linearizable read.
-async fn observe(key: &str, client: &mut Client) -> Result<Option<Leader>, DriverError> {
-    let range = RangeRequest { key: key.to_owned().into(), ..RangeRequest::default() };
-    let answer = client.range(range).await?;
-    match answer.kvs.as_slice() {
-        [] => Ok(None),
-        [kv] => Ok(Some(Leader { term: kv.create_revision, leader: super::number(&kv.value)? })),
-        more => Err(DriverError::Malformed { text: format!("{} pairs for one key", more.len()) }),
-    }
+async fn observe(key: &str, client: &mut Client) -> Result<Value, DriverError> {
+    let answer = client.range(request::get(key)).await?;
+    let Some(kv) = request::only_pair(&answer.kvs)? else { return Ok(Value::Null) };
+    Ok(json!(Leader { term: kv.create_revision, leader: super::number(&kv.value)? }))
 }

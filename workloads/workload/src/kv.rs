@@ -108,14 +108,7 @@ impl Workload for Kv {
     }
 
     fn invocation(&self, op: &Request) -> Invocation {
-        let f = match op {
-            Request::Range(_) => "range",
-            Request::Put(_) => "put",
-            Request::Delete(_) => "delete",
-            Request::Txn(_) => "txn",
-            Request::Compact { .. } => "compact",
-        };
-        Invocation { f, key: None, value: json!(op) }
+        Invocation { f: op.name(), key: None, value: json!(op) }
     }
 
     async fn execute(&self, op: &Request, client: &mut Client) -> Completion {

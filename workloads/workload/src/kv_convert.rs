@@ -4,6 +4,7 @@
 //! U+FFFD, and therefore matches no written value.
 
 use crate::driver::DriverError;
+use crate::request;
 use checker::sort::SharedSort;
 use checker::spec::kv_types::{
     Compare, CompareOp, CompareTarget, DeleteRequest, KeyRange, KeyValue, PutRequest, RangeRequest, Request,
@@ -56,12 +57,7 @@ fn sort_target(target: SortTarget) -> pb::range_request::SortTarget {
 }
 
 pub(super) fn put_request(put: &PutRequest) -> pb::PutRequest {
-    pb::PutRequest {
-        key: put.key.clone().into(),
-        value: put.value.clone().into(),
-        prev_kv: put.prev_kv,
-        ..pb::PutRequest::default()
-    }
+    pb::PutRequest { prev_kv: put.prev_kv, ..request::put(&put.key, &put.value) }
 }
 
 pub(super) fn delete_request(delete: &DeleteRequest) -> pb::DeleteRangeRequest {
@@ -89,22 +85,14 @@ pub(super) fn compare(compare: &Compare) -> pb::Compare {
         CompareOp::Greater => CompareResult::Greater,
         CompareOp::Less => CompareResult::Less,
     };
-    let (target, operand) = match &compare.target {
-        CompareTarget::Version(n) => (pb::compare::CompareTarget::Version, TargetUnion::Version(*n)),
-        CompareTarget::CreateRevision(n) => {
-            (pb::compare::CompareTarget::Create, TargetUnion::CreateRevision(*n))
-        }
-        CompareTarget::ModRevision(n) => (pb::compare::CompareTarget::Mod, TargetUnion::ModRevision(*n)),
-        CompareTarget::Value(v) => (pb::compare::CompareTarget::Value, TargetUnion::Value(v.clone().into())),
-        CompareTarget::Lease(n) => (pb::compare::CompareTarget::Lease, TargetUnion::Lease(*n)),
+    let operand = match &compare.target {
+        CompareTarget::Version(n) => TargetUnion::Version(*n),
+        CompareTarget::CreateRevision(n) => TargetUnion::CreateRevision(*n),
+        CompareTarget::ModRevision(n) => TargetUnion::ModRevision(*n),
+        CompareTarget::Value(v) => TargetUnion::Value(v.clone().into()),
+        CompareTarget::Lease(n) => TargetUnion::Lease(*n),
     };
-    pb::Compare {
-        result: result.into(),
-        target: target.into(),
-        key: key.into(),
-        range_end: range_end.into(),
-        target_union: Some(operand),
-    }
+    pb::Compare { result: result.into(), range_end: range_end.into(), ..request::equals(&key, operand) }
 }
 
 fn request_op(request: &Request) -> pb::RequestOp {
@@ -187,21 +175,12 @@ mod tests {
 
     #[test]
     fn a_transaction_reaches_the_wire_whole() {
-        let keys = KeyRange { key: "kv/a".into(), end: Some("kv/c".into()) };
-        let nested = Request::Txn(TxnRequest {
-            compare: vec![Compare {
-                keys: keys.clone(),
-                op: CompareOp::Less,
-                target: CompareTarget::ModRevision(9),
-            }],
-            success: vec![Request::Delete(DeleteRequest { keys: keys.clone(), prev_kv: true })],
-            failure: vec![Request::Range(RangeRequest {
-                keys,
-                limit: 2,
-                revision: 5,
-                ..RangeRequest::default()
-            })],
-        });
+        let nested = serde_json::json!({"txn": {
+            "compare": [{"key": "kv/a", "end": "kv/c", "op": "<", "mod_revision": 9}],
+            "success": [{"delete": {"key": "kv/a", "end": "kv/c", "prev_kv": true}}],
+            "failure": [{"range": {"key": "kv/a", "end": "kv/c", "limit": 2, "revision": 5}}],
+        }});
+        let nested = serde_json::from_value(nested).unwrap();
         let txn = txn_request(&TxnRequest { success: vec![nested], ..TxnRequest::default() });
         let Some(request_op::Request::RequestTxn(inner)) = &txn.success[0].request else {
             panic!("{txn:?}");

@@ -45,7 +45,6 @@ enum Planned {
     ReadCompacted(i64),
 }
 
-/// The limits for generated operations.
 #[derive(Clone, Debug)]
 pub(super) struct Places {
     pub space: Space,
@@ -347,11 +346,9 @@ fn at_newest(request: Request) -> Request {
     let all = |requests: Vec<Request>| requests.into_iter().map(at_newest).collect();
     match request {
         Request::Range(range) => Request::Range(RangeRequest { revision: 0, ..range }),
-        Request::Txn(txn) => Request::Txn(TxnRequest {
-            compare: txn.compare,
-            success: all(txn.success),
-            failure: all(txn.failure),
-        }),
+        Request::Txn(txn) => {
+            Request::Txn(TxnRequest { success: all(txn.success), failure: all(txn.failure), ..txn })
+        }
         Request::Put(_) | Request::Delete(_) | Request::Compact { .. } => request,
     }
 }

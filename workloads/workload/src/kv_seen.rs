@@ -24,7 +24,6 @@ pub(super) struct Seen {
 }
 
 impl Seen {
-    /// The initial state at the given revision.
     pub(super) fn at(revision: i64) -> Seen {
         Seen { revision, ..Seen::default() }
     }
@@ -87,14 +86,7 @@ impl Seen {
                 self.compacted = self.compacted.max(*revision);
             }
             // After a delete, the old pair is kept as a guess. Responses of the wrong kind are left to the checks.
-            (
-                Request::Range(_)
-                | Request::Put(_)
-                | Request::Delete(_)
-                | Request::Txn(_)
-                | Request::Compact { .. },
-                _,
-            ) => {}
+            _ => {}
         }
     }
 

@@ -12,7 +12,9 @@
 
 mod keys;
 
-use super::{Completion, Definition, Generator, Invocation, Phase, Space, Workload, operations, watch};
+use super::{
+    Completion, Definition, Generator, Invocation, Phase, Space, Workload, operations, request, watch,
+};
 use crate::{
     driver::{Client, Clock, DriverError, WatchStream},
     generator::{Purpose, rng},
@@ -60,7 +62,6 @@ pub struct Lease {
     ending: Arc<watch_channel::Sender<bool>>,
 }
 
-/// An operation of the workload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LeaseOp {
     /// The whole life of a lease.
@@ -69,7 +70,6 @@ pub enum LeaseOp {
         number: u64,
         /// Requested id; 0 if the server chooses it.
         id: i64,
-        /// TTL in s.
         ttl_s: i64,
         /// How each of its keys is written again.
         rewrites: Vec<Rewrite>,
@@ -82,7 +82,6 @@ pub enum LeaseOp {
     Read,
 }
 
-/// Generates the workload's operations.
 #[derive(Clone, Debug)]
 pub struct LeaseGenerator {
     rng: ChaCha8Rng,
@@ -171,16 +170,10 @@ impl Workload for Lease {
             LeaseOp::Live { number, id, ttl_s, rewrites, keep, revoked } => {
                 let keys = Keys::new(self.space.key(&format!("{number}/")), rewrites);
                 let plan = LeaseScript { id: *id, ttl_s: *ttl_s, keys, keep: *keep, revoked: *revoked };
-                match self.live(plan, client).await {
-                    Ok(life) => Completion::Ok { value: json!(life), rev: None },
-                    // If the response to a grant is lost, the lease expires by itself.
-                    Err(error) => Completion::of_read_error(&error),
-                }
+                // If the response to a grant is lost, the lease expires by itself.
+                Completion::of_read(self.live(plan, client).await.map(|life| json!(life)))
             }
-            LeaseOp::Read => match self.left(client).await {
-                Ok(read) => Completion::Ok { value: json!(read), rev: None },
-                Err(error) => Completion::of_read_error(&error),
-            },
+            LeaseOp::Read => Completion::of_read(self.left(client).await.map(|read| json!(read))),
         }
     }
 }
@@ -193,7 +186,6 @@ struct LeaseScript {
     revoked: bool,
 }
 
-/// An active lease.
 struct Living {
     id: i64,
     life: LeaseLife,
@@ -297,12 +289,7 @@ impl Lease {
     }
 
     async fn keys(&self, prefix: &str, client: &mut Client) -> Result<Vec<String>, DriverError> {
-        let range = RangeRequest {
-            key: prefix.to_owned().into(),
-            range_end: keys::end_of(prefix).into(),
-            keys_only: true,
-            ..RangeRequest::default()
-        };
+        let range = RangeRequest { keys_only: true, ..request::range(prefix, keys::end_of(prefix)) };
         let answer = client.range(range).await?;
         Ok(answer.kvs.iter().map(|kv| String::from_utf8_lossy(&kv.key).into_owned()).collect())
     }
@@ -317,12 +304,7 @@ impl Lease {
                 let request = LeaseTimeToLiveRequest { id: *lease, keys: false };
                 let status = client.start_operation().lease_time_to_live(request).await.ok();
                 countdown.extend(status.filter(|it| it.ttl >= 0).map(|it| (it.ttl, it.granted_ttl)));
-                let request = PutRequest {
-                    key: key.clone().into(),
-                    value: "y".into(),
-                    ignore_lease: true,
-                    ..PutRequest::default()
-                };
+                let request = PutRequest { ignore_lease: true, ..request::put(key, "y") };
                 // It fails once the key is gone.
                 let _ = client.start_operation().put(request).await;
             }
@@ -341,8 +323,7 @@ impl Lease {
     async fn written(&self, client: &mut Client) -> Option<(i64, String)> {
         let lease = client.start_operation().lease_grant(*TTL_S.start()).await.ok()?.id;
         let key = self.space.key(&format!("written-{lease}/0"));
-        let request =
-            PutRequest { key: key.clone().into(), value: "x".into(), lease, ..PutRequest::default() };
+        let request = PutRequest { lease, ..request::put(&key, "x") };
         client.start_operation().put(request).await.ok()?;
         Some((lease, key))
     }

@@ -22,6 +22,7 @@ mod lock;
 mod name;
 mod operation;
 mod register;
+mod request;
 mod roles;
 pub mod scenario;
 mod seeded;
@@ -71,6 +72,18 @@ impl Completion {
     /// The outcome of a failed read, which never has an effect.
     pub fn of_read_error(error: &DriverError) -> Completion {
         Completion::Fail(error.op_error())
+    }
+
+    fn failed(kind: &str, text: &str) -> Completion {
+        Completion::Fail(OpError { kind: kind.into(), text: text.into() })
+    }
+
+    /// The outcome of a read whose revision is not recorded.
+    fn of_read(found: Result<Value, DriverError>) -> Completion {
+        match found {
+            Ok(value) => Completion::Ok { value, rev: None },
+            Err(error) => Completion::of_read_error(&error),
+        }
     }
 
     /// The outcome of a failed write.
@@ -171,7 +184,6 @@ impl Space {
     }
 }
 
-/// Parses a value that is a decimal number.
 fn number(value: &[u8]) -> Result<i64, DriverError> {
     let number = std::str::from_utf8(value).ok().and_then(|text| text.parse().ok());
     number.ok_or_else(|| DriverError::Malformed {

@@ -1,12 +1,9 @@
 //! Lists of numbers, stored as values such as `1,2,3`.
 
-use super::Space;
+use super::{Space, request};
 use crate::driver::{DriverError, revision};
 use proto::{
-    etcdserverpb::{
-        Compare, PutRequest, RangeRequest, RangeResponse, RequestOp, compare::CompareResult,
-        compare::CompareTarget, compare::TargetUnion, request_op::Request,
-    },
+    etcdserverpb::{Compare, PutRequest, RangeResponse, compare::TargetUnion},
     mvccpb::KeyValue,
 };
 
@@ -21,11 +18,8 @@ pub(super) struct List {
 impl List {
     /// Parses the result of a range over one key.
     pub(super) fn of(kvs: &[KeyValue]) -> Result<List, DriverError> {
-        match kvs {
-            [] => Ok(List::default()),
-            [kv] => Ok(List { items: decode(&kv.value)?, mod_revision: kv.mod_revision }),
-            more => Err(malformed(format!("{} pairs for one key", more.len()))),
-        }
+        let Some(kv) = request::only_pair(kvs)? else { return Ok(List::default()) };
+        Ok(List { items: decode(&kv.value)?, mod_revision: kv.mod_revision })
     }
 
     /// Parses a range response. Also returns the revision in its header.
@@ -50,31 +44,13 @@ fn malformed(text: String) -> DriverError {
     DriverError::Malformed { text }
 }
 
-/// A linearizable read of one key.
-pub(super) fn read(space: &Space, key: &str) -> RangeRequest {
-    RangeRequest { key: space.key(key).into(), ..RangeRequest::default() }
-}
-
 /// A comparison that succeeds if the key's last write is still the one at `mod_revision` (0: if the key is absent).
 pub(super) fn unchanged(space: &Space, key: &str, mod_revision: i64) -> Compare {
-    Compare {
-        result: CompareResult::Equal.into(),
-        target: CompareTarget::Mod.into(),
-        key: space.key(key).into(),
-        range_end: Default::default(),
-        target_union: Some(TargetUnion::ModRevision(mod_revision)),
-    }
+    request::equals(&space.key(key), TargetUnion::ModRevision(mod_revision))
 }
 
-/// A put of the list.
-pub(super) fn put(space: &Space, key: &str, items: &[u64]) -> RequestOp {
-    RequestOp {
-        request: Some(Request::RequestPut(PutRequest {
-            key: space.key(key).into(),
-            value: encode(items).into(),
-            ..PutRequest::default()
-        })),
-    }
+pub(super) fn put(space: &Space, key: &str, items: &[u64]) -> PutRequest {
+    request::put(&space.key(key), encode(items))
 }
 
 #[cfg(test)]

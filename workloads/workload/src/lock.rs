@@ -10,18 +10,14 @@
 use super::{
     Completion, Definition, Generator, Invocation, Phase, Space, Workload,
     list::{self, List},
-    operations,
-    watch::failed,
+    operations, request,
 };
 use crate::{
-    driver::{Client, DriverError, revision},
+    driver::{Client, DriverError},
     generator::{KeyPool, Purpose, rng},
 };
 use checker::answers::LockHold;
-use proto::etcdserverpb::{
-    Compare, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, compare::CompareResult,
-    compare::CompareTarget, compare::TargetUnion, request_op::Request,
-};
+use proto::etcdserverpb::{Compare, PutRequest, compare::TargetUnion, request_op::Request};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -68,7 +64,6 @@ pub struct Lock {
     start: Instant,
 }
 
-/// An operation on the named lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LockOp {
     lock: String,
@@ -81,7 +76,6 @@ enum Act {
     Read,
 }
 
-/// Generates the workload's operations.
 #[derive(Clone, Debug)]
 pub struct LockGenerator {
     rng: ChaCha8Rng,
@@ -147,15 +141,8 @@ impl Workload for Lock {
     }
 }
 
-/// A comparison of the key's create revision.
-pub(super) fn created_at(key: &str, revision: i64) -> Compare {
-    Compare {
-        result: CompareResult::Equal.into(),
-        target: CompareTarget::Create.into(),
-        key: key.to_owned().into(),
-        range_end: Default::default(),
-        target_union: Some(TargetUnion::CreateRevision(revision)),
-    }
+fn created_at(key: &str, revision: i64) -> Compare {
+    request::equals(key, TargetUnion::CreateRevision(revision))
 }
 
 /// Creates a key with a lease, if the key is absent. Returns its create revision, or `None` if the key exists.
@@ -165,31 +152,14 @@ pub(super) async fn make_under_lease(
     value: &str,
     lease: i64,
 ) -> Result<Option<i64>, DriverError> {
-    let put = PutRequest {
-        key: key.to_owned().into(),
-        value: value.to_owned().into(),
-        lease,
-        ..PutRequest::default()
-    };
-    let request = TxnRequest {
-        compare: vec![created_at(key, 0)],
-        success: vec![RequestOp { request: Some(Request::RequestPut(put)) }],
-        failure: Vec::new(),
-    };
-    let answer = client.txn(request).await?;
-    let rev = revision(answer.header.as_ref())?;
-    Ok(answer.succeeded.then_some(rev))
+    let put = PutRequest { lease, ..request::put(key, value) };
+    request::put_if(client, vec![created_at(key, 0)], vec![put]).await
 }
 
 /// Deletes a key if it still has the given create revision.
 pub(super) async fn release(client: &mut Client, key: &str, made_at: i64) -> Result<(), DriverError> {
-    let delete = DeleteRangeRequest { key: key.to_owned().into(), ..DeleteRangeRequest::default() };
-    let request = TxnRequest {
-        compare: vec![created_at(key, made_at)],
-        success: vec![RequestOp { request: Some(Request::RequestDeleteRange(delete)) }],
-        failure: Vec::new(),
-    };
-    client.txn(request).await.map(drop)
+    let delete = Request::RequestDeleteRange(request::delete(key));
+    client.txn(request::txn(vec![created_at(key, made_at)], [delete])).await.map(drop)
 }
 
 impl Lock {
@@ -206,7 +176,7 @@ impl Lock {
     }
 
     async fn read(&self, lock: &str, client: &mut Client) -> Result<(List, i64), DriverError> {
-        let answer = client.range(list::read(&self.space, &Lock::list_key(lock))).await?;
+        let answer = client.range(request::get(&self.space.key(&Lock::list_key(lock)))).await?;
         List::of_range(&answer)
     }
 
@@ -215,16 +185,19 @@ impl Lock {
         // was taken but the response was lost, the lock expires with its lease.
         let fence = match self.take(lock, element, client).await {
             Ok(Some(fence)) => fence,
-            Ok(None) => return failed("taken", "others held the lock all the time"),
+            Ok(None) => return Completion::failed("taken", "others held the lock all the time"),
             Err(error) => return Completion::of_read_error(&error),
         };
         let from_ns = self.now_ns();
-        let items = match self.read(lock, client.start_operation()).await {
+        let mut items = match self.read(lock, client.start_operation()).await {
             Ok((list, _)) => list.items,
             Err(error) => return Completion::of_read_error(&error),
         };
         tokio::time::sleep(sleep).await;
-        let written = self.write(lock, fence, items, element, client.start_operation()).await;
+        items.push(element);
+        let compare = Vec::from_iter(self.fenced.then(|| created_at(&self.lock_key(lock), fence)));
+        let put = list::put(&self.space, &Lock::list_key(lock), &items);
+        let written = request::put_if(client.start_operation(), compare, vec![put]).await;
         let to_ns = self.now_ns();
         // If the request fails, the lock expires with its lease.
         let _ = release(client.start_operation(), &self.lock_key(lock), fence).await;
@@ -232,7 +205,7 @@ impl Lock {
             Ok(Some(wrote)) => {
                 Completion::Ok { value: json!(LockHold { fence, from_ns, to_ns, wrote }), rev: Some(wrote) }
             }
-            Ok(None) => failed("lost", "the lock was lost before the list was written"),
+            Ok(None) => Completion::failed("lost", "the lock was lost before the list was written"),
             Err(error) => Completion::of_write_error(&error),
         }
     }
@@ -249,22 +222,5 @@ impl Lock {
             tokio::time::sleep(TRY_EVERY).await;
         }
         Ok(None)
-    }
-
-    /// Writes the list with one more element. Returns `None` if the guard shows that the lock is lost.
-    async fn write(
-        &self,
-        lock: &str,
-        fence: i64,
-        mut items: Vec<u64>,
-        element: u64,
-        client: &mut Client,
-    ) -> Result<Option<i64>, DriverError> {
-        items.push(element);
-        let compare = if self.fenced { vec![created_at(&self.lock_key(lock), fence)] } else { Vec::new() };
-        let success = vec![list::put(&self.space, &Lock::list_key(lock), &items)];
-        let answer = client.txn(TxnRequest { compare, success, failure: Vec::new() }).await?;
-        let rev = revision(answer.header.as_ref())?;
-        Ok(answer.succeeded.then_some(rev))
     }
 }

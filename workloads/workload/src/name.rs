@@ -6,7 +6,6 @@ use crate::{
 };
 use std::{fmt, str::FromStr};
 
-/// Lists the workloads, each with its definition.
 macro_rules! workloads {
     ($($variant:ident = $definition:path,)*) => {
         /// The name of a workload.

@@ -3,7 +3,7 @@
 //! Keys rotate, so the history of each key is short and can be checked exactly. Values increase within a key, so a read
 //! shows which write it saw. Some of the reads are serializable. They may be stale, and are marked in the history.
 
-use super::{Completion, Definition, Invocation, OnlineCheck, Phase, Space, Workload, operations};
+use super::{Completion, Definition, Invocation, OnlineCheck, Phase, Space, Workload, operations, request};
 use crate::{
     driver::{Client, DriverError, revision},
     generator::{Act, Purpose, Shape, Source, Weights, rng},
@@ -11,11 +11,7 @@ use crate::{
 };
 use checker::online::Registers;
 use proto::{
-    etcdserverpb::{
-        Compare, PutRequest, RangeRequest, RequestOp, TxnRequest,
-        compare::{CompareResult, CompareTarget, TargetUnion},
-        request_op::Request,
-    },
+    etcdserverpb::{RangeRequest, compare::TargetUnion, request_op::Request},
     mvccpb::KeyValue,
 };
 use serde_json::{Value, json};
@@ -99,13 +95,8 @@ impl Workload for Register {
 }
 
 async fn read(client: &mut Client, key: String, serializable: bool) -> Result<(Value, i64), DriverError> {
-    let request = RangeRequest { key: key.into(), serializable, ..RangeRequest::default() };
-    let answer = client.range(request).await?;
-    let value = match answer.kvs.as_slice() {
-        [] => Value::Null,
-        [kv] => observed(kv),
-        more => return Err(DriverError::Malformed { text: format!("{} pairs for one key", more.len()) }),
-    };
+    let answer = client.range(RangeRequest { serializable, ..request::get(&key) }).await?;
+    let value = request::only_pair(&answer.kvs)?.map_or(Value::Null, observed);
     Ok((value, revision(answer.header.as_ref())?))
 }
 
@@ -117,12 +108,8 @@ fn observed(kv: &KeyValue) -> Value {
 }
 
 async fn write(client: &mut Client, key: String, value: u64) -> Result<i64, DriverError> {
-    let answer = client.put(put(key, value)).await?;
+    let answer = client.put(request::put(&key, value)).await?;
     revision(answer.header.as_ref())
-}
-
-fn put(key: String, value: u64) -> PutRequest {
-    PutRequest { key: key.into(), value: value.to_string().into(), ..PutRequest::default() }
 }
 
 async fn cas(
@@ -131,19 +118,12 @@ async fn cas(
     old: Option<u64>,
     new: u64,
 ) -> Result<(bool, i64), DriverError> {
-    let (target, operand) = match old {
-        Some(old) => (CompareTarget::Value, TargetUnion::Value(old.to_string().into())),
-        None => (CompareTarget::Version, TargetUnion::Version(0)),
+    let operand = match old {
+        Some(old) => TargetUnion::Value(old.to_string().into()),
+        None => TargetUnion::Version(0),
     };
-    let compare = Compare {
-        result: CompareResult::Equal.into(),
-        target: target.into(),
-        key: key.clone().into(),
-        range_end: Default::default(),
-        target_union: Some(operand),
-    };
-    let success = vec![RequestOp { request: Some(Request::RequestPut(put(key, new))) }];
-    let answer = client.txn(TxnRequest { compare: vec![compare], success, failure: Vec::new() }).await?;
+    let put = Request::RequestPut(request::put(&key, new));
+    let answer = client.txn(request::txn(vec![request::equals(&key, operand)], [put])).await?;
     Ok((answer.succeeded, revision(answer.header.as_ref())?))
 }
 

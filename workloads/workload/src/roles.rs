@@ -37,7 +37,6 @@ pub struct Roles {
     space: Space,
 }
 
-/// An operation on the role with this name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RoleOp {
     role: String,
@@ -45,7 +44,6 @@ pub struct RoleOp {
     add: Option<u64>,
 }
 
-/// Generates the workload's operations.
 #[derive(Clone, Debug)]
 pub struct RolesGenerator {
     rng: ChaCha8Rng,

@@ -7,20 +7,17 @@
 use super::{
     Completion, Definition, Invocation, OnlineCheck, Phase, Space, Workload,
     list::{self, List},
-    operations,
+    operations, request,
 };
 use crate::{
-    driver::{Client, revision},
+    driver::Client,
     generator::{Purpose, Shape, Source, Step, Weights, rng},
     seeded::Seeded,
 };
-use checker::history::event::OpError;
 use checker::online::Sets;
 use checker::sort::SharedSort;
-use proto::etcdserverpb::TxnRequest;
 use serde_json::{Value, json};
 
-/// Maximum number of attempts of an add.
 const TRIES_MAX: u32 = 5;
 
 pub(crate) const DEFINITION: Definition = Definition {
@@ -78,7 +75,11 @@ impl Workload for Set {
 
 impl Set {
     async fn read(&self, key: &str, client: &mut Client) -> Completion {
-        match client.range(list::read(&self.space, key)).await.and_then(|answer| List::of_range(&answer)) {
+        match client
+            .range(request::get(&self.space.key(key)))
+            .await
+            .and_then(|answer| List::of_range(&answer))
+        {
             Ok((List { mut items, .. }, rev)) => {
                 items.shared_sort();
                 Completion::Ok { value: json!(items), rev: Some(rev) }
@@ -89,27 +90,19 @@ impl Set {
 
     async fn add(&self, key: &str, element: u64, client: &mut Client) -> Completion {
         for _ in 0..TRIES_MAX {
-            let read = client.range(list::read(&self.space, key)).await;
+            let read = client.range(request::get(&self.space.key(key))).await;
             let List { mut items, mod_revision } = match read.and_then(|answer| List::of(&answer.kvs)) {
                 Ok(list) => list,
                 Err(error) => return Completion::of_read_error(&error),
             };
             items.push(element);
-            let request = TxnRequest {
-                compare: vec![list::unchanged(&self.space, key, mod_revision)],
-                success: vec![list::put(&self.space, key, &items)],
-                failure: Vec::new(),
-            };
-            let written = client.txn(request).await;
-            match written.and_then(|answer| Ok((answer.succeeded, revision(answer.header.as_ref())?))) {
-                Ok((true, rev)) => return Completion::Ok { value: Value::Null, rev: Some(rev) },
-                Ok((false, _)) => {}
+            let unchanged = list::unchanged(&self.space, key, mod_revision);
+            match request::put_if(client, vec![unchanged], vec![list::put(&self.space, key, &items)]).await {
+                Ok(Some(rev)) => return Completion::Ok { value: Value::Null, rev: Some(rev) },
+                Ok(None) => {}
                 Err(error) => return Completion::of_write_error(&error),
             }
         }
-        Completion::Fail(OpError {
-            kind: "contention".into(),
-            text: format!("others wrote first, {TRIES_MAX} times"),
-        })
+        Completion::failed("contention", &format!("others wrote first, {TRIES_MAX} times"))
     }
 }

@@ -3,17 +3,14 @@
 //! Each transaction is a single request, so only the store provides isolation. Values are unique, and responses contain
 //! the revision at which each value was written, so the order of versions is known.
 
-use super::{Completion, Definition, Invocation, Phase, Space, Workload, operations};
+use super::{Completion, Definition, Invocation, Phase, Space, Workload, operations, request};
 use crate::{
     driver::{Client, DriverError, revision},
     generator::{Purpose, Shape, Source, Step, Weights, rng},
     seeded::Seeded,
 };
 use proto::{
-    etcdserverpb::{
-        PutRequest, RangeRequest, RequestOp, TxnRequest, TxnResponse, request_op::Request,
-        response_op::Response,
-    },
+    etcdserverpb::{TxnResponse, request_op::Request, response_op::Response},
     mvccpb::KeyValue,
 };
 use serde_json::{Value, json};
@@ -66,8 +63,7 @@ impl Workload for Txn {
     }
 
     async fn execute(&self, op: &Self::Op, client: &mut Client) -> Completion {
-        let success = op.iter().map(|step| self.request(step)).collect();
-        let answer = client.txn(TxnRequest { success, ..TxnRequest::default() }).await;
+        let answer = client.txn(request::txn(Vec::new(), op.iter().map(|step| self.request(step)))).await;
         let answer = answer.and_then(|answer| Ok((values(op, &answer)?, revision(answer.header.as_ref())?)));
         let writes = op.iter().any(|step| step.written.is_some());
         match answer {
@@ -87,13 +83,12 @@ fn asked(step: &Step) -> Value {
 }
 
 impl Txn {
-    fn request(&self, step: &Step) -> RequestOp {
-        let key = self.space.key(&key(step)).into();
-        let request = match step.written.map(|value| value.to_string().into()) {
-            None => Request::RequestRange(RangeRequest { key, ..Default::default() }),
-            Some(value) => Request::RequestPut(PutRequest { key, value, ..Default::default() }),
-        };
-        RequestOp { request: Some(request) }
+    fn request(&self, step: &Step) -> Request {
+        let key = self.space.key(&key(step));
+        match step.written {
+            None => Request::RequestRange(request::get(&key)),
+            Some(value) => Request::RequestPut(request::put(&key, value)),
+        }
     }
 }
 
@@ -103,22 +98,17 @@ fn values(op: &[Step], answer: &TxnResponse) -> Result<Value, DriverError> {
         let text = format!("{} answers to {} requests", answer.responses.len(), op.len());
         return Err(DriverError::Malformed { text });
     }
-    let values: Result<Vec<Value>, DriverError> = op
-        .iter()
+    op.iter()
         .zip(&answer.responses)
         .map(|(step, response)| match (step.written, &response.response) {
             (None, Some(Response::ResponseRange(range))) => Ok(json!(["r", key(step), found(&range.kvs)?])),
             (Some(_), Some(Response::ResponsePut(_))) => Ok(asked(step)),
             _ => Err(DriverError::Malformed { text: "a request was answered as something else".into() }),
         })
-        .collect();
-    Ok(values?.into())
+        .collect()
 }
 
 fn found(kvs: &[KeyValue]) -> Result<Value, DriverError> {
-    match kvs {
-        [] => Ok(Value::Null),
-        [kv] => Ok(json!({"value": super::number(&kv.value)?, "mod_revision": kv.mod_revision})),
-        more => Err(DriverError::Malformed { text: format!("{} pairs for one key", more.len()) }),
-    }
+    let Some(kv) = request::only_pair(kvs)? else { return Ok(Value::Null) };
+    Ok(json!({"value": super::number(&kv.value)?, "mod_revision": kv.mod_revision}))
 }

@@ -28,7 +28,6 @@ struct Samples {
     /// Sums of the numbers of requests over all samples.
     in_flight: f64,
     unread: f64,
-    /// Number of requests that were sent.
     sent: u64,
 }
 
@@ -49,7 +48,6 @@ impl Waits {
         Waits((0..nodes).map(|_| NodeWaits::default()).collect())
     }
 
-    /// Counts a request of this size.
     pub(super) fn count(&mut self, node: usize, bytes: usize) {
         let node = &mut self.0[node];
         node.requests += 1;

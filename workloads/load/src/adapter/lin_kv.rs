@@ -151,7 +151,6 @@ impl LinKv {
     }
 }
 
-/// The tag of a value in JSON.
 fn tag(value: &str) -> Option<u64> {
     match value.strip_prefix('"') {
         Some(text) => text

@@ -10,7 +10,6 @@ pub(super) const NOT_SUPPORTED: u32 = 10;
 pub(super) const KEY_DOES_NOT_EXIST: u32 = 20;
 pub(super) const PRECONDITION_FAILED: u32 = 22;
 
-/// A message to a client.
 #[derive(Debug, Deserialize)]
 pub(super) struct Reply<'a, B = Body<'a>> {
     #[serde(borrow)]
@@ -40,7 +39,6 @@ impl<'a> Reply<'a> {
         serde_json::from_str(str::from_utf8(line).ok()?).ok()
     }
 
-    /// The whole body of a message.
     pub(super) fn raw_body(line: &[u8]) -> Option<&[u8]> {
         let reply: Reply<'_, &RawValue> = serde_json::from_slice(line).ok()?;
         Some(reply.body.get().as_bytes())
@@ -65,7 +63,6 @@ impl Body<'_> {
         }
     }
 
-    /// Describes an error response for people.
     pub(super) fn error(&self, failure: Failure) -> String {
         const CHARS_MAX: usize = 240;
         let text: String = self.text.map_or("", RawValue::get).chars().take(CHARS_MAX).collect();

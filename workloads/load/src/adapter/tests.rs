@@ -4,10 +4,7 @@ use super::{Adapters, Nodes, Pipes};
 use crate::{Interval, Load, Plan, Size, Trace, Workload};
 use checker::{
     History, Verdict,
-    history::{
-        event::{Header, VERSION},
-        recorder::Recorder,
-    },
+    history::{event::Header, recorder::Recorder},
 };
 use serde_json::{Value, json};
 use std::{
@@ -191,15 +188,7 @@ fn recorded_history_shows_lost_writes() {
     for (values, writes) in [(8, usize::MAX), (40, usize::MAX), (8, 20), (40, 20)] {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("history.jsonl");
-        let header = Header {
-            v: VERSION,
-            seed: 1,
-            scenario: "register".into(),
-            faults: Vec::new(),
-            system: "mock".into(),
-            nodes: 0,
-            clock: "monotonic_ns".into(),
-        };
+        let header = Header::new("register", "mock");
         let mut plan = plan("get,put,rmw", Size::Constant(values), 4, 300);
         plan.trace =
             Some(Arc::new(Trace::without_revisions(Arc::new(Recorder::create(&path, &header).unwrap()), 2)));

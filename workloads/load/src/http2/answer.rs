@@ -79,7 +79,6 @@ impl Failure {
         (30, "txn-conflict", true),
     ];
 
-    /// An adapter's error response.
     pub(crate) fn of_adapter(code: u32) -> Failure {
         Failure::Status(Failure::ADAPTER_BASE.saturating_add(code))
     }

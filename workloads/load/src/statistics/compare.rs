@@ -10,7 +10,6 @@ use rand_chacha::ChaCha8Rng;
 use serde::Serialize;
 use std::fmt;
 
-/// Number of bootstrap samples.
 const DRAWS: usize = 1000;
 
 /// Criteria for a difference.

@@ -61,7 +61,6 @@ pub struct Run {
     pub(super) outcomes: BTreeMap<String, Vec<Outcomes>>,
 }
 
-/// Numbers of operations that succeeded and failed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Outcomes {
     pub ok: u64,
@@ -97,12 +96,10 @@ fn outcomes(results: &BenchResults) -> BTreeMap<String, Vec<Outcomes>> {
     results.ops.iter().map(by_interval).collect()
 }
 
-/// Converts a latency in ns to its step.
 fn step(ns: f64) -> u16 {
     (ns.max(1.0).ln() / STEP.ln()) as u16
 }
 
-/// Converts a step to a latency in ms.
 pub(super) fn step_ms(step: u16) -> f64 {
     STEP.powf(f64::from(step) + 0.5) / 1e6
 }

@@ -23,7 +23,6 @@ use tonic::{Request, Status, Streaming, transport::Channel};
 
 /// TTL of the leases, in s. Longer than any pause of a run.
 const TTL_S: i64 = 600;
-/// Time limit for revoking all leases.
 const REVOKE_LIMIT: Duration = Duration::from_secs(10);
 /// Number of leases in an open loop, which limits the number of in-flight renewals.
 const LEASES: usize = 256;
@@ -73,7 +72,6 @@ impl KeepAlive {
     }
 }
 
-/// A lease created by the load.
 pub(super) struct Granted {
     endpoint: Endpoint,
     channel: Channel,

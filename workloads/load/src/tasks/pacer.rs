@@ -23,17 +23,14 @@ use tokio::task::JoinSet;
 /// Interval between checks for due operations.
 const TICK: Duration = Duration::from_millis(1);
 
-/// The outcome of a call.
 pub(super) struct Outcome {
     pub token: Token,
     /// Time of the outcome on the load's clock, see [`LoadClock`].
     pub at_ns: u64,
     pub result: Result<Answer, Failure>,
-    /// Text of the error, if any.
     pub error: Option<String>,
 }
 
-/// An in-flight call.
 pub(super) type Call = Pin<Box<dyn Future<Output = Outcome>>>;
 
 /// The load's clock, in ns since its start.
@@ -51,9 +48,7 @@ impl LoadClock {
     }
 }
 
-/// Executes operations.
 pub(super) trait Caller {
-    /// Starts an operation that was due at `due_ns`.
     fn begin(&mut self, due_ns: u64, clock: LoadClock) -> Call;
 
     /// The next call of an operation after an outcome; `None` if the operation is complete.

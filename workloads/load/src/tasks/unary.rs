@@ -11,7 +11,6 @@ use proto::bytes_codec::BytesCodec;
 use std::{sync::Arc, time::Duration};
 use tonic::{Code, Request, Status, client::Grpc, metadata::MetadataMap, transport::Channel};
 
-/// Converts tonic's status to a failure.
 pub(super) fn failure(status: &Status) -> Failure {
     // tonic creates statuses of its own if the connection fails.
     let lost = status.code() == Code::Unknown || std::error::Error::source(status).is_some();
@@ -21,7 +20,6 @@ pub(super) fn failure(status: &Status) -> Failure {
     }
 }
 
-/// Executes the operations of the workload's mix.
 pub(super) struct Unary {
     channels: Vec<(Channel, MetadataMap)>,
     turn: usize,

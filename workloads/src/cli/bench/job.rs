@@ -20,7 +20,6 @@ use std::{
 };
 use tokio::{runtime::Runtime, sync::Mutex, task::spawn_blocking, time::sleep};
 
-/// The workload whose checks judge the history.
 pub(super) const JUDGED_AS: &str = "register";
 /// Length of the measurement intervals with faults or a check, short enough to show short outages.
 const INTERVAL: Duration = Duration::from_millis(250);

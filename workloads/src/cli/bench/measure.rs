@@ -33,7 +33,6 @@ impl Session<'_> {
         Ok(self.join(figures, results))
     }
 
-    /// Runs the load beside its faults.
     fn run(
         &self,
         setup: &Setup,

@@ -13,7 +13,6 @@ use std::{io::Write, path::Path, sync::Arc, time::Duration};
 
 /// Duration of each attempt in a search.
 const PROBE: Duration = Duration::from_secs(3);
-/// Maximum rate of a search.
 const RATE_MAX: f64 = 1e6;
 
 impl Session<'_> {

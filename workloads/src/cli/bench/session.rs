@@ -168,7 +168,6 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// The endpoints for the load. A guest logs in.
     fn endpoints(&self, urls: &[String], is_guest: bool) -> Result<Vec<Endpoint>, Failure> {
         let mut endpoints = self.args.endpoints_at(urls)?;
         if self.args.target_leader {
@@ -218,7 +217,6 @@ impl<'a> Session<'a> {
     }
 }
 
-/// Prints a line per second to stderr.
 fn show_row(row: &Row) {
     let _ = writeln!(
         std::io::stderr(),

@@ -42,7 +42,6 @@ impl Setup {
             .await
     }
 
-    /// A description for users.
     pub(super) fn name(&self, started: &Started) -> String {
         match (&self.details, &self.guest) {
             (Some(details), _) => format!("{}{details}", started.system()),
@@ -115,7 +114,6 @@ impl BenchArgs {
         Ok(first.into_iter().chain(second).collect())
     }
 
-    /// Whether this command starts a store.
     pub(super) fn starts_store(&self) -> bool {
         self.vs.iter().chain([&self.first_system()]).any(|system| !system.starts_with("endpoints:"))
     }

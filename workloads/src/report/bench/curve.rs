@@ -27,6 +27,18 @@ pub struct Search<'a> {
 pub fn curve_html(search: &Search<'_>) -> String {
     let mut probes: Vec<&Probe> = search.found.probes.iter().collect();
     probes.shared_sort_by(|a, b| a.rate.total_cmp(&b.rate));
+    let line = |name, class, value: fn(&Probe) -> f64| Line {
+        name,
+        class,
+        points: probes.iter().map(|probe| (probe.rate, Some(value(probe)))).collect(),
+    };
+    let latencies = [
+        line("p50", "a", |probe| probe.response.p50_ms),
+        line("p99", "c", |probe| probe.response.p99_ms),
+        line("p99.9", "d", |probe| probe.response.p999_ms),
+        line("max", "b", |probe| probe.response.max_ms),
+    ];
+    let done = [line("done", "a", |probe| probe.per_s), line("due", "e", |probe| probe.rate)];
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -41,9 +53,9 @@ pub fn curve_html(search: &Search<'_>) -> String {
                 p { strong { (verdict(search)) } }
                 @for doubt in search.found.doubts() { p.bad { "INVALID: what bounds the rate may not be the server: " (doubt) } }
                 h2 { "Response time against rate, ms" }
-                (latencies(&probes))
+                (rates(&probes).plot(&latencies, Scale::Log))
                 h2 { "Done against due, per second" }
-                (done(&probes))
+                (rates(&probes).plot(&done, Scale::Linear))
                 h2 { "All that was tried" }
                 (table(&probes))
                 p { "Again: " code { (search.command) } }
@@ -67,33 +79,6 @@ fn verdict(search: &Search<'_>) -> String {
 
 fn rates(probes: &[&Probe]) -> Across {
     Across { end: probes.last().map_or(0.0, |probe| probe.rate), label: |rate| format!("{}/s", label(rate)) }
-}
-
-fn latencies(probes: &[&Probe]) -> Markup {
-    let line = |name, class, value: fn(&Probe) -> f64| Line {
-        name,
-        class,
-        points: probes.iter().map(|probe| (probe.rate, Some(value(probe)))).collect(),
-    };
-    rates(probes).plot(
-        &[
-            line("p50", "a", |probe| probe.response.p50_ms),
-            line("p99", "c", |probe| probe.response.p99_ms),
-            line("p99.9", "d", |probe| probe.response.p999_ms),
-            line("max", "b", |probe| probe.response.max_ms),
-        ],
-        Scale::Log,
-    )
-}
-
-fn done(probes: &[&Probe]) -> Markup {
-    let line = |name, class, value: fn(&Probe) -> f64| Line {
-        name,
-        class,
-        points: probes.iter().map(|probe| (probe.rate, Some(value(probe)))).collect(),
-    };
-    let drawn = [line("done", "a", |probe| probe.per_s), line("due", "e", |probe| probe.rate)];
-    rates(probes).plot(&drawn, Scale::Linear)
 }
 
 fn table(probes: &[&Probe]) -> Markup {

@@ -3,7 +3,6 @@
 use crate::load::Row;
 use std::{collections::VecDeque, fmt::Write as _};
 
-/// Number of intervals shown.
 const WIDTH: usize = 60;
 /// Bar characters, from empty to full.
 const BARS: [char; 9] =

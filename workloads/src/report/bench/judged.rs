@@ -6,7 +6,6 @@ use crate::{
 };
 use serde::Serialize;
 
-/// Name of the check of `--require`.
 pub(crate) const OBJECTIVE: &str = "objective";
 
 /// The content of a benchmark's `results.json`. Apart from the figures, the fields are as in the results of a run.
@@ -17,7 +16,6 @@ pub(crate) struct JudgedBench {
     pub sentence: String,
     pub reasons: Vec<String>,
     pub checks: Vec<Check>,
-    /// The faults with their proofs.
     pub proofs: Vec<FaultResult>,
     pub notes: Vec<String>,
     #[serde(flatten)]

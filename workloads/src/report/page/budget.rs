@@ -28,7 +28,6 @@ pub(super) const FAULTS_MAX: usize = 1000;
 /// Changes of role per node in the timeline.
 pub(super) const ROLES_MAX: usize = 500;
 
-/// Size of a text in the page's JSON, in bytes.
 pub(super) fn json_bytes(text: &str) -> usize {
     let more = |byte: u8| match byte {
         b'"' | b'\\' => 1,

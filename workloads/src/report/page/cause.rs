@@ -329,7 +329,6 @@ fn is_bookkeeping(field: &str) -> bool {
     matches!(field, "msg_id" | "in_reply_to")
 }
 
-/// The type of a body, and then its other fields.
 fn message_text(body: &Value) -> String {
     let Value::Object(fields) = body else { return cut(&plain(body), MESSAGE_CHARS) };
     let others = fields.iter().filter(|(name, _)| *name != "type" && !is_bookkeeping(name));

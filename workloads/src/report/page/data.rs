@@ -14,7 +14,6 @@ use checker::History;
 use serde::Serialize;
 use std::path::Path;
 
-/// The script's data.
 #[derive(Debug, Serialize)]
 pub(super) struct Data {
     /// The end of the run, s.

@@ -12,7 +12,6 @@ use checker::sort::SharedSort;
 use maud::{Markup, html};
 use std::{collections::BTreeMap, fs, path::Path};
 
-/// Maximum number of anomalies in a list of sentences.
 const LISTED_MAX: usize = 50;
 
 pub(super) fn anomalies(results: &Results, histories: &Histories, roles: &Roles, dir: &Path) -> Markup {

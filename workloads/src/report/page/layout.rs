@@ -18,10 +18,8 @@ use std::path::Path;
 
 const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
-/// Maximum number of listed doubts and reasons.
 const REASONS_MAX: usize = 50;
 
-/// The whole page.
 pub(in crate::report) fn page(
     results: &Results,
     series: &Series,
@@ -65,7 +63,6 @@ fn is_first_of_phase(results: &Results, index: usize) -> bool {
     results.workloads.iter().position(|workload| workload.phase == phase) == Some(index)
 }
 
-/// End of the time axis, in s.
 fn end_s(results: &Results, series: &Series) -> f64 {
     #[expect(clippy::cast_precision_loss, reason = "few buckets")]
     let series_end = series.buckets.len() as f64 * series.bucket_s;
@@ -241,10 +238,7 @@ mod tests {
             )
         };
         fs::write(dir.path().join("n1.log"), (0..30_000).map(line).collect::<String>()).unwrap();
-        let header: Header = serde_json::from_value(json!({
-            "v": 1, "seed": 1, "scenario": "set", "system": "assay", "nodes": 1, "clock": "monotonic_ns"
-        }))
-        .unwrap();
+        let header = Header { nodes: 1, ..Header::new("set", "assay") };
         let text = |n: u64| json!(format!("{n}{}", "<\"".repeat(20)));
         let events = (0..130_000u64).flat_map(|n| {
             let (p, f, key) = (n % 9, "write".to_string(), Some(format!("key{n}")));

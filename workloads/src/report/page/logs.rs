@@ -88,7 +88,6 @@ impl<R: BufRead> Lines<R> {
     }
 }
 
-/// A line as the page shows it.
 pub(super) fn shown(line: &str) -> String {
     cut(&short(line.trim_end()), LOG_LINE_CHARS)
 }
@@ -150,7 +149,6 @@ fn short(line: &str) -> String {
     }
 }
 
-/// The time of a log line.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Stamp {
     seconds: f64,

@@ -19,7 +19,6 @@ pub(super) struct Operations {
     pub name: String,
     /// Number of operations in the history.
     pub total: usize,
-    /// Names of the nodes.
     nodes: Vec<String>,
     /// Label of each lane, with the processes that use it one after the other.
     labels: Vec<String>,
@@ -52,7 +51,6 @@ pub(super) struct Focus {
 }
 
 impl Operations {
-    /// Number of shown operations.
     pub(super) fn shown(&self) -> usize {
         self.start.len()
     }

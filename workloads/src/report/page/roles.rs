@@ -18,7 +18,6 @@ pub(super) struct Role {
     pub error: Option<String>,
 }
 
-/// Roles per node.
 pub(super) type Roles = BTreeMap<String, Vec<Role>>;
 
 /// Reads the roles from one history per phase.
@@ -56,7 +55,6 @@ pub(super) fn roles<'a>(phases: impl Iterator<Item = &'a History>) -> Roles {
 }
 
 impl Role {
-    /// A short description.
     pub(super) fn describe(&self, node: &str) -> String {
         let term = self.term.map(|term| format!(", term {term}")).unwrap_or_default();
         match (&self.leader, &self.error) {
@@ -67,7 +65,6 @@ impl Role {
         }
     }
 
-    /// The CSS class.
     pub(super) fn class(&self, node: &str) -> &'static str {
         match (&self.leader, &self.error) {
             (_, Some(_)) => "silent",
@@ -99,10 +96,7 @@ mod tests {
 
     #[test]
     fn roles_last_until_the_next_and_to_the_end_of_the_load() {
-        let header: Header = serde_json::from_value(json!({
-            "v": 1, "seed": 1, "scenario": "set", "system": "assay", "nodes": 2, "clock": "monotonic_ns"
-        }))
-        .unwrap();
+        let header = Header { nodes: 2, ..Header::new("set", "assay") };
         let observe = |node: &str, value: Value| What::Observe { node: node.into(), f: ROLE.into(), value };
         let whats = vec![
             observe("n1", json!({ "leader": "n1", "term": 2 })),

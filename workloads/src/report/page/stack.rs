@@ -76,7 +76,6 @@ fn lasting(from_s: f64, to_s: f64, end_s: f64) -> (String, String, String) {
     (style, format!("{from_s:.3}"), format!("{to_s:.3}"))
 }
 
-/// One row per fault family.
 fn fault_rows(faults: &[FaultResult], end_s: f64) -> Markup {
     let shown = || faults.iter().take(FAULTS_MAX).enumerate();
     let mut families: Vec<&str> = shown().map(|(_, fault)| fault.f.as_str()).collect();

@@ -85,7 +85,6 @@ impl Access {
         self.tls.as_ref()
     }
 
-    /// Adds the user's token to a request.
     pub(super) fn authorize(&self, metadata: &mut MetadataMap) {
         insert(self.token.as_ref(), metadata);
     }

@@ -37,9 +37,6 @@ pub enum AuthChange {
 impl Client {
     /// Requests a token for a user. The client must have none, because etcd 3.4 refuses logins that carry an invalid
     /// token.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn log_in(&mut self, name: String, password: String) -> Result<String, DriverError> {
         let request = AuthenticateRequest { name, password };
         let answer = self.unary::<AuthenticateResponse>("/etcdserverpb.Auth/Authenticate", request);
@@ -47,28 +44,19 @@ impl Client {
     }
 
     /// Changes users, roles or permissions.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn change_auth(&mut self, change: AuthChange) -> Result<(), DriverError> {
         match change {
             AuthChange::Enable => self.unary("/etcdserverpb.Auth/AuthEnable", AuthEnableRequest {}).await,
             AuthChange::AddUser { user: name, password } => {
-                self.unary(
-                    "/etcdserverpb.Auth/UserAdd",
-                    AuthUserAddRequest { name, password, ..AuthUserAddRequest::default() },
-                )
-                .await
+                let request = AuthUserAddRequest { name, password, ..AuthUserAddRequest::default() };
+                self.unary("/etcdserverpb.Auth/UserAdd", request).await
             }
             AuthChange::DeleteUser { user: name } => {
                 self.unary("/etcdserverpb.Auth/UserDelete", AuthUserDeleteRequest { name }).await
             }
             AuthChange::ChangePassword { user: name, password } => {
-                self.unary(
-                    "/etcdserverpb.Auth/UserChangePassword",
-                    AuthUserChangePasswordRequest { name, password },
-                )
-                .await
+                let request = AuthUserChangePasswordRequest { name, password };
+                self.unary("/etcdserverpb.Auth/UserChangePassword", request).await
             }
             AuthChange::GrantRole { user, role } => {
                 self.unary("/etcdserverpb.Auth/UserGrantRole", AuthUserGrantRoleRequest { user, role }).await
@@ -86,27 +74,18 @@ impl Client {
             AuthChange::Permit { role: name, key, end } => {
                 let perm =
                     Permission { perm_type: Type::Readwrite.into(), key: key.into(), range_end: end.into() };
-                self.unary(
-                    "/etcdserverpb.Auth/RoleGrantPermission",
-                    AuthRoleGrantPermissionRequest { name, perm: Some(perm) },
-                )
-                .await
+                let request = AuthRoleGrantPermissionRequest { name, perm: Some(perm) };
+                self.unary("/etcdserverpb.Auth/RoleGrantPermission", request).await
             }
             AuthChange::Forbid { role, key, end } => {
                 let (key, range_end) = (key.into(), end.into());
-                self.unary(
-                    "/etcdserverpb.Auth/RoleRevokePermission",
-                    AuthRoleRevokePermissionRequest { role, key, range_end },
-                )
-                .await
+                let request = AuthRoleRevokePermissionRequest { role, key, range_end };
+                self.unary("/etcdserverpb.Auth/RoleRevokePermission", request).await
             }
         }
     }
 
     /// Creates a role without permissions.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn role_add(&mut self, name: String) -> Result<(), DriverError> {
         let request = AuthRoleAddRequest { name };
         if let Some(port) = self.port() {
@@ -117,17 +96,11 @@ impl Client {
     }
 
     /// Permits a role to read `key`.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn role_grant_read(&mut self, name: String, key: String) -> Result<(), DriverError> {
         self.role_grant_range(name, key, String::new()).await
     }
 
     /// Permits a role to read a range; an empty `end` stands for the key alone.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn role_grant_range(
         &mut self,
         name: String,
@@ -144,9 +117,6 @@ impl Client {
     }
 
     /// Returns a role's permissions.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn role_get(&mut self, role: String) -> Result<Vec<Permission>, DriverError> {
         let request = AuthRoleGetRequest { role };
         if let Some(port) = self.port() {

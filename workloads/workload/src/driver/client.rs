@@ -216,9 +216,6 @@ impl Client {
     }
 
     /// Writes one key.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn put(&mut self, request: PutRequest) -> Result<PutResponse, DriverError> {
         if let Some(port) = &self.port {
             let answer = port.put(request);
@@ -228,9 +225,6 @@ impl Client {
     }
 
     /// Deletes keys.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn delete_range(
         &mut self,
         request: DeleteRangeRequest,
@@ -243,9 +237,6 @@ impl Client {
     }
 
     /// Compares, then reads and writes.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn txn(&mut self, request: TxnRequest) -> Result<TxnResponse, DriverError> {
         if let Some(port) = &self.port {
             let answer = port.txn(request);
@@ -255,9 +246,6 @@ impl Client {
     }
 
     /// Compacts the history up to a revision.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn compact(&mut self, request: CompactionRequest) -> Result<CompactionResponse, DriverError> {
         if let Some(port) = &self.port {
             let answer = port.compact(request);
@@ -269,17 +257,11 @@ impl Client {
     }
 
     /// Requests the member's status.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn status(&mut self) -> Result<StatusResponse, DriverError> {
         self.unary("/etcdserverpb.Maintenance/Status", StatusRequest {}).await
     }
 
     /// Requests the hash of the member's key-value data at `revision`; 0 for the latest.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn hash_kv(&mut self, revision: i64) -> Result<HashKvResponse, DriverError> {
         self.unary("/etcdserverpb.Maintenance/HashKV", HashKvRequest { revision }).await
     }
@@ -296,7 +278,6 @@ impl Client {
         Some((self.connection.clone().filter(|connection| !connection.is_closed())?, &self.access))
     }
 
-    /// URL of the member.
     pub(super) fn origin(&self) -> Uri {
         self.origin.clone()
     }

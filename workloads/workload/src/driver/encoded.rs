@@ -99,21 +99,14 @@ impl Client {
         let call = async move {
             grpc.ready().await?;
             let path = PathAndQuery::from_static(method);
+            let failed = |status| DriverError::from_status(&status);
             let response = if STREAMS.iter().any(|end| method.ends_with(end)) {
-                async {
-                    grpc.server_streaming(request, path, BytesCodec::default())
-                        .await?
-                        .into_inner()
-                        .message()
-                        .await
-                }
-                .await
+                let stream =
+                    grpc.server_streaming(request, path, BytesCodec::default()).await.map_err(failed)?;
+                stream.into_inner().message().await.map_err(failed)?
             } else {
-                grpc.unary(request, path, BytesCodec::default())
-                    .await
-                    .map(|response| Some(response.into_inner()))
+                Some(grpc.unary(request, path, BytesCodec::default()).await.map_err(failed)?.into_inner())
             };
-            let response = response.map_err(|status| DriverError::from_status(&status))?;
             response.ok_or_else(|| DriverError::Lost { text: "the stream ended without a response".into() })
         };
         Box::pin(async move {

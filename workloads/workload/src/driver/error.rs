@@ -258,14 +258,8 @@ fn own_error(status: &Status) -> Option<DriverError> {
 
 /// Formats an error with all its causes, in one line.
 pub(super) fn chain(error: &(dyn Error + 'static)) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        text.push_str(": ");
-        text.push_str(&cause.to_string());
-        source = cause.source();
-    }
-    text
+    let causes = std::iter::successors(Some(error), |&error| error.source());
+    Vec::from_iter(causes.map(ToString::to_string)).join(": ")
 }
 
 impl fmt::Display for DriverError {

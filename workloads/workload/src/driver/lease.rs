@@ -12,17 +12,11 @@ use tokio::time::Instant;
 
 impl Client {
     /// Grants a lease with a TTL of `ttl` seconds. The server chooses its id.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn lease_grant(&mut self, ttl: i64) -> Result<LeaseGrantResponse, DriverError> {
         self.lease_grant_as(0, ttl).await
     }
 
     /// Like [`Client::lease_grant`], with this id; 0 if the server chooses it.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn lease_grant_as(&mut self, id: i64, ttl: i64) -> Result<LeaseGrantResponse, DriverError> {
         let request = LeaseGrantRequest { ttl, id };
         if let Some(port) = self.port() {
@@ -33,9 +27,6 @@ impl Client {
     }
 
     /// Revokes a lease, which deletes its keys.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn lease_revoke(&mut self, id: i64) -> Result<LeaseRevokeResponse, DriverError> {
         if let Some(port) = self.port() {
             let answer = port.lease_revoke(LeaseRevokeRequest { id });
@@ -45,9 +36,6 @@ impl Client {
     }
 
     /// Requests the remaining time of a lease, and its keys.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn lease_time_to_live(
         &mut self,
         request: LeaseTimeToLiveRequest,
@@ -60,9 +48,6 @@ impl Client {
     }
 
     /// Renews a lease once, on a new stream. Returns the TTL in seconds; 0 if the lease has expired.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn lease_keep_alive(&mut self, id: i64) -> Result<i64, DriverError> {
         if let Some(port) = self.port() {
             let answer = port.lease_keep_alive(id);

@@ -24,9 +24,6 @@ pub(super) enum Streaming {
 impl Client {
     /// Like [`Client::range`], but sends every second range without sorting and filters as `RangeStream`, if the member
     /// has that method.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn range_or_stream(&mut self, request: RangeRequest) -> Result<RangeResponse, DriverError> {
         match self.streaming {
             Streaming::Skipped if can_stream(&request) => {

@@ -44,7 +44,6 @@ const REJECTIONS: [&str; 25] = [
 /// the same checks.
 const DENIALS: [&str; 3] = ["permission denied", "invalid auth token", "user name is empty"];
 
-/// Converts a status to an error.
 pub(super) fn classify(code: Code, message: &str) -> DriverError {
     let text = message.to_owned();
     match message.strip_prefix("etcdserver: ").unwrap_or(message) {
@@ -75,91 +74,82 @@ pub(super) fn classify(code: Code, message: &str) -> DriverError {
 mod tests {
     use super::super::error::Certainty::{self, Definite, Indeterminate};
     use super::*;
+    use tonic::Code::*;
 
     #[test]
     fn each_status_has_its_kind_and_certainty() {
         let rows: [(Code, &str, &str, Certainty); 44] = [
-            (Code::InvalidArgument, "etcdserver: key is not provided", "rejected", Definite),
-            (Code::InvalidArgument, "etcdserver: key not found", "rejected", Definite),
-            (Code::InvalidArgument, "etcdserver: duplicate key given in txn request", "rejected", Definite),
-            (Code::InvalidArgument, "etcdserver: too many operations in txn request", "rejected", Definite),
-            (Code::InvalidArgument, "etcdserver: request is too large", "rejected", Definite),
-            (Code::InvalidArgument, "etcdserver: revision of auth store is old", "rejected", Definite),
-            (Code::Unknown, "auth: revision in header is old", "rejected", Definite),
+            (InvalidArgument, "etcdserver: key is not provided", "rejected", Definite),
+            (InvalidArgument, "etcdserver: key not found", "rejected", Definite),
+            (InvalidArgument, "etcdserver: duplicate key given in txn request", "rejected", Definite),
+            (InvalidArgument, "etcdserver: too many operations in txn request", "rejected", Definite),
+            (InvalidArgument, "etcdserver: request is too large", "rejected", Definite),
+            (InvalidArgument, "etcdserver: revision of auth store is old", "rejected", Definite),
+            (Unknown, "auth: revision in header is old", "rejected", Definite),
+            (OutOfRange, "etcdserver: mvcc: required revision has been compacted", "revision", Definite),
+            (OutOfRange, "etcdserver: mvcc: required revision is a future revision", "revision", Definite),
+            (OutOfRange, "etcdserver: too large lease TTL", "rejected", Definite),
             (
-                Code::OutOfRange,
-                "etcdserver: mvcc: required revision has been compacted",
-                "revision",
-                Definite,
-            ),
-            (
-                Code::OutOfRange,
-                "etcdserver: mvcc: required revision is a future revision",
-                "revision",
-                Definite,
-            ),
-            (Code::OutOfRange, "etcdserver: too large lease TTL", "rejected", Definite),
-            (
-                Code::OutOfRange,
+                OutOfRange,
                 "Error, decoded message length too large: found 9 bytes, the limit is: 4 bytes",
                 "status",
                 Indeterminate,
             ),
-            (Code::ResourceExhausted, "etcdserver: too many requests", "too_many_requests", Definite),
-            (Code::ResourceExhausted, "etcdserver: mvcc: database space exceeded", "no_space", Indeterminate),
+            (ResourceExhausted, "etcdserver: too many requests", "too_many_requests", Definite),
+            (ResourceExhausted, "etcdserver: mvcc: database space exceeded", "no_space", Indeterminate),
             (
-                Code::ResourceExhausted,
+                ResourceExhausted,
                 "grpc: received message larger than max (2097153 vs. 2097152)",
                 "rejected",
                 Definite,
             ),
             (
-                Code::ResourceExhausted,
+                ResourceExhausted,
                 "grpc: trying to send message larger than max (9 vs. 8)",
                 "status",
                 Indeterminate,
             ),
-            (Code::ResourceExhausted, "quota of a proxy", "status", Indeterminate),
-            (Code::NotFound, "etcdserver: requested lease not found", "rejected", Definite),
-            (Code::FailedPrecondition, "etcdserver: lease already exists", "rejected", Definite),
-            (Code::FailedPrecondition, "etcdserver: not leader", "rejected", Definite),
-            (Code::PermissionDenied, "etcdserver: permission denied", "denied", Definite),
-            (Code::Unauthenticated, "etcdserver: invalid auth token", "denied", Definite),
-            (Code::InvalidArgument, "etcdserver: user name is empty", "denied", Definite),
-            (Code::Unimplemented, "", "rejected", Definite),
-            (Code::Unavailable, "etcdserver: no leader", "no_leader", Definite),
-            (Code::Unknown, "raft proposal dropped", "proposal_dropped", Definite),
-            (Code::Unavailable, "etcdserver: rpc not supported for learner", "unavailable", Definite),
+            (ResourceExhausted, "quota of a proxy", "status", Indeterminate),
+            (NotFound, "etcdserver: requested lease not found", "rejected", Definite),
+            (FailedPrecondition, "etcdserver: lease already exists", "rejected", Definite),
+            (FailedPrecondition, "etcdserver: not leader", "rejected", Definite),
+            (PermissionDenied, "etcdserver: permission denied", "denied", Definite),
+            (Unauthenticated, "etcdserver: invalid auth token", "denied", Definite),
+            (InvalidArgument, "etcdserver: user name is empty", "denied", Definite),
+            (Unimplemented, "", "rejected", Definite),
+            (Unavailable, "etcdserver: no leader", "no_leader", Definite),
+            (Unknown, "raft proposal dropped", "proposal_dropped", Definite),
+            (Unavailable, "etcdserver: rpc not supported for learner", "unavailable", Definite),
             // The same error has another code in 3.6.
-            (Code::FailedPrecondition, "etcdserver: rpc not supported for learner", "unavailable", Definite),
-            (Code::FailedPrecondition, "etcdserver: not capable", "unavailable", Definite),
-            (Code::Unavailable, "etcdserver: leader changed", "leader_changed", Indeterminate),
-            (Code::Unavailable, "etcdserver: server stopped", "stopped", Indeterminate),
-            (Code::Unavailable, "etcdserver: request timed out", "server_timeout", Indeterminate),
+            (FailedPrecondition, "etcdserver: rpc not supported for learner", "unavailable", Definite),
+            (FailedPrecondition, "etcdserver: not capable", "unavailable", Definite),
+            (Unavailable, "etcdserver: leader changed", "leader_changed", Indeterminate),
+            (Unavailable, "etcdserver: server stopped", "stopped", Indeterminate),
+            (Unavailable, "etcdserver: request timed out", "server_timeout", Indeterminate),
             (
-                Code::Unavailable,
+                Unavailable,
                 "etcdserver: request timed out, possibly due to previous leader failure",
                 "server_timeout",
                 Indeterminate,
             ),
             (
-                Code::Unavailable,
+                Unavailable,
                 "etcdserver: request timed out, waiting for the applied index took too long",
                 "server_timeout",
                 Indeterminate,
             ),
-            (Code::Unavailable, "etcdserver: unhealthy cluster", "status", Indeterminate),
-            (Code::Unavailable, "transport is closing", "status", Indeterminate),
-            (Code::DeadlineExceeded, "context deadline exceeded", "status", Indeterminate),
-            (Code::Cancelled, "etcdserver: request canceled", "status", Indeterminate),
-            (Code::DataLoss, "etcdserver: corrupt cluster", "status", Indeterminate),
-            (Code::Unknown, "raft: stopped", "status", Indeterminate),
-            (Code::Internal, "anything", "status", Indeterminate),
+            (Unavailable, "etcdserver: unhealthy cluster", "status", Indeterminate),
+            (Unavailable, "transport is closing", "status", Indeterminate),
+            (DeadlineExceeded, "context deadline exceeded", "status", Indeterminate),
+            (Cancelled, "etcdserver: request canceled", "status", Indeterminate),
+            (DataLoss, "etcdserver: corrupt cluster", "status", Indeterminate),
+            (Unknown, "raft: stopped", "status", Indeterminate),
+            (Internal, "anything", "status", Indeterminate),
             // The code alone proves nothing, because the text is not etcd's.
-            (Code::InvalidArgument, "a proxy's text", "status", Indeterminate),
-            (Code::FailedPrecondition, "a proxy's text", "status", Indeterminate),
-            (Code::AlreadyExists, "", "status", Indeterminate),
-            (Code::Aborted, "anything", "status", Indeterminate),
+            (InvalidArgument, "a proxy's text", "status", Indeterminate),
+            (FailedPrecondition, "a proxy's text", "status", Indeterminate),
+            (AlreadyExists, "", "status", Indeterminate),
+            (Aborted, "anything", "status", Indeterminate),
         ];
         for (code, text, kind, certainty) in rows {
             let error = classify(code, text);

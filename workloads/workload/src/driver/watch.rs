@@ -35,9 +35,6 @@ pub enum Responses {
 impl Client {
     /// Opens a stream, and creates one watch on it. This must complete before the operation's deadline, which does not
     /// apply to the stream itself.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn watch(&mut self, create: WatchCreateRequest) -> Result<WatchStream, DriverError> {
         let (requests, queue) = mpsc::channel(REQUESTS_MAX);
         let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
@@ -68,9 +65,6 @@ impl Client {
 impl WatchStream {
     /// Returns the next response, or `None` if the server ended the stream. If this future is dropped early, no
     /// response is lost.
-    ///
-    /// # Errors
-    /// See [`DriverError`].
     pub async fn next(&mut self) -> Result<Option<WatchResponse>, DriverError> {
         match &mut self.responses {
             Responses::Remote(responses) => {

@@ -1,12 +1,10 @@
 //! The keys of a lease. After their first write they are written again in different ways, and some leave the lease.
 
 use crate::driver::{Client, DriverError, revision};
+use crate::request;
 use checker::answers::{AlteredValue, LeaseStatus};
 use checker::sort::SharedSort;
-use proto::etcdserverpb::{
-    DeleteRangeRequest, LeaseTimeToLiveRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
-    request_op::Request,
-};
+use proto::etcdserverpb::{LeaseTimeToLiveRequest, PutRequest, request_op::Request};
 use std::time::Duration;
 
 /// TTL in s of the lease to which keys are moved. It outlasts every first lease.
@@ -41,7 +39,6 @@ pub enum Rewrite {
 }
 
 impl Rewrite {
-    /// All ways.
     pub(super) const ALL: [Rewrite; 7] = [
         Rewrite::Untouched,
         Rewrite::SameLease,
@@ -76,7 +73,6 @@ impl Rewrite {
     }
 }
 
-/// The keys of one lease.
 #[derive(Clone, Debug)]
 pub(super) struct Keys {
     /// Start of their names.
@@ -91,7 +87,6 @@ pub(super) fn end_of(prefix: &str) -> String {
     format!("{}0", prefix.trim_end_matches('/'))
 }
 
-/// Whether a key with this name is deleted with its lease.
 pub(super) fn ends_with_lease(key: &str) -> bool {
     !key.rsplit('/').next().is_some_and(|name| name.starts_with(KEPT))
 }
@@ -120,8 +115,8 @@ impl Keys {
 
     /// Writes all keys under the lease, and then again as planned. Returns the revision of the last write.
     pub(super) async fn write(&mut self, lease: i64, client: &mut Client) -> Result<i64, DriverError> {
-        let first = |(key, _)| RequestOp { request: Some(Request::RequestPut(put(key, "x", lease))) };
-        let request = TxnRequest { success: self.all().map(first).collect(), ..TxnRequest::default() };
+        let first = |(key, _)| Request::RequestPut(put(key, "x", lease));
+        let request = request::txn(Vec::new(), self.all().map(first));
         let mut written = revision(client.start_operation().txn(request).await?.header.as_ref())?;
         let keys: Vec<(String, Rewrite)> = self.all().collect();
         for (key, rewrite) in keys {
@@ -131,9 +126,7 @@ impl Keys {
                 Rewrite::IgnoreLease => PutRequest { ignore_lease: true, ..put(key, "y", 0) },
                 Rewrite::IgnoreValue => PutRequest { ignore_value: true, ..put(key, "", lease) },
                 Rewrite::Recreated => {
-                    let delete =
-                        DeleteRangeRequest { key: key.clone().into(), ..DeleteRangeRequest::default() };
-                    client.start_operation().delete_range(delete).await?;
+                    client.start_operation().delete_range(request::delete(&key)).await?;
                     put(key, "y", lease)
                 }
                 Rewrite::Detached => put(key, "y", 0),
@@ -153,11 +146,7 @@ impl Keys {
 
     /// Reads all keys, and returns one whose value is not the last written one. Keys may have ended with their lease.
     pub(super) async fn altered(&self, client: &mut Client) -> Option<AlteredValue> {
-        let range = RangeRequest {
-            key: self.prefix.clone().into(),
-            range_end: end_of(&self.prefix).into(),
-            ..RangeRequest::default()
-        };
+        let range = request::range(&self.prefix, end_of(&self.prefix));
         let pairs = client.start_operation().range(range).await.ok()?.kvs;
         self.all().find_map(|(key, rewrite)| {
             let pair = pairs.iter().find(|pair| pair.key == key.as_bytes())?;
@@ -173,8 +162,7 @@ impl Keys {
         let key = format!("{}{KEPT}-late", self.prefix);
         if client.start_operation().put(put(key.clone(), "z", lease)).await.is_ok() {
             accepted.push("put".to_owned());
-            let delete = DeleteRangeRequest { key: key.into(), ..DeleteRangeRequest::default() };
-            let _ = client.start_operation().delete_range(delete).await;
+            let _ = client.start_operation().delete_range(request::delete(&key)).await;
         }
         // A leader that is being deposed may not know yet that the lease has ended.
         for _ in 0..RENEWAL_TRIES {
@@ -208,12 +196,10 @@ impl Keys {
         }
     }
 
-    /// Deletes the keys that outlived the lease.
     pub(super) async fn delete_kept(&self, client: &mut Client) {
         for key in self.kept() {
-            let delete = DeleteRangeRequest { key: key.into(), ..DeleteRangeRequest::default() };
             // A remaining key is ignored by all later reads.
-            let _ = client.start_operation().delete_range(delete).await;
+            let _ = client.start_operation().delete_range(request::delete(&key)).await;
         }
         if let Some(other) = self.other {
             let _ = client.start_operation().lease_revoke(other).await;

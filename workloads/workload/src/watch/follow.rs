@@ -14,10 +14,8 @@ use std::time::Duration;
 
 /// Interval of progress requests, for watches that send them.
 const PROGRESS_EVERY: Duration = Duration::from_millis(100);
-/// Time limit for a final watch to receive all events.
 const FINAL_LIMIT: Duration = Duration::from_secs(20);
 
-/// The condition that ends a watch.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Until {
     Time(Duration),

@@ -14,7 +14,6 @@ use std::{
 };
 
 const KEYS: u64 = 8;
-/// Duration of a watch, in ms.
 const WINDOW_MS: Range<u64> = 200..3_000;
 /// The same for watches that should outlast a fault: one in [`LONG_ONE_IN`].
 const LONG_WINDOW_MS: Range<u64> = 8_000..40_000;
@@ -58,7 +57,6 @@ pub(super) struct Known {
 }
 
 impl Known {
-    /// The initial state at the given revision.
     pub(super) fn at(revision: i64) -> Known {
         Known {
             newest: revision,
@@ -77,7 +75,6 @@ impl Known {
         }
     }
 
-    /// Counts the start or the end of a watch.
     pub(super) fn count(&mut self, window: Duration, begins: bool) {
         let is_long = window.as_millis() >= u128::from(LONG_WINDOW_MS.start);
         for (count, counts) in [(&mut self.under_way, true), (&mut self.long, is_long)] {
@@ -95,7 +92,6 @@ pub(super) fn lock(known: &Mutex<Known>) -> std::sync::MutexGuard<'_, Known> {
     known.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Generates the workload's operations.
 #[derive(Clone, Debug)]
 pub struct WatchGenerator {
     rng: ChaCha8Rng,
@@ -210,7 +206,6 @@ impl WatchGenerator {
         (self.pace.processes * 2 / 3).clamp(1, WATCHES_MAX)
     }
 
-    /// Whether another random watch may start.
     fn has_room(&self) -> bool {
         lock(&self.known).under_way < self.watches_max()
     }
@@ -220,7 +215,6 @@ impl WatchGenerator {
         lock(&self.known).under_way < self.watches_max() + spare.min(PLANNED_MAX)
     }
 
-    /// Number of operations until the next compaction.
     fn until_compaction(&mut self) -> u64 {
         let seconds = COMPACT_EVERY_S << self.rng.random_range(0..=COMPACT_DOUBLINGS);
         (self.pace.per_s * seconds).max(1)
@@ -244,7 +238,6 @@ impl WatchGenerator {
         Change::Put { key, value: self.value }
     }
 
-    /// Creates a watch from a revision, or from a random one.
     fn watch_from(&mut self, from: Option<i64>) -> WatchOp {
         let long_max = self.watches_max() / 2;
         let rng = &mut self.rng;

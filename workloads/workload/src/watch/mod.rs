@@ -14,20 +14,17 @@ mod generator;
 
 pub use generator::WatchGenerator;
 
-use super::{Completion, Definition, Invocation, Phase, Space, WatchPace, Workload, operations};
+use super::{Completion, Definition, Invocation, Phase, Space, WatchPace, Workload, operations, request};
 use crate::{
     driver::{Client, DriverError, WatchStream, revision},
     generator::{Purpose, rng},
 };
-use checker::{
-    history::event::OpError,
-    watch::{Change, WatchOutcome, WatchRequest},
-};
+use checker::watch::{Change, WatchRequest};
 use follow::Until;
 use generator::{Known, lock};
 use proto::etcdserverpb::{
-    CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, WatchCreateRequest,
-    request_op::Request, response_op::Response as Answer, watch_create_request::FilterType,
+    CompactionRequest, WatchCreateRequest, request_op::Request, response_op::Response as Answer,
+    watch_create_request::FilterType,
 };
 use serde_json::{Value, json};
 use std::{
@@ -58,13 +55,11 @@ pub struct Watch {
     space: Space,
     known: Arc<Mutex<Known>>,
     pace: WatchPace,
-    /// Whether the workload compacts the store.
     compacts: bool,
     /// Set when watches must end.
     ending: Arc<watch::Sender<bool>>,
 }
 
-/// An operation of the workload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WatchOp {
     /// Writes several keys at one revision.
@@ -73,7 +68,6 @@ pub enum WatchOp {
     Watch {
         /// The range and the start revision.
         asked: WatchRequest,
-        /// Duration.
         window: Duration,
         /// Whether to request progress notifications.
         progress: bool,
@@ -99,7 +93,6 @@ impl Watch {
     }
 }
 
-/// A watch of all keys of the workload.
 fn everything() -> WatchRequest {
     WatchRequest { key: "w".into(), end: "x".into(), ..WatchRequest::default() }
 }
@@ -146,43 +139,36 @@ impl Workload for Watch {
                 if let Ok(seen) = &seen {
                     self.ended(asked, seen);
                 }
-                completed(seen)
+                Completion::of_read(seen.map(|seen| json!(seen)))
             }
-            WatchOp::Final(asked) => completed(self.last(asked, client).await),
+            WatchOp::Final(asked) => {
+                Completion::of_read(self.last(asked, client).await.map(|seen| json!(seen)))
+            }
         }
-    }
-}
-
-fn completed(seen: Result<WatchOutcome, DriverError>) -> Completion {
-    match seen {
-        Ok(seen) => Completion::Ok { value: json!(seen), rev: None },
-        Err(error) => Completion::of_read_error(&error),
     }
 }
 
 impl Watch {
     async fn write(&self, acts: &[Change], client: &mut Client) -> Completion {
-        let requests = acts.iter().map(|act| self.request(act)).collect();
+        let txn = request::txn(Vec::new(), acts.iter().map(|act| self.request(act)));
         // A single write uses a plain request or a transaction, with equal probability. Several writes use a
         // transaction.
         let answer = match acts {
             [Change::Put { key, value }] => client
-                .put(self.put(key, *value))
+                .put(request::put(&self.space.key(key), value))
                 .await
                 .and_then(|answer| Ok((vec![true], revision(answer.header.as_ref())?))),
             [Change::Delete { key }] => client
-                .delete_range(self.delete(key))
+                .delete_range(request::delete(&self.space.key(key)))
                 .await
                 .and_then(|answer| Ok((vec![answer.deleted > 0], revision(answer.header.as_ref())?))),
-            _ => client.txn(TxnRequest { success: requests, ..TxnRequest::default() }).await.and_then(
-                |answer| {
-                    let changed = answer.responses.iter().map(|response| match &response.response {
-                        Some(Answer::ResponseDeleteRange(deleted)) => deleted.deleted > 0,
-                        _ => true,
-                    });
-                    Ok((changed.collect(), revision(answer.header.as_ref())?))
-                },
-            ),
+            _ => client.txn(txn).await.and_then(|answer| {
+                let changed = answer.responses.iter().map(|response| match &response.response {
+                    Some(Answer::ResponseDeleteRange(deleted)) => deleted.deleted > 0,
+                    _ => true,
+                });
+                Ok((changed.collect(), revision(answer.header.as_ref())?))
+            }),
         };
         match answer {
             Ok((changed, rev)) => {
@@ -199,21 +185,11 @@ impl Watch {
         }
     }
 
-    fn put(&self, key: &str, value: i64) -> PutRequest {
-        let (key, value) = (self.space.key(key).into(), value.to_string().into());
-        PutRequest { key, value, ..PutRequest::default() }
-    }
-
-    fn delete(&self, key: &str) -> DeleteRangeRequest {
-        DeleteRangeRequest { key: self.space.key(key).into(), ..DeleteRangeRequest::default() }
-    }
-
-    fn request(&self, act: &Change) -> RequestOp {
-        let request = match act {
-            Change::Put { key, value } => Request::RequestPut(self.put(key, *value)),
-            Change::Delete { key } => Request::RequestDeleteRange(self.delete(key)),
-        };
-        RequestOp { request: Some(request) }
+    fn request(&self, act: &Change) -> Request {
+        match act {
+            Change::Put { key, value } => Request::RequestPut(request::put(&self.space.key(key), value)),
+            Change::Delete { key } => Request::RequestDeleteRange(request::delete(&self.space.key(key))),
+        }
     }
 }
 
@@ -232,9 +208,4 @@ pub(super) async fn deletions(
         ..WatchCreateRequest::default()
     };
     client.watch(create).await
-}
-
-/// The outcome of an operation on a lease that had no effect.
-pub(super) fn failed(kind: &str, text: &str) -> Completion {
-    Completion::Fail(OpError { kind: kind.into(), text: text.into() })
 }

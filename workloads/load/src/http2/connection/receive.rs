@@ -14,7 +14,6 @@ use ::http2::frame::{self, HEAD_BYTES, Head, PAYLOAD_BYTES_MAX, flag, kind};
 const REOPEN_AT: u32 = 2;
 /// Maximum size of a header block, in bytes.
 const BLOCK_BYTES_MAX: usize = 64 << 10;
-/// Number of decoded header blocks that are cached.
 const CACHED_HEADERS_MAX: usize = 8;
 
 impl<T> Connection<T> {
@@ -215,7 +214,6 @@ impl<T> Connection<T> {
         Ok(headers)
     }
 
-    /// Ends a call, and reports its outcome.
     fn finish(&mut self, at: usize, each: &mut impl FnMut(T, Result<Answer, Failure>)) {
         let outcome = |stream: &Stream<T>| match stream.headers {
             ResponseHeaders { grpc: Some(0), http: Some(200) } if stream.is_complete() => Ok(stream.answer()),

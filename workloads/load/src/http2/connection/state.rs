@@ -11,9 +11,7 @@ use ::http2::{
 };
 use std::collections::VecDeque;
 
-/// Flow-control window of a stream, in bytes.
 pub(super) const STREAM_WINDOW_BYTES: u32 = 16 << 20;
-/// Flow-control window of the connection, in bytes.
 pub(super) const CONNECTION_WINDOW_BYTES: u32 = 1 << 30;
 /// Payload of the reset of a cancelled call. Source: section 7.
 pub(super) const CANCEL: [u8; 4] = [0, 0, 0, 8];
@@ -35,7 +33,6 @@ pub(super) struct PartialHeaders {
     pub(super) block: Vec<u8>,
 }
 
-/// A cached header block with its decoded meaning.
 #[derive(Debug)]
 pub(super) struct CachedHeaders {
     pub(super) block: Vec<u8>,

@@ -7,14 +7,12 @@ const MESSAGE_HEAD_BYTES: usize = 4 << 10;
 /// Size of the prefix of a gRPC message: a compression flag and the length.
 pub(super) const PREFIX_BYTES: usize = 5;
 
-/// The relevant fields of a header block.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct ResponseHeaders {
     pub(super) http: Option<u16>,
     pub(super) grpc: Option<u32>,
 }
 
-/// An in-flight call.
 #[derive(Debug)]
 pub(super) struct Stream<T> {
     pub(super) token: T,
@@ -31,7 +29,6 @@ pub(super) struct Stream<T> {
 }
 
 impl<T> Stream<T> {
-    /// The state of a call that was just sent.
     pub(super) fn new(token: T) -> Stream<T> {
         Stream {
             token,
@@ -85,7 +82,6 @@ impl<T> Stream<T> {
         }
     }
 
-    /// Whether exactly one complete message has arrived.
     pub(super) fn is_complete(&self) -> bool {
         self.expected > 0 && self.received == self.expected && !self.malformed
     }

@@ -14,7 +14,6 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::{collections::VecDeque, iter::repeat_n, ops::Range, time::Duration};
 
-/// Number of random steps.
 const STEPS: Range<usize> = 20..80;
 /// Number of writes of unknown outcome after which an episode only reads.
 const DOUBTS_MAX: u32 = 3;
@@ -58,12 +57,9 @@ impl Episode {
         steps.extend(repeat_n(Step::Random, rng.random_range(STEPS)));
         let mut episode = Episode { number, names, scope, rng, themes, steps, doubts: 0, begun: now };
         let (reads, removals) = (episode.read_all(), episode.remove_all());
-        let last = reads
-            .into_iter()
-            .map(Step::Call)
-            .chain([Step::Restore])
-            .chain(removals.into_iter().map(Step::Call));
-        episode.steps.extend(last);
+        episode.steps.extend(reads.into_iter().map(Step::Call));
+        episode.steps.push_back(Step::Restore);
+        episode.steps.extend(removals.into_iter().map(Step::Call));
         episode
     }
 

@@ -11,7 +11,6 @@ const FORGED_FROM_END: usize = 12;
 
 #[derive(Default)]
 pub(super) struct Knowledge {
-    /// Whether calls have enabled authentication.
     pub is_auth_on: bool,
     pub root_token: Option<u64>,
     /// The numbers of the tokens of this episode's users, and of earlier tokens of `root`.

@@ -16,14 +16,12 @@ pub(super) struct Method {
     pub response: &'static [Field],
 }
 
-/// The method with this name in a history.
 pub(super) fn method(name: &str) -> Method {
     let found = Signature::all().iter().find(|method| method.name == name);
     let found = found.unwrap_or_else(|| panic!("the workload calls {name}, which the definitions lack"));
     Method { path: found.path, request: fields(found.request), response: fields(found.response) }
 }
 
-/// Encodes a message that the workload has drawn.
 pub(super) fn encode(of: &[Field], message: &Value) -> Vec<u8> {
     let mut bytes = Vec::new();
     for (name, value) in message.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null()) {

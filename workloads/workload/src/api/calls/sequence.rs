@@ -19,7 +19,6 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::{ops::RangeInclusive, time::Duration};
 
-/// Number of steps in a turn.
 const STEPS: RangeInclusive<u32> = 2..=8;
 /// Time after which a call counts as waiting, and the call that releases it is sent.
 const PATIENCE: Duration = Duration::from_millis(60);
@@ -38,7 +37,6 @@ pub(super) struct Sequence {
     episode: Option<Episode>,
     knowledge: Knowledge,
     global_doubts: u32,
-    /// Number of writes so far.
     writes: u64,
     /// Whether ballast has an unknown outcome. A second one in flight could fill the store beyond its quota.
     is_ballast_in_doubt: bool,

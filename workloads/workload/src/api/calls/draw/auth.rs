@@ -95,10 +95,8 @@ impl Draw<'_> {
         match self.below(40) {
             0..3 => {
                 let options = self.one_in(3).then(|| json!({ "no_password": self.one_in(2) }));
-                Call::new(
-                    "UserAdd",
-                    json!({ "name": user, "password": self.pick(&PASSWORDS), "options": options }),
-                )
+                let request = json!({ "name": user, "password": self.pick(&PASSWORDS), "options": options });
+                Call::new("UserAdd", request)
             }
             3 => Call::new("UserDelete", json!({ "name": user })),
             4..6 => {

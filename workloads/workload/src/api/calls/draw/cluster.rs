@@ -123,9 +123,7 @@ impl Draw<'_> {
             _ => format!("{major}.{}{}", minor - 1, self.pick(&["", ".0"])),
         };
         let enable = if self.scope.simulated { "ENABLE" } else { "VALIDATE" };
-        Call::new(
-            "Downgrade",
-            json!({ "action": self.pick(&["VALIDATE", enable, "CANCEL"]), "version": version }),
-        )
+        let request = json!({ "action": self.pick(&["VALIDATE", enable, "CANCEL"]), "version": version });
+        Call::new("Downgrade", request)
     }
 }

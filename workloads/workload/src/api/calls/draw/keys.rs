@@ -6,7 +6,6 @@ use serde_json::{Value, json};
 
 /// TTLs in s that outlast an episode.
 const TTLS_S: [i64; 2] = [3_600, 7_200];
-/// etcd's `MaxLeaseTTL`, in s.
 const TTL_S_MAX: i64 = 9_000_000_000;
 /// One more than etcd's default limit of the operations in a transaction.
 const TOO_MANY_OPS: usize = 129;
@@ -26,7 +25,6 @@ impl Draw<'_> {
         format!("v{}", self.below(1_000))
     }
 
-    /// A key or a range.
     pub(super) fn span(&mut self) -> Value {
         let first = self.below(KEYS);
         match self.below(12) {
@@ -94,10 +92,9 @@ impl Draw<'_> {
             // Another store may have other limits.
             3 if self.scope.own_store => {
                 let branch = self.pick(&["success", "failure"]);
-                Call::new(
-                    "Txn",
-                    json!({ branch: vec![json!({ "request_range": { "key": key } }); TOO_MANY_OPS] }),
-                )
+                let request =
+                    json!({ branch: vec![json!({ "request_range": { "key": key } }); TOO_MANY_OPS] });
+                Call::new("Txn", request)
             }
             // A simulated connection may carry only a few bytes at a time.
             4 if self.scope.alone && !self.scope.simulated => {
