@@ -35,7 +35,9 @@ def prepared(run: Run, folder: Path, lane: int) -> Iterator[tuple[list[str], dic
         return
     image = f'image = "{os.environ["IMAGE"]}"\n' if run.hosts in ("containers", "pods") else ""
     text = (HERE / "store.toml").read_text()
-    (source / "store.toml").write_text(image + text)
+    # The stores that cheat write to the shared folder, which is root's.
+    user = 'user = "root"\n' if run.hosts == "ssh" else ""
+    (source / "store.toml").write_text(image + user + text)
     flags = ["--system-file", str(source / "store.toml"), *nodes, *(f"--env={name}={value}" for name, value in variables.items())]
     if run.hosts == "ssh":
         names = ",".join(f"h{3 * lane + node + 1}" for node in range(run.nodes))

@@ -38,7 +38,7 @@ TABLE = [
     Row("vanish-one", 2, f"program {LINKED}", "bypass", UNNOTICED, "program", "partition-one"),
     Row("partition-one", 2, f"program {LINKED} statefulset", "bypass", "sent nothing over the cut links"),
     Row("client-one", 1, f"program {LINKED}", "bypass", "its port was blocked", "program"),
-    Row("packet-duplicate", 2, "netns", "bypass", "sent nothing over the disturbed links"),
+    Row("packet-duplicate", 2, "netns ssh", "bypass", "sent nothing over the disturbed links"),
     Row("message-repeat", 2, "program", "bypass", "no message between the nodes"),
     Row("syscall-failed-sync", 1, "program local netns", "bypass", "no such call"),
     Row("disk-power-loss-all", 1, "program netns containers ssh", "elsewhere", "changed no data file", "", "kill-one"),

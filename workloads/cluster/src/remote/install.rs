@@ -109,7 +109,13 @@ impl Shell {
 
     async fn provide(&self, program: &Program, name: &str) -> Result<Found, RemoteError> {
         let seen = self.run(&format!("{LOOK}{CACHES}"), &[&program.checksum, name], b"").await?;
-        let (machine, own) = (marked(&seen, "assay-machine").unwrap_or_default(), marked(&seen, "assay-own"));
+        let Some(machine) = marked(&seen, "assay-machine") else {
+            return Err(self.error(
+                "the login does not run commands",
+                "check the shell's startup files, and any forced command",
+            ));
+        };
+        let own = marked(&seen, "assay-own");
         if let Some(path) = marked(&seen, "assay-same") {
             return Ok(Found::Same(path));
         }

@@ -12,6 +12,8 @@ use tokio::{
 
 /// The default limit is 10.
 static AT_ONCE: Semaphore = Semaphore::const_new(8);
+/// Words of `ssh` for a connection that the server has dropped. They differ between versions.
+const DROPPED: [&str; 3] = ["_exchange_identification", "Connection closed by", "Connection reset by"];
 const RETRIES_MAX: u32 = 7;
 /// It doubles with each retry.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
@@ -28,9 +30,9 @@ impl Login {
         Login { _turn: AT_ONCE.acquire().await.expect("it is never closed"), retries: 0 }
     }
 
-    /// Whether to try again after this output of `ssh`; it pauses first. Before the key exchange no command has run.
+    /// Whether to try again after this output of `ssh`; it pauses first.
     pub async fn retries(&mut self, output: &str) -> bool {
-        let retries = output.contains("_exchange_identification") && self.retries < RETRIES_MAX;
+        let retries = DROPPED.iter().any(|words| output.contains(words)) && self.retries < RETRIES_MAX;
         if retries {
             let jitter = 1.0 + f64::from(RandomState::new().hash_one(0) as u8) / 256.0;
             sleep(FIRST_PAUSE.mul_f64(jitter) * (1 << self.retries)).await;

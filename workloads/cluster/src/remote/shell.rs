@@ -8,6 +8,7 @@ use std::{
     os::unix::process::CommandExt,
     path::{Path, PathBuf},
     process::{Command, Stdio},
+    sync::LazyLock,
     time::Duration,
 };
 use tokio::{
@@ -33,6 +34,17 @@ const SSH_OPTIONS: [&str; 8] = [
     "ControlMaster=no",
     "LogLevel=ERROR",
 ];
+
+/// The same, but unknown to older versions of `ssh`.
+static NEWER_OPTIONS: LazyLock<&[&str]> = LazyLock::new(|| {
+    const ALL: &[&str] =
+        &["-o", "StdinNull=no", "-o", "SessionType=default", "-o", "ForkAfterAuthentication=no"];
+    if Command::new("ssh").args(ALL).arg("-V").output().is_ok_and(|ended| ended.status.success()) {
+        ALL
+    } else {
+        &[]
+    }
+});
 
 /// Words of OpenSSH's messages, each with the remedy.
 const SSH_REMEDIES: [(&str, &str); 7] = [
@@ -82,6 +94,7 @@ impl Shell {
         let mut prefix: Vec<OsString> = vec!["ssh".into()];
         prefix.extend(config.into_iter().flat_map(|config| ["-F".into(), config.into()]));
         prefix.extend(SSH_OPTIONS.into_iter().flat_map(|option| ["-o".into(), option.into()]));
+        prefix.extend(NEWER_OPTIONS.iter().map(OsString::from));
         prefix.extend(["--".into(), host.into()]);
         Ok(Shell { name: host.to_owned(), prefix, is_ssh: true, config: config.map(Path::to_owned) })
     }

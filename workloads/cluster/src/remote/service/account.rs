@@ -65,6 +65,14 @@ impl Account {
         unsafe { command.pre_exec(change) }
     }
 
+    /// Names the user, if a failure's output points to missing rights and does not name it yet.
+    pub(super) fn hint(&self, output: &str) -> Option<String> {
+        let hint = format!("(it ran as `{}`; the key `user` of a system file names another user)", self.name);
+        let is_denied =
+            ["ermission denied", "not permitted", ": not found"].iter().any(|words| output.contains(words));
+        (is_denied && !self.uid.is_root() && !output.contains(&hint)).then_some(hint)
+    }
+
     pub(super) fn give(&self, path: &Path) -> io::Result<()> {
         std::os::unix::fs::lchown(path, Some(self.uid.as_raw()), Some(self.gid.as_raw()))
     }

@@ -14,6 +14,7 @@ use crate::{
         work::{Storage, Work},
     },
     local::Plain,
+    process::log_tail,
     testbed::{Hosts, Launch, Process, Script, Server},
 };
 use serde_json::{Value, json};
@@ -21,7 +22,7 @@ use std::{
     collections::BTreeMap,
     env,
     fs::{self, File},
-    io::{self, Read, Seek, SeekFrom},
+    io::{self, Read, Seek, SeekFrom, Write},
     net::SocketAddr,
     os::unix::net::UnixDatagram,
     path::{Path, PathBuf},
@@ -149,7 +150,10 @@ impl OwnNode {
             }
             self.hosts.spawn(self.node.index, command)
         };
-        script.run(spawn).await
+        script.run(spawn).await.map_err(|why| match account.as_ref().and_then(|account| account.hint(&why)) {
+            Some(hint) => format!("{why} {hint}"),
+            None => why,
+        })
     }
 
     fn process(&self, role: Role) -> (&Node, &Mutex<Process>) {
@@ -191,6 +195,13 @@ impl OwnNode {
         let mut server = server.lock().await;
         if expects_end {
             server.expect_end();
+        }
+        if matches!(server.state().await, ProcessState::Exited { .. })
+            && let Some(hint) =
+                self.home.account.as_ref().and_then(|account| account.hint(&log_tail(&node.log)))
+        {
+            // The log explains the server's end also without it.
+            let _ = File::options().append(true).open(&node.log).and_then(|mut log| writeln!(log, "{hint}"));
         }
         let value = match action {
             Action::State => json!(server.state().await),
