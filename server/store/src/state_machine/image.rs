@@ -29,6 +29,9 @@ pub(super) const KIND_RECORDS: u8 = 2;
 pub(super) const KIND_END: u8 = 3;
 /// Size of a chunk's header in bytes.
 pub(super) const HEADER_LEN: usize = 15;
+/// The most bytes that image files and the frames between peers hold at once. A longer chunk, which has a huge value or
+/// very many users or leases, is cut into pieces of this size and a rest.
+const PIECE_BYTES: usize = (64 << 20) - 1;
 
 /// An image that is being written. While it exists, superseded versions are not freed.
 #[derive(Debug)]
@@ -37,6 +40,8 @@ pub struct Image {
     kv: Pinned,
     number: u32,
     stage: Stage,
+    /// The pieces of the last chunk that were not returned yet.
+    rest: Vec<u8>,
 }
 
 #[derive(Debug)]
@@ -71,7 +76,7 @@ impl StateMachine {
             put_i64(&mut head, id);
             put_i64(&mut head, lease.ttl_s);
         }
-        Image { applied: self.applied, kv, number: 0, stage: Stage::Head(head) }
+        Image { applied: self.applied, kv, number: 0, stage: Stage::Head(head), rest: Vec::new() }
     }
 
     /// The part of the state beside keys and leases.
@@ -93,11 +98,21 @@ impl StateMachine {
 
     /// Returns the next chunk, or `None` after the last one. A chunk has about `max_bytes`; only its last record may
     /// exceed that. The time is proportional to `max_bytes`, and to the number of keys in between that were created
-    /// since the image began.
+    /// since the image began. A chunk of 64 MiB or more is returned in pieces.
     ///
     /// # Panics
     /// If the image was begun on another state, for example on one that this state has replaced.
     pub fn image_chunk(&self, image: &mut Image, max_bytes: usize) -> Option<Vec<u8>> {
+        let mut piece = if image.rest.is_empty() {
+            self.whole_chunk(image, max_bytes)?
+        } else {
+            mem::take(&mut image.rest)
+        };
+        image.rest = piece.split_off(piece.len().min(PIECE_BYTES));
+        Some(piece)
+    }
+
+    fn whole_chunk(&self, image: &mut Image, max_bytes: usize) -> Option<Vec<u8>> {
         match mem::replace(&mut image.stage, Stage::Records) {
             Stage::Head(head) => {
                 Some(image.chunk(KIND_HEAD, Vec::with_capacity(HEADER_LEN + head.len()), &head))
@@ -134,6 +149,13 @@ impl StateMachine {
     pub fn end_image(&self, image: Image) {
         drop(image);
     }
+}
+
+/// Whether these are the first pieces of a chunk, but not all.
+pub(super) fn lacks_pieces(bytes: &[u8]) -> bool {
+    let Some(&[.., a, b, c, d]) = bytes.first_chunk::<HEADER_LEN>() else { return false };
+    bytes.len().is_multiple_of(PIECE_BYTES)
+        && bytes.len() - HEADER_LEN < u32::from_le_bytes([a, b, c, d]) as usize
 }
 
 impl Image {

@@ -2,7 +2,7 @@
 
 use super::{
     StateMachine,
-    image::{KIND_END, KIND_HEAD, KIND_RECORDS, MAGIC, VERSION},
+    image::{KIND_END, KIND_HEAD, KIND_RECORDS, MAGIC, VERSION, lacks_pieces},
 };
 use crate::{
     alarm::Alarms,
@@ -67,6 +67,8 @@ impl From<Malformed> for RestoreError {
 pub struct Restore {
     number: u32,
     stage: Stage,
+    /// The first pieces of a long chunk.
+    pieces: Vec<u8>,
 }
 
 #[derive(Debug, Default)]
@@ -109,12 +111,24 @@ impl Restore {
         Restore::default()
     }
 
-    /// Reads the next bytes of the image: one or several complete chunks.
+    /// Reads the next bytes of the image: one or several complete chunks, or the next piece of a long one.
     ///
     /// # Errors
     /// If the bytes are invalid. They are not trusted: no input causes a panic, or takes more memory than a small
     /// multiple of its length.
     pub fn push(mut self, chunks: &[u8]) -> Result<Restore, RestoreError> {
+        if self.pieces.is_empty() && !lacks_pieces(chunks) {
+            return self.take_chunks(chunks);
+        }
+        self.pieces.extend_from_slice(chunks);
+        if lacks_pieces(&self.pieces) {
+            return Ok(self);
+        }
+        let chunk = std::mem::take(&mut self.pieces);
+        self.take_chunks(&chunk)
+    }
+
+    fn take_chunks(mut self, chunks: &[u8]) -> Result<Restore, RestoreError> {
         let mut reader = Reader::new(chunks);
         loop {
             self.stage = self.take_chunk(&mut reader)?;

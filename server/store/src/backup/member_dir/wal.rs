@@ -13,8 +13,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Maximum size of a record in bytes. etcd refuses larger ones too.
-const RECORD_BYTES_MAX: u64 = 10 << 20;
 const METADATA: i64 = 1;
 const ENTRY: i64 = 2;
 const CHECKSUM: i64 = 4;
@@ -180,11 +178,11 @@ fn next_record(from: &mut impl Read) -> io::Result<Option<Record>> {
     if len == 0 {
         return Ok(None);
     }
-    if len > RECORD_BYTES_MAX {
-        return Err(io::Error::other("a record is longer than 10 MiB"));
+    // A damaged length must not be allocated.
+    let mut record = Vec::new();
+    if from.take(len + padding).read_to_end(&mut record)? as u64 != len + padding {
+        return Err(io::ErrorKind::UnexpectedEof.into());
     }
-    let mut record = vec![0; (len + padding) as usize];
-    from.read_exact(&mut record)?;
     Record::decode(&record[..len as usize]).map(Some).map_err(io::Error::other)
 }
 

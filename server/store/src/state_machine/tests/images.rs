@@ -43,6 +43,16 @@ fn an_empty_state_has_an_image() {
 }
 
 #[test]
+fn huge_value_is_cut_into_pieces() {
+    let mut state = small();
+    apply(&mut state, &command(Request::Put(put("b", &"v".repeat(65 << 20))))).expect("a put");
+    let pieces = chunks(&state, 1000);
+    assert!(pieces.iter().all(|piece| piece.len() < 64 << 20));
+    assert_eq!(restore(&pieces).expect("an image can be read").kv().hash(), state.kv().hash());
+    assert!(restore(&[&pieces[..2], &pieces[3..]].concat()).is_err(), "a piece is missing");
+}
+
+#[test]
 fn an_image_holds_all_of_the_state() {
     let state = small();
     for max_bytes in [1, 30, 1_000_000] {
