@@ -129,7 +129,10 @@ fn cell(
     clients: usize,
     stop: &AtomicBool,
 ) -> Result<Cell, Failure> {
-    let endpoints = bench::endpoints(cluster)?;
+    let mut endpoints = bench::endpoints(cluster)?;
+    // Few clients share one connection, to the first endpoint. A follower is slower, so an election would decide the ratio.
+    let leader = endpoints.iter().position(|endpoint| runtime.wait_for(endpoint.is_leader()));
+    endpoints.rotate_left(leader.unwrap_or(0));
     let mut bench = spread(endpoints, what, clients)?;
     bench.watched = runtime.wait_for(bench::members(cluster, true));
     let results = measure(&bench, stop)?;
