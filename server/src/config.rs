@@ -19,8 +19,10 @@ pub use values::AuthToken;
 mod transport;
 mod values;
 
-/// Maximum of `--max-request-bytes`: entries must fit into the frames between peers.
-const REQUEST_BYTES_MAX: u64 = 16 << 20;
+/// A larger `--max-request-bytes` is lowered to this: entries must fit into the frames and queues between peers.
+const REQUEST_BYTES_MAX: u64 = 32 << 20;
+/// As in etcd.
+const DEFAULT_PEER_URL: &str = "http://localhost:2380";
 /// Maximum of `--election-timeout` in milliseconds. As in etcd.
 const ELECTION_MS_MAX: u64 = 50_000;
 
@@ -233,7 +235,7 @@ impl Config {
                 0 => CATCH_UP_ENTRIES,
                 entries => entries,
             },
-            max_request_bytes: flags.max_request_bytes as usize,
+            max_request_bytes: flags.max_request_bytes.min(REQUEST_BYTES_MAX) as usize,
             max_txn_ops: flags.max_txn_ops as usize,
             progress_interval: flags.watch_progress_notify_interval,
             slow_after: api::SlowAfter {
@@ -308,11 +310,7 @@ fn check_numbers(flags: &Flags, mistakes: &mut Mistakes) {
         flags.watch_progress_notify_interval >= Duration::from_millis(100),
         "must be at least 100ms",
     );
-    mistakes.check(
-        "max-request-bytes",
-        (1..=REQUEST_BYTES_MAX).contains(&flags.max_request_bytes),
-        &format!("must be from 1 to {REQUEST_BYTES_MAX}"),
-    );
+    mistakes.check("max-request-bytes", flags.max_request_bytes > 0, "must be at least 1");
     mistakes.check("auth-token-ttl", flags.auth_token_ttl > 0, "must be at least 1 (seconds)");
     mistakes.check("bcrypt-cost", (4..=31).contains(&flags.bcrypt_cost), "must be from 4 to 31");
     mistakes.check(
@@ -333,6 +331,14 @@ fn plant(flags: &Flags, mistakes: &mut Mistakes) -> Option<crate::plant::Plant> 
     }
 }
 
+impl InitialCluster {
+    /// The peer URLs that the flags give this member. The default is left out: it names another server on each machine.
+    pub(crate) fn advertised_urls(&self) -> Vec<String> {
+        let urls = self.roster.members.get(&self.id).into_iter().flat_map(|own| &own.peer_urls);
+        urls.filter(|url| *url != DEFAULT_PEER_URL).cloned().collect()
+    }
+}
+
 fn initial_cluster(flags: &Flags, mistakes: &mut Mistakes) -> InitialCluster {
     const FLAG: &str = "initial-cluster";
     let advertised = flags.initial_advertise_peer_urls.as_ref().map(|list| {
@@ -342,7 +348,7 @@ fn initial_cluster(flags: &Flags, mistakes: &mut Mistakes) -> InitialCluster {
     let mut members = match &flags.initial_cluster {
         Some(list) => parse_members(list, mistakes),
         None => {
-            let urls = advertised.clone().unwrap_or_else(|| vec!["http://localhost:2380".into()]);
+            let urls = advertised.clone().unwrap_or_else(|| vec![DEFAULT_PEER_URL.into()]);
             BTreeMap::from([(flags.name.clone(), urls)])
         }
     };
@@ -443,7 +449,7 @@ mod tests {
             "--listen-client-urls=unix://,http://a,ftp://b",
             "--heartbeat-interval=100",
             "--election-timeout=400",
-            "--max-request-bytes=99999999999",
+            "--max-request-bytes=0",
             "--max-txn-ops=0",
             "--log-level=loud",
             "--initial-cluster-state=old",

@@ -9,12 +9,13 @@ use crate::{
     cluster::{Member, Roster},
     error::ApiError,
     lease::{Lessor, Renewal},
-    proto::internal::{LeaseExpire, command::Request},
+    proto::internal::{Command, LeaseExpire, command::Request},
     replica::command,
     state_machine::{Outcome, Response, StateMachine},
     watch::Hub,
 };
 use parking_lot::{Mutex, RwLock};
+use prost::Message as _;
 use raft::types::{LogIndex, Membership, NodeId, Role, Term};
 use std::{
     collections::VecDeque,
@@ -117,7 +118,9 @@ impl Fake {
     }
 
     fn apply(&self, request: Request, principal: Principal) -> Outcome {
-        let command = command(request, principal);
+        // As through a log, so that the state shares no buffer with the request.
+        let encoded = command(request, principal).encode_to_vec();
+        let command = Command::decode(&encoded[..]).map_err(|_| ApiError::Timeout)?;
         let mut state = self.0.state.write();
         state.record_events(self.0.hub.is_watched());
         let index = state.applied().next();

@@ -116,7 +116,7 @@ pub struct Flags {
     )]
     pub snapshot_catchup_entries: u64,
 
-    /// Maximum size of a request in bytes; at most 16 MiB.
+    /// Maximum size of a request in bytes; more than 32 MiB counts as 32 MiB.
     #[arg(long, env = "ETCD_MAX_REQUEST_BYTES", value_name = "BYTES", default_value_t = 1_572_864)]
     pub max_request_bytes: u64,
 

@@ -112,7 +112,9 @@ pub async fn run(config: Config, shutdown: impl Future<Output = ()>) -> Result<(
         tracing::info!(node = %options.id, cluster = options.cluster_id, "a first member of a new cluster");
     }
     let commit = opened.hard_state.commit;
-    let running = Running::start(options, opened, peers, metrics.clone()).map_err(RunError::Start)?;
+    let running =
+        Running::start_at(config.cluster.advertised_urls(), options, opened, peers, metrics.clone())
+            .map_err(RunError::Start)?;
     let (node, mut failure) = (running.node(), running.failure());
 
     let serve = async {

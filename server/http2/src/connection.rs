@@ -20,8 +20,10 @@ pub(super) const HEADER_BYTES_MAX: usize = 64 << 10;
 pub(super) const STREAMS_MAX: usize = 1 << 17;
 /// While more response bytes than this wait for the client's flow-control windows, new requests are refused.
 pub(super) const WAITING_BYTES_MAX: usize = 64 << 20;
-/// Capacity above which the output buffer is shrunk once it is empty.
-const OUT_BYTES_KEPT: usize = 256 << 10;
+/// Capacity above which the output buffer is shrunk once no response waits.
+const OUT_BYTES_KEPT: usize = 16 << 10;
+/// Written bytes above which they are removed from the output buffer. A slow client may never let it become empty.
+const WRITTEN_BYTES_MAX: usize = 256 << 10;
 
 /// A connection error: one of [`code`], and a description.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -198,11 +200,20 @@ impl<T> Connection<T> {
     /// Marks the first `count` bytes of [`to_write`](Self::to_write) as written.
     pub fn written(&mut self, count: usize) {
         self.written += count;
-        if self.written >= self.out.len() {
+        if self.written >= self.out.len().min(WRITTEN_BYTES_MAX) {
+            self.out.drain(..self.written.min(self.out.len()));
             self.written = 0;
-            self.out.clear();
+        }
+        if self.out.is_empty() && self.sendable.is_empty() {
             self.out.shrink_to(OUT_BYTES_KEPT);
         }
+    }
+
+    /// Memory of the buffers and tables in bytes, without the responses that wait for window space.
+    #[doc(hidden)]
+    pub fn buffer_bytes(&self) -> usize {
+        let block = self.partial_block.as_ref().map_or(0, |partial| partial.block.capacity());
+        self.out.capacity() + self.tail.capacity() + block + self.streams.capacity() * size_of::<Stream>()
     }
 
     /// Number of requests whose response is not complete.

@@ -14,6 +14,8 @@ use std::sync::Arc;
 
 /// Number of decoded header blocks in the cache.
 const HEAD_CACHE_MAX: usize = 8;
+/// Maximum size of a header block in the cache, both encoded and decoded, in bytes.
+const CACHED_BYTES_MAX: usize = 4 << 10;
 
 impl<T> Connection<T> {
     /// Takes bytes from the client, split at any point, and appends the resulting events to `events`.
@@ -30,7 +32,9 @@ impl<T> Connection<T> {
             tail.extend_from_slice(bytes);
             let used = self.receive_frames(&tail, events)?;
             tail.drain(..used);
-            self.tail = tail;
+            if !tail.is_empty() {
+                self.tail = tail;
+            }
         }
         self.return_window();
         Ok(())
@@ -226,9 +230,10 @@ impl<T> Connection<T> {
         self.decoder
             .decode(block, |name, value| builder.header(name, value))
             .map_err(|_| compression_error())?;
+        let is_small = builder.bytes.max(block.len()) <= CACHED_BYTES_MAX;
         let Some(request) = builder.request() else { return Ok(None) };
         let head = Arc::new((self.read_head)(request));
-        if self.decoder.changes() == before {
+        if is_small && self.decoder.changes() == before {
             self.head_cache.truncate(HEAD_CACHE_MAX - 1);
             self.head_cache.push_front(CachedHead {
                 block: block.to_vec(),

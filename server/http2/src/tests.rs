@@ -512,3 +512,13 @@ fn limit_of_streams_is_announced() {
     connection.announce_streams_max(7);
     assert!(connection.to_write().ends_with(&[0, 0, 6, kind::SETTINGS, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 7]));
 }
+
+#[test]
+fn output_of_a_client_that_always_lags_stays_small() {
+    let mut server = Client::new().server;
+    for _ in 0..100_000 {
+        server.ping();
+        server.written(server.to_write().len() - 1);
+    }
+    assert!(server.buffer_bytes() < 1 << 20);
+}

@@ -131,6 +131,9 @@ impl ApiError {
     /// The operations of a transaction would visit too many keys. It had no effect.
     pub const TXN_TOO_COSTLY: ApiError =
         ApiError::Unimplemented("the transaction would visit too many keys: split it, or narrow its ranges");
+    /// A transaction is nested deeper than its command in the log could be decoded. It had no effect.
+    pub const TXN_TOO_DEEP: ApiError =
+        ApiError::Unimplemented("the transaction has more than 48 levels of nested ones: flatten it");
     /// The request was carried out completely, but its response does not fit into the member's memory.
     pub const RESPONSE_DROPPED: ApiError = ApiError::Unimplemented(
         "the request was carried out, but the member has no memory for its response: read the result again",
@@ -156,6 +159,7 @@ pub fn code(error: ApiError) -> Code {
         | ApiError::PermissionNotGiven
         | ApiError::AuthFailed
         | ApiError::InvalidAuthManagement
+        | ApiError::TXN_TOO_DEEP
         | ApiError::AuthOldRevision => Code::InvalidArgument,
         ApiError::Compacted | ApiError::FutureRevision | ApiError::LeaseTtlTooLarge => Code::OutOfRange,
         ApiError::LeaseNotFound | ApiError::MemberNotFound => Code::NotFound,

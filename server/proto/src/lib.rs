@@ -7,6 +7,8 @@
 #[doc(hidden)]
 pub mod bytes_codec;
 pub mod error;
+#[doc(hidden)]
+pub mod items;
 pub mod json;
 mod macros;
 mod operations;

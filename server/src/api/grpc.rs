@@ -1,40 +1,43 @@
 //! The gRPC side of the port: finds the service, counts the call, and formats errors like etcd.
 
 use super::{
-    Api, election, health,
+    Api,
+    account::Account,
+    election,
+    framing::{self, Requests, decode},
+    health,
     lease::keep_alives,
-    memory::{self, REQUEST_COPIES},
-    messages::MessageCounter,
+    memory,
     methods::{self, Call, MethodCounters, SERVED, UNARY},
     operations::{self, Format},
     range_stream::range_stream,
     status,
     streams::End,
-    watch::{Outgoing, WatchService},
+    watch::Session,
 };
-use crate::{
-    backend::Backend,
-    proto::{
-        bytes_codec::BytesCodec,
-        etcdserverpb::{
-            LeaseKeepAliveRequest, LeaseKeepAliveResponse, RangeRequest, RangeStreamResponse,
-            SnapshotRequest, SnapshotResponse, WatchRequest,
-        },
-        health::{HealthCheckRequest, HealthCheckResponse},
-        v3electionpb::{LeaderRequest, LeaderResponse},
-    },
-};
+use crate::backend::Backend;
 use bytes::Bytes;
-use futures_util::StreamExt as _;
-use http::{HeaderMap, Request, Response, header::CONTENT_TYPE};
-use http_body_util::{BodyExt as _, BodyStream, StreamBody};
+use futures_util::{
+    Stream, StreamExt as _, TryStreamExt as _,
+    stream::{self, BoxStream},
+};
+use http::{HeaderMap, HeaderValue, Request, Response, header::CONTENT_TYPE};
 use hyper::body::Frame;
-use parking_lot::Mutex;
-use std::{error::Error, sync::Arc};
+use prost::{Message, Name};
+use std::{
+    error::Error,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll},
+};
 use store::pool::Claim;
-use tonic::{Status, Streaming, body::Body};
-use tonic_prost::ProstCodec;
-use tower::service_fn;
+use tonic::{Status, body::Body};
+
+/// Size in bytes up to which the ready messages of a stream are passed to the connection together.
+const BATCH_BYTES: usize = 32 << 10;
+
+/// Encoded messages, each with its prefix.
+type Messages = BoxStream<'static, Result<Vec<u8>, Status>>;
 
 /// All gRPC services.
 #[derive(Debug)]
@@ -48,10 +51,6 @@ impl<B: Backend> Grpc<B> {
         Grpc { api: Arc::clone(api), counters: Arc::new(MethodCounters::logging(api.limits().slow_after)) }
     }
 
-    pub(crate) fn close(&self) {
-        self.api.close();
-    }
-
     pub(crate) async fn call<R>(&self, request: Request<R>) -> Response<Body>
     where
         R: hyper::body::Body<Data = Bytes> + Send + 'static,
@@ -61,140 +60,136 @@ impl<B: Backend> Grpc<B> {
             return status::unknown(request.uri().path()).into_http();
         };
         let mut call = self.counters.start(at);
-        let admitted = self.api.admit(&SERVED[at], wants_leader(request.headers()));
-        let call_bytes = memory::call_bytes(request.headers());
-        let claim = match admitted.and_then(|()| self.api.pool.claim(call_bytes)) {
-            Ok(claim) => Arc::new(Mutex::new(claim)),
-            Err(error) => {
-                call.code = crate::error::code(error);
-                return Status::from(error).into_http();
+        // A single body type; otherwise every method would be compiled for each type.
+        match self.start(at, request.map(Body::new)).await {
+            Ok((messages, _claim)) => {
+                let account = self.api.account();
+                let body = Responses { at, messages: Some(messages), status: None, call, account, _claim };
+                let mut response = Response::new(Body::new(body));
+                response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+                response
             }
-        };
-        let streams = SERVED[at].kind != UNARY;
-        if !streams {
-            self.counters.add_received(at, 1);
+            Err(refusal) => {
+                call.code = refusal.code();
+                refusal.into_http()
+            }
         }
-        let request = request.map(|body| self.count_request(at, call_bytes, Arc::clone(&claim), body));
-        let response = if streams {
-            self.stream(SERVED[at].path, request).await
-        } else {
-            let api = &self.api;
-            let operation = service_fn(move |request: tonic::Request<Bytes>| async move {
-                operations::unary(api, SERVED[at].path, Format::Protobuf, request.get_ref())
-                    .await
-                    .map(tonic::Response::new)
-            });
-            self.framing(BytesCodec::default()).unary(operation, request).await
-        };
-        // Only errors carry their status in the headers.
-        let Some(refusal) = Status::from_header_map(response.headers()) else {
-            return response.map(|body| self.count_response(call, streams, claim, body));
-        };
-        let refusal = status::reword(refusal, self.api.limits().max_message_bytes());
-        call.code = refusal.code();
-        refusal.into_http()
     }
 
-    /// Serves a method that streams requests or responses.
-    async fn stream(&self, path: &str, request: Request<Body>) -> Response<Body> {
+    async fn start(&self, at: usize, request: Request<Body>) -> Result<(Messages, Claim), Status> {
         let api = &self.api;
-        match path {
+        let wants_leader = wants_leader(request.headers());
+        api.admit(&SERVED[at], wants_leader)?;
+        if let Some(encoding) = compression(request.headers()) {
+            return Err(status::compressed(encoding));
+        }
+        let claim = api.pool.claim(memory::call_bytes(request.headers()))?;
+        let requests = Requests::new(request.into_body(), api.limits().max_message_bytes(), api.account());
+        let end = || End::new(api, wants_leader);
+        let messages = match SERVED[at].path {
             "/etcdserverpb.Watch/Watch" => {
-                // The responses are assembled from parts that are already encoded.
-                let codec = ProstCodec::<Outgoing, WatchRequest>::default();
-                self.framing(codec).streaming(WatchService(Arc::clone(api)), request).await
+                encoded(Session::new(Arc::clone(api), self.counted(at, requests), end()).into_stream())
             }
             "/etcdserverpb.Lease/LeaseKeepAlive" => {
-                let codec = ProstCodec::<LeaseKeepAliveResponse, _>::default();
-                let renew =
-                    service_fn(move |request: tonic::Request<Streaming<LeaseKeepAliveRequest>>| async move {
-                        let end = End::of(api, request.metadata());
-                        Ok(tonic::Response::new(keep_alives(Arc::clone(api), request.into_inner(), end)))
-                    });
-                self.framing(codec).streaming(renew, request).await
+                encoded(keep_alives(Arc::clone(api), self.counted(at, requests), end()))
             }
-            "/etcdserverpb.KV/RangeStream" => {
-                let codec = ProstCodec::<RangeStreamResponse, _>::default();
-                let read = service_fn(move |request: tonic::Request<RangeRequest>| async move {
-                    Ok(tonic::Response::new(range_stream(Arc::clone(api), request.into_inner()).await?))
-                });
-                self.framing(codec).server_streaming(read, request).await
+            path => {
+                self.counters.add_received(at, 1);
+                self.respond(path, requests.single().await?, end).await?
             }
-            "/v3electionpb.Election/Observe" => {
-                let codec = ProstCodec::<LeaderResponse, _>::default();
-                let observe = service_fn(move |request: tonic::Request<LeaderRequest>| async move {
-                    let end = End::of(api, request.metadata());
-                    Ok(tonic::Response::new(election::observe(api, request.get_ref(), end)))
-                });
-                self.framing(codec).server_streaming(observe, request).await
+        };
+        Ok((messages, claim))
+    }
+
+    /// Serves a method that takes a single request.
+    async fn respond(
+        &self,
+        path: &str,
+        request: Bytes,
+        end: impl FnOnce() -> End,
+    ) -> Result<Messages, Status> {
+        let api = &self.api;
+        Ok(match path {
+            "/etcdserverpb.KV/RangeStream" => encoded(range_stream(Arc::clone(api), decode(request)?).await?),
+            "/v3electionpb.Election/Observe" => encoded(election::observe(api, &decode(request)?, end())),
+            "/etcdserverpb.Maintenance/Snapshot" => encoded(api.snapshot_stream().await?),
+            "/grpc.health.v1.Health/Watch" => encoded(health::watch(api, &decode(request)?)),
+            _ => stream::iter([Ok(operations::unary(api, path, Format::Protobuf, &request).await?)]).boxed(),
+        })
+    }
+
+    fn counted<T: Message + Name + Default>(
+        &self,
+        at: usize,
+        requests: Requests,
+    ) -> impl Stream<Item = Result<T, Status>> + Send + Unpin + use<B, T> {
+        let counters = Arc::clone(&self.counters);
+        requests.into_stream().inspect_ok(move |_| counters.add_received(at, 1))
+    }
+}
+
+fn encoded<T: Message>(responses: impl Stream<Item = Result<T, Status>> + Send + 'static) -> Messages {
+    responses.map(|response| Ok(framing::encode(&response?))).boxed()
+}
+
+/// The body of a response. Its parts count as the connection's backlog; a part that does not fit ends the call.
+struct Responses {
+    /// Index of the method in [`SERVED`].
+    at: usize,
+    /// `None` after the last one.
+    messages: Option<Messages>,
+    /// The outcome, from the last message until the trailers are sent.
+    status: Option<Status>,
+    call: Call,
+    account: Account,
+    _claim: Claim,
+}
+
+impl Responses {
+    fn end(&mut self, status: Status) {
+        self.messages = None;
+        self.call.code = status.code();
+        self.status = Some(status);
+    }
+
+    fn take_ready(&mut self, cx: &mut Context<'_>) -> Vec<u8> {
+        let mut batch = Vec::new();
+        while batch.len() < BATCH_BYTES
+            && let Some(messages) = &mut self.messages
+            && let Poll::Ready(next) = messages.poll_next_unpin(cx)
+        {
+            match next.unwrap_or_else(|| Err(Status::ok(""))).inspect(|_| self.call.add_sent(1)) {
+                Ok(message) if batch.is_empty() => batch = message,
+                Ok(message) => batch.extend(message),
+                Err(status) => self.end(status),
             }
-            "/etcdserverpb.Maintenance/Snapshot" => {
-                let codec = ProstCodec::<SnapshotResponse, _>::default();
-                let snapshot = service_fn(move |_: tonic::Request<SnapshotRequest>| async move {
-                    Ok(tonic::Response::new(api.snapshot_stream().await?))
-                });
-                self.framing(codec).server_streaming(snapshot, request).await
-            }
-            "/grpc.health.v1.Health/Watch" => {
-                let codec = ProstCodec::<HealthCheckResponse, _>::default();
-                let watch = service_fn(move |request: tonic::Request<HealthCheckRequest>| async move {
-                    Ok(tonic::Response::new(health::watch(api, request.get_ref())))
-                });
-                self.framing(codec).server_streaming(watch, request).await
-            }
-            _ => status::unknown(path).into_http(),
         }
+        batch
     }
+}
 
-    fn framing<C: tonic::codec::Codec>(&self, codec: C) -> tonic::server::Grpc<C> {
-        tonic::server::Grpc::new(codec).max_decoding_message_size(self.api.limits().max_message_bytes())
-    }
+impl hyper::body::Body for Responses {
+    type Data = Bytes;
+    type Error = Status;
 
-    /// Counts the messages of a request, and raises the call's claim to the largest one. The gRPC library allocates the
-    /// length in a prefix at once, and keeps that buffer.
-    fn count_request<R>(&self, at: usize, call_bytes: usize, claim: Arc<Mutex<Claim>>, body: R) -> Body
-    where
-        R: hyper::body::Body<Data = Bytes> + Send + 'static,
-        R::Error: Into<Box<dyn Error + Send + Sync>> + Send,
-    {
-        let (counters, mut messages) = (Arc::clone(&self.counters), MessageCounter::default());
-        let limit = self.api.limits().max_message_bytes();
-        // A single body type; otherwise every method would be compiled for each type.
-        Body::new(StreamBody::new(BodyStream::new(body).map(move |frame| {
-            let frame = frame.map_err(|error| Status::from_error(error.into()))?;
-            if let Some(bytes) = frame.data_ref() {
-                let ended = messages.count(bytes);
-                if SERVED[at].kind != UNARY {
-                    counters.add_received(at, ended);
-                }
-                claim.lock().grow_to(call_bytes + REQUEST_COPIES * messages.largest.min(limit))?;
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        let batch = self.take_ready(cx);
+        if !batch.is_empty() {
+            match self.account.hold(batch) {
+                Ok(batch) => return Poll::Ready(Some(Ok(Frame::data(batch)))),
+                Err(error) if SERVED[self.at].kind == UNARY => self.end(error.into()),
+                Err(_) => self.end(memory::stream_overloaded()),
             }
-            Ok::<_, Status>(frame)
-        })))
-    }
-
-    /// Counts the messages and the end of a response for the call's metrics, and its parts in the pool until they are
-    /// sent. A part that does not fit ends the call.
-    fn count_response(&self, mut call: Call, streams: bool, claim: Arc<Mutex<Claim>>, body: Body) -> Body {
-        let (pool, mut messages) = (self.api.pool.clone(), MessageCounter::default());
-        Body::new(body.map_frame(move |frame| {
-            let _until_the_end = &claim;
-            let frame = match frame.into_data().map(|bytes| pool.hold(bytes)) {
-                Ok(Ok(bytes)) => {
-                    call.add_sent(messages.count(&bytes));
-                    Frame::data(bytes)
-                }
-                Ok(Err(error)) => {
-                    let status = if streams { memory::stream_overloaded() } else { error.into() };
-                    Frame::trailers(status.into_http::<()>().into_parts().0.headers)
-                }
-                Err(trailers) => trailers,
-            };
-            if let Some(status) = frame.trailers_ref().and_then(Status::from_header_map) {
-                call.code = status.code();
-            }
-            frame
-        }))
+        }
+        if self.messages.is_some() {
+            return Poll::Pending;
+        }
+        let mut trailers = HeaderMap::new();
+        let status = self.status.take();
+        Poll::Ready(status.map(|status| status.add_header(&mut trailers).map(|()| Frame::trailers(trailers))))
     }
 }
 
@@ -202,6 +197,11 @@ impl<B: Backend> Grpc<B> {
 pub(crate) fn is_grpc(headers: &HeaderMap) -> bool {
     let rest = headers.get(CONTENT_TYPE).and_then(|value| value.as_bytes().strip_prefix(b"application/grpc"));
     matches!(rest, Some([] | [b'+' | b';', ..]))
+}
+
+/// The algorithm with which the client compresses its messages.
+pub(super) fn compression(headers: &HeaderMap) -> Option<&HeaderValue> {
+    headers.get("grpc-encoding").filter(|encoding| *encoding != "identity")
 }
 
 /// Whether the client wants an error if there is no leader.

@@ -41,11 +41,12 @@ impl<B: Backend> Api<B> {
             }
             self.backend.read_index().await?;
         }
-        let mut response = {
+        let read = || {
             let state = self.backend.state();
             self.permit_range(&state, &request)?;
-            state.kv().range(&request)?
+            state.kv().range(&request)
         };
+        let mut response = self.read_with_room(read).await?;
         self.complete(&mut response.header);
         Ok(response)
     }
@@ -103,9 +104,12 @@ impl<B: Backend> Api<B> {
             if !is_serializable(&request) {
                 self.backend.read_index().await?;
             }
-            let state = self.backend.state();
-            self.permit_txn(&state, &request)?;
-            state.kv().read_txn(&request)?
+            let read = || {
+                let state = self.backend.state();
+                self.permit_txn(&state, &request)?;
+                state.kv().read_txn(&request)
+            };
+            self.read_with_room(read).await?
         } else {
             match self.propose(Request::Txn(request)).await? {
                 Response::Txn(response) => response,

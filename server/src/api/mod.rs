@@ -10,11 +10,13 @@ use store::pool::Pool;
 use tokens::Tokens;
 use tokio::sync::{Semaphore, watch as watch_channel};
 
+pub(crate) mod account;
 mod auth;
 mod caller;
 mod cluster;
 pub(crate) mod deadline;
 pub(crate) mod election;
+mod framing;
 pub(crate) mod grpc;
 mod header;
 mod health;
@@ -25,7 +27,7 @@ pub(crate) mod lease;
 pub(crate) mod lock;
 pub(crate) mod maintenance;
 pub(crate) mod memory;
-mod messages;
+
 mod methods;
 pub(crate) mod operations;
 mod range_stream;

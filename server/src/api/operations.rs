@@ -1,7 +1,8 @@
 //! The operations with one request and one response, shared by gRPC and the JSON gateway.
 
-use super::{Api, election, health, lock, status};
+use super::{Api, election, framing, health, lock, status};
 use crate::backend::Backend;
+use bytes::Bytes;
 use prost::{Message, Name};
 use proto::json;
 use std::{
@@ -14,6 +15,7 @@ use tonic::Status;
 /// The encoding of a request and its response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Format {
+    /// A response has the prefix of gRPC.
     Protobuf,
     Json,
 }
@@ -33,7 +35,7 @@ pub(crate) fn unary<'a, B: Backend>(
     api: &'a Arc<Api<B>>,
     path: &str,
     format: Format,
-    body: &[u8],
+    body: &Bytes,
 ) -> ResponseFuture<'a> {
     let call = Call { format, body, limit: api.limits().max_message_bytes() };
     match path {
@@ -88,7 +90,7 @@ pub(crate) fn unary<'a, B: Backend>(
 
 struct Call<'b> {
     format: Format,
-    body: &'b [u8],
+    body: &'b Bytes,
     /// Maximum size of a request in bytes.
     limit: usize,
 }
@@ -109,7 +111,7 @@ impl Call<'_> {
         Box::pin(async move {
             let answer = answer.await.map_err(Into::into)?;
             Ok(match format {
-                Format::Protobuf => answer.encode_to_vec(),
+                Format::Protobuf => framing::encode(&answer),
                 Format::Json => json::encode(&answer),
             })
         })
@@ -117,8 +119,7 @@ impl Call<'_> {
 
     fn request<Q: Message + Name + Default>(&self) -> Result<Q, Status> {
         match self.format {
-            Format::Protobuf => Q::decode(self.body)
-                .map_err(|error| status::reword(Status::internal(error.to_string()), self.limit)),
+            Format::Protobuf => framing::decode(self.body.clone()),
             Format::Json => {
                 let request: Q = json::decode(self.body)?;
                 let bytes = request.encoded_len();
@@ -145,7 +146,7 @@ mod tests {
         let api = Arc::new(Api::new(Fake::new(), crate::api::Limits::default()));
         for method in SERVED.iter().filter(|method| method.kind == UNARY) {
             // A field whose length exceeds the message.
-            let refused = unary(&api, method.path, Format::Protobuf, &[0x0a, 0x7f]).await;
+            let refused = unary(&api, method.path, Format::Protobuf, &vec![0x0a, 0x7f].into()).await;
             let refused = refused.expect_err(method.path);
             assert_ne!(refused.code(), Code::Unimplemented, "{}", method.path);
         }

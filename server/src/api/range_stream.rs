@@ -28,16 +28,14 @@ pub(super) async fn range_stream<B: Backend>(
         api.backend.read_index().await?;
     }
     api.permit_range(&api.backend.state(), &request)?;
-    let mut cursor = Some(cursor);
-    Ok(stream::iter(std::iter::from_fn(move || {
-        let mut rest = cursor.take()?;
-        let chunk = rest.next_chunk(api.backend.state().kv(), runtime::batch_size(CHUNK_BYTES));
-        Some(chunk.map_err(Status::from).map(|mut chunk| {
-            match chunk.header {
-                Some(_) => api.complete(&mut chunk.header),
-                None => cursor = Some(rest),
-            }
-            RangeStreamResponse { range_response: Some(chunk) }
-        }))
-    })))
+    Ok(stream::try_unfold(Some((api, cursor)), |state| async move {
+        let Some((api, mut cursor)) = state else { return Ok(None) };
+        let read = || cursor.next_chunk(api.backend.state().kv(), runtime::batch_size(CHUNK_BYTES));
+        let mut chunk = api.read_with_room(read).await?;
+        if chunk.header.is_some() {
+            api.complete(&mut chunk.header);
+        }
+        let rest = chunk.header.is_none().then_some((api, cursor));
+        Ok(Some((RangeStreamResponse { range_response: Some(chunk) }, rest)))
+    }))
 }

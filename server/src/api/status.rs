@@ -1,8 +1,9 @@
 //! Errors on the wire: HTTP codes, and the texts of etcd's gRPC library.
 
 use super::methods::Service;
-use http::StatusCode;
-use tonic::{Code, Status};
+use crate::error::ApiError;
+use http::{HeaderValue, StatusCode};
+use tonic::{Code, Status, metadata::MetadataValue};
 
 /// The HTTP status with which the JSON gateway reports a gRPC code. Source: grpc-gateway's table.
 pub fn http_status(code: Code) -> StatusCode {
@@ -28,20 +29,21 @@ pub fn message_too_large(bytes: usize, limit: usize) -> Status {
     Status::resource_exhausted(format!("grpc: received message larger than max ({bytes} vs. {limit})"))
 }
 
-/// Replaces tonic's texts for malformed requests by those of etcd's gRPC library. `limit` is the maximum message size
-/// in bytes.
-pub(super) fn reword(status: Status, limit: usize) -> Status {
-    let text = status.message();
-    if status.code() == Code::OutOfRange && text.starts_with("Error, decoded message length too large") {
-        let bytes = text.split(' ').find_map(|word| word.parse().ok());
-        return message_too_large(bytes.unwrap_or(limit), limit);
+/// The error for a malformed request, with the text of etcd's gRPC library.
+pub(super) fn undecodable(error: &prost::DecodeError) -> Status {
+    let text = error.to_string();
+    let why = text.trim_start_matches("failed to decode Protobuf message: ");
+    if why.ends_with("recursion limit reached") && why.contains("TxnRequest") {
+        return ApiError::TXN_TOO_DEEP.into();
     }
-    if status.code() == Code::Internal
-        && let Some(why) = text.strip_prefix("failed to decode Protobuf message: ")
-    {
-        let why = if why.ends_with("buffer underflow") { "unexpected EOF" } else { why };
-        return Status::internal(format!("grpc: error unmarshalling request: {why}"));
-    }
+    let why = if why.ends_with("buffer underflow") { "unexpected EOF" } else { why };
+    Status::internal(format!("grpc: error unmarshalling request: {why}"))
+}
+
+/// The error for a call with compressed messages.
+pub(super) fn compressed(encoding: &HeaderValue) -> Status {
+    let mut status = Status::unimplemented(format!("grpc-encoding {encoding:?} is not supported"));
+    status.metadata_mut().insert("grpc-accept-encoding", MetadataValue::from_static("identity"));
     status
 }
 
@@ -59,35 +61,6 @@ pub(super) fn unknown(path: &str) -> Status {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn library_errors_are_reworded_and_others_are_left_alone() {
-        for (code, text, want_code, want) in [
-            (
-                Code::OutOfRange,
-                "Error, decoded message length too large: found 2697188 bytes, the limit is: 2097152 bytes",
-                Code::ResourceExhausted,
-                "grpc: received message larger than max (2697188 vs. 2097152)",
-            ),
-            (
-                Code::OutOfRange,
-                "etcdserver: mvcc: required revision has been compacted",
-                Code::OutOfRange,
-                "etcdserver: mvcc: required revision has been compacted",
-            ),
-            (
-                Code::Internal,
-                "failed to decode Protobuf message: PutRequest.key: buffer underflow",
-                Code::Internal,
-                "grpc: error unmarshalling request: unexpected EOF",
-            ),
-            (Code::Internal, "another", Code::Internal, "another"),
-            (Code::Unimplemented, "not here", Code::Unimplemented, "not here"),
-        ] {
-            let status = reword(Status::new(code, text), 2_097_152);
-            assert_eq!((status.code(), status.message()), (want_code, want), "{code:?} {text:?}");
-        }
-    }
 
     #[test]
     fn unknown_methods_and_services_have_different_errors() {

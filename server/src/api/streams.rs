@@ -5,18 +5,12 @@ use crate::{backend::Backend, error::ApiError, runtime::timeout};
 use raft::types::NodeId;
 use std::{future::Future, pin::Pin, time::Duration};
 use tokio::sync::watch;
-use tonic::metadata::MetadataMap;
 
 /// Completes when a stream must end: the server stops, or there has been no leader for too long and the client requires
 /// one.
 pub(crate) struct End(Pin<Box<dyn Future<Output = ApiError> + Send>>);
 
 impl End {
-    /// For a gRPC call with this metadata.
-    pub(super) fn of<B: Backend>(api: &Api<B>, metadata: &MetadataMap) -> End {
-        End::new(api, metadata.get("hasleader").is_some_and(|value| value == "true"))
-    }
-
     /// `wants_leader` says whether the client requires a leader.
     pub(crate) fn new<B: Backend>(api: &Api<B>, wants_leader: bool) -> End {
         let mut closing = api.closing.subscribe();

@@ -1,10 +1,11 @@
 //! Serves calls of the KV service as functions on bytes, for a connection that needs no task or stream for each of
-//! them. Unusual calls (malformed, compressed or split) are left to the gRPC library, so that error texts are produced
+//! them. Unusual calls (malformed, compressed or split) are left to `grpc`, so that error texts are produced
 //! in one place.
 
 use super::{
     Caller, CommonName, deadline,
-    grpc::{Grpc, is_grpc, wants_leader},
+    framing::{PREFIX_BYTES, encode},
+    grpc::{Grpc, compression, is_grpc, wants_leader},
     memory::CALL_BYTES,
     methods::{self, SERVED},
 };
@@ -17,10 +18,8 @@ use bytes::Bytes;
 use http::{Method, Request};
 use prost::Message;
 use std::time::Duration;
+use store::pool::UNCOUNTED_BYTES_MAX;
 use tonic::{Code, Status};
-
-/// Size in bytes of a message's prefix: the compression flag and the length.
-const PREFIX_BYTES: usize = 5;
 
 /// The decoded headers of a call, shared by all calls with the same headers.
 #[derive(Clone, Debug)]
@@ -38,9 +37,7 @@ impl Call {
         let headers = request.headers();
         let at = methods::find(request.uri().path())?;
         let is_served = matches!(SERVED[at].name(), "Range" | "Put" | "DeleteRange" | "Txn");
-        let is_plain = request.method() == Method::POST
-            && is_grpc(headers)
-            && headers.get("grpc-encoding").is_none_or(|encoding| encoding == "identity");
+        let is_plain = request.method() == Method::POST && is_grpc(headers) && compression(headers).is_none();
         (is_served && is_plain).then(|| Call {
             at,
             caller: Caller::client(headers, name),
@@ -125,23 +122,17 @@ impl<B: Backend> Grpc<B> {
         self.api.admit(&SERVED[call.at], call.wants_leader)?;
         let _claim = self.api.pool.claim(CALL_BYTES + unary.encoded_len())?;
         let response = match unary {
-            Unary::Range(request) => framed(&self.api.range(request).await?),
-            Unary::Put(request) => framed(&self.api.put(request).await?),
-            Unary::DeleteRange(request) => framed(&self.api.delete_range(request).await?),
-            Unary::Txn(request) => framed(&self.api.txn(request).await?),
+            Unary::Range(request) => encode(&self.api.range(request).await?),
+            Unary::Put(request) => encode(&self.api.put(request).await?),
+            Unary::DeleteRange(request) => encode(&self.api.delete_range(request).await?),
+            Unary::Txn(request) => encode(&self.api.txn(request).await?),
         };
-        Ok(self.api.pool.hold(response)?)
+        Ok(if response.len() > UNCOUNTED_BYTES_MAX {
+            self.api.account().hold(response)?
+        } else {
+            response.into()
+        })
     }
-}
-
-/// Encodes a message with its prefix.
-fn framed(message: &impl Message) -> Vec<u8> {
-    let length = message.encoded_len();
-    let mut bytes = Vec::with_capacity(PREFIX_BYTES + length);
-    bytes.push(0);
-    bytes.extend_from_slice(&u32::try_from(length).unwrap_or(u32::MAX).to_be_bytes());
-    message.encode_raw(&mut bytes);
-    bytes
 }
 
 #[cfg(test)]
@@ -164,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn unusual_calls_are_left_to_the_library() {
+    fn unusual_calls_are_not_served_here() {
         let call = |method: &str, path: &str, headers: &[(&'static str, &str)]| {
             let mut request = Request::builder().method(method).uri(path);
             for (name, value) in headers {

@@ -13,6 +13,10 @@ use crate::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Maximum number of levels of nested transactions. The decoder of every release follows 100 levels of messages: two for
+/// each of these, and three from a command to its operations.
+const NESTING_MAX: usize = 48;
+
 /// Checks a range.
 ///
 /// # Errors
@@ -60,16 +64,16 @@ pub fn delete_range(request: &DeleteRangeRequest) -> Result<(), ApiError> {
 ///
 /// # Errors
 /// [`ApiError::TooManyOps`], [`ApiError::DuplicateKey`], [`ApiError::KeyNotFound`] for an empty operation, and the
-/// errors of the single operations.
+/// errors of the single operations; [`ApiError::TXN_TOO_DEEP`].
 pub fn txn(request: &TxnRequest, max_ops: usize) -> Result<(), ApiError> {
-    ops(request, max_ops)?;
+    ops(request, max_ops, NESTING_MAX)?;
     Effects::of(&request.success)?;
     planted!(FailureBranchUnchecked => return Ok(()));
     Effects::of(&request.failure)?;
     Ok(())
 }
 
-fn ops(request: &TxnRequest, max_ops: usize) -> Result<(), ApiError> {
+fn ops(request: &TxnRequest, max_ops: usize, levels: usize) -> Result<(), ApiError> {
     let longest = request.compare.len().max(request.success.len()).max(request.failure.len());
     let left = max_ops.checked_sub(longest).ok_or(ApiError::TooManyOps)?;
     if request.compare.iter().any(|compare| compare.key.is_empty()) {
@@ -79,7 +83,9 @@ fn ops(request: &TxnRequest, max_ops: usize) -> Result<(), ApiError> {
         Some(Request::RequestRange(request)) => range(request),
         Some(Request::RequestPut(request)) => put(request),
         Some(Request::RequestDeleteRange(request)) => delete_range(request),
-        Some(Request::RequestTxn(request)) => ops(request, left),
+        Some(Request::RequestTxn(request)) => {
+            ops(request, left, levels.checked_sub(1).ok_or(ApiError::TXN_TOO_DEEP)?)
+        }
         None => Err(ApiError::KeyNotFound),
     })
 }

@@ -49,6 +49,12 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     for flag in without_effect {
         tracing::warn!(flag, "this flag has no effect here");
     }
+    if flags.max_request_bytes > config.max_request_bytes as u64 {
+        tracing::warn!(
+            bytes = config.max_request_bytes,
+            "lowered --max-request-bytes to this server's maximum"
+        );
+    }
     if !unknown.is_empty() {
         tracing::warn!(names = unknown.join(" "), "ignored settings that no flag has the name of");
     }

@@ -3,6 +3,7 @@
 use crate::{
     api::{
         Api, Caller, CommonName, ConnectionLimits, Limits, TOKEN_TTL,
+        account::Account,
         grpc::{Grpc, is_grpc},
         tokens::Tokens,
         unary::{Call, Unary},
@@ -65,6 +66,11 @@ impl<B: Backend> App<B> {
         self.metrics.clone()
     }
 
+    /// Opens the account of a new connection.
+    pub(super) fn new_account(&self) -> Account {
+        Account::new(&self.grpc.api.pool)
+    }
+
     /// Keep-alive settings and stream limit of a connection.
     pub(super) fn connection_limits(&self) -> ConnectionLimits {
         self.grpc.api.limits().connections
@@ -87,7 +93,7 @@ impl<B: Backend> App<B> {
 
     /// Ends all streams, because the server stops.
     pub(super) fn close(&self) {
-        self.grpc.close();
+        self.grpc.api.close();
     }
 
     /// Handles one request; errors are returned as responses too.

@@ -1,6 +1,9 @@
 //! Counts the bytes of clients' connections.
 
-use crate::metrics::{Counter, Metrics};
+use crate::{
+    api::account::{Account, Held},
+    metrics::Metrics,
+};
 use std::{
     io::{self, IoSlice},
     pin::Pin,
@@ -12,13 +15,18 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 /// A socket whose bytes are counted.
 #[derive(Debug)]
 pub(super) struct Counted<S> {
-    socket: S,
-    metrics: Arc<Metrics>,
+    pub(super) socket: S,
+    pub(super) metrics: Arc<Metrics>,
+    pub(super) account: Account,
+    /// For the connection's buffers. It is here because a WebSocket takes the socket over.
+    pub(super) memory: Held,
 }
 
 impl<S> Counted<S> {
-    pub(super) fn new(socket: S, metrics: Arc<Metrics>) -> Counted<S> {
-        Counted { socket, metrics }
+    fn count_sent(&self, bytes: usize) -> usize {
+        self.metrics.client_sent_bytes.add(bytes as u64);
+        self.account.add_moved(bytes);
+        bytes
     }
 }
 
@@ -30,7 +38,9 @@ impl<S: AsyncRead + Unpin> AsyncRead for Counted<S> {
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
         ready!(Pin::new(&mut self.socket).poll_read(context, buffer))?;
-        self.metrics.client_received_bytes.add((buffer.filled().len() - before) as u64);
+        let bytes = buffer.filled().len() - before;
+        self.metrics.client_received_bytes.add(bytes as u64);
+        self.account.add_moved(bytes);
         Poll::Ready(Ok(()))
     }
 }
@@ -42,7 +52,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Counted<S> {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let written = ready!(Pin::new(&mut self.socket).poll_write(context, bytes))?;
-        Poll::Ready(Ok(count(&self.metrics.client_sent_bytes, written)))
+        Poll::Ready(Ok(self.count_sent(written)))
     }
 
     fn poll_write_vectored(
@@ -51,7 +61,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Counted<S> {
         pieces: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let written = ready!(Pin::new(&mut self.socket).poll_write_vectored(context, pieces))?;
-        Poll::Ready(Ok(count(&self.metrics.client_sent_bytes, written)))
+        Poll::Ready(Ok(self.count_sent(written)))
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -65,9 +75,4 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Counted<S> {
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.socket).poll_shutdown(context)
     }
-}
-
-fn count(counter: &Counter, bytes: usize) -> usize {
-    counter.add(bytes as u64);
-    bytes
 }

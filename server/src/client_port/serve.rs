@@ -195,7 +195,7 @@ async fn serve_connection<B: Backend>(
     stopping: watch::Receiver<()>,
 ) {
     let tls = match tls {
-        Encryption::Never => return front::serve(socket, None, app, stopping).await,
+        Encryption::Never => return front::serve(socket, &client, None, app, stopping).await,
         Encryption::Always(tls) => tls,
         Encryption::Either(tls) => {
             let mut first = [0];
@@ -207,7 +207,7 @@ async fn serve_connection<B: Backend>(
             return if first == [TLS_HANDSHAKE] {
                 serve_encrypted(socket, &client, &tls, app, stopping).await;
             } else {
-                front::serve(socket, None, app, stopping).await;
+                front::serve(socket, &client, None, app, stopping).await;
             };
         }
     };
@@ -227,7 +227,7 @@ async fn serve_encrypted<B: Backend>(
             let certificates = socket.get_ref().1.peer_certificates().filter(|_| tls.names_users());
             let common_name =
                 certificates.and_then(|all| all.first()).and_then(tls::common_name).map(CommonName);
-            front::serve(Box::new(socket), common_name, app, stopping).await;
+            front::serve(Box::new(socket), client, common_name, app, stopping).await;
         }
         // A probe that only connects.
         Ok(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {

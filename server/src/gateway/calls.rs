@@ -90,13 +90,13 @@ impl<B: Backend> Calls<B> {
 
     /// Counts the lines for the metrics and in the pool. An error ends them at the deadline or when the pool is full.
     fn counted(&self, streaming: Streaming, until: Option<Instant>) -> Lines {
-        Box::pin(stream::unfold(Some((streaming, self.api.pool.clone())), move |state| async move {
-            let (mut streaming, pool) = state?;
+        Box::pin(stream::unfold(Some((streaming, self.api.account())), move |state| async move {
+            let (mut streaming, account) = state?;
             let line = within(until, streaming.lines.next()).await.transpose()?;
-            match line.and_then(|line| pool.hold(line).map_err(|_| memory::stream_overloaded())) {
+            match line.and_then(|line| account.hold(line.into()).map_err(|_| memory::stream_overloaded())) {
                 Ok(line) => {
                     streaming.call.add_sent(1);
-                    Some((line, Some((streaming, pool))))
+                    Some((line, Some((streaming, account))))
                 }
                 Err(status) => {
                     streaming.call.code = status.code();

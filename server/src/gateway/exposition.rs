@@ -117,6 +117,9 @@ fn watches<B: Backend>(page: &mut Page, backend: &B, metrics: &Metrics) {
     ] {
         page.one(&format!("etcd_debugging_mvcc_{name}"), kind, help, value);
     }
+    let pool = backend.state().kv().pool().clone();
+    page.one("assay_request_memory_bytes", "gauge", "Bytes held for clients", pool.claimed_bytes());
+    page.one("assay_request_backlog_bytes", "gauge", "Bytes that wait for clients", pool.backlog_bytes());
     page.one("assay_watch_overflows_total", "counter", "Watches sent back to read history", overflows);
     page.one("assay_watch_retained_bytes", "gauge", "Bytes of events that streams wait to send", retained);
     for (name, help, value) in [

@@ -127,7 +127,7 @@ impl<B: Backend> Gateway<B> {
         if head.method != Method::POST {
             return full_body(refuse(StatusCode::NOT_IMPLEMENTED, Code::Unimplemented, "Method Not Allowed"));
         }
-        let input = Input::of_body(body, self.calls.text_bytes_max(), &self.api.pool);
+        let input = Input::of_body(body, self.calls.text_bytes_max(), self.api.account());
         let mut response = match self.calls.run(counters, at, &head.headers, input).await {
             Ok(JsonResponse::Whole(document)) => full_body(Response::new(Full::new(document))),
             Ok(JsonResponse::Lines(lines)) => Response::new(Either::Left(streams::body(lines))),
@@ -158,7 +158,14 @@ impl<B: Backend> Gateway<B> {
         }
         match page {
             Page::Health => self.health(query).await,
-            Page::Metrics => reply(StatusCode::OK, EXPOSITION, self.exposition(counters)),
+            Page::Metrics => {
+                let account = self.api.account();
+                account.wait_for_client().await;
+                match account.hold(self.exposition(counters).into()) {
+                    Ok(page) => reply(StatusCode::OK, EXPOSITION, page),
+                    Err(_) => text(StatusCode::TOO_MANY_REQUESTS, "the member has no memory for this page\n"),
+                }
+            }
             Page::Version => {
                 let body = format!(r#"{{"etcdserver":"{ETCD_VERSION}","etcdcluster":"{CLUSTER_VERSION}"}}"#);
                 reply(StatusCode::OK, JSON, body)

@@ -1,6 +1,6 @@
 //! The requests of a call: the body of an HTTP request, or the messages of a WebSocket.
 
-use crate::api::memory::REQUEST_COPIES;
+use crate::api::{account::Account, memory::Upload};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use http_body_util::BodyExt as _;
@@ -11,7 +11,6 @@ use std::{
     error::Error,
     pin::{Pin, pin},
 };
-use store::pool::Pool;
 use tonic::Status;
 
 /// Pieces of JSON text that hold whole documents.
@@ -26,23 +25,19 @@ pub(super) struct Input {
 
 impl Input {
     /// Reads a body of at most `limit` bytes.
-    pub(super) async fn of_body<R>(body: R, limit: usize, pool: &Pool) -> Result<Input, Status>
+    pub(super) async fn of_body<R>(body: R, limit: usize, account: Account) -> Result<Input, Status>
     where
         R: Body<Data = Bytes>,
         R::Error: Into<Box<dyn Error + Send + Sync>>,
     {
-        let (mut body, mut text, mut claim) = (pin!(body), Vec::new(), pool.claim(0)?);
+        let mut body = pin!(body);
+        let mut text = Upload::new(&account, limit);
         while let Some(frame) = body.frame().await {
             let frame = frame.map_err(|error| Status::invalid_argument(error.into().to_string()))?;
             let Some(part) = frame.data_ref() else { continue };
-            let bytes = text.len() + part.len();
-            if bytes > limit {
-                return Err(Status::resource_exhausted(format!("the body is larger than {limit} bytes")));
-            }
-            claim.grow_to(REQUEST_COPIES * bytes)?;
-            text.extend_from_slice(part);
+            text.push(part)?;
         }
-        Ok(Input { first: claim.attach(text), more: Box::pin(stream::empty()) })
+        Ok(Input { first: text.finish()?, more: Box::pin(stream::empty()) })
     }
 
     /// The requests of a streaming call. Each is decoded when it is due, because decoded requests may be forty times as

@@ -6,6 +6,9 @@ use prost::{Message, Name};
 use proto::json::{decode, decode_all, encode};
 use tonic::Code;
 
+/// Maximum number of characters of an error. It may quote a request, and does not count in the pool.
+const ERROR_CHARS_MAX: usize = 1000;
+
 /// Encodes one message of a streamed response.
 pub(super) fn encode_result<T: Message + Name>(message: &T) -> Vec<u8> {
     [&b"{\"result\":"[..], &encode(message), b"}"].concat()
@@ -14,6 +17,7 @@ pub(super) fn encode_result<T: Message + Name>(message: &T) -> Vec<u8> {
 /// Encodes an error that ends a stream, with the fields that clients of old and new etcd releases read.
 pub(super) fn stream_error(code: Code, http: StatusCode, message: &str) -> Vec<u8> {
     let code = code as i32;
+    let message: String = message.chars().take(ERROR_CHARS_MAX).collect();
     let (http_code, http_status) = (http.as_u16(), http.canonical_reason().unwrap_or_default());
     serde_json::json!({ "error": {
         "code": code,
@@ -28,6 +32,7 @@ pub(super) fn stream_error(code: Code, http: StatusCode, message: &str) -> Vec<u
 
 /// Encodes an error, with the fields that clients of old and new etcd releases read.
 pub(super) fn refusal(code: Code, message: &str) -> Vec<u8> {
+    let message: String = message.chars().take(ERROR_CHARS_MAX).collect();
     serde_json::json!({ "error": message, "code": code as i32, "message": message }).to_string().into_bytes()
 }
 

@@ -2,7 +2,7 @@
 //!
 //! - `routes` maps the paths of the JSON API to operations, `json` encodes the responses;
 //! - `http` finds the page or route for a request, and formats errors;
-//! - `calls` runs a call for HTTP and for `websocket`, and `input` holds its requests;
+//! - `calls` runs a call for HTTP and for `websocket` with its `frames`, and `input` holds its requests;
 //! - `streams` are the operations with streamed responses, one JSON document per line;
 //! - `exposition` renders the metrics.
 //!
@@ -12,6 +12,7 @@
 mod body;
 mod calls;
 mod exposition;
+mod frames;
 mod http;
 mod input;
 mod json;

@@ -102,7 +102,7 @@ pub(super) async fn call<B: Backend>(
         _one_answer => {
             drop(input.more);
             let document = operations::unary(api, rpc, Format::Json, &input.first).await?;
-            return Ok(JsonResponse::Whole(api.pool.hold(document)?));
+            return Ok(JsonResponse::Whole(api.account().hold(document)?));
         }
     };
     lines.map(JsonResponse::Lines)

@@ -3,30 +3,23 @@
 //! As in etcd, which uses grpc-websocket-proxy: one socket carries one call of any route, the client's messages are the
 //! requests, and each line of the response is one text message. The socket closes when the call ends.
 
-use super::{calls::Calls, input::Input, json, routes::JsonResponse, streams::Lines};
+use super::{calls::Calls, frames, input::Input, json, routes::JsonResponse, streams::Lines};
 use crate::{
-    api::{Caller, MethodCounters, memory::REQUEST_COPIES, streams::End},
+    api::{Caller, MethodCounters, account::Account, streams::End},
     backend::Backend,
     runtime,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::Bytes;
-use futures_util::{SinkExt as _, StreamExt as _, stream};
+use futures_util::{StreamExt as _, stream};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Response, StatusCode, header, request::Parts};
 use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
-use std::{sync::Arc, time::Duration};
-use store::pool::Pool;
+use std::{io, pin::pin, sync::Arc, time::Duration};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tokio_tungstenite::{
-    WebSocketStream,
-    tungstenite::{
-        self, Message,
-        protocol::{Role, WebSocketConfig},
-    },
-};
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{Control, Data, OpCode};
 use tonic::Status;
 
 /// The protocol's version. RFC 6455, section 4.1.
@@ -35,12 +28,8 @@ pub(super) const VERSION: HeaderValue = HeaderValue::from_static("13");
 const KEY_SUFFIX: &[u8] = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 /// The subprotocol after which a browser, which cannot set headers, lists its token.
 const BEARER: &str = "Bearer";
-/// Size of a socket's read buffer in bytes. The library's default of 128 KiB is too much for idle watches.
-const READ_BYTES: usize = 4 << 10;
 /// Time for the client to confirm the end of the socket.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
-
-type Socket = WebSocketStream<TokioIo<Upgraded>>;
 
 /// Whether the client asks for a WebSocket.
 pub(super) fn is_upgrade(headers: &HeaderMap) -> bool {
@@ -85,21 +74,19 @@ pub(super) fn accept<B: Backend>(
         None => Caller::current(),
     };
     let (calls, counters) = (calls.clone(), Arc::clone(counters));
+    let account = calls.api.account();
     runtime::spawn(caller.calls(async move {
-        let limit = Some(calls.text_bytes_max());
-        let config = WebSocketConfig::default()
-            .read_buffer_size(READ_BYTES)
-            .max_message_size(limit)
-            .max_frame_size(limit);
-        let Ok(upgraded) = upgrade.await else { return };
-        let socket = Socket::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await;
+        let limit = calls.text_bytes_max();
+        let Ok(socket) = upgrade.await else { return };
         let (pieces, received) = mpsc::channel(1);
-        let pool = calls.api.pool.clone();
         let lines =
             stream::once(async move { respond(&calls, &counters, at, &headers, received).await }).flatten();
-        if let Err(error) = exchange(socket, &pool, pieces, Box::pin(lines)).await {
-            tracing::debug!(%error, "a WebSocket ended");
-        }
+        let connection = async {
+            if let Err(error) = exchange(socket, &account, limit, pieces, Box::pin(lines)).await {
+                tracing::debug!(%error, "a WebSocket ended");
+            }
+        };
+        account.serve("a WebSocket", pin!(connection)).await;
     }));
     response.body(()).ok()
 }
@@ -130,34 +117,41 @@ async fn respond<B: Backend>(
 
 /// Passes the client's messages to `pieces` and sends the lines, until either side ends.
 async fn exchange(
-    mut socket: Socket,
-    pool: &Pool,
+    socket: Upgraded,
+    account: &Account,
+    limit: usize,
     pieces: mpsc::Sender<Result<Bytes, Status>>,
     mut lines: Lines,
-) -> Result<(), tungstenite::Error> {
+) -> io::Result<()> {
+    const CLOSE: OpCode = OpCode::Control(Control::Close);
+    let (reader, mut writer) = tokio::io::split(TokioIo::new(socket));
+    // The stream keeps a partly read frame while a line is sent.
+    let reader = frames::Reader::new(reader, account.clone(), limit);
+    let mut received =
+        pin!(stream::unfold(reader, |mut reader| async { Some((reader.next().await, reader)) }));
     loop {
         // A call that takes no more requests leaves no permit. Pings and the close frame must be read nevertheless.
-        let receive = async { (pieces.reserve().await.ok(), socket.next().await) };
+        let receive = async { (pieces.reserve().await.ok(), received.next().await) };
         tokio::select! {
             line = lines.next() => {
                 let Some(line) = line else { break };
-                // `line` keeps its claim until the copy in the socket's buffer is written.
-                socket.send(Message::Text(line.slice_ref(line.trim_ascii_end()).try_into()?)).await?;
+                frames::write(&mut writer, OpCode::Data(Data::Text), line.trim_ascii_end()).await?;
             }
-            (permit, message) = receive => {
-                let Some(message) = message.transpose()? else { return Ok(()) };
-                if let Some(permit) = permit.filter(|_| message.is_text() || message.is_binary()) {
-                    let claim = pool.claim(REQUEST_COPIES * message.len()).map_err(Status::from);
-                    permit.send(claim.map(|claim| claim.attach(message.into_data())));
+            (permit, Some(frame)) = receive => match (frame?, permit) {
+                ((OpCode::Data(_), message), Some(permit)) => permit.send(message),
+                ((OpCode::Control(Control::Ping), Ok(payload)), _) => {
+                    frames::write(&mut writer, OpCode::Control(Control::Pong), &payload).await?;
                 }
+                ((CLOSE, reason), _) => return frames::write(&mut writer, CLOSE, &reason.unwrap_or_default()).await,
+                _ => {}
             }
         }
     }
     drop(lines);
     // A socket that is closed with unread data is reset, and the client may lose the last response.
     let closed = async {
-        socket.close(None).await?;
-        while socket.next().await.transpose()?.is_some() {}
+        frames::write(&mut writer, CLOSE, &[]).await?;
+        while received.next().await.transpose()?.is_some_and(|(opcode, _)| opcode != CLOSE) {}
         Ok(())
     };
     runtime::timeout(CLOSE_TIMEOUT, closed).await.unwrap_or(Ok(()))

@@ -36,15 +36,18 @@ pub trait ImageSource: Send + 'static {
 /// Sends an image and `message`, an `InstallSnapshot`, to the message's receiver. Returns `Ok` once the receiver has
 /// stored the image.
 pub fn send(
-    address: &Address,
+    addresses: &[Address],
     settings: &Settings,
     message: &Message,
     source: &mut dyn ImageSource,
     receiver: &dyn Receiver,
 ) -> io::Result<()> {
-    let mut stream = socket::connect(address, settings).map_err(io::Error::other)?;
     let own = settings.own;
-    introduce::call(&mut stream, own, message.to, Purpose::Image, receiver).map_err(io::Error::other)?;
+    let mut stream = Address::try_each(addresses, |address| {
+        let mut stream = socket::connect(address, settings).map_err(io::Error::other)?;
+        introduce::call(&mut stream, own, message.to, Purpose::Image, receiver).map_err(io::Error::other)?;
+        Ok(stream)
+    })?;
     stream.socket().set_read_timeout(Some(TRANSFER_TIMEOUT))?;
     write(&mut stream, message, source)?;
     let mut reader = FrameReader::new(stream, message.to, own.node);

@@ -30,8 +30,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Maximum number of bytes queued for a connected peer.
-const PENDING_BYTES_MAX: usize = 32 << 20;
+/// Maximum number of bytes queued for a connected peer. Heartbeats must fit beside the largest entry.
+const PENDING_BYTES_MAX: usize = 48 << 20;
 /// Capacity above which the buffer is shrunk after a burst.
 const PENDING_BYTES_KEPT: usize = 1 << 20;
 /// Interval of round-trip measurements. As in etcd.

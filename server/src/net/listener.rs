@@ -120,7 +120,12 @@ impl Shared {
         let number = {
             let mut inbound = self.inbound.lock();
             if inbound.streams.len() >= CONNECTIONS_MAX {
-                return Err(io::Error::other("too many connections"));
+                // Callers that stall must not lock the members out, so the oldest one of no member makes room.
+                let is_stranger = |number: &u64| !inbound.newest.values().any(|newest| newest == number);
+                let oldest = inbound.streams.keys().copied().find(is_stranger);
+                let oldest = oldest.and_then(|number| inbound.streams.remove(&number));
+                let _ =
+                    oldest.ok_or_else(|| io::Error::other("too many connections"))?.shutdown(Shutdown::Both);
             }
             inbound.next += 1;
             let number = inbound.next;
@@ -173,8 +178,7 @@ impl Shared {
             Err(error) => return log_failed_handshake(from, error),
         };
         let Some(caller) = caller.filter(|_| purpose != Purpose::Question) else {
-            let reader = FrameReader::new(stream, caller.unwrap_or(own.node), own.node);
-            if let Err(error) = question::serve(reader, caller, receiver) {
+            if let Err(error) = question::serve(stream, own.node, caller, receiver) {
                 tracing::debug!(%from, %error, "a question was not answered");
             }
             return;

@@ -86,8 +86,7 @@ impl Network {
         let (addresses, receiver) = (peer.addresses.clone(), self.receiver.clone());
         let settings = self.settings.clone();
         let run = move || {
-            let address = addresses.first().expect("a peer has an address");
-            let result = image::send(address, &settings, &message, source.as_mut(), receiver.as_ref());
+            let result = image::send(&addresses, &settings, &message, source.as_mut(), receiver.as_ref());
             match &result {
                 Ok(_) => tracing::info!(peer = %to, "sent database snapshot"),
                 Err(error) => tracing::warn!(peer = %to, %error, "cannot send a snapshot image"),

@@ -19,6 +19,9 @@ use std::{
 /// Timeout for an answer. Hashing a large store takes a while.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// Maximum size of a question in bytes. Any caller of the peer port may send one.
+const QUESTION_BYTES_MAX: u64 = 64 << 10;
+
 /// Sends a question to the member at `address` and waits up to 30 seconds for the answer. `to` is the expected member.
 /// `None` asks any member, as a server that does not belong to a cluster yet.
 ///
@@ -54,13 +57,15 @@ pub(crate) fn exchange(
 
 /// Answers a question from member `from`, or from a server outside the cluster if `None`.
 pub fn serve(
-    mut reader: FrameReader<impl Read + Write>,
+    mut stream: impl Read + Write,
+    own: NodeId,
     from: Option<NodeId>,
     receiver: &dyn Receiver,
 ) -> Result<(), FrameError> {
+    let mut reader = FrameReader::new((&mut stream).take(QUESTION_BYTES_MAX), from.unwrap_or(own), own);
     let Frame::Question(question) = reader.frame()? else { return Err(FrameError::OutOfPlace) };
     let mut out = Vec::new();
     frame::put(&mut out, &Frame::Answer(receiver.question(from, question)));
-    reader.get_mut().write_all(&out)?;
+    stream.write_all(&out)?;
     Ok(())
 }

@@ -39,6 +39,18 @@ impl Address {
         }
     }
 
+    /// Calls a peer at one address after the other. Returns the first success, or the last error.
+    pub(crate) fn try_each<T>(
+        addresses: &[Address],
+        call: impl Fn(&Address) -> io::Result<T>,
+    ) -> io::Result<T> {
+        let mut outcome = Err(io::Error::other("no address of the peer is known"));
+        for address in addresses {
+            outcome = outcome.or_else(|_| call(address));
+        }
+        outcome
+    }
+
     fn is_path(&self) -> bool {
         self.host_port.contains('/')
     }

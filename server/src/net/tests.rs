@@ -456,7 +456,11 @@ fn an_image_comes_with_its_message_or_not_at_all() {
         ];
         let mut one = start(ONE, 5, bind().0, &receivers[0]);
         let _two = start(TWO, 5, listener, &receivers[1]);
-        connect(&mut one, TWO, address);
+        // Another member listens at the first address.
+        let (former, former_address) = bind();
+        let _other = start(NodeId(3), 5, former, &Arc::default());
+        let addresses = [former_address, address].map(|address| Address::of_url(&address.to_string()));
+        one.set_peers(&[(TWO, addresses.into())].into()).unwrap();
         let chunks: Vec<Vec<u8>> = (0..20).map(|at| vec![at; 100_000]).collect();
         let whole = chunks.concat();
         let install = message(Body::InstallSnapshot { meta: meta() });
@@ -487,6 +491,7 @@ fn questions_are_answered_inside_and_outside_the_cluster() {
     let stranger = of(Party { cluster: 0, node: NodeId(0) });
     let answer = ask(&address, &stranger, None, Bytes::from_static(b"?")).unwrap();
     assert_eq!(answer[..], *b"\0\0\0\0\0\0\0\0?", "it has no name");
+    assert!(ask(&address, &stranger, None, vec![0; 65 << 10].into()).is_err(), "too large");
     let other = of(Party { cluster: 6, node: ONE });
     assert!(ask(&address, &other, Some(TWO), Bytes::new()).is_err(), "of another cluster");
 }

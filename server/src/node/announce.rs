@@ -13,26 +13,22 @@ use std::{collections::BTreeMap, time::Instant};
 pub(super) async fn run(node: &Node) {
     let (shared, options) = (&node.0, &node.0.options);
     let mut told: BTreeMap<NodeId, (Instant, Vec<String>)> = BTreeMap::new();
-    let first = options.roster.members.get(&options.id);
-    let mut own = first.or(options.contacts.members.get(&options.id)).cloned();
+    let mut own =
+        options.contacts.members.get(&options.id).or(options.roster.members.get(&options.id)).cloned();
     loop {
         runtime::sleep(options.election).await;
-        let roster = shared.roster.read().clone();
-        own = roster.members.get(&options.id).cloned().or(own);
-        let Some(own) = &own else { continue };
-        // Every member knows the URLs with which the cluster began.
-        if first.is_some_and(|first| first.peer_urls == own.peer_urls)
-            && !roster.removed.contains(&options.id)
-        {
-            continue;
-        }
+        own = shared.roster.read().members.get(&options.id).cloned().or(own);
+        // This member may have missed its own move, or have been started with its old flags.
+        let mut urls = shared.tuning.advertised_urls.clone();
+        urls.extend(own.iter().flat_map(|own| own.peer_urls.clone()));
+        urls.sort();
+        urls.dedup();
         let connections = shared.reachable.lock().clone();
-        told.retain(|peer, (since, urls)| connections.get(peer) == Some(since) && *urls == own.peer_urls);
+        told.retain(|peer, (since, known)| connections.get(peer) == Some(since) && *known == urls);
         for (peer, since) in connections {
-            if !told.contains_key(&peer)
-                && node.exchange(peer, questions::announcement(&own.peer_urls)).await.is_ok()
+            if !told.contains_key(&peer) && node.exchange(peer, questions::announcement(&urls)).await.is_ok()
             {
-                told.insert(peer, (since, own.peer_urls.clone()));
+                told.insert(peer, (since, urls.clone()));
             }
         }
     }

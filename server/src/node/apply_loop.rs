@@ -28,8 +28,7 @@ use tokio::sync::oneshot::error::TryRecvError;
 const BATCH_BYTES: usize = 1 << 20;
 /// Retry interval of a scrub while an image pins the state.
 const SCRUB_RETRY: Duration = Duration::from_millis(20);
-/// Maximum number and size of the entries that the Raft thread applies itself. More of them are worth a thread switch.
-const QUICK_ENTRIES_MAX: usize = 4;
+/// Maximum size of the entries that the Raft thread applies itself. More of them are worth a thread switch.
 const QUICK_BYTES_MAX: usize = 16 << 10;
 /// Duration above which a batch counts as slow. As in etcd.
 const SLOW_BATCH: Duration = Duration::from_millis(100);
@@ -172,7 +171,7 @@ impl<F: Files> ApplyWorker<F> {
     /// Applies the entries if that certainly takes only microseconds. Otherwise returns them.
     pub(super) fn apply_quickly(&mut self, entries: Vec<Entry>) -> Result<(), Vec<Entry>> {
         let bytes = command_bytes(&entries);
-        if entries.len() > QUICK_ENTRIES_MAX || bytes > QUICK_BYTES_MAX {
+        if entries.len() > self.shared.tuning.quick_entries || bytes > QUICK_BYTES_MAX {
             return Err(entries);
         }
         let batch = Batch::prepare(entries);

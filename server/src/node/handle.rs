@@ -2,7 +2,6 @@
 
 use super::{
     lease_loop,
-    members::addresses,
     peers::{QUEUED_BYTES_MAX, QUEUED_BYTES_MIN},
     questions::Question,
     shared::{Event, Shared},
@@ -24,7 +23,6 @@ use bytes::Bytes;
 use prost::Message as _;
 use raft::types::{LogIndex, Membership, NodeId, Role};
 use std::{
-    io,
     ops::Deref,
     sync::{Arc, atomic::Ordering::Relaxed},
     time::{Duration, Instant},
@@ -81,18 +79,7 @@ impl Node {
     /// Like [`ask`](Self::ask), for an encoded question.
     pub(super) async fn exchange(&self, peer: NodeId, question: Bytes) -> Result<Bytes, ApiError> {
         let shared = self.0.clone();
-        let ask = move || {
-            let urls = shared.roster.read().members.get(&peer).map(|member| member.peer_urls.clone());
-            let mut last = io::Error::from(io::ErrorKind::NotFound);
-            for address in addresses(&urls.unwrap_or_default()) {
-                match (shared.ask)(&address, peer, question.clone()) {
-                    Ok(answer) => return Ok(answer),
-                    Err(error) => last = error,
-                }
-            }
-            Err(last)
-        };
-        match runtime::blocking(ask).await {
+        match runtime::blocking(move || shared.ask_peer(peer, &question)).await {
             Some(Ok(answer)) => Ok(answer),
             Some(Err(error)) => {
                 tracing::warn!(%peer, %error, "a peer does not answer a question");

@@ -8,6 +8,7 @@ use super::{
     announce,
     handle::Node,
     peers::{QUEUED_BYTES_MAX, QUEUED_BYTES_MIN},
+    queue::Wake,
     shared::Event,
     shared_leases::{LeaseQuestion, SharedLeases},
 };
@@ -160,7 +161,7 @@ impl Office for Node {
         let weight = query.len() + QUEUED_BYTES_MIN;
         let message = PeerMessage::LeaseQuery { tag: Tag { epoch: shared.epoch, number }, query };
         let send = Event::Send(Outgoing { to: leader, message });
-        shared.events.offer(send, weight, QUEUED_BYTES_MAX).ok()?;
+        shared.events.offer(send, weight, QUEUED_BYTES_MAX, Wake::Now).ok()?;
         timeout(shared.options.election, receiver).await?.ok()
     }
 }

@@ -1,8 +1,8 @@
 //! The members as seen by the Raft thread: connections, membership changes, and leaving the cluster.
 
-use super::{options::Options, outside::Transport, shared::Shared};
+use super::{outside::Transport, shared::Shared};
 use crate::{
-    cluster::{self, Roster},
+    cluster::{self, Member, Roster},
     net::Address,
     runtime,
 };
@@ -13,24 +13,22 @@ use raft::{
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 /// Number of election timeouts for which a removed member stays connected, so that it learns of its removal.
 const LINGER_ELECTIONS: u32 = 5;
 /// Number of election timeouts without a leader after which a removed member stops.
 const LEADERLESS_ELECTIONS: u32 = 10;
-/// Maximum number of peers whose announced addresses are kept. Each costs a thread.
+/// Number of announcements above which those of unknown peers are ignored. Each costs a thread.
 const ANNOUNCED_MAX: usize = 64;
 
 /// The members as seen by the Raft thread.
 pub(super) struct Members {
+    shared: Arc<Shared>,
     own: NodeId,
-    election: Duration,
     roster: Arc<Roster>,
-    /// Members to connect to even if the roster does not contain them (yet).
-    contacts: Roster,
-    /// The addresses that peers have told, as long as the roster does not have the same ones.
+    /// The addresses that peers have told last. The roster may be older than these, or newer.
     announced: BTreeMap<NodeId, Vec<Address>>,
     /// Removed members with their addresses, and the time until which they stay connected.
     leaving: BTreeMap<NodeId, (Vec<Address>, Instant)>,
@@ -39,12 +37,11 @@ pub(super) struct Members {
 }
 
 impl Members {
-    pub(super) fn new(options: &Options, roster: Arc<Roster>) -> Members {
+    pub(super) fn new(shared: &Arc<Shared>) -> Members {
         Members {
-            own: options.id,
-            election: options.election,
-            roster,
-            contacts: options.contacts.clone(),
+            shared: shared.clone(),
+            own: shared.options.id,
+            roster: shared.roster.read().clone(),
             announced: BTreeMap::new(),
             leaving: BTreeMap::new(),
             removed_since: None,
@@ -53,7 +50,7 @@ impl Members {
 
     /// Applies a new roster.
     pub(super) fn set_roster(&mut self, roster: Arc<Roster>, raft: &Raft, network: &mut dyn Transport) {
-        let until = runtime::now() + LINGER_ELECTIONS * self.election;
+        let until = runtime::now() + LINGER_ELECTIONS * self.shared.options.election;
         for (id, member) in &self.roster.members {
             if !roster.members.contains_key(id) {
                 self.leaving.insert(*id, (addresses(&member.peer_urls), until));
@@ -71,7 +68,7 @@ impl Members {
         raft: &Raft,
         network: &mut dyn Transport,
     ) {
-        if self.announced.len() < ANNOUNCED_MAX || self.announced.contains_key(&peer) {
+        if self.announced.len() < ANNOUNCED_MAX || self.shared.addresses.lock().contains_key(&peer) {
             self.announced.insert(peer, addresses(urls));
             self.connect(raft.membership(), network);
         }
@@ -91,18 +88,22 @@ impl Members {
         let is_wanted = |id: &NodeId| !self.roster.removed.contains(id) || membership.contains(*id);
         let mut peers: BTreeMap<NodeId, Vec<Address>> =
             self.leaving.iter().map(|(id, (addresses, _))| (*id, addresses.clone())).collect();
-        for (id, member) in self.contacts.members.iter().chain(&self.roster.members) {
-            if is_wanted(id) {
-                peers.insert(*id, addresses(&member.peer_urls));
+        peers.extend(self.roster.members.iter().map(|(id, member)| (*id, addresses(&member.peer_urls))));
+        self.announced.retain(|id, _| is_wanted(id) || self.leaving.contains_key(id));
+        let mut further: Vec<_> = self.announced.clone().into_iter().collect();
+        // The contacts date from this member's first start. They are newer than a roster that lacks that start.
+        let is_joining = !self.roster.members.get(&self.own).is_some_and(Member::is_started);
+        for (id, contact) in &self.shared.options.contacts.members {
+            if is_wanted(id) && (is_joining || !peers.contains_key(id)) {
+                further.push((*id, addresses(&contact.peer_urls)));
             }
         }
-        self.announced.retain(|id, told| peers.get(id) != Some(told) && is_wanted(id));
-        for (id, told) in &self.announced {
-            // The roster may be older than the announcement, or newer.
-            let known = peers.entry(*id).or_default();
-            known.retain(|address| !told.contains(address));
-            known.splice(..0, told.iter().cloned());
+        for (id, mut addresses) in further {
+            let known = peers.entry(id).or_default();
+            addresses.retain(|address| !known.contains(address));
+            known.extend(addresses);
         }
+        self.shared.addresses.lock().clone_from(&peers);
         if let Err(error) = network.set_peers(&peers) {
             tracing::error!(%error, "cannot start a thread for a peer; tried again when the members change");
         }
@@ -110,7 +111,7 @@ impl Members {
 
     /// The next membership change for Raft, if this member leads and can make one. Also publishes the learners that
     /// hold nearly the whole log.
-    pub(super) fn next_change(&self, shared: &Shared, raft: &Raft) -> Option<MembershipChange> {
+    pub(super) fn next_change(&self, raft: &Raft) -> Option<MembershipChange> {
         let membership = raft.membership();
         if raft.role() == Role::Leader && !membership.learners.is_empty() {
             let last = raft.last_index();
@@ -123,13 +124,13 @@ impl Members {
                 .filter(|(id, progress)| has_nearly_all(id, progress.matched))
                 .map(|(id, _)| id)
                 .collect();
-            *shared.caught_up.lock() = caught_up;
+            *self.shared.caught_up.lock() = caught_up;
         }
         cluster::change_to_propose(&self.roster, raft)
     }
 
     /// Whether this member was removed and has no duties left, so that it should stop.
-    pub(super) fn should_stop(&mut self, shared: &Shared, raft: &Raft) -> bool {
+    pub(super) fn should_stop(&mut self, raft: &Raft) -> bool {
         let removed = self.roster.removed.contains(&self.own) && raft.role() != Role::Leader;
         let left_membership = raft.has_left();
         let Membership { voters, outgoing, .. } = raft.membership();
@@ -143,11 +144,11 @@ impl Members {
         }
         let since = *self.removed_since.get_or_insert_with(runtime::now);
         let elections = if left_membership { 1 } else { LEADERLESS_ELECTIONS };
-        runtime::now() - since >= elections * shared.options.election
+        runtime::now() - since >= elections * self.shared.options.election
     }
 }
 
 /// The addresses in a member's peer URLs.
-pub(super) fn addresses(urls: &[String]) -> Vec<Address> {
+fn addresses(urls: &[String]) -> Vec<Address> {
     urls.iter().map(|url| Address::of_url(url)).collect()
 }

@@ -125,7 +125,7 @@ impl<F: Files> Parts<F> {
         let receiver: Arc<dyn Receiver> =
             Arc::new(Peers { shared: shared.clone(), images: images.clone(), known: Mutex::new(peers) });
         let mut network = connect(receiver.clone()).map_err(StartError::Io)?;
-        let mut members = Members::new(options, shared.roster.read().clone());
+        let mut members = Members::new(&shared);
         members.connect(&shared.membership.borrow(), network.as_mut());
 
         let mut replica = new_replica(&shared, raft);
@@ -175,7 +175,7 @@ fn new_replica(shared: &Shared, raft: Raft) -> Replica {
 fn new_shared(setting: Setting, epoch: u64, state: StateMachine, leases: SharedLeases) -> Shared {
     let Setting { options, tuning, metrics, ask, observer } = setting;
     Shared {
-        hub: Arc::new(Hub::with_limits(state.kv().revision(), tuning.watches)),
+        hub: Arc::new(Hub::with_limits(state.kv().revision(), tuning.watches).counted_in(state.kv().pool())),
         leases,
         roster: RwLock::new(Arc::new(state.roster().clone())),
         auth_enabled: AtomicBool::new(state.auth().enabled),
@@ -197,6 +197,7 @@ fn new_shared(setting: Setting, epoch: u64, state: StateMachine, leases: SharedL
         metrics,
         stopping: AtomicBool::new(false),
         failure: watch::Sender::new(None),
+        addresses: Mutex::default(),
         reachable: Mutex::default(),
     }
 }

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     disk::{Files, ImageWriter, Images, Introduction, KnownPeers, Meeting},
-    net::{Address, ImageSink, Receiver},
+    net::{ImageSink, Receiver},
     replica::{Input, PeerMessage},
     runtime,
 };
@@ -37,8 +37,10 @@ impl<F: Files> Peers<F> {
     /// first list.
     fn fetch_voters(&self, peer: NodeId) -> Option<BTreeSet<NodeId>> {
         let options = &self.shared.options;
-        let url = options.contacts.members.get(&peer)?.peer_urls.first()?;
-        let answer = (self.shared.ask)(&Address::of_url(url), peer, Question::Members.encode()).ok()?;
+        if options.contacts.members.is_empty() {
+            return None;
+        }
+        let answer = self.shared.ask_peer(peer, &Question::Members.encode()).ok()?;
         let roster = MembersAnswer::decode(answer).ok()?.roster;
         Some(roster.voters().map(|(id, _)| id).filter(|id| *id != options.id).collect())
     }

@@ -3,6 +3,15 @@
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::time::Instant;
 
+/// Whether an item wakes the consumer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Wake {
+    Now,
+    UnlessExpected,
+    /// The item waits for another one, or for the consumer's deadline.
+    Never,
+}
+
 /// A bounded queue with one consumer.
 #[derive(Debug)]
 pub(super) struct Queue<T> {
@@ -16,25 +25,34 @@ struct State<T> {
     weight: usize,
     /// Whether an urgent item is queued.
     urgent: bool,
+    /// Whether an item is queued that can wait only while the consumer is expected.
+    patient: bool,
     /// The consumer will soon wake up anyway, so items that are not urgent need not wake it.
     expected: bool,
 }
 
 impl<T> State<T> {
     fn is_due(&self, expected: bool) -> bool {
-        self.urgent || !expected && !self.items.is_empty()
+        self.urgent || !expected && self.patient
     }
 
     fn move_to(&mut self, items: &mut Vec<T>) {
         std::mem::swap(&mut self.items, items);
         (self.weight, self.urgent, self.expected) = (0, false, false);
+        self.patient = false;
     }
 }
 
 impl<T> Queue<T> {
     pub(super) fn new() -> Queue<T> {
         Queue {
-            state: Mutex::new(State { items: Vec::new(), weight: 0, urgent: false, expected: false }),
+            state: Mutex::new(State {
+                items: Vec::new(),
+                weight: 0,
+                urgent: false,
+                patient: false,
+                expected: false,
+            }),
             wake: Condvar::new(),
         }
     }
@@ -48,25 +66,17 @@ impl<T> Queue<T> {
         self.wake.notify_one();
     }
 
-    /// Queues an urgent item, unless the queue's weight would exceed `max`.
-    pub(super) fn offer(&self, item: T, weight: usize, max: usize) -> Result<(), T> {
-        self.add(item, weight, max, true)
-    }
-
-    /// Like [`offer`](Self::offer), for an item that can wait while the consumer is expected to wake up.
-    pub(super) fn offer_patiently(&self, item: T, weight: usize, max: usize) -> Result<(), T> {
-        self.add(item, weight, max, false)
-    }
-
-    fn add(&self, item: T, weight: usize, max: usize, urgent: bool) -> Result<(), T> {
+    /// Queues an item, unless the queue's weight would exceed `max`.
+    pub(super) fn offer(&self, item: T, weight: usize, max: usize, wake: Wake) -> Result<(), T> {
         let mut state = self.state.lock();
         if state.weight + weight > max {
             return Err(item);
         }
         state.weight += weight;
         state.items.push(item);
-        state.urgent |= urgent;
-        let wakes = urgent || !state.expected;
+        state.urgent |= wake == Wake::Now;
+        state.patient |= wake == Wake::UnlessExpected;
+        let wakes = state.is_due(state.expected);
         drop(state);
         if wakes {
             self.wake.notify_one();
@@ -132,18 +142,19 @@ mod tests {
     #[test]
     fn patient_items_wait_for_urgent_ones_or_the_deadline() {
         let queue = Queue::new();
-        queue.offer_patiently(1, 1, MAX).unwrap();
+        queue.offer(1, 1, MAX, Wake::UnlessExpected).unwrap();
         assert_eq!(taken(&queue, None, false), [1], "nobody is expected: it is taken at once");
-        queue.offer_patiently(2, 1, MAX).unwrap();
+        queue.offer(2, 1, MAX, Wake::UnlessExpected).unwrap();
         let soon = Instant::now() + Duration::from_millis(20);
         assert_eq!(taken(&queue, Some(soon), true), [2]);
         assert!(Instant::now() >= soon, "it waited");
-        queue.offer_patiently(3, 1, MAX).unwrap();
+        queue.offer(3, 1, MAX, Wake::UnlessExpected).unwrap();
         queue.push(4);
         assert_eq!(taken(&queue, None, true), [3, 4]);
-        queue.offer(5, MAX, MAX).unwrap();
-        assert_eq!(queue.offer_patiently(6, 1, MAX), Err(6), "it is full");
-        assert_eq!(taken(&queue, None, true), [5]);
+        queue.offer(5, MAX, MAX, Wake::Never).unwrap();
+        assert!(!queue.is_due(false));
+        assert_eq!(queue.offer(6, 1, MAX, Wake::UnlessExpected), Err(6), "it is full");
+        assert_eq!(taken(&queue, Some(soon), true), [5]);
     }
 
     #[test]
@@ -156,8 +167,8 @@ mod tests {
         while !queue.state.lock().expected {
             thread::yield_now();
         }
-        queue.offer_patiently(1, 1, MAX).unwrap();
-        queue.offer(2, 1, MAX).unwrap();
+        queue.offer(1, 1, MAX, Wake::UnlessExpected).unwrap();
+        queue.offer(2, 1, MAX, Wake::Now).unwrap();
         assert_eq!(taker.join().unwrap(), [1, 2]);
     }
 }

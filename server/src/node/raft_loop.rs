@@ -156,12 +156,12 @@ impl<F: Files> RaftLoop<F> {
     /// Adapts Raft's membership to the roster, if this member leads. Stops this member if it was removed.
     fn follow_roster(&mut self) {
         self.members.disconnect_removed(runtime::now(), self.replica.raft(), self.network.as_mut());
-        if let Some(change) = self.members.next_change(&self.shared, self.replica.raft()) {
+        if let Some(change) = self.members.next_change(self.replica.raft()) {
             let (node, term) = (self.shared.options.id, self.replica.raft().term().0);
             tracing::info!(%node, term, ?change, "changing the membership");
             self.step(Input::Change(change));
         }
-        if self.members.should_stop(&self.shared, self.replica.raft()) {
+        if self.members.should_stop(self.replica.raft()) {
             self.shared.leave();
         }
     }

@@ -40,6 +40,17 @@ impl Running {
         ports: Vec<Port>,
         metrics: Arc<Metrics>,
     ) -> Result<Running, StartError> {
+        Running::start_at(Vec::new(), options, opened, ports, metrics)
+    }
+
+    /// Like [`start`](Self::start), for a member that was told its peer URLs.
+    pub(crate) fn start_at<F: Files>(
+        advertised_urls: Vec<String>,
+        options: Options,
+        opened: Opened<F>,
+        ports: Vec<Port>,
+        metrics: Arc<Metrics>,
+    ) -> Result<Running, StartError> {
         let settings = net::Settings {
             own: net::Party { cluster: options.cluster_id, node: options.id },
             heartbeat: options.heartbeat,
@@ -49,7 +60,7 @@ impl Running {
         };
         let of_questions = settings.clone();
         let setting = Setting {
-            tuning: Tuning::of(&options),
+            tuning: Tuning { advertised_urls, ..Tuning::of(&options) },
             options,
             metrics,
             ask: Box::new(move |address, to, question| net::ask(address, &of_questions, Some(to), question)),

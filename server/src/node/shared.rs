@@ -3,7 +3,7 @@
 use super::{
     options::Options,
     outside::{Ask, Observer, Step},
-    queue::Queue,
+    queue::{Queue, Wake},
     shared_leases::SharedLeases,
     tuning::Tuning,
     waiters::Waiters,
@@ -13,14 +13,17 @@ use crate::{
     cluster::Roster,
     error::ApiError,
     metrics::Metrics,
+    net::Address,
     replica::{Answers, Input, Outgoing, PeerMessage},
     state_machine::{Image, StateMachine},
     watch::Hub,
 };
+use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
-use raft::{LogIndex, Membership, Message, NodeId, Role, SnapshotMeta, Term};
+use raft::{Body, LogIndex, Membership, Message, NodeId, Role, SnapshotMeta, Term};
 use std::{
     collections::{BTreeMap, BTreeSet},
+    io,
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
@@ -90,6 +93,8 @@ pub(super) struct Shared {
     pub(super) hub: Arc<Hub>,
     /// The time of leases, and questions about them.
     pub(super) leases: SharedLeases,
+    /// The addresses at which each peer may be, the most likely first.
+    pub(super) addresses: Mutex<BTreeMap<NodeId, Vec<Address>>>,
     /// Connected peers, with the time since which they have been connected.
     pub(super) reachable: Mutex<BTreeMap<NodeId, Instant>>,
 }
@@ -102,16 +107,24 @@ impl Shared {
     /// Queues an input for the Raft thread, unless the queue's weight would exceed `max`. Reads do not wake the thread
     /// while it expects the end of a read round: that would cost more than the read itself.
     pub(super) fn offer(&self, input: Input, weight: usize, max: usize) -> Result<(), Full> {
-        let can_wait = matches!(
-            input,
-            Input::Read { .. } | Input::Receive { message: PeerMessage::ReadIndex { .. }, .. }
-        );
-        let event = Event::Input(input);
-        match can_wait {
-            true => self.events.offer_patiently(event, weight, max),
-            false => self.events.offer(event, weight, max),
-        }
-        .map_err(|_| Full)
+        let wake = match &input {
+            Input::Read { .. } | Input::Receive { message: PeerMessage::ReadIndex { .. }, .. } => {
+                Wake::UnlessExpected
+            }
+            // It commits nothing, so it can wait for a tick. Three of the four acknowledgements of a single write are such.
+            Input::Receive {
+                message: PeerMessage::Raft(Message { body: Body::Appended { matched }, .. }),
+                ..
+            } if matched.0 == self.status.committed.load(Relaxed) => Wake::Never,
+            _ => Wake::Now,
+        };
+        self.events.offer(Event::Input(input), weight, max, wake).map_err(|_| Full)
+    }
+
+    /// Sends a question to a peer, and blocks until its answer.
+    pub(super) fn ask_peer(&self, peer: NodeId, question: &Bytes) -> io::Result<Bytes> {
+        let addresses = self.addresses.lock().get(&peer).cloned().unwrap_or_default();
+        Address::try_each(&addresses, |address| (self.ask)(address, peer, question.clone()))
     }
 
     pub(super) fn observe(&self, step: Step<'_>) {

@@ -1,4 +1,4 @@
-//! The limits and batch sizes of a node that no flag sets. Simulations draw small ones.
+//! The settings of a node beside its options, mostly limits and batch sizes. Simulations draw small ones.
 
 use super::options::Options;
 use crate::watch;
@@ -18,6 +18,8 @@ pub struct Tuning {
     pub unapplied_max: u64,
     /// Number of entries applied under one lock; readers can run in between.
     pub batch_entries: usize,
+    /// Maximum number of entries that the Raft thread applies itself, in less time than a flush takes.
+    pub quick_entries: usize,
     /// Number of superseded versions freed under one lock.
     pub scrub_budget: usize,
     /// Size of an image's chunk in bytes: the data copied under one short read lock.
@@ -32,6 +34,8 @@ pub struct Tuning {
     pub expire_max: usize,
     /// Limits of watches.
     pub watches: watch::Limits,
+    /// The peer URLs that this start was given, which the member announces beside those in its roster.
+    pub advertised_urls: Vec<String>,
 }
 
 impl Tuning {
@@ -54,6 +58,7 @@ impl Tuning {
             // As in etcd.
             unapplied_max: 5000,
             batch_entries: 256,
+            quick_entries: 32,
             scrub_budget: 1000,
             chunk_bytes: 256 << 10,
             weighs_images: true,
@@ -63,6 +68,7 @@ impl Tuning {
             absence_elections: if cfg!(test) { 1 } else { 10 },
             expire_max: 512,
             watches: watch::Limits::default(),
+            advertised_urls: Vec::new(),
         }
     }
 }

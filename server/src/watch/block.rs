@@ -7,9 +7,12 @@ use std::sync::{
     Arc, OnceLock,
     atomic::{AtomicUsize, Ordering::Relaxed},
 };
+use store::pool::{Claim, Pool};
 
 /// Estimated memory overhead of an event in bytes, in addition to its keys and values.
 const EVENT_BYTES: usize = 256;
+/// Bytes that an event has at most beside its encoding. Larger values share the memory of the store.
+const COPIED_BYTES_MAX: usize = 8 << 10;
 
 /// Consecutive changes: those of one revision, or a piece of history.
 #[derive(Debug)]
@@ -20,15 +23,17 @@ pub struct Block {
     pub events: Box<[Shared]>,
     bytes: usize,
     retained: Arc<AtomicUsize>,
+    _claim: Claim,
 }
 
 impl Block {
     /// Creates a block. Its size is added to `retained` while the block exists.
-    pub(super) fn new(revision: i64, events: Vec<Event>, retained: &Arc<AtomicUsize>) -> Block {
+    pub(super) fn new(revision: i64, events: Vec<Event>, retained: &Arc<AtomicUsize>, pool: &Pool) -> Block {
         let events: Box<[Shared]> = events.into_iter().map(Shared::new).collect();
         let bytes = events.iter().map(Shared::bytes).sum();
         retained.fetch_add(bytes, Relaxed);
-        Block { revision, events, bytes, retained: Arc::clone(retained) }
+        let _claim = pool.count(bytes + (events.len() * COPIED_BYTES_MAX).min(bytes));
+        Block { revision, events, bytes, _claim, retained: Arc::clone(retained) }
     }
 
     /// Estimated memory use in bytes.

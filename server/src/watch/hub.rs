@@ -14,6 +14,7 @@ use std::sync::{
         Ordering::{Acquire, Relaxed, Release},
     },
 };
+use store::pool::Pool;
 use tokio::sync::watch;
 
 /// Accepts changes of the store and distributes them to the watchers. Shared by all threads.
@@ -27,6 +28,7 @@ pub struct Hub {
     watched: AtomicBool,
     delivered: watch::Sender<i64>,
     retained: Arc<AtomicUsize>,
+    pool: Pool,
     /// Number of streams.
     pub streams: Counter,
     /// Number of watches that read history, over all streams.
@@ -72,10 +74,16 @@ impl Hub {
             watched: AtomicBool::new(false),
             delivered: watch::Sender::new(revision),
             retained: Arc::default(),
+            pool: Pool::default(),
             streams: Counter::default(),
             slow: Counter::default(),
             events: Counter::default(),
         }
+    }
+
+    /// Counts the events that wait for streams in this pool.
+    pub(crate) fn counted_in(self, pool: &Pool) -> Hub {
+        Hub { pool: pool.clone(), ..self }
     }
 
     /// The limits of the hub and its streams.
@@ -102,8 +110,9 @@ impl Hub {
                 .is_sorted_by(|one, next| one < next),
             "the changes up to revision {newest} are out of order"
         );
-        let block =
-            |changes: RevisionEvents| Arc::new(Block::new(changes.revision, changes.events, &self.retained));
+        let block = |changes: RevisionEvents| {
+            Arc::new(Block::new(changes.revision, changes.events, &self.retained, &self.pool))
+        };
         let blocks: Vec<Arc<Block>> = changes.into_iter().map(block).collect();
         let bytes: usize = blocks.iter().map(|block| block.bytes()).sum();
         let mut inbox = self.inbox.lock();
@@ -218,7 +227,7 @@ impl Hub {
     /// Creates a block of events that were read from history.
     pub fn block(&self, revision: i64, events: Vec<Event>) -> Arc<Block> {
         self.events.add(events.len() as u64);
-        Arc::new(Block::new(revision, events, &self.retained))
+        Arc::new(Block::new(revision, events, &self.retained, &self.pool))
     }
 
     /// Counts a watch that reads history, while the returned value exists.

@@ -3,6 +3,7 @@
 use super::{Block, Limits, registry::Ticket};
 use parking_lot::Mutex;
 use std::{collections::VecDeque, sync::Arc};
+use store::pool::{Claim, Pool};
 use tokio::sync::Notify;
 
 /// Additional number of queued items for each watch of the stream.
@@ -22,9 +23,17 @@ struct State {
     bytes: usize,
     watches: usize,
     lagging: Vec<Lagging>,
+    /// For the queue itself; blocks have their own claims.
+    claim: Option<Claim>,
 }
 
 impl State {
+    fn count_queue(&mut self) {
+        if let Some(claim) = &mut self.claim {
+            claim.set(self.items.capacity() * size_of::<Item>());
+        }
+    }
+
     fn remove_watch(&mut self) {
         self.watches = self.watches.checked_sub(1).expect("a watch that leaves has joined");
     }
@@ -67,6 +76,12 @@ impl Outbox {
         Outbox { limits, ..Outbox::default() }
     }
 
+    /// Like [`new`](Self::new), for a queue that counts in the pool.
+    pub(crate) fn counted(limits: Limits, pool: &Pool) -> Outbox {
+        let state = State { claim: Some(pool.count(0)), ..State::default() };
+        Outbox { state: Mutex::new(state), ..Outbox::new(limits) }
+    }
+
     /// Queues an item, or returns it if the queue is full. `below_memory_limit` is false if all streams
     /// together hold too much; then only an empty outbox accepts an item.
     pub(super) fn push(&self, mut item: Item, below_memory_limit: bool) -> Result<(), Item> {
@@ -84,6 +99,7 @@ impl Outbox {
         item.bytes = if known { 0 } else { item.block.bytes() };
         state.bytes += item.bytes;
         state.items.push_back(item);
+        state.count_queue();
         drop(state);
         self.ready.notify_one();
         Ok(())
@@ -120,6 +136,11 @@ impl Outbox {
             let item = state.items.pop_front().expect("there is a first item");
             state.bytes -= item.bytes;
             into.push(item);
+        }
+        if state.items.is_empty() {
+            let kept = ITEMS_PER_WATCH * (state.watches + 1);
+            state.items.shrink_to(kept);
+            state.count_queue();
         }
         assert!(!state.items.is_empty() || state.bytes == 0, "an empty outbox counts {} bytes", state.bytes);
     }

@@ -16,8 +16,11 @@ const CAPACITY_BYTES: usize = 512 << 20;
 const SMALL_BYTES_MAX: usize = 64 << 10;
 /// Bytes that only small claims may use, so that lease renewals and single keys are served beside large requests.
 const RESERVE_BYTES: usize = 128 << 20;
+/// Maximum size in bytes of a read that is served while backlogs fill the capacity.
+const MEDIUM_BYTES_MAX: usize = 4 << 20;
 /// Size in bytes up to which a response is not counted, which spares most calls an allocation.
-pub(crate) const UNCOUNTED_BYTES_MAX: usize = 1 << 10;
+#[doc(hidden)]
+pub const UNCOUNTED_BYTES_MAX: usize = 1 << 10;
 
 /// The memory for the requests and responses of one member. A clone is another handle to the same pool.
 #[derive(Clone, Debug, Default)]
@@ -26,6 +29,10 @@ pub struct Pool(Arc<Usage>);
 #[derive(Debug, Default)]
 struct Usage {
     claimed: AtomicUsize,
+    /// The part of `claimed` that waits for clients: unread responses and incomplete requests.
+    backlog: AtomicUsize,
+    /// Number of times that memory was short.
+    shortages: AtomicUsize,
     /// Size of the store in bytes at the last counted response. So one range over all keys always fits.
     store_bytes: AtomicUsize,
 }
@@ -33,6 +40,8 @@ struct Usage {
 /// The progress of the request that needs memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Progress {
+    /// The request has arrived. Backlogs do not count against it, so stalled clients refuse no write.
+    Received,
     /// The request has had no effect, and the client may repeat it.
     Refusable,
     /// The request was carried out. Its response may use the capacity once more, because the claim that admitted the
@@ -45,6 +54,7 @@ pub(crate) enum Progress {
 pub struct Claim {
     pool: Pool,
     bytes: usize,
+    is_backlog: bool,
 }
 
 impl Pool {
@@ -53,7 +63,23 @@ impl Pool {
     /// # Errors
     /// [`ApiError::TooManyRequests`] if the pool is full.
     pub fn claim(&self, bytes: usize) -> Result<Claim, ApiError> {
-        self.claim_part(Progress::Refusable, bytes, bytes)
+        self.claim_part(Progress::Received, bytes, bytes)
+    }
+
+    /// Claims memory that waits for a client. Fails as [`hold`](Self::hold).
+    #[doc(hidden)]
+    pub fn claim_backlog(&self, bytes: usize) -> Result<Claim, ApiError> {
+        self.add(Progress::CarriedOut, bytes, bytes)?;
+        self.0.backlog.fetch_add(bytes, Relaxed);
+        Ok(Claim { pool: self.clone(), bytes, is_backlog: true })
+    }
+
+    /// Counts memory that is already in use, and has a bound of its own.
+    #[doc(hidden)]
+    pub fn count(&self, bytes: usize) -> Claim {
+        let mut claim = Claim { pool: self.clone(), bytes: 0, is_backlog: false };
+        claim.set(bytes);
+        claim
     }
 
     /// Counts an encoded response until the last part of the result is dropped.
@@ -73,6 +99,42 @@ impl Pool {
         self.0.claimed.load(Relaxed)
     }
 
+    #[doc(hidden)]
+    pub fn backlog_bytes(&self) -> usize {
+        self.0.backlog.load(Relaxed)
+    }
+
+    #[doc(hidden)]
+    pub fn is_half_full(&self) -> bool {
+        self.claimed_bytes() > self.capacity() / 2
+    }
+
+    #[doc(hidden)]
+    pub fn is_full_of_backlog(&self) -> bool {
+        self.backlog_bytes() > self.capacity()
+    }
+
+    /// A number that changes while memory is short, which is a while before the first refusal.
+    #[doc(hidden)]
+    pub fn shortages(&self) -> usize {
+        self.0.shortages.load(Relaxed)
+    }
+
+    #[doc(hidden)]
+    pub fn report_shortage(&self) {
+        self.0.shortages.fetch_add(1, Relaxed);
+    }
+
+    fn capacity(&self) -> usize {
+        CAPACITY_BYTES + self.0.store_bytes.load(Relaxed)
+    }
+
+    fn check_shortage(&self, more: usize) {
+        if self.claimed_bytes().saturating_add(more) > self.capacity() - RESERVE_BYTES {
+            self.report_shortage();
+        }
+    }
+
     /// Claims `bytes` for a part of a response that has `total` bytes with that part.
     pub(crate) fn claim_part(
         &self,
@@ -81,7 +143,7 @@ impl Pool {
         total: usize,
     ) -> Result<Claim, ApiError> {
         self.add(progress, bytes, total)?;
-        Ok(Claim { pool: self.clone(), bytes })
+        Ok(Claim { pool: self.clone(), bytes, is_backlog: false })
     }
 
     pub(crate) fn set_store_bytes(&self, bytes: usize) {
@@ -90,10 +152,18 @@ impl Pool {
 
     /// Adds `more` bytes to a claim that has `total` bytes afterwards.
     fn add(&self, progress: Progress, more: usize, total: usize) -> Result<(), ApiError> {
-        let capacity = CAPACITY_BYTES + self.0.store_bytes.load(Relaxed);
+        self.check_shortage(more);
+        let capacity = self.capacity();
+        let beside_backlog = |bytes_max| capacity + self.backlog_bytes().min(bytes_max);
         let (limit, refusal) = match (progress, total <= SMALL_BYTES_MAX) {
+            (Progress::Received, false) => (beside_backlog(capacity), ApiError::TooManyRequests),
+            (Progress::Refusable, false) if total <= MEDIUM_BYTES_MAX => {
+                (beside_backlog(RESERVE_BYTES), ApiError::TooManyRequests)
+            }
             (Progress::Refusable, false) => (capacity, ApiError::TooManyRequests),
-            (Progress::Refusable, true) => (2 * capacity + RESERVE_BYTES, ApiError::TooManyRequests),
+            (Progress::Received | Progress::Refusable, true) => {
+                (2 * capacity + RESERVE_BYTES, ApiError::TooManyRequests)
+            }
             (Progress::CarriedOut, false) => (2 * capacity, ApiError::RESPONSE_DROPPED),
             // The number of these is bounded by the claims of their requests.
             (Progress::CarriedOut, true) => (usize::MAX, ApiError::RESPONSE_DROPPED),
@@ -110,30 +180,65 @@ impl Claim {
     /// As [`Pool::claim`]. The claim keeps its size.
     pub fn grow_to(&mut self, bytes: usize) -> Result<(), ApiError> {
         if bytes > self.bytes {
-            self.pool.add(Progress::Refusable, bytes - self.bytes, bytes)?;
-            self.bytes = bytes;
+            self.pool.add(Progress::Received, bytes - self.bytes, bytes)?;
+            self.record(bytes);
         }
         Ok(())
     }
 
+    /// Follows the size of memory that is already in use.
+    #[doc(hidden)]
+    pub fn set(&mut self, bytes: usize) {
+        if bytes > self.bytes {
+            self.pool.check_shortage(bytes - self.bytes);
+        }
+        if bytes != self.bytes {
+            self.pool.0.claimed.fetch_add(bytes.wrapping_sub(self.bytes), Relaxed);
+            self.record(bytes);
+        }
+    }
+
+    fn record(&mut self, bytes: usize) {
+        if self.is_backlog {
+            self.pool.0.backlog.fetch_add(bytes.wrapping_sub(self.bytes), Relaxed);
+        }
+        self.bytes = bytes;
+    }
+
+    #[doc(hidden)]
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    #[doc(hidden)]
+    pub fn is_backlog(&self) -> bool {
+        self.is_backlog
+    }
+
     /// Keeps the claim until the last part of the result is dropped.
     pub fn attach(self, buffer: impl AsRef<[u8]> + Send + 'static) -> Bytes {
-        struct Counted<T> {
-            buffer: T,
-            _claim: Claim,
-        }
-        impl<T: AsRef<[u8]>> AsRef<[u8]> for Counted<T> {
-            fn as_ref(&self) -> &[u8] {
-                self.buffer.as_ref()
-            }
-        }
-        Bytes::from_owner(Counted { buffer, _claim: self })
+        attach(self, buffer)
     }
+}
+
+/// As [`Claim::attach`], for a value that owns a claim.
+#[doc(hidden)]
+pub fn attach(claim: impl Send + 'static, buffer: impl AsRef<[u8]> + Send + 'static) -> Bytes {
+    struct Counted<T, C> {
+        buffer: T,
+        _claim: C,
+    }
+    impl<T: AsRef<[u8]>, C> AsRef<[u8]> for Counted<T, C> {
+        fn as_ref(&self) -> &[u8] {
+            self.buffer.as_ref()
+        }
+    }
+    Bytes::from_owner(Counted { buffer, _claim: claim })
 }
 
 impl Drop for Claim {
     fn drop(&mut self) {
-        self.pool.0.claimed.fetch_sub(self.bytes, Relaxed);
+        self.set(0);
     }
 }
 

@@ -112,6 +112,8 @@ pub(super) struct Member {
     pub(super) running: Option<Running>,
     /// The members that it was told of when it joined.
     pub(super) contacts: Roster,
+    /// The URL at which it listens for peers from its next start on.
+    pub(super) peer_url: String,
     /// The initial members of the cluster.
     roster: Roster,
     directory: Directory,
@@ -119,7 +121,7 @@ pub(super) struct Member {
     plan: Plan,
 }
 
-/// The URL at which peers reach a member.
+/// The first URL at which peers reach a member.
 pub(super) fn peer_url(id: NodeId) -> String {
     format!("http://{id}:2380")
 }
@@ -136,6 +138,7 @@ impl Member {
             incarnation: 0,
             running: None,
             contacts: Roster::default(),
+            peer_url: peer_url(id),
             roster: Roster {
                 members: (1..=plan.nodes).map(NodeId).map(known).collect(),
                 ..Roster::default()
@@ -225,6 +228,9 @@ impl Member {
         };
         let mut tuning = Tuning::of(&options);
         tuning.tick = tick;
+        // Simulated batches are small, and must reach the apply thread too.
+        tuning.quick_entries = 4;
+        tuning.advertised_urls = vec![self.peer_url.clone()];
         tuning.raft =
             raft::Config { id: self.id, seed: plan.seed.wrapping_add(self.incarnation), ..plan.core.clone() };
         (tuning.parked_max, tuning.unapplied_max) = (plan.parked_max, shell.unapplied_max);

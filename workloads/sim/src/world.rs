@@ -5,6 +5,7 @@ mod admission;
 mod clients;
 mod faults;
 mod learners;
+mod moves;
 mod network;
 mod operator;
 mod steps;
@@ -30,6 +31,7 @@ use server::{
     disk::OpenError,
     net::Receiver,
     node::stepped::{Directory, Packet},
+    proto::internal::MemberUpdate,
 };
 use std::{
     cmp::Reverse,
@@ -155,6 +157,8 @@ pub(super) struct World {
     is_joint: bool,
     /// Whether an active alarm is wanted.
     keeps_alarm: bool,
+    /// The change of a peer URL that no member has applied yet.
+    pending_move: Option<MemberUpdate>,
     /// The latest messages of elections and transfers.
     campaign_messages: VecDeque<Message>,
     healed: bool,
@@ -207,6 +211,7 @@ impl World {
             learners: learners::lasting(plan),
             is_joint: false,
             keeps_alarm: false,
+            pending_move: None,
             campaign_messages: VecDeque::new(),
             healed: false,
             observer: Observer::new(),

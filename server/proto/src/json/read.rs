@@ -37,6 +37,7 @@ pub(super) fn message<T: Message + Name + Default>(text: &[u8]) -> Result<T, Str
     let mut reader = Reader { text, at: 0 };
     let mut encoded = Vec::new();
     reader.message(fields(&T::full_name()), &mut encoded, 0)?;
+    crate::items::check::<T>(&encoded).map_err(|status| status.message().to_owned())?;
     T::decode(&*encoded).map_err(|error| format!("proto: {error}"))
 }
 

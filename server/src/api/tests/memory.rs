@@ -18,6 +18,8 @@ use tokio::io::AsyncWriteExt as _;
 use tonic::{Code, Status};
 
 const MIB: usize = 1 << 20;
+/// More than an idle connection holds.
+const IDLE_BYTES: usize = 64 << 10;
 
 fn put(key: &'static str, value_bytes: usize) -> PutRequest {
     PutRequest { key: key.into(), value: vec![7; value_bytes].into(), ..PutRequest::default() }
@@ -71,7 +73,7 @@ async fn transaction_with_a_huge_response_is_refused_without_effect() {
         assert_refused(kv.txn(many_reads(None, write)).await, ApiError::RESPONSE_TOO_LARGE);
     }
     assert_eq!(revision(&server), 2);
-    wait_until(|| pool_of(&server).claimed_bytes() == 0).await;
+    wait_until(|| pool_of(&server).claimed_bytes() < IDLE_BYTES).await;
 }
 
 /// As when a member of an older release has proposed the command, or the value has grown since the forecast.
@@ -95,7 +97,7 @@ async fn full_pool_refuses_large_requests_and_serves_small_ones() {
     kv.put(put("a", MIB)).await.expect("a put");
     // The first large response adds the size of the store to the pool.
     kv.range(get("a")).await.expect("a range");
-    wait_until(|| pool_of(&server).claimed_bytes() == 0).await;
+    wait_until(|| pool_of(&server).claimed_bytes() < IDLE_BYTES).await;
     let claims = fill(&pool_of(&server));
     let delete = DeleteRangeRequest { key: "a".into(), range_end: "b".into(), prev_kv: true };
     assert_refused(kv.put(put("b", MIB)).await, ApiError::TooManyRequests);
@@ -111,14 +113,26 @@ async fn full_pool_refuses_large_requests_and_serves_small_ones() {
 }
 
 #[tokio::test]
-async fn unfinished_body_holds_its_claim_until_the_client_leaves() {
+async fn stalled_clients_are_evicted_when_memory_is_short() {
     let server = Server::start().await;
-    let (pool, mut socket) = (pool_of(&server), server.connect().await);
+    let pool = pool_of(&server);
+    let mut kv = KvClient::new(server.channel().await);
+    kv.put(put("a", MIB)).await.expect("a put");
+    let mut writer = server.connect().await;
     let head = format!("POST /v3/kv/put HTTP/1.1\r\nhost: x\r\ncontent-length: {}\r\n\r\n", 2 * MIB);
-    socket.write_all(&[head.as_bytes(), &vec![b' '; MIB]].concat()).await.expect("the server reads");
-    wait_until(|| pool.claimed_bytes() >= MIB).await;
-    drop(socket);
-    wait_until(|| pool.claimed_bytes() == 0).await;
+    writer.write_all(&[head.as_bytes(), &vec![b' '; MIB]].concat()).await.expect("the server reads");
+    wait_until(|| pool.backlog_bytes() >= MIB).await;
+    let create = WatchCreateRequest { key: "a".into(), start_revision: 1, ..WatchCreateRequest::default() };
+    let requests = vec![WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }; 9];
+    let mut watch = WatchClient::new(server.channel().await);
+    let _unread = watch.watch(tokio_stream::iter(requests)).await.expect("a stream");
+    wait_until(|| pool.backlog_bytes() >= 4 * MIB).await;
+
+    let others = pool.claim_backlog(560 * MIB).expect("room for responses");
+    kv.put(put("b", MIB)).await.expect("backlogs refuse no write");
+    kv.range(get("a")).await.expect("nor the read of a key");
+    // Each further request finds the memory short.
+    wait_until(|| pool.claim(1).is_ok() && pool.claimed_bytes() < others.bytes() + IDLE_BYTES).await;
 }
 
 #[tokio::test]
@@ -141,6 +155,10 @@ async fn watches_and_their_unread_events_hold_claims() {
     // Five events exceed the client's window.
     server.fake.propose(Request::Put(put("a", MIB))).await.expect("a put");
     wait_until(|| pool.claimed_bytes() > watches + MIB).await;
+    for _ in 0..5 {
+        responses.message().await.expect("an event");
+    }
+    wait_until(|| pool.claimed_bytes() < 5 * MIB + IDLE_BYTES).await;
     drop((responses, watch));
     wait_until(|| pool.claimed_bytes() == 0).await;
 }

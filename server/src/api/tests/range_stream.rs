@@ -69,7 +69,7 @@ async fn stream_keeps_its_revision_until_a_compaction() {
     let before = api.range(all()).await.expect("a range");
     let mut streams = Vec::new();
     for _ in 0..2 {
-        let mut stream = range_stream(Arc::clone(&api), all()).await.expect("a stream");
+        let mut stream = Box::pin(range_stream(Arc::clone(&api), all()).await.expect("a stream"));
         stream.next().await.expect("a chunk").expect("no error");
         streams.push(stream);
     }

@@ -1,10 +1,13 @@
 //! Tests at the level of the connection: malformed and oversized requests, metadata, and stopping a server.
 
 use super::Server;
-use crate::proto::etcdserverpb::{PutRequest, RangeRequest, RangeResponse, kv_client::KvClient};
+use crate::proto::etcdserverpb::{PutRequest, RangeRequest, RangeResponse, TxnRequest, kv_client::KvClient};
 use http::uri::PathAndQuery;
 use prost::Message as _;
-use proto::bytes_codec::BytesCodec;
+use proto::{
+    bytes_codec::BytesCodec,
+    internal::{Command, command},
+};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tonic::{Code, Request, Status, client::Grpc, transport::Channel};
@@ -50,14 +53,19 @@ async fn connection_survives_malformed_requests() {
             assert_eq!(status.message(), text, "{path} {body:?}");
         }
     }
-    // A transaction nested deeper than any decoder should follow.
-    let mut nested = Vec::new();
-    for _ in 0..300 {
+    // A put within more and more transactions.
+    let mut nested = b"\x12\x05\x12\x03\x0a\x01k".to_vec();
+    for levels in 1..=60 {
         let op = [&[0x22], &varint(nested.len())[..], &nested].concat();
         nested = [&[0x12], &varint(op.len())[..], &op].concat();
+        let request = TxnRequest::decode(&nested[..]).map(command::Request::Txn);
+        let command = request.map(|request| Command { request: Some(request), ..Command::default() });
+        let fits_log = command.and_then(|command| Command::decode(&command.encode_to_vec()[..])).is_ok();
+        let code = send(&channel, "/etcdserverpb.KV/Txn", &nested).await.err().map(|status| status.code());
+        assert_eq!(code, (!fits_log).then_some(Code::InvalidArgument), "{levels} levels");
     }
-    let status = send(&channel, "/etcdserverpb.KV/Txn", &nested).await.expect_err("too deep");
-    assert_eq!(status.code(), Code::Internal, "{status}");
+    let status = send(&channel, "/etcdserverpb.KV/Txn", &b"\x0a\0".repeat(500_001)).await.expect_err("items");
+    assert_eq!(status.message(), "the request has over 500000 items: split it");
     send(&channel, "/etcdserverpb.Maintenance/Status", b"").await.expect("the connection goes on");
 }
 

@@ -2,7 +2,12 @@
 
 use super::Outgoing;
 use crate::{
-    api::{Api, Caller, memory::WATCH_BYTES, streams::End},
+    api::{
+        Api, Caller,
+        account::{Account, Held},
+        memory::WATCH_BYTES,
+        streams::End,
+    },
     auth::Needs,
     backend::{Backend, Timer},
     proto::{
@@ -18,12 +23,14 @@ use futures_util::{Stream, StreamExt as _, stream};
 use prost::Message as _;
 use rustc_hash::FxHashMap;
 use std::{borrow::Cow, collections::VecDeque, sync::Arc};
-use store::pool::Claim;
 use tokio::sync::watch;
 use tonic::Status;
 
 /// Watch id in responses that concern all watches of the stream, or none.
 const NO_WATCH: i64 = -1;
+
+/// Capacity of the buffer for items that an idle stream keeps.
+const ITEMS_KEPT: usize = 8;
 
 /// Errors for watches that cannot be created, with etcd's texts.
 const DUPLICATE_ID: &str = "mvcc: duplicate watch ID provided on the WatchStream";
@@ -51,6 +58,7 @@ pub(crate) struct Session<B: Backend, R> {
     end: End,
     ended: bool,
     caller: Caller,
+    account: Account,
 }
 
 struct Watch {
@@ -63,7 +71,7 @@ struct Watch {
     state: WatchState,
     /// Registered while the watch reads history.
     slow: Option<Slow>,
-    _memory: Claim,
+    _memory: Held,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -92,7 +100,8 @@ where
         let hub = Arc::clone(api.backend().hub());
         hub.streams.inc();
         Session {
-            outbox: Arc::new(Outbox::new(hub.limits())),
+            outbox: Arc::new(Outbox::counted(hub.limits(), &api.pool)),
+            account: api.account(),
             delivered: hub.delivered(),
             api,
             hub,
@@ -133,6 +142,14 @@ where
                 continue;
             }
             let (idle, waiting) = (self.behind.is_empty(), self.asked.is_some());
+            let deliverable = async {
+                if idle {
+                    self.outbox.ready().await
+                } else {
+                    tokio::task::yield_now().await
+                }
+                self.account.wait_for_room().await;
+            };
             // The order is fixed, because simulations must be repeatable. Requests come first, so that a watch can be
             // cancelled while events arrive; a client that sends too many requests delays only its own stream.
             tokio::select! {
@@ -149,8 +166,7 @@ where
                     }
                     None => self.open = false,
                 },
-                () = self.outbox.ready(), if idle => self.deliver(),
-                () = tokio::task::yield_now(), if !idle => self.deliver(),
+                () = deliverable => self.deliver(),
                 Ok(()) = self.delivered.changed(), if waiting => {}
                 () = self.progress_timer.tick() => {}
             }
@@ -188,7 +204,7 @@ where
         // text.
         let bytes = WATCH_BYTES + request.key.len() + request.range_end.len();
         let new_id = permitted
-            .and_then(|()| self.api.pool.claim(bytes))
+            .and_then(|()| self.account.keep(bytes))
             .map_err(|error| {
                 format!(
                     "rpc error: code = {:?} desc = {}",
@@ -230,7 +246,7 @@ where
         Ok(self.next_id - 1)
     }
 
-    fn add(&mut self, id: i64, request: &WatchCreateRequest, revision: i64, memory: Claim) {
+    fn add(&mut self, id: i64, request: &WatchCreateRequest, revision: i64, memory: Held) {
         let filter = |filter: FilterType| request.filters.contains(&i32::from(filter));
         // Copied, because the request's bytes would keep the whole received message in memory.
         let key = if request.key.is_empty() {
@@ -295,6 +311,7 @@ where
                 self.send_events(id, events, revision);
             }
             items.clear();
+            items.shrink_to(ITEMS_KEPT);
         } else {
             for lagging in self.outbox.take_lagging() {
                 if let Some(watch) = self.watches.get_mut(&lagging.watch_id)

@@ -94,7 +94,9 @@ pub(super) async fn serve_request<B: Backend>(
     let without_body = request.method() == http::Method::HEAD;
     let limit = deadline::from_headers(request.headers());
     let until = limit.map(|limit| runtime::now() + limit);
-    let (mut head, body) = match deadline::run_within(limit, app.handle(request)).await {
+    // Boxed, so that a stream does not keep the memory of this future.
+    let handling = Box::pin(app.handle(request));
+    let (mut head, body) = match deadline::run_within(limit, handling).await {
         Ok(response) => response.into_parts(),
         Err(timeout) => {
             let headers = timeout.into_http::<()>().into_parts().0.headers;

@@ -10,6 +10,8 @@ use super::body::{self, Incoming, PARTS_MAX, ResponseSender, StreamMessage};
 use crate::{
     api::{
         CommonName, ConnectionLimits,
+        account::{Account, Held},
+        memory::{self, CALL_BYTES},
         unary::{Call, Unary, is_one_message},
     },
     backend::{Backend, Timer},
@@ -46,6 +48,11 @@ const POLL_ROUNDS_MAX: u32 = 8;
 /// Maximum number of in-flight fast calls of a client, including cancelled ones.
 const CALLS_MAX: usize = 1 << 17;
 
+/// Memory of a queued part of a request in bytes, without its data.
+const PART_BYTES: usize = 160;
+/// Maximum memory of a fast call in bytes, by its headers. Only tasks claim memory for theirs.
+const FAST_CALL_BYTES_MAX: usize = 2 * CALL_BYTES;
+
 /// The error that closes a connection with more than `CALLS_MAX` calls.
 const TOO_MANY_CALLS: Broken = Broken { code: code::ENHANCE_YOUR_CALM, why: "too many calls under way" };
 
@@ -61,12 +68,19 @@ struct Head {
     call: Option<Call>,
 }
 
-/// An in-flight request. Fast calls, which are futures of the connection, are not included.
-enum InFlight {
-    /// Waiting for the message or for the end of the request.
-    ReadingMessage { head: Arc<Head>, message: Option<Bytes> },
-    /// Served by a task of its own.
-    Task { task: OwnedTask, body_tx: Option<mpsc::UnboundedSender<Bytes>>, part_permits: Arc<Semaphore> },
+/// A call of the KV service that waits for its message, or for the end of the request.
+struct Unstarted {
+    head: Arc<Head>,
+    /// A small message needs no claim beside that for the waiting stream.
+    message: Option<(Bytes, Option<Held>)>,
+}
+
+/// A request that is served by a task of its own.
+struct Task {
+    _task: OwnedTask,
+    _memory: Held,
+    body_tx: Option<mpsc::UnboundedSender<Bytes>>,
+    part_permits: Arc<Semaphore>,
 }
 
 /// The life cycle of a connection.
@@ -86,7 +100,13 @@ struct Driver<S, B> {
     common_name: Option<CommonName>,
     connection: Connection<Head>,
     events: Vec<Event<Head>>,
-    in_flight: FxHashMap<u32, InFlight>,
+    unstarted: FxHashMap<u32, Unstarted>,
+    tasks: FxHashMap<u32, Task>,
+    account: Account,
+    /// For the buffers and tables of the connection.
+    buffers: Held,
+    /// For unwritten output, and for the streams that only wait for the client.
+    backlog: Held,
     responses: mpsc::UnboundedReceiver<(u32, StreamMessage)>,
     response_tx: mpsc::UnboundedSender<(u32, StreamMessage)>,
     stage: Stage,
@@ -103,11 +123,13 @@ struct Driver<S, B> {
 /// Serves a client that has sent its preface; `first` holds the bytes after it.
 pub(super) async fn serve<B: Backend>(
     socket: impl AsyncRead + AsyncWrite + Unpin + Send,
+    account: Account,
     first: &[u8],
     common_name: Option<CommonName>,
     app: Arc<App<B>>,
     mut stopping: watch::Receiver<()>,
 ) {
+    let Ok(buffers) = account.keep(0) else { return };
     let (response_tx, responses) = mpsc::unbounded_channel();
     let limits = app.connection_limits();
     let mut driver = Driver {
@@ -115,13 +137,18 @@ pub(super) async fn serve<B: Backend>(
         connection: Connection::new({
             let (app, common_name) = (Arc::clone(&app), common_name.clone());
             move |request| {
-                let call = app.call_of(&request, common_name.as_ref());
+                let is_small = memory::call_bytes(request.headers()) <= FAST_CALL_BYTES_MAX;
+                let call = app.call_of(&request, common_name.as_ref()).filter(|_| is_small);
                 Head { request, call }
             }
         }),
         common_name,
         events: Vec::new(),
-        in_flight: FxHashMap::default(),
+        unstarted: FxHashMap::default(),
+        tasks: FxHashMap::default(),
+        buffers,
+        backlog: account.backlog(0),
+        account,
         responses,
         response_tx,
         stage: Stage::Open,
@@ -204,7 +231,19 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send, B: Backend> Driver<S, B> {
             Poll::Ready(false) => self.stage = Stage::Closed,
             Poll::Pending => {}
         }
+        self.count_memory(calls.len());
         if self.stage == Stage::Closed { Poll::Ready(()) } else { Poll::Pending }
+    }
+
+    /// Counts the memory that has no claim of its own. `calls` is the number of running fast calls.
+    fn count_memory(&mut self, calls: usize) {
+        let tables = self.events.capacity() * size_of::<Event<Head>>()
+            + self.unstarted.capacity() * size_of::<Unstarted>()
+            + self.tasks.capacity() * size_of::<Task>();
+        self.buffers.set(self.connection.buffer_bytes() + tables);
+        let waiting = self.connection.streams().saturating_sub(calls + self.tasks.len());
+        // Output below one call's memory is usually written in the next poll.
+        self.backlog.set((waiting + self.connection.to_write().len() / CALL_BYTES) * CALL_BYTES);
     }
 
     /// Reads and handles available bytes. Returns whether there were any.
@@ -262,11 +301,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send, B: Backend> Driver<S, B> {
         for event in events.drain(..) {
             match event {
                 Event::Head { stream, head, end } if head.call.is_some() && !end => {
-                    self.in_flight.insert(stream, InFlight::ReadingMessage { head, message: None });
+                    self.unstarted.insert(stream, Unstarted { head, message: None });
                 }
                 Event::Head { stream, head, end } => self.spawn(stream, &head, [], end),
                 Event::Data { stream, data, end } => self.receive_body_part(stream, data, end, start),
-                Event::Reset { stream } => _ = self.in_flight.remove(&stream),
+                Event::Reset { stream } => {
+                    self.unstarted.remove(&stream);
+                    self.tasks.remove(&stream);
+                }
             }
         }
         self.events = events;
@@ -280,35 +322,42 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send, B: Backend> Driver<S, B> {
         end: bool,
         start: &mut impl FnMut(u32, Arc<Head>, Unary),
     ) {
-        match self.in_flight.remove(&stream) {
-            Some(InFlight::ReadingMessage { head, message: None }) => {
+        match self.unstarted.remove(&stream) {
+            Some(Unstarted { head, message: None }) => {
                 if !is_one_message(&data, self.app.max_message_bytes()) {
                     self.spawn(stream, &head, [data], end);
                 } else if end {
                     self.start_call(stream, head, data, start);
                 } else {
-                    self.in_flight.insert(stream, InFlight::ReadingMessage { head, message: Some(data) });
+                    let held = (data.len() > CALL_BYTES).then(|| self.account.backlog(data.len()));
+                    self.unstarted.insert(stream, Unstarted { head, message: Some((data, held)) });
                 }
             }
-            Some(InFlight::ReadingMessage { head, message: Some(message) }) => {
+            Some(Unstarted { head, message: Some((message, _)) }) => {
                 if end && data.is_empty() {
                     self.start_call(stream, head, message, start);
                 } else {
                     self.spawn(stream, &head, [message, data], end);
                 }
             }
-            Some(InFlight::Task { task, body_tx: Some(body_tx), part_permits }) => {
-                if !data.is_empty() {
-                    // If the task has already ended, it does not need the rest.
-                    let _ = body_tx.send(data);
-                }
-                let body_tx = (!end).then_some(body_tx);
-                self.in_flight.insert(stream, InFlight::Task { task, body_tx, part_permits });
-            }
-            Some(in_flight @ InFlight::Task { body_tx: None, .. }) => {
-                _ = self.in_flight.insert(stream, in_flight)
-            }
-            None => self.connection.consumed(stream, data.len()),
+            None => self.pass_to_task(stream, [data], end),
+        }
+    }
+
+    fn pass_to_task<const N: usize>(&mut self, stream: u32, parts: [Bytes; N], end: bool) {
+        let Some(task) = self.tasks.get_mut(&stream) else {
+            return self.connection.consumed(stream, parts.iter().map(Bytes::len).sum());
+        };
+        let Some(body_tx) = &task.body_tx else { return };
+        for part in parts.into_iter().filter(|part| !part.is_empty()) {
+            let Ok(held) = self.account.keep(PART_BYTES + part.len()) else {
+                return self.on_response(stream, StreamMessage::Failed(code::ENHANCE_YOUR_CALM));
+            };
+            // If the task has already ended, it does not need the rest.
+            let _ = body_tx.send(held.attach(part));
+        }
+        if end {
+            task.body_tx = None;
         }
     }
 
@@ -328,13 +377,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send, B: Backend> Driver<S, B> {
             Some(unary) => {
                 self.connection.consumed(stream, message.len());
                 let (app, sender) = (self.app.clone(), self.response_sender(stream));
-                self.track_task(stream, None, None, async move {
+                self.track_task(stream, 0, None, Arc::new(Semaphore::new(0)), async move {
                     if let Some(call) = &head.call {
                         sender.send(StreamMessage::CallResult(app.unary(call, unary).await));
                     }
                 });
             }
-            // The gRPC library produces the right error for a malformed message.
+            // The task produces the right error for a malformed message.
             None => self.spawn(stream, &head, [message], true),
         }
     }
@@ -346,10 +395,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send, B: Backend> Driver<S, B> {
     /// Starts a task for a request.
     fn spawn<const N: usize>(&mut self, stream: u32, head: &Head, parts: [Bytes; N], end: bool) {
         let (body_tx, incoming) = mpsc::unbounded_channel();
-        for part in parts.into_iter().filter(|part| !part.is_empty()) {
-            // Cannot fail: the receiver still exists.
-            let _ = body_tx.send(part);
-        }
         let sender = self.response_sender(stream);
         let request = head.request.clone().map(|()| Incoming { parts: incoming, sender: sender.clone() });
         let part_permits = Arc::new(Semaphore::new(PARTS_MAX));
@@ -360,24 +405,30 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send, B: Backend> Driver<S, B> {
             sender,
             part_permits.clone(),
         );
-        self.track_task(stream, (!end).then_some(body_tx), Some(part_permits), response);
+        let head_bytes = memory::call_bytes(head.request.headers())
+            + head.request.uri().path_and_query().map_or(0, |path| path.as_str().len());
+        self.track_task(stream, head_bytes, Some(body_tx), part_permits, response);
+        self.pass_to_task(stream, parts, end);
     }
 
     fn track_task(
         &mut self,
         stream: u32,
+        head_bytes: usize,
         body_tx: Option<mpsc::UnboundedSender<Bytes>>,
-        part_permits: Option<Arc<Semaphore>>,
+        part_permits: Arc<Semaphore>,
         task: impl Future<Output = ()> + Send + 'static,
     ) {
-        let task = OwnedTask::spawn(task);
-        let part_permits = part_permits.unwrap_or_else(|| Arc::new(Semaphore::new(0)));
-        self.in_flight.insert(stream, InFlight::Task { task, body_tx, part_permits });
+        let Ok(_memory) = self.account.keep(head_bytes + size_of_val(&task)) else {
+            return self.connection.reset(stream, code::REFUSED_STREAM);
+        };
+        let _task = OwnedTask::spawn(self.account.scope(task));
+        self.tasks.insert(stream, Task { _task, _memory, body_tx, part_permits });
     }
 
     fn on_response(&mut self, stream: u32, message: StreamMessage) {
         // Messages of a stream that has ended are dropped.
-        if !self.in_flight.contains_key(&stream) {
+        if !self.tasks.contains_key(&stream) {
             return;
         }
         let ended = match message {
@@ -407,7 +458,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send, B: Backend> Driver<S, B> {
             }
         };
         if ended {
-            self.in_flight.remove(&stream);
+            self.tasks.remove(&stream);
         }
     }
 
@@ -422,9 +473,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send, B: Backend> Driver<S, B> {
     }
 
     fn send_pending(&mut self) {
-        let in_flight = &self.in_flight;
         self.connection.send_pending(OUT_BYTES_MAX, |stream| {
-            if let Some(InFlight::Task { part_permits, .. }) = in_flight.get(&stream) {
+            if let Some(Task { part_permits, .. }) = self.tasks.get(&stream) {
                 part_permits.add_permits(1);
             }
         });

@@ -20,20 +20,39 @@ use tokio::{
     sync::watch,
 };
 
+/// Memory of a connection in bytes, without the buffers of its protocol.
+const CONNECTION_BYTES: usize = 12 << 10;
+/// Maximum size in bytes of the read buffer for HTTP/1.1, and so of a request's headers.
+const HTTP1_READ_BYTES: usize = 32 << 10;
+
 /// A client's socket: TCP or a Unix socket, encrypted or not.
 pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Socket for S {}
 
 /// Serves a connection until its client closes it or, after `stopping` has changed, until its in-flight requests are
-/// finished.
+/// finished. `client` is the client's address.
 pub(crate) async fn serve<B: Backend>(
     socket: Box<dyn Socket>,
+    client: &str,
+    common_name: Option<CommonName>,
+    app: Arc<App<B>>,
+    stopping: watch::Receiver<()>,
+) {
+    let account = app.new_account();
+    let Ok(memory) = account.keep(CONNECTION_BYTES) else {
+        return tracing::warn!(client, error = "no memory for it", "rejected connection on client endpoint");
+    };
+    let socket = Counted { socket, metrics: app.metrics(), account: account.clone(), memory };
+    account.serve(client, Box::pin(serve_protocol(socket, common_name, app, stopping))).await;
+}
+
+async fn serve_protocol<B: Backend>(
+    mut socket: Counted<Box<dyn Socket>>,
     common_name: Option<CommonName>,
     app: Arc<App<B>>,
     mut stopping: watch::Receiver<()>,
 ) {
-    let mut socket = Counted::new(socket, app.metrics());
     let first = tokio::select! {
         biased;
         first = read_first_bytes(&mut socket) => first,
@@ -42,10 +61,14 @@ pub(crate) async fn serve<B: Backend>(
     };
     let result = match first {
         Ok(first) if first.starts_with(PREFACE) => {
-            driver::serve(socket, &first[PREFACE.len()..], common_name, app, stopping).await;
+            let account = socket.account.clone();
+            driver::serve(socket, account, &first[PREFACE.len()..], common_name, app, stopping).await;
             Ok(())
         }
-        Ok(first) => serve_http1(PrefixedSocket { first: first.freeze(), socket }, app, stopping).await,
+        Ok(first) => {
+            socket.memory.set(CONNECTION_BYTES + HTTP1_READ_BYTES);
+            serve_http1(PrefixedSocket { first: first.freeze(), socket }, app, stopping).await
+        }
         Err(error) => Err(error.into()),
     };
     if let Err(error) = result {
@@ -55,7 +78,7 @@ pub(crate) async fn serve<B: Backend>(
 
 /// Reads until it is clear whether the client sends the HTTP/2 preface; returns less if the connection ends.
 async fn read_first_bytes(socket: &mut (impl AsyncRead + Unpin)) -> io::Result<BytesMut> {
-    let mut first = BytesMut::with_capacity(4096);
+    let mut first = BytesMut::with_capacity(1024);
     while first.len() < PREFACE.len() && PREFACE.starts_with(&first) && socket.read_buf(&mut first).await? > 0
     {
     }
@@ -74,6 +97,9 @@ async fn serve_http1<B: Backend>(
     });
     let connection = hyper::server::conn::http1::Builder::new()
         .timer(TokioTimer::new())
+        .max_buf_size(HTTP1_READ_BYTES)
+        // Otherwise hyper copies responses into a buffer that has no claim.
+        .writev(true)
         .serve_connection(TokioIo::new(socket), service)
         .with_upgrades();
     let mut connection = std::pin::pin!(connection);

@@ -11,7 +11,16 @@ use tokio::{
 };
 use tokio_tungstenite::{
     WebSocketStream,
-    tungstenite::{Message, protocol::Role},
+    tungstenite::{
+        Message,
+        protocol::{
+            Role,
+            frame::{
+                Frame,
+                coding::{Data, OpCode},
+            },
+        },
+    },
 };
 
 const UPGRADE: &str = "Connection: keep-alive, Upgrade\r\nUpgrade: WebSocket\r\n";
@@ -64,9 +73,11 @@ async fn watch_takes_requests_between_its_events() {
     assert_eq!(socket.document().await["result"]["created"], json!(true));
     post(&server, "/v3/kv/put", r#"{"key":"Zm9v","value":"YmFy"}"#).await;
     assert_eq!(socket.document().await["result"]["events"][0]["kv"]["value"], json!("YmFy"));
+    socket.send(Message::Frame(Frame::message(r#"{"cancel_"#, OpCode::Data(Data::Binary), false))).await;
     socket.send(Message::Ping("x".into())).await;
     assert_eq!(socket.message().await, Message::Pong("x".into()));
-    socket.send(&br#"{"cancel_request":{}}"#[..]).await;
+    let rest = r#"request":{}}"#.to_owned() + &" ".repeat(70_001);
+    socket.send(Message::Frame(Frame::message(rest, OpCode::Data(Data::Continue), true))).await;
     assert_eq!(socket.document().await["result"]["canceled"], json!(true));
     socket.send("{nonsense").await;
     assert_eq!(socket.document().await["error"]["code"], json!(3));

@@ -23,7 +23,7 @@ use tokio::{
 
 // These two are not generic, so that the simulator does not compile the whole API again.
 fn serve(socket: DuplexStream, app: Arc<App<Node>>, stopping: watch::Receiver<()>) -> BoxFuture<'static, ()> {
-    Box::pin(front::serve(Box::new(socket), None, app, stopping))
+    Box::pin(front::serve(Box::new(socket), "simulated", None, app, stopping))
 }
 
 fn page(app: Arc<App<Node>>, path: &str) -> BoxFuture<'static, (u16, Bytes)> {

@@ -28,7 +28,7 @@ use crate::{
     disk::{Files, Opened},
     metrics::Metrics,
     mvcc::Scrub,
-    net::Receiver,
+    net::{Address, Receiver},
     replica::{Input, Unsaved},
     runtime::Simulated,
     state_machine::StateMachine,
@@ -87,6 +87,8 @@ pub struct Stepped<F: Files> {
     scrubs: bool,
     receiver: Arc<dyn Receiver>,
     wire: Wire,
+    /// Where the member listens: its first advertised URL.
+    address: Address,
     app: Arc<App<Node>>,
     /// Connections of clients end when this is dropped.
     stopping: watch::Sender<()>,
@@ -117,7 +119,8 @@ impl<F: Files> Stepped<F> {
         let wire = Wire::new(id);
         let Parts { shared, raft_loop, worker, work, lease_questions, receiver } =
             Parts::assemble(setting, opened, |receiver| Ok(wire.transport(receiver)))?;
-        directory.enter(id, &receiver);
+        let address = Address::of_url(shared.tuning.advertised_urls.first().map_or("", String::as_str));
+        directory.enter(id, address.clone(), &receiver);
         let node = Node(shared.clone());
         runtime.spawn(Box::pin(lease_loop::run(node.clone(), lease_questions)));
         let is_ready = Arc::new(AtomicBool::new(false));
@@ -147,6 +150,7 @@ impl<F: Files> Stepped<F> {
             scrubs: false,
             receiver,
             wire,
+            address,
             stopping: watch::Sender::new(()),
             is_ready,
         })
@@ -293,6 +297,15 @@ impl<F: Files> Stepped<F> {
     /// The peers to which the member wants a connection.
     pub fn peers(&self) -> BTreeSet<NodeId> {
         self.wire.peers()
+    }
+
+    /// Whether the member calls a peer at the address at which that one listens.
+    pub fn knows_address_of(&self, peer: &Stepped<F>) -> bool {
+        self.shared
+            .addresses
+            .lock()
+            .get(&peer.shared.options.id)
+            .is_some_and(|all| all.contains(&peer.address))
     }
 
     /// The handle that the API uses.

@@ -72,21 +72,23 @@ impl Packet {
 
 /// The members of a simulated cluster that run. They answer each other's questions at once, whatever the network does.
 #[derive(Clone, Default)]
-pub struct Directory(Arc<Mutex<BTreeMap<NodeId, Weak<dyn Receiver>>>>);
+pub struct Directory(Arc<Mutex<BTreeMap<NodeId, Listener>>>);
+
+type Listener = (Address, Weak<dyn Receiver>);
 
 impl Directory {
-    pub(super) fn enter(&self, id: NodeId, receiver: &Arc<dyn Receiver>) {
-        self.0.lock().insert(id, Arc::downgrade(receiver));
+    pub(super) fn enter(&self, id: NodeId, address: Address, receiver: &Arc<dyn Receiver>) {
+        self.0.lock().insert(id, (address, Arc::downgrade(receiver)));
     }
 
     pub(super) fn ask(&self, own: NodeId) -> Ask {
         let directory = self.clone();
-        Box::new(move |_: &Address, to: NodeId, question: Bytes| {
-            let peer = directory.0.lock().get(&to).and_then(Weak::upgrade);
+        Box::new(move |called: &Address, to: NodeId, question: Bytes| {
+            let listener = directory.0.lock().get(&to).filter(|(address, _)| address == called).cloned();
+            let peer = listener.and_then(|(_, peer)| peer.upgrade());
             let peer = peer.ok_or(io::ErrorKind::ConnectionRefused)?;
             let line = Line::new(|end| {
-                let reader = FrameReader::new(end, own, to);
-                question::serve(reader, Some(own), peer.as_ref()).expect("a question can be read");
+                question::serve(end, to, Some(own), peer.as_ref()).expect("a question can be read");
             });
             Ok(question::exchange(line, own, to, question).expect("an answer can be read"))
         })

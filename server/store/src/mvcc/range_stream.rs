@@ -53,7 +53,7 @@ impl RangeCursor {
     pub fn next_chunk(&mut self, store: &Store, bytes_max: usize) -> Result<RangeResponse, ApiError> {
         let request = &self.request;
         let at = store.readable_revision(request)?;
-        let current = *self.current.get_or_insert(store.revision());
+
         let limit = match usize::try_from(request.limit) {
             _ if request.count_only => 0,
             Ok(limit @ 1..) => limit,
@@ -71,6 +71,7 @@ impl RangeCursor {
         let mut answer = Answer::new(Progress::Refusable);
         let kvs = answer.kvs(store, &pairs, request.keys_only);
         answer.check()?;
+        let current = *self.current.get_or_insert(store.revision());
         self.returned += kvs.len();
         let left = match rest.next() {
             Some((next, _)) if self.returned < limit => {

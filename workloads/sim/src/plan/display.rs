@@ -91,6 +91,9 @@ impl fmt::Display for Plan {
              calm: {}",
             self.is_calm()
         )?;
+        if shell.moves_members {
+            writeln!(f, "  members move to other peer URLs")?;
+        }
         if self.watches != Limits::default() {
             let Limits {
                 retained_bytes,

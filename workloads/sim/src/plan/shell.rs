@@ -36,6 +36,8 @@ pub(crate) struct Shell {
     pub(crate) reads_pages: bool,
     /// Whether a member's state is audited after each of its steps, and not only now and then.
     pub(crate) audits_steps: bool,
+    /// Whether members get other peer URLs.
+    pub(crate) moves_members: bool,
     /// A quota in bytes that the workload fills; 0 for the usual one.
     pub(crate) quota_bytes: u64,
 }
@@ -64,6 +66,10 @@ impl Plan {
             compares: rng.random_ratio(1, 6),
             reads_pages: rng.random_ratio(1, 8),
             audits_steps: rng.random_ratio(1, 50),
+            // The workload `api` checks the list of members against its own changes.
+            moves_members: self.changes_membership()
+                && self.workload != WorkloadName::Api
+                && stream(self.seed, 61).random(),
             quota_bytes: 0,
         };
         if self.workload == WorkloadName::Api && rng.random_ratio(1, 6) {

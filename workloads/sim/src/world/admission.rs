@@ -19,6 +19,9 @@ impl World {
     pub(super) fn connect(&mut self, from: usize, to: usize) -> bool {
         // The workload `api` adds learners that never start.
         let (caller, Some(called)) = (&self.members[from], self.members.get(to)) else { return false };
+        if caller.node().zip(called.node()).is_some_and(|(caller, called)| !caller.knows_address_of(called)) {
+            return false;
+        }
         if caller.running.as_ref().is_some_and(|running| running.connected.contains(&called.id)) {
             return true;
         }

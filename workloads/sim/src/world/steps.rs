@@ -32,6 +32,7 @@ impl World {
         self.step(at, effects);
         if self.members[at].takes_part() {
             self.on_tick(at);
+            self.move_members(at);
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::script::{FOLLOWER, LEADER, with_images};
 use crate::{Fault, FaultKind, Plan, time::SECOND, world::World};
+use server::proto::internal::{MemberUpdate, command::Request};
 
 /// Number of election timeouts after which every timer of a removed member has expired.
 const OUTAGE: u64 = 12;
@@ -38,6 +39,20 @@ fn removed_leader_stays_until_its_removal_is_committed() {
     let mut world = interrupt_last_entry(&plan);
     world.reach("the leader steps down", |world| !world.leads(LEADER));
     world.pass(OUTAGE * plan.election_timeout_us());
+    assert_removal_completes(world);
+}
+
+#[test]
+fn joined_member_reaches_a_moved_one_during_its_removal() {
+    let join = Fault { at_us: SECOND, for_us: 0, kind: FaultKind::Join { at: FOLLOWER, learner: false } };
+    let mut world = World::settled(&Plan { faults: vec![join], ..Plan::for_script(1) });
+    let peer_urls = vec!["http://elsewhere:2380".to_owned()];
+    let update = MemberUpdate { member_id: world.members[LEADER].id.0, peer_urls };
+    world.submit(Request::MemberUpdate(update.clone()));
+    world.reach("the leader applies the move", |world| world.has_applied(LEADER, &update));
+    world.restart_moved(&update);
+    world.converge();
+    world.request_removal(LEADER);
     assert_removal_completes(world);
 }
 
