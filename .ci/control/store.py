@@ -245,8 +245,8 @@ def server() -> None:
                     source.sendall(json.dumps(replica.on_request(body) if "type" in body else status).encode())
 
 
-def ask(address: str, body: Body) -> Body:
-    with socket.create_connection((address, int(os.environ["PORT"])), timeout=0.8) as connection:
+def ask(address: str, body: Body, limit_s: float = 0.8) -> Body:
+    with socket.create_connection((address, int(os.environ["PORT"])), timeout=limit_s) as connection:
         connection.sendall(json.dumps(body).encode())
         return json.loads(connection.makefile().read())
 
@@ -263,7 +263,8 @@ def adapter() -> None:
             threading.Thread(target=serve, args=(message,), daemon=True).start()
             continue
         if "INTRODUCES" in os.environ:
-            ask(os.environ["IP"], {"peers": [ask(node, {})["address"] for node in os.environ["IPS"].split()]})
+            peers = [ask(node, {}, limit_s=20)["address"] for node in os.environ["IPS"].split()]
+            ask(os.environ["IP"], {"peers": peers}, limit_s=20)
         reply(message, {})
 
 

@@ -44,11 +44,12 @@ pub(super) struct RemoteArgs {
 impl RemoteArgs {
     /// The same flags, with the least rights for the pods of a store under a value of `--faults`. Wrong names are reported later.
     pub(super) fn for_faults(&self, names: &str, has_latency: bool, file: Option<&SystemFile>) -> RemoteArgs {
-        let rights = file.map_or_else(
+        let mut rights = file.map_or_else(
             || Rights::for_faults(&FaultSet::parse(names, &[], fault_names).unwrap_or_default()),
             |file| file.rights_of_pods(names),
         );
-        RemoteArgs { rights: if has_latency { rights.max(Rights::Links) } else { rights }, ..self.clone() }
+        rights.cuts_links |= has_latency;
+        RemoteArgs { rights, ..self.clone() }
     }
 
     /// Reaches the hosts of a kind of cluster; `None` for the kinds on this machine.

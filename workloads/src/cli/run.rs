@@ -53,7 +53,7 @@ pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
     let mut unused = effects::check_command(args)?;
     let mut args = args.clone().in_plain_flags()?;
     args.bounds()?;
-    args.choose_rights_of_pods()?;
+    args.choose_rights_of_pods(false)?;
     if let Some(site) = args.of_workers.site(&args.remote)? {
         effects::print_notes(&unused);
         return series::soak_on_workers(&args, &site, program);

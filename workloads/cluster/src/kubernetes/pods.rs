@@ -31,7 +31,7 @@ pub struct Pods {
 
 impl Pods {
     /// Creates a namespace with a first pod, and finds out what an agent can do in it. If the cluster refuses
-    /// `rights`, the pods get none.
+    /// the rights to cut links, the pods do without.
     ///
     /// # Errors
     /// If the cluster refuses them, or the agent does not run in the image.
@@ -44,15 +44,13 @@ impl Pods {
         let namespace = Namespace::new(kubectl).await?;
         let mut template = Template { image: image.to_owned(), storage_class, rights };
         let no_rights = match namespace.create(&[template.pod(1)]).await {
-            Err(refusal) if refusal.is_usage() && rights != Rights::Restricted => {
-                template.rights = Rights::Restricted;
+            Err(refusal) if refusal.is_usage() && rights.cuts_links => {
+                template.rights.cuts_links = false;
                 namespace.create(&[template.pod(1)]).await?;
                 Some(refusal.to_string())
             }
             Err(error) => return Err(error),
-            Ok(()) => {
-                (rights == Rights::Restricted).then(|| "pods cut links only if --faults needs it".to_owned())
-            }
+            Ok(()) => (!rights.cuts_links).then(|| "pods cut links only if --faults needs it".to_owned()),
         };
         let mut pods = Pods { namespace, template, seats: Mutex::default(), powers: Powers::default() };
         let seat = pods.reserve(1).await?.remove(0);
@@ -122,7 +120,7 @@ impl Site for Pods {
     fn network_seat(&self, seat: &Seat) -> Option<Seat> {
         let name = seat.shell.name();
         let shell = Shell::new(name, self.namespace.exec_words(name.strip_prefix("pod ")?, NETWORK));
-        (self.template.rights == Rights::Links).then(|| Seat { shell, ..seat.clone() })
+        self.template.rights.cuts_links.then(|| Seat { shell, ..seat.clone() })
     }
 
     async fn reserve(&self, nodes: usize) -> Result<Vec<Seat>, ClusterError> {

@@ -16,21 +16,21 @@ pub(super) const WORKER: &str = "worker";
 const NOBODY: u32 = 65534;
 /// The legacy variant of iptables opens a raw socket.
 pub(super) const FOR_LINKS: &[&str] = &["NET_ADMIN", "NET_RAW"];
+/// To start, signal and remove another user's server. Pod Security's level `baseline` allows them.
+const FOR_USERS: &[&str] = &["SETUID", "SETGID", "CHOWN", "FOWNER", "DAC_OVERRIDE", "KILL"];
 /// The volume, which holds the agent's folder and the copies of programs.
 const FOLDER: &str = "/assay";
 /// Room for the data of a run, and for the programs.
 const VOLUME_SIZE: &str = "8Gi";
 
-/// The rights of a pod. Each level includes those before it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Rights {
-    /// Pod Security's level `restricted`.
-    Restricted,
-    /// A second container cuts links.
-    #[default]
-    Links,
-    /// The server's agent is root, for scripts of the user.
-    Root,
+/// What a pod may do. The default is nothing, at Pod Security's level `restricted`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Rights {
+    pub cuts_links: bool,
+    /// Whether the server must run as a certain user, which only root can become.
+    pub changes_user: bool,
+    /// The needs of their scripts are unknown.
+    pub has_custom_faults: bool,
 }
 
 impl Rights {
@@ -41,12 +41,10 @@ impl Rights {
                 Need::Links | Need::Hosts(Ability::ClientLinks | Ability::Payload | Ability::Packets)
             )
         };
-        if faults.families().contains(&Family::Custom) {
-            Rights::Root
-        } else if faults.iter().flat_map(Fault::needs).any(is_of_links) {
-            Rights::Links
-        } else {
-            Rights::Restricted
+        Rights {
+            cuts_links: faults.iter().flat_map(Fault::needs).any(is_of_links),
+            changes_user: false,
+            has_custom_faults: faults.families().contains(&Family::Custom),
         }
     }
 }
@@ -87,18 +85,16 @@ impl Template {
                 "securityContext": security,
             })
         };
-        let node = container(NODE, security_context(&[]));
-        match self.rights {
-            Rights::Restricted => vec![node],
-            Rights::Links => vec![node, container(NETWORK, security_context(FOR_LINKS))],
+        let of_node = if self.rights.has_custom_faults {
             // Root needs SYS_PTRACE to see the open files of another user's server.
-            Rights::Root => {
-                vec![container(
-                    NODE,
-                    json!({ "runAsUser": 0, "capabilities": { "add": ["NET_ADMIN", "SYS_PTRACE"] } }),
-                )]
-            }
-        }
+            json!({ "runAsUser": 0, "capabilities": { "add": ["NET_ADMIN", "SYS_PTRACE"] } })
+        } else if self.rights.changes_user {
+            security_context(FOR_USERS)
+        } else {
+            security_context(&[])
+        };
+        let network = self.rights.cuts_links.then(|| container(NETWORK, security_context(FOR_LINKS)));
+        [container(NODE, of_node)].into_iter().chain(network).collect()
     }
 
     pub(super) fn pod(&self, number: usize) -> Value {

@@ -86,8 +86,10 @@ pub(in crate::cli) fn as_in_search(arg: Arg) -> Arg {
 
 pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Failure> {
     let start = Instant::now();
-    let run = &args.run.clone().in_plain_flags()?;
+    let mut run = args.run.clone().in_plain_flags()?;
     run.bounds()?;
+    run.choose_rights_of_pods(true)?;
+    let run = &run;
     let unused = check_search(run)?;
     let typed = typed::flags("search")?;
     let seed = run.seed.unwrap_or_else(|| fresh_number() % 1_000_000_000);

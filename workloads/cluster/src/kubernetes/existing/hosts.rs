@@ -102,17 +102,22 @@ async fn first_agent(
 }
 
 impl SetHosts {
-    /// Ends the agent for a pod's network, or removes the rules of one that is lost. Returns a remark if they may be left.
+    /// Ends the agent for a pod's network, or removes the rules of one that is lost. Returns a remark on the latter.
     async fn end_agent(&self, node: NodeIndex) -> Option<String> {
         let pod = &self.pods[node.0];
         let is_confirmed = self.network.host(node).agent().end().await.is_ok();
         if is_confirmed || !self.cuts_links || lasting_uid(&pod.object()).is_none() {
             return None;
         }
-        let error = heal(&pod.set.kubectl, &pod.name, &pod.set.image).await.err()?;
+        let Err(error) = heal(&pod.set.kubectl, &pod.name, &pod.set.image).await else {
+            return Some(format!(
+                "the agent in pod {} was lost; a new one has made sure that no rule is left",
+                pod.name
+            ));
+        };
         let flags = pod.set.kubectl.flags();
         Some(format!(
-            "iptables rules may be left in pod {}; remove them with `assay clean {flags}`: {error}",
+            "iptables rules may be left in pod {}; remove them with `assay clean {flags}`, or delete the pod: {error}",
             pod.name
         ))
     }
