@@ -73,7 +73,7 @@ const STORE: &[Rule<RunArgs>] = &[
         flags: "--cacert --cert --key --insecure-skip-tls-verify --allow-compaction",
         severity: Impossible,
         when: |args| speaks_protocol(args) && !args.endpoints.is_empty(),
-        text: "it is for stores with etcd's API; leave it out",
+        text: "only etcd's API has compaction, and TLS by --cacert, --cert and --key; leave it out",
     },
     Rule {
         flags: "--etcd-bin",
