@@ -54,7 +54,7 @@ pub(crate) struct End {
 }
 
 impl Network {
-    /// Opens tunnels to these client ports of each host. No port is opened on a host.
+    /// Opens tunnels to these client ports of each host. Leftovers of dead agents are removed first.
     ///
     /// # Errors
     /// If an agent is lost, or a port of a tunnel is taken.

@@ -76,6 +76,7 @@ impl SshHosts {
         let is_busy: bool = agent.call(&Request::IsBusy).await?;
         agent.end().await?;
         if is_busy {
+            tracing::warn!("{}: the copied programs stay, since a run uses the host", shell.name());
             return Ok(found);
         }
         for cache in shell.caches().await? {
