@@ -13,6 +13,7 @@ pub mod report;
 pub mod runner;
 mod search;
 mod series;
+mod share;
 mod shrink;
 mod suites;
 mod traces;

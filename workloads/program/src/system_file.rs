@@ -94,6 +94,9 @@ pub struct SystemFile {
     /// One line that describes the store.
     #[serde(default)]
     pub about: String,
+    /// The guarantee under test, with its source.
+    #[doc(hidden)]
+    pub claim: Option<String>,
     #[serde(default, rename = "path", deserialize_with = "list")]
     pub(crate) search_path: Vec<Folder>,
     pub(crate) version: Option<String>,

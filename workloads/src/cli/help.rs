@@ -32,6 +32,7 @@ const SUMMARIES: &[(&str, &str, &str)] = &[
     ("check-adapter", "", "--system-file store.toml"),
     ("gallery", "", "--store redis; --etcd-root releases --bug 14370"),
     ("shrink", "", "store/latest"),
+    ("share", "", "store/latest"),
     ("report", "", "store/latest"),
     ("serve", "", "--listen 127.0.0.1:9000"),
     ("clean", "", "--dry-run; --hosts db1,db2,db3; --context staging"),

@@ -31,6 +31,7 @@ mod requirements;
 mod run;
 mod serve;
 mod settings;
+mod share;
 mod shrink;
 mod sim;
 mod stores;
@@ -98,6 +99,8 @@ enum Command {
     Gallery(gallery::GalleryArgs),
     /// Reduce a failing run to the fewest faults and operations that still fail.
     Shrink(shrink::ShrinkArgs),
+    /// Write a finding up for the store's maintainers.
+    Share(share::ShareArgs),
     /// Rebuild the report of a stored run.
     Report(report::ReportArgs),
     /// Browse the stored runs in a web page.
@@ -166,6 +169,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::CheckAdapter(args)) => check_adapter::check_adapter(&args),
         Some(Command::Gallery(args)) => gallery::gallery(&args),
         Some(Command::Shrink(args)) => shrink::shrink(&args),
+        Some(Command::Share(args)) => share::share(&args),
         Some(Command::Report(args)) => report::report(&args),
         Some(Command::Serve(args)) => serve::serve(&args),
         Some(Command::Clean(args)) => clean::clean(&args),

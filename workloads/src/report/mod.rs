@@ -41,7 +41,8 @@ pub use folder::{PAGE, tell_ci, write_all};
 pub use html::html;
 pub use junit::{FILE as JUNIT, junit};
 pub use latency::Percentiles;
-pub(crate) use page::cut;
+pub(crate) use page::{cut, log_excerpt};
+pub(crate) use progress::describe as describe_fault;
 pub use progress::{Progress, Tally, Watched};
 pub(crate) use results::TESTED;
 pub use results::{
@@ -54,7 +55,7 @@ pub(crate) use series::faults;
 pub use series::measure;
 pub(crate) use served::too_little;
 pub use summary::{FILE as SUMMARY, summary};
-pub(crate) use summary::{escape as escape_markdown, percent};
+pub(crate) use summary::{escape as escape_markdown, fenced, percent};
 pub(crate) use text::paint;
 pub use text::{text, workload_text};
 pub(crate) use time::parse as parse_time;

@@ -201,7 +201,7 @@ impl Record for Watched {
 }
 
 /// A fault in a few words: its name and its targets.
-pub(super) fn describe(f: &str, value: &Value) -> String {
+pub(crate) fn describe(f: &str, value: &Value) -> String {
     let Value::Object(fields) = value else {
         return if value.is_null() { f.to_string() } else { format!("{f} {}", plain(value)) };
     };

@@ -175,7 +175,7 @@ pub(crate) fn escape(text: &str) -> String {
 }
 
 /// Formats a code block. Its fence is longer than any fence in the text.
-fn fenced(text: &str) -> String {
+pub(crate) fn fenced(text: &str) -> String {
     let mut fence = "```".to_string();
     while text.contains(&fence) {
         fence.push('`');

@@ -73,13 +73,16 @@ fn fingerprint(path: &Path) -> Option<String> {
     Some(format!("sha256:{:016x}", u64::from_be_bytes(*checksum.as_ref().first_chunk()?)))
 }
 
-/// Shows only short and plain values, since URLs and lists of options may hold passwords.
 fn setting(name: &str, value: &str) -> String {
+    format!("{name}={}", if may_be_secret(name, value) { "<hidden>" } else { value })
+}
+
+/// Only short and plain values are safe to show, since URLs and lists of options may hold passwords.
+pub(crate) fn may_be_secret(name: &str, value: &str) -> bool {
     let is_plain = value.len() <= VALUE_CHARS_MAX
         && !value.contains("--")
         && value.chars().all(|letter| letter.is_ascii_alphanumeric() || " .,_-+".contains(letter));
-    let is_secret = SECRET_NAMES.iter().any(|part| name.to_lowercase().contains(part));
-    format!("{name}={}", if is_plain && !is_secret { value } else { "<hidden>" })
+    !is_plain || SECRET_NAMES.iter().any(|part| name.to_lowercase().contains(part))
 }
 
 #[cfg(test)]

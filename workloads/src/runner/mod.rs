@@ -37,6 +37,7 @@ pub(crate) use assertions::CHECK as ASSERTIONS;
 pub use compat::{Config, ProgramRun, run, run_program};
 pub(crate) use etcd::{Deployment, EtcdStore};
 pub use etcd::{Member, Target, remove_keys, settle};
+pub(crate) use identity::may_be_secret;
 pub(crate) use judge::draw;
 pub use judge::{conclude, judge};
 pub(crate) use kept::Kept;

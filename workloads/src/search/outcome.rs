@@ -102,6 +102,14 @@ impl Outcome {
         }
     }
 
+    /// For each finding, the run that repeats exactly, or else the smallest one.
+    pub(crate) fn clearest_runs(&self, folder: &Path) -> Vec<PathBuf> {
+        self.findings
+            .iter()
+            .map(|finding| folder.join(finding.exact.as_ref().unwrap_or(&finding.smallest)))
+            .collect()
+    }
+
     /// Records that the search proves less than it should.
     pub(crate) fn doubt(&mut self, reason: impl Into<String>) {
         self.reasons.push(reason.into());

@@ -18,6 +18,7 @@ mod program;
 mod ready_stores;
 mod run;
 mod search;
+mod share;
 mod statefulset;
 mod store;
 mod system_file;

@@ -8,15 +8,29 @@ use raft::{Entry, LogIndex, Payload, Term};
 pub(super) enum Effect {
     Leads(Term),
     /// A node in `term` released an entry to be applied.
-    Applied { entry: Entry, term: Term },
+    Applied {
+        entry: Entry,
+        term: Term,
+    },
     /// A snapshot replaced a node's state.
     Installed,
-    AskedPut { client: u8, value: u8 },
-    AskedRead { client: u8 },
+    AskedPut {
+        client: u8,
+        value: u8,
+    },
+    AskedRead {
+        client: u8,
+    },
     /// A client got the response to its write.
-    PutDone { client: u8 },
+    PutDone {
+        client: u8,
+    },
     /// A client got the response to its read from a node in `term`, with the state after entry `applied`.
-    ReadDone { client: u8, applied: LogIndex, term: Term },
+    ReadDone {
+        client: u8,
+        applied: LogIndex,
+        term: Term,
+    },
     /// The node itself detected a violation.
     Broke(PropertyViolation),
 }

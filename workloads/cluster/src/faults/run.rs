@@ -192,7 +192,8 @@ async fn heal(testbed: &Arc<Testbed>, cuts: bool) -> Vec<String> {
                         Ok(Probe::NotConnected | Probe::Lost) | Err(_) => outcome = testbed.probe(link).await,
                     }
                 }
-                Some(format!("{link} is not open after healing: {outcome:?}"))
+                let why = outcome.map_or_else(|error| error.to_string(), |_| "no probe arrived".to_owned());
+                Some(format!("{link} is not open after healing: {why}"))
             }));
         }
     }

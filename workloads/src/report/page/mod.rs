@@ -9,6 +9,7 @@ mod budget;
 mod cause;
 mod data;
 mod evidence;
+mod excerpt;
 mod layout;
 mod logs;
 mod operations;
@@ -18,4 +19,5 @@ mod stack;
 mod tables;
 
 pub(crate) use budget::cut;
+pub(crate) use excerpt::log_excerpt;
 pub(super) use layout::page;

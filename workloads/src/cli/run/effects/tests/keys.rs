@@ -18,7 +18,7 @@ const SYSTEM_KEYS: &str = "
     promises = { txn-list-append = 'serializable' }; faults = 'kill'; fault-time = 1; workloads = { txn-list-append = {} };
     groups = { gate = { nodes = 1, start = 'z' } }; custom-faults = { z = { start = 'z', prove = 'z', end = 'z' } };
     upgrade = { image = 'z' }; about = 'z'; path = 'z'; version = 'z'; memory = '1KiB';
-    client = 'z'; server = { program = 'sh' }; endpoints = { setup = 'z', cleanup = 'z' };
+    claim = 'z'; client = 'z'; server = { program = 'sh' }; endpoints = { setup = 'z', cleanup = 'z' };
     requires = [{ name = 'z', check = 'true', install = 'z' }]";
 
 const WORKLOAD_KEYS: &str = "rate = 7; mix = { write = 1 }; keys = 2; uses-per-key = 1; steps = 9; value-bytes = 9; amount = 99; \

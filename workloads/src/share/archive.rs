@@ -1,0 +1,53 @@
+//! The archive of a finding. It takes only files of known kinds, and none of the user's.
+
+use super::{FOLDER, Finding, PAGE, secrets::Secrets};
+use crate::cluster::faults::PlanFile;
+use flate2::{Compression, write::GzEncoder};
+use std::{
+    fs::{self, File},
+    io::{self, BufRead, BufReader, BufWriter, Write},
+    path::{Component, Path},
+};
+
+pub(super) fn write(finding: &Finding<'_>, secrets: &Secrets, path: &Path) -> io::Result<()> {
+    let Finding { run, results, .. } = *finding;
+    let temporary = tempfile::tempdir_in(run)?;
+    let folder = &temporary.path().join(FOLDER);
+    finding.plan.write(temporary.path())?;
+    copy(temporary.path(), Path::new(PlanFile::NAME), folder, secrets)?;
+    let logs = results.nodes.iter().filter_map(|node| node.log.as_ref());
+    for file in results.workloads.iter().map(|workload| &workload.history).chain(logs) {
+        copy(run, file, folder, secrets).map_err(|error| {
+            io::Error::new(error.kind(), format!("{}: {error}", run.join(file).display()))
+        })?;
+    }
+    for (name, text) in finding.ready_store().iter().flat_map(|store| store.files) {
+        create(&folder.join("store").join(name))?.write_all(text.as_bytes())?;
+    }
+    fs::copy(run.join(PAGE), folder.join(PAGE))?;
+    let mut tar = tar::Builder::new(GzEncoder::new(File::create(path)?, Compression::default()));
+    // Without owners and times.
+    tar.mode(tar::HeaderMode::Deterministic);
+    tar.append_dir_all(FOLDER, folder)?;
+    tar.into_inner()?.finish().map(drop)
+}
+
+fn create(path: &Path) -> io::Result<File> {
+    path.parent().into_iter().try_for_each(fs::create_dir_all)?;
+    File::create(path)
+}
+
+fn copy(from: &Path, file: &Path, to: &Path, secrets: &Secrets) -> io::Result<()> {
+    let source = from.join(file).canonicalize()?;
+    let is_plain = file.components().all(|part| matches!(part, Component::Normal(_)));
+    if !is_plain || !source.starts_with(from.canonicalize()?) {
+        return Err(io::Error::other("it lies outside the run's folder"));
+    }
+    let is_json = file.extension().is_some_and(|ending| ending == "jsonl");
+    let mut out = BufWriter::new(create(&to.join(file))?);
+    for line in BufReader::new(File::open(source)?).split(b'\n') {
+        let line = String::from_utf8_lossy(&line?).into_owned();
+        writeln!(out, "{}", if is_json { secrets.hide_in_json(&line) } else { secrets.hide(&line) })?;
+    }
+    out.flush()
+}
