@@ -34,7 +34,6 @@ pub struct Compactor {
     mode: Mode,
     /// Time and revision at each check; the first one is the newest that is old enough to compact.
     checks: VecDeque<(Duration, i64)>,
-    /// Time and revision of the last compaction.
     last_compaction: (Duration, i64),
 }
 

@@ -133,7 +133,6 @@ fn ask_any(config: &Config, tls: Option<Arc<PeerTls>>, urls: &[String]) -> io::R
     }
 }
 
-/// Finds this member in the cluster's list.
 fn find(own_urls: &[String], answer: &MembersAnswer) -> Result<(Identity, Roster), JoinError> {
     let sorted = |urls: &[String]| {
         let mut urls = urls.to_vec();

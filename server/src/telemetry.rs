@@ -114,7 +114,6 @@ pub fn start(logging: &Logging) -> Result<(), String> {
     Ok(())
 }
 
-/// An open output.
 enum Sink {
     Stderr,
     Stdout,
@@ -189,7 +188,6 @@ where
     }
 }
 
-/// The fields of an event.
 #[derive(Default)]
 struct Fields {
     message: String,

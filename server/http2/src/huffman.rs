@@ -32,7 +32,6 @@ pub(super) struct Huffman {
 }
 
 impl Huffman {
-    /// Builds the decoding tables.
     pub(super) fn new() -> Huffman {
         let mut symbols: Vec<u16> = (0..257).collect();
         symbols.sort_by_key(|&symbol| (LENGTHS[usize::from(symbol)], symbol));

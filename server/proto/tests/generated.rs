@@ -70,7 +70,6 @@ fn write_names(code: &mut String, file: &FileDescriptor) -> fmt::Result {
     writeln!(code, "}}")
 }
 
-/// Writes the module with the trait and the server of a service.
 fn write_server(code: &mut String, service: &ServiceDescriptor) -> fmt::Result {
     let name = service.name().to_upper_camel_case();
     writeln!(code, "pub mod {}_server {{", name.to_snake_case())?;

@@ -87,7 +87,6 @@ impl Leader {
         self.uncommitted_bytes
     }
 
-    /// Number of the newest round of reads.
     pub(crate) fn read_round(&self) -> u64 {
         self.reads.round()
     }

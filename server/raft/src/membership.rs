@@ -171,7 +171,6 @@ impl Memberships {
         &self.history.back().expect("never empty").1
     }
 
-    /// Index of the entry with the current membership.
     pub(crate) fn current_index(&self) -> LogIndex {
         self.history.back().expect("never empty").0
     }
@@ -187,7 +186,6 @@ impl Memberships {
         membership
     }
 
-    /// The memberships of the entries after `index`.
     pub(crate) fn after(&self, index: LogIndex) -> impl Iterator<Item = (LogIndex, &Membership)> {
         self.history
             .iter()
@@ -195,7 +193,6 @@ impl Memberships {
             .filter(move |(from, _)| *from > index)
     }
 
-    /// Records an appended entry if it is a membership.
     pub(crate) fn appended(&mut self, index: LogIndex, payload: &Payload) {
         if let Payload::Membership { membership, .. } = payload {
             let before = self.current_index();

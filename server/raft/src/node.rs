@@ -20,11 +20,9 @@ pub(crate) struct Node {
     pub(crate) rng: Rng,
     pub(crate) term: Term,
     pub(crate) vote: Option<NodeId>,
-    /// Leader of `term`, if known.
     pub(crate) leader: Option<NodeId>,
     pub(crate) log: Log,
     pub(crate) commit: LogIndex,
-    /// Last entry delivered for applying.
     pub(crate) delivered: LogIndex,
     pub(crate) snapshot: SnapshotMeta,
     pub(crate) memberships: Memberships,
@@ -102,7 +100,6 @@ impl WriteTracker {
         self.written
     }
 
-    /// Whether the vote for `id` in `term` is durable.
     pub(crate) fn holds_vote(&self, term: Term, id: NodeId) -> bool {
         self.durable_vote == (term, Some(id))
     }
@@ -325,7 +322,6 @@ impl Node {
             || self.soft_state(role) != self.reported
     }
 
-    /// Hands out all pending output.
     pub(crate) fn take_ready(&mut self, role: Role) -> Ready {
         let write = self.take_write();
         let appliable = self.appliable();

@@ -124,7 +124,6 @@ impl Progress {
         }
     }
 
-    /// Records a regular heartbeat.
     pub(crate) fn note_heartbeat(&mut self) {
         self.may_resend = true;
         self.matched_at_heartbeat = self.matched;

@@ -3,7 +3,6 @@
 use crate::types::{Membership, NodeId};
 use std::collections::BTreeSet;
 
-/// The state of an election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tally {
     /// All required majorities granted their vote.

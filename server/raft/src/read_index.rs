@@ -36,17 +36,14 @@ impl ReadIndex {
         self.waiting.push((id, commit));
     }
 
-    /// Whether reads wait for the next round.
     pub(crate) fn has_waiting(&self) -> bool {
         !self.waiting.is_empty()
     }
 
-    /// Whether a round is unconfirmed.
     pub(crate) fn has_rounds(&self) -> bool {
         !self.rounds.is_empty()
     }
 
-    /// Begins a round for all waiting reads.
     pub(crate) fn begin_round(&mut self) {
         self.round += 1;
         self.rounds.push_back(Round { number: self.round, reads: std::mem::take(&mut self.waiting) });

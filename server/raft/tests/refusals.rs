@@ -52,6 +52,8 @@ fn vote(last_index: u64, last_term: u64) -> Body {
 #[test]
 fn malformed_messages_are_dropped() {
     let no_voters = SnapshotMeta { membership: Membership::default(), ..meta(9, 4) };
+    let late_hint =
+        Body::AppendRejected { prev_index: LogIndex(3), hint_index: LogIndex(4), hint_term: Term(1) };
     for (message, why) in [
         (Message { to: NodeId(3), ..from_peer(5, Body::TimeoutNow) }, "for another node"),
         (Message { from: ME, ..from_peer(5, Body::TimeoutNow) }, "from itself"),
@@ -68,13 +70,7 @@ fn malformed_messages_are_dropped() {
         (from_peer(6, vote(HUGE, 5)), "a candidate's log out of bounds"),
         (from_peer(5, Body::InstallSnapshot { meta: meta(9, 6) }), "an image of a term to come"),
         (from_peer(5, Body::InstallSnapshot { meta: no_voters }), "an image without voters"),
-        (
-            from_peer(
-                5,
-                Body::AppendRejected { prev_index: LogIndex(3), hint_index: LogIndex(4), hint_term: Term(1) },
-            ),
-            "a hint after what was rejected",
-        ),
+        (from_peer(5, late_hint), "a hint after what was rejected"),
     ] {
         let mut raft = raft();
         let before = raft.clone();
@@ -140,20 +136,15 @@ fn damaged_disks_are_refused() {
             StartError::Config(errors) => panic!("the configuration is valid: {errors:?}"),
         })
     };
+    let disorder = |index| Err(DurableError::Disorder { index: LogIndex(index) });
     assert_eq!(with(|_| {}), Ok(()));
     assert_eq!(
         with(|disk| drop(disk.entries.remove(0))),
         Err(DurableError::Gap { snapshot: LogIndex(0), first: LogIndex(2) })
     );
-    assert_eq!(with(|disk| drop(disk.entries.remove(1))), Err(DurableError::Disorder { index: LogIndex(3) }));
-    assert_eq!(
-        with(|disk| disk.entries[2].term = Term(0)),
-        Err(DurableError::Disorder { index: LogIndex(3) })
-    );
-    assert_eq!(
-        with(|disk| disk.entries[0] = entry(0, 1)),
-        Err(DurableError::Disorder { index: LogIndex(0) })
-    );
+    assert_eq!(with(|disk| drop(disk.entries.remove(1))), disorder(3));
+    assert_eq!(with(|disk| disk.entries[2].term = Term(0)), disorder(3));
+    assert_eq!(with(|disk| disk.entries[0] = entry(0, 1)), disorder(0));
     assert_eq!(
         with(|disk| disk.hard_state.commit = LogIndex(4)),
         Err(DurableError::CommitLost { commit: LogIndex(4), last: LogIndex(3) })

@@ -39,7 +39,6 @@ fn enable() -> Change {
 }
 
 impl<B: Backend> Api<B> {
-    /// Carries out a change of users, roles or the authentication state.
     async fn change_auth(&self, change: Change) -> Result<Option<ResponseHeader>, ApiError> {
         let change = AuthChange { change: Some(change) };
         match self.propose(Request::Auth(change)).await? {

@@ -149,7 +149,6 @@ type Events = Pin<Box<dyn Stream<Item = Result<WatchResponse, ApiError>> + Send>
 struct LeaderObserver<B: Backend> {
     api: Arc<Api<B>>,
     prefix: Bytes,
-    /// Events of the current leader's key.
     leader_events: Option<Events>,
     ready: VecDeque<LeaderResponse>,
     /// The stream outlives the task that knows its caller.
@@ -182,7 +181,6 @@ impl<B: Backend> LeaderObserver<B> {
         }
     }
 
-    /// Finds the current leader, or waits for one.
     async fn find(&mut self) -> Result<(), ApiError> {
         let (header, found) = self.api.find_holder(&self.prefix).await?;
         let revision = header.as_ref().map_or(0, |header| header.revision);

@@ -29,13 +29,11 @@ use tonic::Status;
 /// TTL in seconds of the lease that is granted if the client provides none. As in etcd.
 const DEFAULT_TTL_S: i64 = 60;
 
-/// A candidate's place in the queue.
 #[derive(Clone, Debug)]
 pub(super) struct QueueEntry {
     pub(super) prefix: Bytes,
     pub(super) key: Bytes,
     pub(super) lease: i64,
-    /// Creation revision of the key.
     pub(super) created: i64,
     /// The key's previous pair, if the key already existed.
     pub(super) found: Option<KeyValue>,
@@ -68,7 +66,6 @@ pub(super) fn created_at(key: &Bytes, revision: i64) -> Compare {
     }
 }
 
-/// Wraps a request as an operation of a transaction.
 pub(super) fn op(request: Request) -> RequestOp {
     RequestOp { request: Some(request) }
 }
@@ -187,7 +184,6 @@ impl<B: Backend> Api<B> {
         Box::pin(answers.take_while(ends))
     }
 
-    /// Streams the events of all keys under a prefix.
     pub(super) fn watch_prefix(
         self: &Arc<Self>,
         prefix: &Bytes,

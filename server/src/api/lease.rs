@@ -134,7 +134,6 @@ impl<B: Backend> Api<B> {
     }
 }
 
-/// A stream of responses to a client's renewals.
 pub(crate) type KeepAlives = Pin<Box<dyn Stream<Item = Result<LeaseKeepAliveResponse, Status>> + Send>>;
 
 /// Answers renewals in order. Renewals that arrive while others are being confirmed are confirmed together.

@@ -37,7 +37,6 @@ const SNAPSHOT_BLOBS_AHEAD: usize = 4;
 /// Timeout for a client that takes no blob.
 const SNAPSHOT_STALL_MAX: Duration = Duration::from_secs(60);
 
-/// The stream of a snapshot's messages.
 type Snapshot = ReceiverStream<Result<SnapshotResponse, Status>>;
 
 impl<B: Backend> Api<B> {

@@ -152,7 +152,6 @@ pub(crate) const SERVED: [Method; METHODS.len() + 1] = {
     all
 };
 
-/// Number of gRPC codes.
 pub(crate) const CODES: usize = 17;
 
 /// For each method, by its index in [`METHODS`]: the number of calls, their messages, results and durations.
@@ -231,7 +230,6 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    /// Counts messages sent to the client.
     pub(crate) fn add_sent(&self, messages: u64) {
         self.counters.sent[self.at].add(messages);
     }

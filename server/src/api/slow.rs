@@ -25,7 +25,6 @@ impl Default for SlowAfter {
     }
 }
 
-/// Logs slow calls.
 #[derive(Debug, Default)]
 pub(super) struct SlowCallLog {
     after: SlowAfter,

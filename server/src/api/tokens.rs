@@ -25,7 +25,6 @@ use std::{
 /// Maximum number of tokens whose last use is recorded.
 const RECENTLY_USED_MAX: usize = 10_000;
 
-/// The content of a token.
 #[derive(Debug, Serialize, Deserialize)]
 struct Claims {
     username: String,

@@ -37,7 +37,6 @@ const DURATIONS: [&str; 13] = [
     "watch-progress-notify-interval",
 ];
 
-/// The content of a configuration file.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct File {
     pub(super) settings: Vec<Setting>,

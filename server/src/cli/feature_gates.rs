@@ -33,7 +33,6 @@ const GATES: [(&str, &str, Equivalent); 9] = [
     ("FastLeaseKeepAlive", BETA, Equivalent::Harmless),
 ];
 
-/// The result of [`translate`].
 #[derive(Debug, Default)]
 pub(super) struct Gates {
     pub(super) settings: Vec<Setting>,

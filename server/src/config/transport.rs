@@ -36,7 +36,6 @@ pub enum Certificate {
     },
 }
 
-/// The flags of a group with their names and values.
 struct Group<'a> {
     cert: (&'static str, &'a Option<PathBuf>),
     key: (&'static str, &'a Option<PathBuf>),

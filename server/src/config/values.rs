@@ -39,7 +39,6 @@ pub(super) fn compaction(mode: &str, retention: &str) -> Result<Option<Mode>, (&
     }
 }
 
-/// Parses the log settings.
 pub(super) fn logging(flags: &Flags) -> Result<Logging, (&'static str, String)> {
     let level = LogLevel::of(&flags.log_level)
         .ok_or_else(|| ("log-level", format!("{:?} is none of debug, info, warn, error", flags.log_level)))?;

@@ -145,7 +145,6 @@ impl Files for RealFiles {
     }
 }
 
-/// Whether a file is in a directory of log segments.
 fn is_log(path: &Path) -> bool {
     path.parent().is_some_and(|dir| dir.ends_with("log"))
 }

@@ -68,7 +68,6 @@ pub struct KnownPeers<F: Files> {
 }
 
 impl<F: Files> KnownPeers<F> {
-    /// Creates the record of a new directory.
     pub(super) fn create(files: F, dir: &Path, own: Introduction) -> Result<KnownPeers<F>, OpenError> {
         let known = KnownPeers {
             files,

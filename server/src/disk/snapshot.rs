@@ -209,7 +209,6 @@ impl<F: Files> Images<F> {
     }
 }
 
-/// The position of a reader or writer.
 #[derive(Clone, Copy, Debug)]
 struct ImagePosition {
     crc: u32,

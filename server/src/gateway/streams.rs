@@ -21,10 +21,8 @@ use prost::{Message, Name};
 use std::{convert::Infallible, pin::Pin, sync::Arc};
 use tonic::Status;
 
-/// The lines of a streamed response.
 pub(super) type Lines = Pin<Box<dyn Stream<Item = Bytes> + Send>>;
 
-/// The body of a streamed response.
 pub(super) fn body(lines: Lines) -> tonic::body::Body {
     let frames = lines.map(|line| Ok::<_, Infallible>(Frame::data(line)));
     tonic::body::Body::new(StreamBody::new(frames))
@@ -50,7 +48,6 @@ pub(super) fn observe<B: Backend>(api: &Arc<Api<B>>, body: &[u8], end: End) -> R
     Ok(lines(election::observe(api, &request, end)))
 }
 
-/// Streams a snapshot.
 pub(super) async fn snapshot<B: Backend>(api: &Api<B>) -> Result<Lines, Status> {
     Ok(lines(api.snapshot_stream().await?))
 }

@@ -16,7 +16,6 @@ use tokio::sync::{mpsc, oneshot, watch};
 /// Maximum number of queued questions from peers. Peers repeat unanswered questions.
 const QUESTIONS_MAX: usize = 1024;
 
-/// A peer's question about leases.
 #[derive(Debug)]
 pub(super) struct LeaseQuestion {
     pub(super) from: NodeId,
@@ -52,14 +51,12 @@ impl SharedLeases {
         }
     }
 
-    /// Queues a question of a peer.
     pub(super) fn queue_question(&self, question: LeaseQuestion) {
         if self.questions.try_send(question).is_err() {
             tracing::debug!("dropped a question about leases: too many wait");
         }
     }
 
-    /// Handles a peer's answer.
     pub(super) fn deliver_answer(&self, number: u64, answer: &[u8]) {
         match LeaseAnswer::decode(answer) {
             Ok(answer) => {

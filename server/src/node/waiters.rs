@@ -22,7 +22,6 @@ impl Waiter {
     }
 }
 
-/// All waiting requests.
 #[derive(Default)]
 pub(super) struct Waiters(Mutex<FxHashMap<u64, Waiter>>);
 

@@ -19,7 +19,6 @@ pub struct Decided {
     pub numbers: Vec<u64>,
 }
 
-/// All pending reads.
 #[derive(Debug, Default)]
 pub(super) struct Reads {
     next: u64,
@@ -69,7 +68,6 @@ impl Reads {
         !self.waiting.is_empty()
     }
 
-    /// Whether peers wait for the next round.
     pub(super) fn has_peer_requests(&self) -> bool {
         !self.peer_requests.is_empty()
     }

@@ -41,7 +41,6 @@ struct Member {
 struct Net {
     members: Vec<Member>,
     wire: Vec<(NodeId, Outgoing)>,
-    /// Members that are cut off from the network.
     cut: Vec<NodeId>,
 }
 

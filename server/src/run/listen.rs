@@ -19,7 +19,6 @@ const PEERS: &str = "listen-peer-urls";
 const CLIENTS: &str = "listen-client-urls";
 const METRICS: &str = "listen-metrics-urls";
 
-/// Listens for peers.
 pub(super) fn peers(urls: &[Url]) -> Result<Vec<Port>, RunError> {
     let mut ports = Vec::new();
     for url in urls {
@@ -34,7 +33,6 @@ pub(super) fn peers(urls: &[Url]) -> Result<Vec<Port>, RunError> {
     Ok(ports)
 }
 
-/// A port for clients or for monitoring.
 #[derive(Debug)]
 pub(super) struct ClientPort {
     pub(super) listener: ClientListener,
@@ -43,7 +41,6 @@ pub(super) struct ClientPort {
     pub(super) monitoring_only: bool,
 }
 
-/// The URL schemes of a port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Schemes {
     Http,
@@ -52,13 +49,11 @@ pub(super) enum Schemes {
 }
 
 impl Schemes {
-    /// Combines this with another URL of the same port.
     fn combine(self, other: Schemes) -> Schemes {
         if self == other { self } else { Schemes::Both }
     }
 }
 
-/// Listens for clients, and for monitoring.
 pub(super) fn clients(clients: &[Url], metrics: &[Url]) -> Result<Vec<ClientPort>, RunError> {
     let clients = clients.iter().map(|url| (CLIENTS, url));
     let mut client_ports = Vec::new();

@@ -127,7 +127,6 @@ impl Simulated {
         self.tasks.borrow_mut().insert(number, (task, waker));
     }
 
-    /// Wakes the tasks whose timers have run out.
     pub(crate) fn fire_timers(&self) {
         let (now, mut timers) = ((self.clock)(), self.timers.borrow_mut());
         while let Some(first) = timers.first_entry().filter(|first| first.key().0 <= now) {

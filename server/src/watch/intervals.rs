@@ -82,7 +82,6 @@ impl Intervals {
         &mut find(&mut self.root, start, end).expect("it was made").group
     }
 
-    /// Removes a range and its group.
     pub(super) fn remove(&mut self, start: &Bytes, end: &Edge) {
         self.root = remove(self.root.take(), start, end);
     }

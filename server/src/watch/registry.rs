@@ -47,7 +47,6 @@ pub struct Interest {
     pub next: i64,
 }
 
-/// A registered watch.
 #[derive(Debug)]
 struct Watcher {
     outbox: Arc<Outbox>,
@@ -79,12 +78,10 @@ pub(super) struct Registry {
 }
 
 impl Registry {
-    /// Creates the registry of a store at this revision.
     pub(super) fn new(revision: i64) -> Registry {
         Registry { delivered: revision, ..Registry::default() }
     }
 
-    /// The number of watches.
     pub(super) fn len(&self) -> usize {
         self.slots.len() - self.free.len()
     }

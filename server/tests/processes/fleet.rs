@@ -22,7 +22,6 @@ use tonic::transport::{Channel, Endpoint};
 /// Timeout that no correct run reaches.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A server process, running or not.
 struct Process {
     client_url: String,
     peer_url: String,

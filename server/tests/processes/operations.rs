@@ -99,23 +99,13 @@ async fn server_named_etcd_accepts_etcds_command_line() {
     let cluster = cluster.join(",");
     for at in 0..3 {
         let advertised = fleet.peer_url(at).to_string();
-        let flags = [
-            "--initial-advertise-peer-urls",
-            &advertised,
-            "--initial-cluster-token",
-            "etcd-cluster-1",
-            "--initial-cluster",
-            &cluster,
-            "--initial-cluster-state",
-            "new",
-            "--snapshot-count=10000",
-            "--max-wals=5",
-            "--strict-reconfig-check=true",
-            "--enable-v2=false",
-            "--logger=zap",
-            "--auto-compaction-retention=1",
-            "--quota-backend-bytes=8589934592",
-        ];
+        let flags = format!(
+            "--initial-advertise-peer-urls {advertised} --initial-cluster-token etcd-cluster-1 \
+             --initial-cluster {cluster} --initial-cluster-state new --snapshot-count=10000 --max-wals=5 \
+             --strict-reconfig-check=true --enable-v2=false --logger=zap --auto-compaction-retention=1 \
+             --quota-backend-bytes=8589934592"
+        );
+        let flags: Vec<&str> = flags.split(' ').collect();
         fleet.spawn_as(&program, at, &flags);
     }
     for at in 0..3 {

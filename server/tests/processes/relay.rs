@@ -20,7 +20,6 @@ const HELLO: usize = 40;
 /// A relay in front of each server's peer port.
 pub struct Relays {
     urls: Vec<String>,
-    /// Ids of the members that are cut off from all others.
     cut: Arc<Mutex<BTreeSet<u64>>>,
     /// Ids of the members behind the relays, once they are known.
     members: Arc<Mutex<Vec<u64>>>,

@@ -19,7 +19,6 @@ use tonic::transport::Channel;
 const PROGRAM: &str = env!("CARGO_BIN_EXE_assay-server");
 const LEASE: i64 = 77;
 
-/// The files below a directory, with their contents.
 fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut files = BTreeMap::new();
     for entry in fs::read_dir(dir).unwrap() {

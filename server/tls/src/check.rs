@@ -73,7 +73,6 @@ impl fmt::Display for NotAllowed {
 
 impl std::error::Error for NotAllowed {}
 
-/// Creates the verifier for callers' certificates.
 pub(super) fn callers(
     ca: &Path,
     crl: Option<&Path>,
@@ -100,7 +99,6 @@ pub(super) fn callers(
     }))
 }
 
-/// Creates the verifier for the certificates of called servers.
 pub(super) fn servers(
     ca: &Path,
     provider: &Arc<CryptoProvider>,

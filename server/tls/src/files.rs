@@ -96,7 +96,6 @@ pub fn system_authorities() -> Option<PathBuf> {
     named.into_iter().chain(PLACES.map(PathBuf::from)).find(|file| file.is_file())
 }
 
-/// Reads the certificates of authorities.
 pub(super) fn authorities(file: &Path) -> Result<Arc<RootCertStore>, TlsError> {
     let mut roots = RootCertStore::empty();
     for root in read_pem_items(file, "certificate")? {

@@ -26,7 +26,6 @@ impl<T> fmt::Debug for Reloading<T> {
 }
 
 impl<T> Reloading<T> {
-    /// Creates the value for the first time.
     pub(super) fn new(
         files: Vec<PathBuf>,
         load: impl Fn() -> Result<T, TlsError> + Send + Sync + 'static,
@@ -57,7 +56,6 @@ impl<T> Reloading<T> {
     }
 }
 
-/// Modification times of the files.
 fn mtimes(files: &[PathBuf]) -> Vec<Option<SystemTime>> {
     files.iter().map(|path| fs::metadata(path).and_then(|file| file.modified()).ok()).collect()
 }

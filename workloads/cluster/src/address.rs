@@ -6,7 +6,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The addresses of a node.
 #[derive(Clone, Debug)]
 pub(super) struct Address {
     pub(super) index: NodeIndex,

@@ -67,7 +67,6 @@ pub(crate) async fn make_network(
     Ok(Arc::new(Lab::build(ports, clients, disks).await?))
 }
 
-/// The data folder of a node, if it has a disk in `dir`.
 pub(crate) fn data_on_disk(hosts: &dyn Hosts, dir: &Path, node: NodeIndex) -> Option<PathBuf> {
     hosts.has_disk(node).then(|| mount_point(dir, node).join("data"))
 }

@@ -4,7 +4,6 @@ use super::Disturbance;
 use rand::{Rng, RngExt};
 use std::time::{Duration, Instant};
 
-/// The fate of a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
     /// The packet is lost.
@@ -13,9 +12,7 @@ pub(super) enum Fate {
     Arrives {
         /// Delivery time.
         at: Instant,
-        /// Whether the packet overtakes earlier ones.
         overtakes: bool,
-        /// Whether the packet is delivered twice.
         twice: bool,
     },
 }

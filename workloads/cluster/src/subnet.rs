@@ -6,7 +6,6 @@ use std::net::Ipv4Addr;
 /// The hub's address.
 pub const HUB: Ipv4Addr = Ipv4Addr::new(10, 99, 0, 1);
 
-/// The address of a node.
 pub(crate) fn address(node: NodeIndex) -> Ipv4Addr {
     let last = u8::try_from(10 + node.number()).expect("at most 99 nodes");
     Ipv4Addr::new(10, 99, 0, last)

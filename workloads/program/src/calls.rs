@@ -16,7 +16,6 @@ use tokio::sync::oneshot;
 /// Number of the client that stands for the harness itself.
 pub(crate) const HARNESS: u64 = 0;
 
-/// The outcome of a request.
 #[derive(Debug)]
 pub(crate) enum Response {
     /// The node answered.
@@ -200,7 +199,6 @@ fn hash(answer: &Body) -> u64 {
     hasher.finish()
 }
 
-/// Hashes what is written.
 struct Hashed<'a>(&'a mut DefaultHasher);
 
 impl io::Write for Hashed<'_> {
@@ -222,7 +220,6 @@ pub(crate) fn reply(request: &Body, mut answer: Body) -> Body {
     answer
 }
 
-/// An error response.
 pub(crate) fn error(code: i64, text: &str) -> Body {
     body(json!({ "type": "error", "code": code, "text": text }))
 }

@@ -92,7 +92,6 @@ impl fmt::Display for Complaint {
     }
 }
 
-/// Collects violations.
 #[derive(Debug, Default)]
 pub(crate) struct Complaints(Mutex<BTreeMap<(String, ComplaintKind), Complaint>>);
 

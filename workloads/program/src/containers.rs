@@ -75,7 +75,6 @@ impl Services {
         self.members.iter().map(|node| self.containers.address(node.index).to_string()).collect()
     }
 
-    /// The command of the adapter for a member.
     pub(crate) fn adapter(&self, program: &Path, node: NodeIndex) -> Command {
         let (all, mut command) = (self.addresses(), Command::new(program));
         command.env("NODE", &self.members[node.0].name).env("NUMBER", node.number().to_string());

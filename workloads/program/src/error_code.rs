@@ -2,9 +2,7 @@
 
 /// The code of an error response for an operation that the node does not support.
 pub(crate) const NOT_SUPPORTED: i64 = 10;
-/// The code for a key that does not exist.
 pub(crate) const KEY_DOES_NOT_EXIST: i64 = 20;
-/// The code for a precondition that was not met.
 pub(crate) const PRECONDITION_FAILED: i64 = 22;
 
 /// Returns the name of a code, as recorded in histories.

@@ -21,7 +21,6 @@ pub struct Generator {
     pub(crate) workload: Box<dyn Workload>,
     rng: ChaCha8Rng,
     names: Vec<&'static str>,
-    /// The in-flight request of each client.
     in_flight: BTreeMap<usize, Request>,
     recorder: Option<Arc<Recorder>>,
     failure: Option<String>,

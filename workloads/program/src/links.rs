@@ -6,9 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Debug, Default)]
 pub(crate) struct Links {
     pub(crate) blocked: BTreeMap<String, BTreeSet<String>>,
-    /// The nodes that clients cannot reach.
     pub(crate) unreachable: BTreeSet<String>,
-    /// Number of messages that each link has dropped.
     pub(crate) dropped: BTreeMap<(String, String), u64>,
 }
 

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, value::RawValue};
 use std::borrow::Cow;
 
-/// The content of a message.
 pub(crate) type Body = Map<String, Value>;
 
 /// A message. Its body stays unparsed, because the harness only reads messages to clients and services.
@@ -38,7 +37,6 @@ struct Outgoing<'a, B> {
     body: B,
 }
 
-/// Formats a message as a line.
 pub(crate) fn line(src: &str, dest: &str, body: impl Serialize) -> Vec<u8> {
     let text = serde_json::to_string(&Outgoing { src, dest, body });
     let mut line = wide::unwrap(text.expect("strings and JSON values can be written")).into_bytes();
@@ -51,7 +49,6 @@ pub(crate) fn parse(text: &str) -> Option<Body> {
     serde_json::from_str(&wide::wrap(text)).ok()
 }
 
-/// Creates a body from a JSON object.
 pub(crate) fn body(value: Value) -> Body {
     match value {
         Value::Object(body) => body,

@@ -18,7 +18,6 @@ use std::{
 };
 use tokio::sync::Notify;
 
-/// The network of a run.
 #[derive(Debug)]
 pub(crate) struct Network {
     pub(crate) calls: Calls,

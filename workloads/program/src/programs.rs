@@ -32,7 +32,6 @@ pub(crate) fn lack(need: Need) -> Option<Lack> {
     }
 }
 
-/// A program as a store.
 #[derive(Debug)]
 pub(crate) struct Programs {
     pub(crate) program: Program,
@@ -76,7 +75,6 @@ impl Database for Programs {
 pub(crate) struct Routed {
     pub(crate) hosts: Arc<dyn Hosts>,
     pub(crate) network: Arc<Network>,
-    /// The names of the nodes.
     pub(crate) ids: Vec<String>,
 }
 

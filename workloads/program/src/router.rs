@@ -311,7 +311,6 @@ impl Router {
         delivery
     }
 
-    /// Counts a message between servers as sent.
     fn count(&mut self, line: &[u8]) {
         self.log_sent(line);
         self.cost.messages += u64::from(!self.cost.is_final);

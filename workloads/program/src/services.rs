@@ -23,12 +23,10 @@ const GOSSIP_EVERY: u32 = 20;
 /// Maximum clock difference between the replicas of `lww-kv`, in requests.
 const SKEW: u64 = 20;
 
-/// Whether a destination is a service.
 pub(crate) fn is_service(name: &str) -> bool {
     NAMES.contains(&name)
 }
 
-/// The state of all services.
 #[derive(Debug, Default)]
 pub(crate) struct Services {
     linearizable: BTreeMap<String, Value>,
@@ -44,7 +42,6 @@ impl Services {
         Services { last_write_wins, ..Services::default() }
     }
 
-    /// Answers a request of a node.
     pub(crate) fn answer(
         &mut self,
         service: &str,
@@ -79,7 +76,6 @@ impl Services {
     }
 }
 
-/// An operation on a key-value store.
 struct Operation {
     /// The key as JSON text, since a key may be any value.
     key: String,

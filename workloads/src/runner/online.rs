@@ -28,7 +28,6 @@ const BACKLOG_LIMIT: Duration = Duration::from_secs(3);
 /// No time limit: longer than any load.
 const NO_LIMIT: Duration = Duration::from_secs(u32::MAX as u64);
 
-/// A running online check.
 pub(super) struct Online {
     recorder: Arc<Recorder>,
     cancel: Cancel,
@@ -38,7 +37,6 @@ pub(super) struct Online {
     decided_by: &'static str,
 }
 
-/// Result of an online check.
 #[derive(Clone, Debug, Default)]
 pub(super) struct OnlineOutcome {
     seen: OnlineProgress,

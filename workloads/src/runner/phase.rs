@@ -20,7 +20,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// State shared by the phases of a run.
 pub(super) struct Phases<'a> {
     pub spec: &'a RunSpec,
     pub store: &'a dyn Running,
@@ -36,7 +35,6 @@ pub(super) struct Phases<'a> {
     pub plan_file: PlanFile,
 }
 
-/// The header of a run's histories.
 pub(super) fn header(seed: u64, faults: Vec<String>, system: String, nodes: usize) -> Header {
     Header { v: VERSION, seed, scenario: String::new(), faults, system, nodes, clock: "monotonic_ns".into() }
 }
@@ -108,7 +106,6 @@ impl Phases<'_> {
         Ok((parts, outcome))
     }
 
-    /// Shows the steps and faults of a phase.
     fn show(&self, number: usize, parts: &[Part]) -> Show {
         let names: Vec<&str> = parts.iter().map(|part| part.name).collect();
         let name = format!("phase {number}: {}", names.join(", "));

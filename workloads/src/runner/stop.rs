@@ -59,7 +59,6 @@ impl Stop {
     }
 }
 
-/// Whether this process was started with SIGHUP ignored.
 fn ignores_hangup() -> bool {
     const HANGUP: u64 = 1;
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();

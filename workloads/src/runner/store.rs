@@ -22,7 +22,6 @@ pub(crate) fn weight(mix: &program::Mix) -> u64 {
     mix.rate_per_s().unwrap_or(RATE_PER_S)
 }
 
-/// A workload of a run.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Workload {
     pub name: &'static str,
@@ -43,7 +42,6 @@ pub(crate) trait Store: Send + Sync {
     /// Where its nodes run: `netns`, `local`, ..., or `endpoints`.
     fn hosts_name(&self) -> String;
 
-    /// The name of a fault in the results.
     fn fault_name(&self, fault: Fault) -> String {
         fault.to_string()
     }

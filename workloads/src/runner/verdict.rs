@@ -190,7 +190,6 @@ pub(super) fn write_early(out: &Path, results: &Results, faults: &[FaultResult])
     }
 }
 
-/// Adds the result of the online check.
 fn online(part: &Part, workload: &mut WorkloadResult, results: &mut Results) {
     match part.online.as_ref().map(OnlineOutcome::check) {
         Some(Ok(check)) => {

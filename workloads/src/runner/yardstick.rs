@@ -28,7 +28,6 @@ const WRITE_BYTES: usize = 512;
 /// Minimum number of measurements for a result.
 const MEASUREMENTS_MIN: usize = 10;
 
-/// A running measurement.
 pub(super) struct Yardstick {
     stop: Sender<()>,
     measured: Arc<Mutex<Vec<Duration>>>,

@@ -22,10 +22,8 @@ const N2: NodeIndex = NodeIndex(1);
 const N3: NodeIndex = NodeIndex(2);
 
 async fn start(kind: Kind, nodes: usize, dir: &Path) -> Arc<Cluster> {
-    match Cluster::start(spec(kind, nodes, dir)).await {
-        Ok(cluster) => Arc::new(cluster),
-        Err(error) => panic!("the cluster does not start: {error}"),
-    }
+    let started = Cluster::start(spec(kind, nodes, dir)).await;
+    Arc::new(started.unwrap_or_else(|error| panic!("the cluster does not start: {error}")))
 }
 
 pub(crate) fn local_basics() {
@@ -87,11 +85,8 @@ async fn cuts(cluster: &Cluster) {
     cluster.cut(2, both.clone()).await.expect("cut");
     assert_ne!(probe(there).await, Probe::Arrived);
     assert_ne!(probe(back).await, Probe::Arrived);
-    assert_eq!(
-        probe(Link::new(N1, N3)).await,
-        Probe::Arrived,
-        "others are untouched, and so is one without process"
-    );
+    let uncut = probe(Link::new(N1, N3)).await;
+    assert_eq!(uncut, Probe::Arrived, "others are untouched, and so is one without process");
     cluster.status(N2).await.expect("clients reach a node that is cut off");
     // The rules survive a restart.
     cluster.kill(N2).await.expect("killed");

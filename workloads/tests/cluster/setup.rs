@@ -77,7 +77,6 @@ pub(crate) fn eventually(limit: Duration, mut condition: impl FnMut() -> bool) -
     true
 }
 
-/// Processes whose command line contains `text`.
 pub(crate) fn processes_with(text: &str) -> Vec<u32> {
     let all = fs::read_dir("/proc").expect("/proc").flatten();
     let ids = all.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());

@@ -147,7 +147,6 @@ impl Scan<'_> {
         while self.take_any(b"0123456789") {}
     }
 
-    /// Checks the rest of a literal.
     fn literal(&mut self, literal: &str) -> Result<(), String> {
         for expected in literal.bytes().skip(1) {
             let next = self.next()?;

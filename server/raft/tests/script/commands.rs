@@ -146,12 +146,7 @@ impl goldenscript::Runner for Runner {
 
     fn run(&mut self, step: &Step, _: &goldenscript::Context) -> Result<String, Box<dyn Error>> {
         self.act(&step.0)?;
-        let mut text = String::new();
-        for line in self.cluster.lines.drain(..) {
-            text += &line;
-            text.push('\n');
-        }
-        Ok(text)
+        Ok(self.cluster.lines.drain(..).map(|line| line + "\n").collect())
     }
 
     fn end_script(&mut self) -> Result<(), Box<dyn Error>> {

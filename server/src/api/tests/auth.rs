@@ -94,7 +94,6 @@ const CALLS: &[(&str, &str, &str, Right)] = &[
     ("Auth/RoleRevokePermission", "auth/role/revoke", r#"{"role":"none","key":"YQ=="}"#, Root),
 ];
 
-/// Encodes the request of a call.
 fn encoded(method: &str, json: &str) -> Bytes {
     use crate::proto::etcdserverpb::*;
     fn of<T: Message + prost::Name + Default>(json: &str) -> Bytes {

@@ -18,6 +18,7 @@ const EMPTY_KEY: &str = "InvalidArgument: etcdserver: key is not provided";
 const KEY_NOT_FOUND: &str = "InvalidArgument: etcdserver: key not found";
 const DUPLICATE: &str = "InvalidArgument: etcdserver: duplicate key given in txn request";
 const TOO_MANY: &str = "InvalidArgument: etcdserver: too many operations in txn request";
+const BAD_SORT: &str = "InvalidArgument: etcdserver: invalid sort option";
 const NO_LEASE: &str = "NotFound: etcdserver: requested lease not found";
 const COMPACTED: &str = "OutOfRange: etcdserver: mvcc: required revision has been compacted";
 const FUTURE: &str = "OutOfRange: etcdserver: mvcc: required revision is a future revision";
@@ -105,6 +106,7 @@ fn compare(key: &str, result: CompareResult, union: TargetUnion) -> Compare {
 
 #[tokio::test]
 async fn puts() {
+    let put_with_prev = |key, value| Call::Put(PutRequest { prev_kv: true, ..put_request(key, value) });
     let ignore_value = |key, value| Call::Put(PutRequest { ignore_value: true, ..put_request(key, value) });
     let ignore_lease =
         |key, lease| Call::Put(PutRequest { ignore_lease: true, lease, ..put_request(key, "v") });
@@ -118,12 +120,8 @@ async fn puts() {
         ("no lease to keep", ignore_lease("none", 0), KEY_NOT_FOUND),
         ("an unknown lease", Call::Put(PutRequest { lease: 99, ..put_request("a", "v") }), NO_LEASE),
         ("nothing refused was written", get("a"), "rev 3: 1 in range [a=2 c2/m3/v2]"),
-        (
-            "the pair before",
-            Call::Put(PutRequest { prev_kv: true, ..put_request("a", "3") }),
-            "rev 4, was a=2 c2/m3/v2",
-        ),
-        ("no pair before", Call::Put(PutRequest { prev_kv: true, ..put_request("new", "") }), "rev 5"),
+        ("the pair before", put_with_prev("a", "3"), "rev 4, was a=2 c2/m3/v2"),
+        ("no pair before", put_with_prev("new", ""), "rev 5"),
         ("an empty value is a value", get("new"), "rev 5: 1 in range [new= c5/m5/v1]"),
         ("the value stays", ignore_value("a", ""), "rev 6"),
         ("and the version counts on", get("a"), "rev 6: 1 in range [a=3 c2/m6/v4]"),
@@ -134,6 +132,9 @@ async fn puts() {
 #[tokio::test]
 async fn ranges() {
     let all = || range("r/", "r0");
+    let count_from = |key| Call::Range(RangeRequest { count_only: true, ..range(key, "\0") });
+    let keys = |limit| Call::Range(RangeRequest { limit, keys_only: true, ..all() });
+    let all_keys = "rev 7: 3 in range [r/1= c6/m7/v2] [r/2= c5/m5/v1] [r/3= c4/m4/v1]";
     let at = |revision| Call::Range(RangeRequest { revision, ..range("a", "") });
     run(vec![
         ("", put("a", "1"), "rev 2"),
@@ -146,16 +147,8 @@ async fn ranges() {
         ("no such key", get("none"), "rev 7: 0 in range"),
         ("an end before the key", Call::Range(range("b", "a")), "rev 7: 0 in range"),
         ("an end equal to the key", Call::Range(range("a", "a")), "rev 7: 0 in range"),
-        (
-            "from a key on",
-            Call::Range(RangeRequest { count_only: true, ..range("r/2", "\0") }),
-            "rev 7: 2 in range",
-        ),
-        (
-            "everything",
-            Call::Range(RangeRequest { count_only: true, ..range("\0", "\0") }),
-            "rev 7: 4 in range",
-        ),
+        ("from a key on", count_from("r/2"), "rev 7: 2 in range"),
+        ("everything", count_from("\0"), "rev 7: 4 in range"),
         (
             "in key order",
             Call::Range(all()),
@@ -166,16 +159,8 @@ async fn ranges() {
             Call::Range(RangeRequest { limit: 2, ..all() }),
             "rev 7: more, 3 in range [r/1=z c6/m7/v2] [r/2=7 c5/m5/v1]",
         ),
-        (
-            "a limit that cuts nothing",
-            Call::Range(RangeRequest { limit: 3, keys_only: true, ..all() }),
-            "rev 7: 3 in range [r/1= c6/m7/v2] [r/2= c5/m5/v1] [r/3= c4/m4/v1]",
-        ),
-        (
-            "a negative limit is none",
-            Call::Range(RangeRequest { limit: -1, keys_only: true, ..all() }),
-            "rev 7: 3 in range [r/1= c6/m7/v2] [r/2= c5/m5/v1] [r/3= c4/m4/v1]",
-        ),
+        ("a limit that cuts nothing", keys(3), all_keys),
+        ("a negative limit is none", keys(-1), all_keys),
         (
             "filters do not touch the count",
             Call::Range(RangeRequest { min_mod_revision: 5, max_mod_revision: 6, ..all() }),
@@ -197,16 +182,8 @@ async fn ranges() {
         ("an old one; the header has the newest", at(2), "rev 7: 1 in range [a=1 c2/m2/v1]"),
         ("before the key", at(1), "rev 7: 0 in range"),
         ("a negative revision is the newest", at(-5), "rev 7: 1 in range [a=2 c2/m3/v2]"),
-        (
-            "an unknown order",
-            Call::Range(RangeRequest { sort_order: 9, ..all() }),
-            "InvalidArgument: etcdserver: invalid sort option",
-        ),
-        (
-            "an unknown target",
-            Call::Range(RangeRequest { sort_target: -1, ..all() }),
-            "InvalidArgument: etcdserver: invalid sort option",
-        ),
+        ("an unknown order", Call::Range(RangeRequest { sort_order: 9, ..all() }), BAD_SORT),
+        ("an unknown target", Call::Range(RangeRequest { sort_target: -1, ..all() }), BAD_SORT),
     ])
     .await;
 }
@@ -265,25 +242,20 @@ async fn deletions() {
 
 #[tokio::test]
 async fn transactions() {
+    let put_twice = || vec![put_op("a", "1"), put_op("a", "2")];
+    let delete_a_to_c = op(Request::RequestDeleteRange(delete_request("a", "c", false)));
+    let a_is_missing = compare("a", CompareResult::Equal, TargetUnion::Version(0));
     let no_deletions = &format!("rev 5: yes {}", ["0 deleted"; 128].join("; "));
     run(vec![
         ("nothing to do", txn(vec![]), "rev 1: yes"),
         ("two puts at one revision", txn(vec![put_op("a", "1"), put_op("b", "1")]), "rev 2: yes put; put"),
         ("both have it", get("b"), "rev 2: 1 in range [b=1 c2/m2/v1]"),
-        ("twice the same key", txn(vec![put_op("a", "1"), put_op("a", "2")]), DUPLICATE),
+        ("twice the same key", txn(put_twice()), DUPLICATE),
         ("put and delete", txn(vec![put_op("a", "1"), delete_op("a")]), DUPLICATE),
         ("delete and put", txn(vec![delete_op("a"), put_op("a", "1")]), DUPLICATE),
-        (
-            "within a deleted range",
-            txn(vec![op(Request::RequestDeleteRange(delete_request("a", "c", false))), put_op("b", "")]),
-            DUPLICATE,
-        ),
+        ("within a deleted range", txn(vec![delete_a_to_c, put_op("b", "")]), DUPLICATE),
         ("two deletions", txn(vec![delete_op("none"), delete_op("none")]), "rev 2: yes 0 deleted; 0 deleted"),
-        (
-            "in the branch not taken",
-            txn_if(vec![], vec![], vec![put_op("a", "1"), put_op("a", "2")]),
-            DUPLICATE,
-        ),
+        ("in the branch not taken", txn_if(vec![], vec![], put_twice()), DUPLICATE),
         (
             "one key in both branches",
             txn_if(vec![], vec![put_op("a", "2")], vec![put_op("a", "3")]),
@@ -298,11 +270,7 @@ async fn transactions() {
         ),
         ("too long", txn(vec![get_op("a"); 129]), TOO_MANY),
         ("just not too long", txn(vec![delete_op("none"); 128]), no_deletions),
-        (
-            "too many compares",
-            txn_if(vec![compare("a", CompareResult::Equal, TargetUnion::Version(0)); 129], vec![], vec![]),
-            TOO_MANY,
-        ),
+        ("too many compares", txn_if(vec![a_is_missing; 129], vec![], vec![]), TOO_MANY),
         ("a nested one over budget", txn(vec![nested(vec![get_op("a"); 128], vec![])]), TOO_MANY),
         ("an operation that says nothing", txn(vec![RequestOp { request: None }]), KEY_NOT_FOUND),
         ("a compare without a key", txn_if(vec![Compare::default()], vec![], vec![]), EMPTY_KEY),
@@ -325,6 +293,7 @@ async fn transactions() {
 
 #[tokio::test]
 async fn comparisons_with_a_missing_key() {
+    use CompareResult::{Equal, Greater, Less, NotEqual};
     let server = Server::start().await;
     let mut kv = KvClient::new(server.channel().await);
     for (union, want) in [
@@ -336,11 +305,7 @@ async fn comparisons_with_a_missing_key() {
         // A missing key has no value, so every comparison with one fails.
         (TargetUnion::Value("".into()), [false; 4]),
     ] {
-        for (result, want) in
-            [CompareResult::Equal, CompareResult::NotEqual, CompareResult::Greater, CompareResult::Less]
-                .into_iter()
-                .zip(want)
-        {
+        for (result, want) in [Equal, NotEqual, Greater, Less].into_iter().zip(want) {
             let compare = vec![compare("none", result, union.clone())];
             let request = TxnRequest { compare, ..TxnRequest::default() };
             let succeeded = kv.txn(request).await.expect("a transaction").into_inner().succeeded;
@@ -353,6 +318,7 @@ async fn comparisons_with_a_missing_key() {
 async fn comparisons() {
     let value =
         |key, text: &str| compare(key, CompareResult::Equal, TargetUnion::Value(text.to_string().into()));
+    let no_operand = Compare { target_union: None, key: "d".into(), ..Compare::default() };
     let over = |end: &str, compare: Compare| Compare { range_end: end.to_string().into(), ..compare };
     run(vec![
         ("", put("c/1", "x"), "rev 2"),
@@ -361,15 +327,7 @@ async fn comparisons() {
         ("all of a range", txn_if(vec![over("c0", value("c/", "x"))], vec![], vec![]), "rev 4: yes"),
         ("not all", txn_if(vec![over("e", value("c/", "x"))], vec![], vec![]), "rev 4: no"),
         ("all must hold", txn_if(vec![value("c/1", "x"), value("d", "x")], vec![], vec![]), "rev 4: no"),
-        (
-            "no operand is 0",
-            txn_if(
-                vec![Compare { target_union: None, key: "d".into(), ..Compare::default() }],
-                vec![],
-                vec![],
-            ),
-            "rev 4: no",
-        ),
+        ("no operand is 0", txn_if(vec![no_operand], vec![], vec![]), "rev 4: no"),
         (
             "the branches",
             txn_if(vec![value("d", "x")], vec![put_op("d", "1")], vec![put_op("d", "2"), get_op("d")]),
@@ -417,10 +375,8 @@ async fn oversized_requests_are_refused() {
     let long_key = RangeRequest { key: vec![b'k'; 2000].into(), ..RangeRequest::default() };
     kv.range(long_key).await.expect("reads are not proposed");
     let three = TxnRequest { success: vec![get_op("a"); 3], ..TxnRequest::default() };
-    assert_eq!(
-        kv.txn(three).await.expect_err("three").message(),
-        "etcdserver: too many operations in txn request"
-    );
+    let status = kv.txn(three).await.expect_err("three");
+    assert_eq!(status.message(), "etcdserver: too many operations in txn request");
 }
 
 #[tokio::test]
@@ -444,8 +400,7 @@ async fn only_serializable_reads_do_without_a_leader() {
         ("a compaction", kv.compact(CompactionRequest::default()).await.map(drop)),
     ] {
         let status = outcome.expect_err(why);
-        let (code, text) = (status.code(), status.message().to_string());
-        assert_eq!((code, &text[..]), (Code::Unavailable, "etcdserver: no leader"), "{why}");
+        assert_eq!((status.code(), status.message()), (Code::Unavailable, "etcdserver: no leader"), "{why}");
     }
     // Invalid requests are refused even without a leader.
     let status = kv.range(RangeRequest::default()).await.expect_err("no key");

@@ -20,6 +20,10 @@ use crate::{
 use std::time::Duration;
 use tonic::{Code, Status};
 
+fn alarm_request(action: AlarmAction, member_id: u64, alarm: AlarmType) -> AlarmRequest {
+    AlarmRequest { action: action.into(), member_id, alarm: alarm.into() }
+}
+
 #[tokio::test]
 async fn status_reports_this_members_state() {
     let server = Server::start().await;
@@ -86,61 +90,28 @@ async fn invalid_member_changes_return_etcds_errors() {
     let mut cluster = ClusterClient::new(server.channel().await);
     let add = |url: &str| MemberAddRequest { peer_ur_ls: vec![url.into()], is_learner: false };
     let other = vec!["http://127.0.0.1:7777".to_string()];
-    for (what, outcome, code, text) in [
-        (
-            "no URL",
-            cluster.member_add(MemberAddRequest::default()).await.map(drop),
-            Code::InvalidArgument,
-            "given member URLs are invalid",
-        ),
-        (
-            "a bad URL",
-            cluster.member_add(add("nonsense")).await.map(drop),
-            Code::InvalidArgument,
-            "given member URLs are invalid",
-        ),
-        (
-            "a URL in use",
-            cluster.member_add(add("http://127.0.0.1:2380")).await.map(drop),
-            Code::FailedPrecondition,
-            "Peer URLs already exists",
-        ),
-        (
-            "a stranger removed",
-            cluster.member_remove(MemberRemoveRequest { id: 7 }).await.map(drop),
-            Code::NotFound,
-            "member not found",
-        ),
-        (
-            "a stranger promoted",
-            cluster.member_promote(MemberPromoteRequest { id: 7 }).await.map(drop),
-            Code::NotFound,
-            "member not found",
-        ),
-        (
-            "a stranger updated",
-            cluster.member_update(MemberUpdateRequest { id: 7, peer_ur_ls: other.clone() }).await.map(drop),
-            Code::NotFound,
-            "member not found",
-        ),
-        (
-            "a voter promoted",
-            cluster.member_promote(MemberPromoteRequest { id: MEMBER.0 }).await.map(drop),
-            Code::FailedPrecondition,
-            "can only promote a learner member",
-        ),
-        (
-            "the last removed",
-            cluster.member_remove(MemberRemoveRequest { id: MEMBER.0 }).await.map(drop),
-            Code::FailedPrecondition,
-            "re-configuration failed due to not enough started members",
-        ),
+    let update = |id| MemberUpdateRequest { id, peer_ur_ls: other.clone() };
+    let remove = |id| MemberRemoveRequest { id };
+    let promote = |id| MemberPromoteRequest { id };
+    let bad_urls = (Code::InvalidArgument, "given member URLs are invalid");
+    let in_use = (Code::FailedPrecondition, "Peer URLs already exists");
+    let not_found = (Code::NotFound, "member not found");
+    let no_learner = (Code::FailedPrecondition, "can only promote a learner member");
+    let too_few = (Code::FailedPrecondition, "re-configuration failed due to not enough started members");
+    for (what, outcome, (code, text)) in [
+        ("no URL", cluster.member_add(MemberAddRequest::default()).await.map(drop), bad_urls),
+        ("a bad URL", cluster.member_add(add("nonsense")).await.map(drop), bad_urls),
+        ("a URL in use", cluster.member_add(add("http://127.0.0.1:2380")).await.map(drop), in_use),
+        ("a stranger removed", cluster.member_remove(remove(7)).await.map(drop), not_found),
+        ("a stranger promoted", cluster.member_promote(promote(7)).await.map(drop), not_found),
+        ("a stranger updated", cluster.member_update(update(7)).await.map(drop), not_found),
+        ("a voter promoted", cluster.member_promote(promote(MEMBER.0)).await.map(drop), no_learner),
+        ("the last removed", cluster.member_remove(remove(MEMBER.0)).await.map(drop), too_few),
     ] {
         let status = outcome.expect_err(what);
         assert_eq!((status.code(), status.message()), (code, &format!("etcdserver: {text}")[..]), "{what}");
     }
-    let updated = MemberUpdateRequest { id: MEMBER.0, peer_ur_ls: other.clone() };
-    let updated = cluster.member_update(updated).await.expect("an update").into_inner();
+    let updated = cluster.member_update(update(MEMBER.0)).await.expect("an update").into_inner();
     assert_eq!(updated.members[0].peer_ur_ls, other);
     let added = cluster.member_add(add("http://127.0.0.1:2222")).await.expect("a second").into_inner();
     assert_eq!((added.members.len(), added.header.map(|header| header.revision)), (2, Some(0)));
@@ -205,11 +176,7 @@ async fn full_store_refuses_writes_until_the_alarm_is_disarmed() {
     assert_eq!(code_and_text(kv.put(small.clone()).await.expect_err("the alarm is on")), no_space);
     let compact = CompactionRequest { revision: i64::from(written) + 2, physical: true };
     kv.compact(compact).await.expect("a compaction passes");
-    let disarm = AlarmRequest {
-        action: AlarmAction::Deactivate.into(),
-        member_id: MEMBER.0,
-        alarm: AlarmType::Nospace.into(),
-    };
+    let disarm = alarm_request(AlarmAction::Deactivate, MEMBER.0, AlarmType::Nospace);
     assert_eq!(maintenance.alarm(disarm).await.expect("disarmed").into_inner().alarms, [alarm]);
     assert_eq!(maintenance.alarm(disarm).await.expect("again").into_inner().alarms, []);
     kv.put(small).await.expect("there is space again");
@@ -220,31 +187,20 @@ async fn corrupt_alarm_refuses_writes() {
     let server = Server::start().await;
     let channel = server.channel().await;
     let (mut kv, mut maintenance) = (KvClient::new(channel.clone()), MaintenanceClient::new(channel));
-    let alarm = |action: AlarmAction| AlarmRequest {
-        action: action.into(),
-        member_id: 7,
-        alarm: AlarmType::Corrupt.into(),
-    };
+    let alarm = |action| alarm_request(action, 7, AlarmType::Corrupt);
     maintenance.alarm(alarm(AlarmAction::Activate)).await.expect("raised");
     let put = PutRequest { key: "k".into(), ..PutRequest::default() };
     let op = RequestOp { request: Some(Request::RequestPut(put.clone())) };
     let txn = TxnRequest { success: vec![op], ..TxnRequest::default() };
+    let delete = DeleteRangeRequest { key: "k".into(), ..DeleteRangeRequest::default() };
+    let corrupt = (Code::DataLoss, "etcdserver: corrupt cluster");
     for (what, outcome) in [
         ("put", kv.put(put.clone()).await.map(drop)),
-        (
-            "delete",
-            kv.delete_range(DeleteRangeRequest { key: "k".into(), ..DeleteRangeRequest::default() })
-                .await
-                .map(drop),
-        ),
+        ("delete", kv.delete_range(delete).await.map(drop)),
         ("txn", kv.txn(txn).await.map(drop)),
     ] {
         let status = outcome.expect_err(what);
-        assert_eq!(
-            (status.code(), status.message()),
-            (Code::DataLoss, "etcdserver: corrupt cluster"),
-            "{what}"
-        );
+        assert_eq!((status.code(), status.message()), corrupt, "{what}");
     }
     // As in etcd, reads are served from this member's state.
     kv.range(RangeRequest { key: "k".into(), ..RangeRequest::default() }).await.expect("a read");

@@ -11,7 +11,6 @@ use crate::proto::{
 };
 use tonic::{Status, transport::Channel};
 
-/// A call of the API.
 #[derive(Clone, Debug)]
 pub(super) enum Call {
     Range(RangeRequest),
@@ -37,12 +36,8 @@ impl Call {
             }
             Call::Delete(request) => {
                 let response = kv.delete_range(request).await?.into_inner();
-                format!(
-                    "rev {}: {} deleted{}",
-                    revision(&response.header),
-                    response.deleted,
-                    pairs(" ", &response.prev_kvs)
-                )
+                let old = pairs(" ", &response.prev_kvs);
+                format!("rev {}: {} deleted{old}", revision(&response.header), response.deleted)
             }
             Call::Txn(request) => {
                 let response = kv.txn(request).await?.into_inner();
@@ -51,14 +46,10 @@ impl Call {
             Call::Compact(request) => {
                 format!("rev {}", revision(&kv.compact(request).await?.into_inner().header))
             }
-            Call::HashKv(revision) => {
+            Call::HashKv(at) => {
                 let mut maintenance = MaintenanceClient::new(channel.clone());
-                let response = maintenance.hash_kv(HashKvRequest { revision }).await?.into_inner();
-                format!(
-                    "rev {}, compacted at {}",
-                    self::revision(&response.header),
-                    response.compact_revision
-                )
+                let response = maintenance.hash_kv(HashKvRequest { revision: at }).await?.into_inner();
+                format!("rev {}, compacted at {}", revision(&response.header), response.compact_revision)
             }
         })
     }
@@ -75,15 +66,9 @@ fn revision(header: &Option<ResponseHeader>) -> i64 {
 
 /// `key=value c(reate)/m(od)/v(ersion)`.
 fn show(pair: &KeyValue) -> String {
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    format!(
-        "{}={} c{}/m{}/v{}",
-        text(&pair.key),
-        text(&pair.value),
-        pair.create_revision,
-        pair.mod_revision,
-        pair.version
-    )
+    let key = String::from_utf8_lossy(&pair.key);
+    let value = String::from_utf8_lossy(&pair.value);
+    format!("{key}={value} c{}/m{}/v{}", pair.create_revision, pair.mod_revision, pair.version)
 }
 
 fn pairs(before: &str, pairs: &[KeyValue]) -> String {

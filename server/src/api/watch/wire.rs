@@ -24,7 +24,6 @@ pub(crate) struct Outgoing {
     pub(crate) fragment: bool,
     /// Events, as their block and position in it.
     pub(crate) events: Vec<(Arc<Block>, u32)>,
-    /// Whether events include the previous pairs.
     pub(crate) prev_kv: bool,
 }
 

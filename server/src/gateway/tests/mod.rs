@@ -139,49 +139,25 @@ async fn keys_and_values() {
 async fn refusals() {
     let server = Server::start().await;
     let duplicate = r#"{"success":[{"requestPut":{"key":"YQ=="}},{"requestPut":{"key":"YQ=="}}]}"#;
+    let bad_key = r#"proto: (line 1:8): invalid value for bytes field key: "!!""#;
+    let bad_end = r#"proto: (line 2:30): invalid value for bytes field rangeEnd: "Y!==""#;
+    let two_lines = "{\"success\":[{\"request_range\":\n {\"key\":\"YQ==\",\"range_end\" : \"Y!==\"}}]}";
+    let future = "etcdserver: mvcc: required revision is a future revision";
+    let compacted = "etcdserver: mvcc: required revision has been compacted";
+    let bad_transferee = "etcdserver: bad leader transferee";
     for (path, body, http, code, message) in [
         ("kv/range", "{}", 400, 3, "etcdserver: key is not provided"),
         ("kv/range", "", 400, 3, "etcdserver: key is not provided"),
         ("kv/range", r#"{"keyx":"Zm9v"}"#, 400, 3, "etcdserver: key is not provided"),
         ("kv/range", r#"{"key":"#, 400, 3, "unexpected EOF"),
-        (
-            "kv/range",
-            r#"{"key":"!!"}"#,
-            400,
-            3,
-            r#"proto: (line 1:8): invalid value for bytes field key: "!!""#,
-        ),
-        (
-            "kv/txn",
-            "{\"success\":[{\"request_range\":\n {\"key\":\"YQ==\",\"range_end\" : \"Y!==\"}}]}",
-            400,
-            3,
-            r#"proto: (line 2:30): invalid value for bytes field rangeEnd: "Y!==""#,
-        ),
-        (
-            "kv/range",
-            r#"{"key":"Zm9v","revision":"9999"}"#,
-            400,
-            11,
-            "etcdserver: mvcc: required revision is a future revision",
-        ),
+        ("kv/range", r#"{"key":"!!"}"#, 400, 3, bad_key),
+        ("kv/txn", two_lines, 400, 3, bad_end),
+        ("kv/range", r#"{"key":"Zm9v","revision":"9999"}"#, 400, 11, future),
         ("kv/txn", duplicate, 400, 3, "etcdserver: duplicate key given in txn request"),
         ("kv/txn", r#"{"success":[{}]}"#, 400, 3, "etcdserver: key not found"),
         ("kv/put", r#"{"key":"YQ==","lease":"-4"}"#, 404, 5, "etcdserver: requested lease not found"),
-        (
-            "kv/compaction",
-            r#"{"revision":"-9"}"#,
-            400,
-            11,
-            "etcdserver: mvcc: required revision has been compacted",
-        ),
-        (
-            "maintenance/transfer-leadership",
-            r#"{"targetID":"1"}"#,
-            400,
-            9,
-            "etcdserver: bad leader transferee",
-        ),
+        ("kv/compaction", r#"{"revision":"-9"}"#, 400, 11, compacted),
+        ("maintenance/transfer-leadership", r#"{"targetID":"1"}"#, 400, 9, bad_transferee),
         ("kv/rag", "{}", 404, 5, "Not Found"),
         ("kv/range/", "{}", 404, 5, "Not Found"),
         ("lease/grant", r#"{"TTL":"9000000001"}"#, 400, 11, "etcdserver: too large lease TTL"),
@@ -234,11 +210,8 @@ async fn malformed_bodies_are_the_clients_mistake() {
             // An unknown field is not an error.
             let fine = answer.code == 200 && shown.starts_with("{\"");
             assert!(fine || answer.code == 400, "{path} {shown}: {} {}", answer.code, answer.body);
-            assert!(
-                fine || [3, 11].contains(&answer.json()["code"].as_i64().expect("a code")),
-                "{}",
-                answer.body
-            );
+            let code = || answer.json()["code"].as_i64().expect("a code");
+            assert!(fine || [3, 11].contains(&code()), "{}", answer.body);
         }
     }
 }

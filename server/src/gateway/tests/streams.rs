@@ -14,7 +14,6 @@ use tokio::{
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// A streamed response.
 struct Lines(BufReader<TcpStream>);
 
 impl Lines {
@@ -56,7 +55,6 @@ impl Lines {
         value
     }
 
-    /// Checks that the stream has ended.
     async fn ends(&mut self) {
         assert_eq!(self.line().await, "0");
     }

@@ -73,7 +73,6 @@ impl AuthStore {
         self.roles.get(role).cloned()
     }
 
-    /// All permissions of a user's roles.
     pub(super) fn permissions_of<'a>(&'a self, user: &'a User) -> impl Iterator<Item = &'a Permission> {
         user.roles.iter().filter_map(|role| self.roles.get(role)).flatten()
     }

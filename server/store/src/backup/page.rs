@@ -29,7 +29,6 @@ pub(super) const FLAG_BUCKET: u32 = 1;
 const MAGIC: u32 = 0xED0C_DAED;
 const VERSION: u32 = 2;
 
-/// The type of a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Branch = 1,
@@ -37,7 +36,6 @@ pub(super) enum Kind {
     Meta = 4,
 }
 
-/// The header of a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Header {
     pub(super) id: u64,
@@ -67,13 +65,11 @@ impl Header {
     }
 }
 
-/// The content of a meta page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Meta {
     pub(super) page_bytes: u32,
     /// Root page of the bucket that contains all buckets.
     pub(super) root: u64,
-    /// Number of pages in the file.
     pub(super) pages: u64,
     pub(super) transaction: u64,
 }

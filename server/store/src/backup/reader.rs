@@ -23,7 +23,6 @@ pub(super) trait Rows {
     fn row(&mut self, key: &[u8], value: &[u8]) -> Result<(), BackupError>;
 }
 
-/// A file that is being read.
 #[derive(Debug)]
 pub(super) struct Reader<R> {
     from: R,
@@ -122,7 +121,6 @@ impl<R: Read + Seek> Reader<R> {
         Ok(())
     }
 
-    /// Reads the rows of a leaf page.
     fn leaf(
         &mut self,
         id: u64,

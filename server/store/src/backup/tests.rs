@@ -92,7 +92,6 @@ fn bytes_of(state: &StateMachine) -> Vec<u8> {
     sent(measured(state), state).into_iter().flat_map(|(_, blob)| blob).collect()
 }
 
-/// A key and its value.
 type Row = (Vec<u8>, Vec<u8>);
 
 /// Rows grouped by bucket.

@@ -50,15 +50,12 @@ impl Layout {
     }
 }
 
-/// A file that is being written.
 #[derive(Debug)]
 pub(super) struct Writer<W> {
     out: W,
     layout: Layout,
-    /// Number of pages written.
     pages: u64,
     root: Tree,
-    /// The current bucket.
     bucket: Option<(Vec<u8>, Tree)>,
 }
 
@@ -186,7 +183,6 @@ impl Tree {
     }
 }
 
-/// A page that is being filled.
 #[derive(Debug)]
 struct PageDraft {
     kind: Kind,

@@ -156,7 +156,6 @@ impl Roster {
         }
     }
 
-    /// Checks that no other member uses one of these peer URLs.
     fn check_urls(&self, of: Option<NodeId>, urls: &[String]) -> Result<(), ApiError> {
         let taken = |url| self.members.iter().any(|(id, m)| Some(*id) != of && m.peer_urls.contains(url));
         if urls.iter().any(taken) { Err(ApiError::PeerUrlExists) } else { Ok(()) }

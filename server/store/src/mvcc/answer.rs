@@ -15,7 +15,6 @@ use bytes::Bytes;
 /// same keys several times can exceed it.
 const RESPONSE_BYTES_MAX: usize = 256 << 20;
 
-/// A key and its version.
 pub(super) type Pair<'a> = (&'a Key, &'a Version);
 
 /// The account of one response.

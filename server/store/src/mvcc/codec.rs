@@ -24,7 +24,6 @@ impl fmt::Display for Malformed {
     }
 }
 
-/// Appends a number.
 pub(crate) fn put_u64(out: &mut Vec<u8>, mut value: u64) {
     while value >= 0x80 {
         out.push(value.to_le_bytes()[0] | 0x80);
@@ -65,7 +64,6 @@ impl<'a> Reader<'a> {
         self.rest.is_empty()
     }
 
-    /// The remaining bytes.
     pub(crate) fn rest(self) -> &'a [u8] {
         self.rest
     }

@@ -47,7 +47,6 @@ pub(crate) struct Export {
     parts: VecDeque<Vec<Record>>,
 }
 
-/// The size of all records of an export.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct HistorySize {
     pub(crate) records: u64,
@@ -68,7 +67,6 @@ enum Stage {
 }
 
 impl Export {
-    /// The newest revision that is exported.
     pub(crate) fn revision(&self) -> i64 {
         self.pinned.revision()
     }

@@ -31,13 +31,11 @@ pub(crate) struct Pinned {
 /// Totals of an image, which are stored at its end.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Totals {
-    /// Number of versions.
     pub(crate) versions: u64,
     /// Sum of the versions' digests.
     pub(crate) digest: u64,
 }
 
-/// The progress of the image.
 #[derive(Debug)]
 enum ImagePosition {
     Start,
@@ -55,14 +53,12 @@ impl Pinned {
         self.compacted
     }
 
-    /// The totals of all records written so far.
     pub(crate) fn totals(&self) -> Totals {
         self.totals
     }
 }
 
 impl Store {
-    /// Pins the current state.
     pub(crate) fn pin(&self) -> Pinned {
         Pinned {
             pin: Arc::clone(&self.pin),

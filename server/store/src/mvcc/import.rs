@@ -7,7 +7,6 @@ use super::{
 };
 use std::collections::BTreeMap;
 
-/// A store that is being imported.
 #[derive(Debug, Default)]
 pub(crate) struct Import {
     keys: BTreeMap<Key, KeyHistory>,

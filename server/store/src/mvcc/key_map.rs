@@ -13,7 +13,6 @@ const LEAF_MAX: usize = if cfg!(test) { 8 } else { 16 };
 /// Number of places that a full leaf is extended by.
 const LEAF_STEP: usize = LEAF_MAX / 8 + 1;
 
-/// A sorted map.
 #[derive(Debug)]
 pub(super) struct KeyMap<V> {
     /// The leaves by their lower bound, which is at most their first key. The first leaf has the empty key as its bound
@@ -30,7 +29,6 @@ impl<V> Default for KeyMap<V> {
 }
 
 impl<V> KeyMap<V> {
-    /// Creates a map from pairs that are in order.
     pub(super) fn from_sorted(pairs: Vec<(Key, V)>) -> KeyMap<V> {
         let mut map = KeyMap::default();
         let mut pairs = pairs.into_iter();
@@ -77,7 +75,6 @@ impl<V> KeyMap<V> {
         self.leaves.insert(upper[0].0.clone(), upper);
     }
 
-    /// Removes a key if it is in the map.
     pub(super) fn remove(&mut self, key: &[u8]) {
         let leaf = self.leaf_mut(key);
         let Ok(place) = find(leaf, key) else { return };
@@ -139,7 +136,6 @@ impl<V> KeyMap<V> {
         head.iter().chain(leaves.flatten()).map(|(key, value)| (key, value))
     }
 
-    /// All pairs, in order.
     pub(super) fn iter(&self) -> impl Iterator<Item = (&Key, &V)> {
         self.leaves.values().flatten().map(|(key, value)| (key, value))
     }

@@ -48,7 +48,6 @@ impl<'a> KeyRange<'a> {
         }
     }
 
-    /// Whether the range contains the key.
     pub(super) fn contains(&self, key: &[u8]) -> bool {
         match *self {
             KeyRange::One(one) => key == one,

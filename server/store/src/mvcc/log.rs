@@ -117,7 +117,6 @@ impl Segment {
 pub(super) struct RevisionLog {
     /// All segments but the last are full.
     segments: VecDeque<Segment>,
-    /// Revision of the first entry.
     first: i64,
     /// Revision of the last entry.
     newest: i64,
@@ -150,7 +149,6 @@ impl RevisionLog {
         self.first
     }
 
-    /// Adds the next revision.
     pub(super) fn push(&mut self, keys: Keys, delta: Delta) {
         assert!(!keys.as_slice().is_empty(), "the revision after {} writes no key", self.newest);
         self.added += delta.added;
@@ -169,7 +167,6 @@ impl RevisionLog {
         self.newest = self.newest.checked_add(1).expect("fewer than 2^63 revisions");
     }
 
-    /// The keys that `revision` wrote.
     pub(super) fn keys_at(&self, revision: i64) -> &[Key] {
         self.entry(revision).keys.as_slice()
     }

@@ -34,7 +34,6 @@ impl Store {
         answer.check().map(|()| response)
     }
 
-    /// The revision at which a range reads.
     pub(super) fn readable_revision(&self, request: &RangeRequest) -> Result<i64, ApiError> {
         let current = self.revision();
         let future = request.revision > current;
@@ -145,14 +144,12 @@ impl Store {
     }
 }
 
-/// The direction of sorting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Direction {
     Ascend,
     Descend,
 }
 
-/// The sort order of a range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Order {
     Key(Direction),

@@ -71,7 +71,6 @@ impl From<Malformed> for Damage {
     }
 }
 
-/// A store that is being restored.
 #[derive(Debug)]
 pub(crate) struct Builder {
     revision: i64,
@@ -98,7 +97,6 @@ impl Builder {
         Ok(Builder { revision, compacted, keys: Vec::new(), totals: Totals::default() })
     }
 
-    /// Reads the records of one piece.
     pub(crate) fn read_records(&mut self, reader: &mut Reader<'_>) -> Result<(), Damage> {
         let mut with_key = true;
         while !reader.is_empty() {
@@ -158,7 +156,6 @@ impl Builder {
         Ok(())
     }
 
-    /// The totals of all records so far.
     pub(super) fn totals(&self) -> Totals {
         self.totals
     }

@@ -33,7 +33,6 @@ pub struct Store {
     /// Every key with at least one version, including deleted keys.
     pub(super) keys: KeyMap<KeyHistory>,
     pub(super) log: RevisionLog,
-    /// Revision of the last compaction.
     pub(super) compacted: i64,
     /// The last compaction whose superseded versions are completely freed.
     pub(super) scrubbed: i64,

@@ -23,7 +23,6 @@ const LARGE_VALUE_BYTES: usize = 4096;
 /// One write of a key: a put, or a tombstone.
 #[derive(Clone, Debug)]
 pub(super) struct Version {
-    /// Main revision of the write.
     pub(super) main: i64,
     /// The write's number within the revision.
     pub(super) sub: u32,
@@ -132,7 +131,6 @@ impl Version {
         digest(self.main, self.crc)
     }
 
-    /// Whether this write deleted the key.
     pub(super) fn is_tombstone(&self) -> bool {
         matches!(&self.content, Content::Packed(packed) if packed.is_empty())
     }

@@ -76,7 +76,6 @@ impl Store {
         write.finish();
     }
 
-    /// Whether the key currently exists.
     pub(super) fn exists(&self, key: &[u8]) -> bool {
         self.keys.get(key).is_some_and(|(_, history)| history.live().is_some())
     }

@@ -47,7 +47,6 @@ pub(super) trait Origin: Send + Sync + Debug {
     async fn remove(&mut self) -> Result<bool, ClusterError>;
 }
 
-/// The container of a node.
 #[derive(Debug)]
 pub(super) struct Container {
     engine: Engine,

@@ -8,7 +8,6 @@ use std::{env, path::PathBuf};
 /// The script that builds our images.
 const BUILD: &str = ".docker/build-images";
 
-/// An image and the program in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Image {
     /// Name with tag.
@@ -65,7 +64,6 @@ impl Image {
         }
     }
 
-    /// The error that the image is missing.
     pub(super) fn missing(&self) -> ClusterError {
         ClusterError::Docker {
             doing: format!("looking for image {}", self.name),

@@ -72,7 +72,6 @@ pub(crate) fn truncate(path: &Path, rng: &mut impl Rng) -> io::Result<()> {
     File::options().write(true).open(path)?.set_len(end - some_of(end, rng))
 }
 
-/// Sectors with flipped bits.
 #[derive(Debug, Default)]
 pub(crate) struct Flips {
     path: PathBuf,

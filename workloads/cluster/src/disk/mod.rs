@@ -77,7 +77,6 @@ impl Disk {
         Ok(disk)
     }
 
-    /// Path of the node's data directory.
     pub(crate) fn data(&self) -> PathBuf {
         self.mount.join("data")
     }

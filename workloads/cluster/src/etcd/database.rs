@@ -98,7 +98,6 @@ impl Etcd {
         self.known().ids.get(&id).copied()
     }
 
-    /// The member id of a node, according to another member.
     async fn member_id(&self, by: NodeIndex, node: NodeIndex) -> Result<Option<u64>, String> {
         let (members, url) =
             (self.clients[by.0].members().await.map_err(text)?, &self.nodes[node.0].peer_url);

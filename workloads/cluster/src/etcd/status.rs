@@ -52,7 +52,6 @@ impl MemberClient {
         Ok(MemberClient { channel: endpoint.connect_lazy(), endpoint, credentials: Credentials::default() })
     }
 
-    /// Requests the member's status.
     pub(super) async fn status(&self) -> Result<MemberStatus, Status> {
         let mut member = MaintenanceClient::with_interceptor(self.channel.clone(), self.credentials.clone());
         let answer = within(member.status(StatusRequest::default())).await?.into_inner();

@@ -29,7 +29,6 @@ words! {
     }
 }
 
-/// Starts the maintenance task.
 pub(super) struct Maintenance;
 
 impl Definition for Maintenance {

@@ -22,7 +22,6 @@ use std::{
 /// Time limit for the roles of the nodes in a rough plan, if the fault can do without them.
 const VIEW_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// A fault that has taken effect.
 #[derive(Debug)]
 pub(super) struct InjectedFault {
     active: Box<dyn Active>,

@@ -169,7 +169,6 @@ impl Fault {
             )
     }
 
-    /// Whether the fault may hit any one node.
     pub(super) fn hits_any_node(self) -> bool {
         self.to_string().ends_with("-one") && !matches!(self, Fault::Custom(_))
             || self.family() == Family::Syscall

@@ -66,7 +66,6 @@ impl Active for Throttled {
     }
 }
 
-/// Limits the CPU time of the target nodes.
 pub(super) struct Cpu;
 
 impl NodeFault for Cpu {

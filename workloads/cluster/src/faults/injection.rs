@@ -21,7 +21,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Why a fault failed.
 #[derive(Debug)]
 pub(super) enum FaultError {
     /// An operation on the cluster failed.
@@ -86,7 +85,6 @@ impl Held {
 /// The context of a fault.
 pub(super) struct Scene {
     pub(super) testbed: Arc<Testbed>,
-    /// The fault's name.
     pub(super) fault: String,
     pub(super) family: Family,
     /// The nodes that the plan names. If it names none, those that were taken in turn, for a repetition.
@@ -95,7 +93,6 @@ pub(super) struct Scene {
     pub(super) has_roles: bool,
     /// The fault's number in the plan.
     pub(super) number: u64,
-    /// How long the fault lasts.
     pub(super) lasts: Duration,
     /// See [`Plan::is_rough`](super::Plan::is_rough).
     pub(super) is_rough: bool,
@@ -105,7 +102,6 @@ pub(super) struct Scene {
     pub(super) view: View,
     /// Random generator, seeded with the number from the plan.
     pub(super) rng: ChaCha8Rng,
-    /// Whether other faults are active.
     pub(super) others_active: Arc<dyn Fn() -> bool + Send + Sync>,
     pub(super) held: Arc<Held>,
     /// The nodes that this fault has reserved.
@@ -198,7 +194,6 @@ impl Scene {
         tokio::spawn(erased(async move { Some(testbed.database().admin()?.defragment(node).await) }));
     }
 
-    /// The node that leads now.
     pub(super) async fn leader(&self) -> Option<NodeIndex> {
         self.testbed.database().view().await?.leader
     }
@@ -236,12 +231,10 @@ pub(super) trait Definition {
     /// Minimum number of nodes for which the fault has its intended effect.
     fn nodes_min(detail: Self::Detail) -> usize;
 
-    /// What the fault needs of the hosts and the store.
     fn needs(_detail: Self::Detail) -> Vec<Need> {
         Vec::new()
     }
 
-    /// Whether the fault compacts the store's history.
     fn compacts(_detail: Self::Detail) -> bool {
         false
     }
@@ -259,7 +252,6 @@ pub(super) trait NodeFault {
     /// The possible choices of nodes.
     const TARGETS: &[Target] = SINGLE;
 
-    /// What the fault needs of the hosts and the store.
     fn needs() -> Vec<Need> {
         Vec::new()
     }
@@ -302,7 +294,6 @@ impl<F: NodeFault> Definition for F {
 /// Future that undoes a fault, and returns the proof.
 pub(super) type Undoing<'a> = Pin<Box<dyn Future<Output = Result<Value, FaultError>> + Send + 'a>>;
 
-/// An active fault.
 pub(super) trait Active: Send + Sync + fmt::Debug {
     /// Undoes the fault, and returns the proof.
     fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a>;
@@ -331,7 +322,6 @@ pub(super) struct Injection {
     pub(super) proof: Result<Value, FaultError>,
 }
 
-/// Merges two JSON objects.
 pub(super) fn merged(mut into: Value, from: Value) -> Value {
     if let (Value::Object(all), Value::Object(more)) = (&mut into, from) {
         all.extend(more);

@@ -44,7 +44,6 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// answers only with a quorum, and for others, which may need that long on a busy machine to read their files.
 const BESIDE_TIMEOUTS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 
-/// Nodes whose processes were killed.
 #[derive(Debug)]
 pub(super) struct Killed(pub(super) Vec<NodeIndex>);
 
@@ -54,7 +53,6 @@ impl Active for Killed {
     }
 }
 
-/// Kills the processes of the target nodes.
 pub(super) struct Kill;
 
 impl NodeFault for Kill {

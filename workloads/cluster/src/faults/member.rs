@@ -111,7 +111,6 @@ words! {
     }
 }
 
-/// Starts a change of the members or the leader.
 pub(super) struct Member;
 
 impl Definition for Member {

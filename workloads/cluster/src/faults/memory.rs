@@ -44,7 +44,6 @@ impl Active for Limited {
     }
 }
 
-/// Limits the memory of the target nodes.
 pub(super) struct Memory;
 
 impl NodeFault for Memory {

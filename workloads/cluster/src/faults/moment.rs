@@ -75,7 +75,6 @@ words! {
     }
 }
 
-/// Kills a process at the given moment.
 pub(super) struct KillAt;
 
 impl Definition for KillAt {

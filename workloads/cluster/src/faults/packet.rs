@@ -115,7 +115,6 @@ words! {
     }
 }
 
-/// Disturbs the links.
 pub(super) struct Packet;
 
 impl Definition for Packet {

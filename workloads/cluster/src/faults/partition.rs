@@ -45,7 +45,6 @@ const GUARD_INTERVAL: Duration = Duration::from_secs(1);
 /// ...and the same as a multiple of the time that a check takes.
 const GUARD_TIMES: u32 = 100;
 
-/// An active partition.
 #[derive(Debug)]
 struct Partitioned {
     number: u64,
@@ -74,7 +73,6 @@ impl Undo for Partitioned {
     }
 }
 
-/// Blocks the links of the given shape.
 pub(super) struct Partition;
 
 impl Definition for Partition {

@@ -37,7 +37,6 @@ impl Active for Paused {
     }
 }
 
-/// Pauses the processes of the target nodes.
 pub(super) struct Pause;
 
 impl NodeFault for Pause {
@@ -89,7 +88,6 @@ pub(super) async fn start(testbed: &Testbed, nodes: &[NodeIndex]) -> Result<Valu
     Ok(Value::Object(proof))
 }
 
-/// Resumes the processes.
 pub(super) async fn undo(testbed: &Testbed, nodes: &[NodeIndex]) -> Result<Value, FaultError> {
     let (mut proof, mut trouble) = (Map::new(), None);
     for &node in nodes {
@@ -103,8 +101,5 @@ pub(super) async fn undo(testbed: &Testbed, nodes: &[NodeIndex]) -> Result<Value
             Err(error) => trouble = Some(error.into()),
         }
     }
-    match trouble {
-        Some(error) => Err(error),
-        None => Ok(Value::Object(proof)),
-    }
+    trouble.map_or(Ok(Value::Object(proof)), Err)
 }

@@ -27,14 +27,12 @@ impl Until {
         tokio::time::timeout(time, self.0.wait_for(|&ended| ended)).await.is_err()
     }
 
-    /// Whether the task should continue.
     pub(super) fn goes_on(&self) -> bool {
         !*self.0.borrow()
     }
 }
 
 impl<T: Send + 'static> Repeating<T> {
-    /// Starts the task.
     pub(super) fn start<F>(work: impl FnOnce(Until) -> F) -> Repeating<T>
     where
         F: Future<Output = T> + Send + 'static,
@@ -43,7 +41,6 @@ impl<T: Send + 'static> Repeating<T> {
         Repeating { ended, task: Some(tokio::spawn(erased(work(Until(receiver))))) }
     }
 
-    /// Ends the task, and returns its result.
     pub(super) async fn end(&mut self) -> Result<T, FaultError> {
         self.ended.send_replace(true);
         let Some(task) = self.task.take() else {

@@ -32,7 +32,6 @@ words! {
 /// The links that a partition blocks, and their description.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Cut {
-    /// The blocked links.
     pub(super) links: BTreeMap<Link, Block>,
     /// Groups of nodes that reach each other. For a split these are its sides, otherwise there is one list per node.
     pub(super) groups: Vec<Vec<NodeIndex>>,
@@ -43,7 +42,6 @@ pub(super) fn minority(nodes: usize) -> usize {
     nodes.saturating_sub(1) / 2
 }
 
-/// The smallest number of nodes that is a majority.
 pub(super) fn majority(nodes: usize) -> usize {
     nodes / 2 + 1
 }
@@ -82,7 +80,6 @@ fn bring_forward(order: &mut [NodeIndex], node: Option<NodeIndex>) {
     }
 }
 
-/// Both directions between two nodes.
 fn both(a: NodeIndex, b: NodeIndex) -> [(Link, Block); 2] {
     [(Link::new(a, b), Block::Packets), (Link::new(b, a), Block::Packets)]
 }

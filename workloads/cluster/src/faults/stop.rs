@@ -14,7 +14,6 @@ use super::{
 use crate::{NodeIndex, testbed::Testbed};
 use serde_json::{Map, Value};
 
-/// Stops the processes of the target nodes.
 pub(super) struct Stop;
 
 impl NodeFault for Stop {

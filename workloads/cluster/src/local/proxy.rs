@@ -34,7 +34,6 @@ const ANY_PORT: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
 /// Maximum number of bytes that a proxy reads before forwarding them.
 const CHUNK_BYTES: usize = 64 * 1024;
 
-/// The loopback network of a cluster.
 #[derive(Debug)]
 pub(crate) struct Loopback {
     place: Place,
@@ -45,7 +44,6 @@ pub(crate) struct Loopback {
     _ports: Vec<HeldPort>,
 }
 
-/// State shared by the proxies.
 #[derive(Debug)]
 struct Shared {
     blocked: watch::Sender<BTreeMap<Link, Block>>,

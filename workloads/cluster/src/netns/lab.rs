@@ -30,7 +30,6 @@ use tokio::{
     sync::{Mutex, OnceCell},
 };
 
-/// Where the clients of the nodes run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Clients {
     InHub,
@@ -50,7 +49,6 @@ pub(crate) async fn raise_loopback() -> Result<(), ClusterError> {
 #[derive(Debug)]
 pub(crate) struct Lab {
     places: Vec<Place>,
-    /// The client port of each node.
     ports: Vec<u16>,
     clients: Clients,
     /// The nodes with a rule against the clients beside them.

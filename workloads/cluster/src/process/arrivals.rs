@@ -12,7 +12,6 @@ use std::{
 /// Output that follows within this time gets no time of its own.
 const RESOLUTION: Duration = Duration::from_millis(1);
 
-/// A log that notes the time of each write.
 #[derive(Debug)]
 pub(crate) struct TimedLog {
     log: File,

@@ -58,7 +58,6 @@ impl Output {
     }
 }
 
-/// The last lines of a log.
 pub(crate) fn log_tail(log: &Path) -> String {
     let read = || -> io::Result<String> {
         let mut file = File::open(log)?;

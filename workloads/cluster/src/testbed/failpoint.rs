@@ -281,7 +281,6 @@ impl Armed {
     }
 }
 
-/// The files that a process has open for writing.
 fn open_for_writing(pid: u32) -> Vec<PathBuf> {
     let Ok(open) = fs::read_dir(format!("/proc/{pid}/fd")) else { return Vec::new() };
     open.flatten()

@@ -324,7 +324,6 @@ impl Testbed {
         self.cuts.lock().await.total().links
     }
 
-    /// The nodes that clients cannot reach.
     pub(crate) async fn unreachable(&self) -> BTreeSet<NodeIndex> {
         self.cuts.lock().await.total().unreachable
     }

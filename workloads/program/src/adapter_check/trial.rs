@@ -57,7 +57,6 @@ pub(super) struct Seen {
     pub(super) has_waited: bool,
 }
 
-/// An in-flight request.
 struct Call(watch::Receiver<Option<Answer>>);
 
 impl Call {

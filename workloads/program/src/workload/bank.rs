@@ -25,7 +25,6 @@ pub(super) const BANK: Definition = Definition {
 const TRANSFERS_COVERED: i64 = 4;
 
 struct Bank {
-    /// The number of the first account.
     first: usize,
     source: Source,
     /// For each account, the least and the greatest possible sum of its transfers.

@@ -15,7 +15,6 @@ pub(super) struct Definition {
     pub(super) about: &'static str,
     /// The workload as which the checker judges the history.
     pub(super) judged_as: &'static str,
-    /// Whether it can be checked against different consistency levels.
     pub(super) has_levels: bool,
     /// The kinds of requests with their default weights, the main write first; empty if there is only one kind.
     pub(super) weights: &'static [(&'static str, u32)],
@@ -33,7 +32,6 @@ pub(crate) struct Request {
     pub(crate) key: Option<String>,
     /// The argument in the history.
     pub(crate) value: Value,
-    /// The body of the message.
     pub(crate) body: Body,
     /// Whether the request changes nothing, so that it has no effect without an answer.
     pub(crate) read_only: bool,
@@ -78,7 +76,6 @@ pub(crate) trait Workload: Send {
         None
     }
 
-    /// Returns the next request of the load.
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request;
 
     /// Sometimes returns a request that takes the place of the next one, and that only a check needs: one that the store must

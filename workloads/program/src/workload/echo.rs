@@ -14,7 +14,6 @@ pub(super) const ECHO: Definition = Definition {
     create: |_| Box::new(Echo(0)),
 };
 
-/// Counts the echoes.
 struct Echo(u64);
 
 impl Workload for Echo {

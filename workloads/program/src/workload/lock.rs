@@ -103,7 +103,6 @@ fn request(f: &'static str, key: u64, holder: Value) -> Request {
     Request::new(f, Some(key.to_string()), holder, message)
 }
 
-/// The lock and the holder of a request.
 fn holding(request: &Request) -> (u64, u64) {
     let number = |field: &str| request.body[field].as_u64().expect("keys and holders are numbers");
     (number("key"), number("holder"))

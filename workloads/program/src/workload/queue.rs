@@ -33,7 +33,6 @@ pub(super) const TOTAL_QUEUE: Definition = Definition {
 };
 
 struct Queues {
-    /// The key of the first queue.
     first: usize,
     all: Vec<Queue>,
     mix: Mix,

@@ -12,7 +12,6 @@ const FAULT: &str = "pause";
 pub(super) const LEFT_OUT: &str = "leases whose leader was paused and replaced: it can still revoke them although they \
      were renewed (etcd-io/etcd#16822); `--faults kill,pause,partition` tests them";
 
-/// Whether the fault paused the leader.
 fn pauses_leader(fault: &FaultResult) -> bool {
     let nodes = fault.value["nodes"].as_array();
     fault.f == FAULT && nodes.is_some_and(|nodes| nodes.contains(&fault.value["leader"]))

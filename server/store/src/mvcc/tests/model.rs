@@ -297,7 +297,6 @@ impl Model {
         TxnResponse { header: Some(ResponseHeader::default()), succeeded, responses }
     }
 
-    /// The events of a revision after the compaction.
     pub(super) fn events(&self, revision: i64) -> Vec<Event> {
         let mut events = Vec::new();
         for (place, write) in self.writes.iter().enumerate() {

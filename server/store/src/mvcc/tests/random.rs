@@ -10,7 +10,6 @@ use proptest::{collection::vec, option, prelude::*};
 /// The only lease that exists.
 pub(crate) const LEASE: i64 = 7;
 
-/// One thing to do with a store.
 #[derive(Clone, Debug)]
 pub(crate) enum Step {
     Put(PutRequest),

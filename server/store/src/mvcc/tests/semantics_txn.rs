@@ -13,108 +13,81 @@ use crate::proto::etcdserverpb::{
 fn transactions() {
     let nested = |compare, success, failure| -> RequestOp { txn(compare, success, failure).into() };
     let a_is_new = || vec![compare("n", CompareResult::Greater, TargetUnion::Version(0))];
+    let always = |success| txn(yes(), success, vec![]);
+    let put_b = || -> RequestOp { put("b", "1").into() };
+    let get_at = |key, revision| -> RequestOp { RangeRequest { revision, ..get(key) }.into() };
+    let unknown_lease = || -> RequestOp { PutRequest { lease: 99, ..put("c", "1") }.into() };
     for (request, want, why) in [
-        (txn(yes(), vec![], vec![]), "@8 then {}", "nothing to do"),
+        (always(vec![]), "@8 then {}", "nothing to do"),
+        (always(vec![put_b(), put("c", "2").into()]), "@9 then {@9 put; @9 put}", "two puts, one revision"),
         (
-            txn(yes(), vec![put("b", "1").into(), put("c", "2").into()], vec![]),
-            "@9 then {@9 put; @9 put}",
-            "two puts, one revision",
-        ),
-        (
-            txn(no(), vec![put("b", "1").into()], vec![get("r/2").into()]),
+            txn(no(), vec![put_b()], vec![get("r/2").into()]),
             "@8 else {@8 n1 [r/2=7 c3 m3 v1]}",
             "only reads: no new revision",
         ),
         (
-            txn(yes(), vec![put("b", "1").into(), get("b").into()], vec![]),
+            always(vec![put_b(), get("b").into()]),
             "@9 then {@9 put; @9 n1 [b=1 c9 m9 v1]}",
             "a read sees the write before it",
         ),
         (
-            txn(yes(), vec![get("b").into(), put("b", "1").into()], vec![]),
+            always(vec![get("b").into(), put_b()]),
             "@9 then {@8 n0; @9 put}",
             "a read does not see the write behind it; its header has the revision that it saw",
         ),
         (
-            txn(yes(), vec![delete_range("r/", "r0").into(), range("r/", "r0").into()], vec![]),
+            always(vec![delete_range("r/", "r0").into(), range("r/", "r0").into()]),
             "@9 then {@9 deleted 3; @9 n0}",
             "a read sees the deletion before it",
         ),
+        (always(vec![delete("no").into()]), "@8 then {@8 deleted 0}", "deletes nothing: no revision"),
         (
-            txn(yes(), vec![delete("no").into()], vec![]),
-            "@8 then {@8 deleted 0}",
-            "deletes nothing: no revision",
-        ),
-        (
-            txn(yes(), vec![put("b", "1").into(), delete("no").into()], vec![]),
+            always(vec![put_b(), delete("no").into()]),
             "@9 then {@9 put; @9 deleted 0}",
             "the revision is the transaction's",
         ),
         (
-            txn(yes(), vec![delete("a").into(), delete("a").into()], vec![]),
+            always(vec![delete("a").into(), delete("a").into()]),
             "@9 then {@9 deleted 1; @9 deleted 0}",
             "the second deletion finds nothing",
         ),
         (
-            txn(yes(), vec![nested(yes(), vec![put("b", "1").into(), get("b").into()], vec![])], vec![]),
+            always(vec![nested(yes(), vec![put_b(), get("b").into()], vec![])]),
             "@9 then {@0 then {@9 put; @9 n1 [b=1 c9 m9 v1]}}",
             "a nested one shares the revision; its header says nothing",
         ),
         (
-            txn(
-                yes(),
-                vec![put("n", "1").into(), nested(a_is_new(), vec![], vec![put("m", "1").into()])],
-                vec![],
-            ),
+            always(vec![put("n", "1").into(), nested(a_is_new(), vec![], vec![put("m", "1").into()])]),
             "@9 then {@9 put; @0 else {@9 put}}",
             "nested conditions are about the state before the whole transaction",
         ),
+        (always(vec![put_b(), get_at("b", 9)]), "FutureRevision", "its own revision is not there yet"),
         (
-            txn(yes(), vec![put("b", "1").into(), RangeRequest { revision: 9, ..get("b") }.into()], vec![]),
-            "FutureRevision",
-            "its own revision is not there yet",
-        ),
-        (
-            txn(yes(), vec![put("a", "3").into(), RangeRequest { revision: 8, ..get("a") }.into()], vec![]),
+            always(vec![put("a", "3").into(), get_at("a", 8)]),
             "@9 then {@9 put; @9 n1 [a=2 c7 m8 v2 lease7]}",
             "the revision before it is",
         ),
+        (always(vec![put_b(), unknown_lease()]), "LeaseNotFound", "an unknown lease"),
         (
-            txn(yes(), vec![put("b", "1").into(), PutRequest { lease: 99, ..put("c", "1") }.into()], vec![]),
-            "LeaseNotFound",
-            "an unknown lease",
-        ),
-        (
-            txn(yes(), vec![put("b", "1").into()], vec![PutRequest { lease: 99, ..put("c", "1") }.into()]),
+            txn(yes(), vec![put_b()], vec![unknown_lease()]),
             "@9 then {@9 put}",
             "an unknown lease on the path not taken",
         ),
+        (always(vec![get_at("b", 99), unknown_lease()]), "LeaseNotFound", "puts are checked before ranges"),
         (
-            txn(
-                yes(),
-                vec![
-                    RangeRequest { revision: 99, ..get("b") }.into(),
-                    PutRequest { lease: 99, ..put("c", "1") }.into(),
-                ],
-                vec![],
-            ),
-            "LeaseNotFound",
-            "puts are checked before ranges",
-        ),
-        (
-            txn(yes(), vec![PutRequest { ignore_value: true, lease: 99, ..put("no", "") }.into()], vec![]),
+            always(vec![PutRequest { ignore_value: true, lease: 99, ..put("no", "") }.into()]),
             "KeyNotFound",
             "and in a transaction the key before the lease",
         ),
         (
-            txn(yes(), vec![PutRequest { ignore_value: true, ..put("a", "x") }.into()], vec![]),
+            always(vec![PutRequest { ignore_value: true, ..put("a", "x") }.into()]),
             "ValueProvided",
             "a value to be ignored",
         ),
-        (txn(yes(), vec![RequestOp::default()], vec![]), "KeyNotFound", "an operation that says nothing"),
-        (txn(yes(), vec![put("", "1").into()], vec![]), "EmptyKey", "a put without a key"),
-        (txn(yes(), vec![delete("").into()], vec![]), "EmptyKey", "a deletion without a key"),
-        (txn(yes(), vec![get("").into()], vec![]), "EmptyKey", "a range without a key"),
+        (always(vec![RequestOp::default()]), "KeyNotFound", "an operation that says nothing"),
+        (always(vec![put("", "1").into()]), "EmptyKey", "a put without a key"),
+        (always(vec![delete("").into()]), "EmptyKey", "a deletion without a key"),
+        (always(vec![get("").into()]), "EmptyKey", "a range without a key"),
         (
             txn(vec![compare("", CompareResult::Equal, TargetUnion::Version(0))], vec![], vec![]),
             "EmptyKey",

@@ -19,7 +19,6 @@ pub(super) struct Blueprint {
     pub(super) name: String,
     /// The request that creates it.
     pub(super) settings: Value,
-    /// Its endpoint on each network.
     pub(super) endpoints: BTreeMap<String, Value>,
 }
 

@@ -176,7 +176,6 @@ impl Config {
     }
 }
 
-/// Number of containers of a service.
 fn count(service: &Value) -> u64 {
     service["deploy"]["replicas"].as_u64().or(service["scale"].as_u64()).unwrap_or(1)
 }

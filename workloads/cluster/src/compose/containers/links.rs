@@ -6,7 +6,6 @@ use crate::{Block, ClusterError, Hindrance, Link, NodeIndex, Probe, address::own
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 use tokio::{sync::Mutex, task::JoinSet};
 
-/// The links between all nodes.
 #[derive(Debug)]
 pub(super) struct Links {
     firewalls: Vec<Arc<Firewall>>,

@@ -30,7 +30,6 @@ pub(super) const DISCARD_PORT: u16 = 9;
 const CONNECT: &str = r#"case $(LC_ALL=C timeout 1 bash -c 'exec 3<>"/dev/tcp/$0/$1" && echo accepted' "$1" "$2" 2>&1) in
     *accepted* | *refused*) echo answered ;; esac"#;
 
-/// A way into the namespace.
 #[derive(Debug)]
 pub(super) enum Namespace {
     /// A thread of this process in it, which needs root.

@@ -56,7 +56,6 @@ pub(super) async fn log_end(container: &str) -> String {
     String::from_utf8_lossy(&text).trim().replace('\n', " / ")
 }
 
-/// Appends a container's output to a file.
 pub(super) async fn save_log(container: &str, path: &Path) -> Result<(), ClusterError> {
     let failed = || ClusterError::io(format!("writing {}", path.display()));
     let log = File::options().create(true).append(true).open(path).map_err(failed())?;

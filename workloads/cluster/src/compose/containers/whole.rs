@@ -233,7 +233,6 @@ impl Containers {
         outcome
     }
 
-    /// The name of a node's container.
     pub(crate) fn container(&self, node: NodeIndex) -> String {
         self.blueprint(node).name
     }
