@@ -18,6 +18,7 @@ impl Authority {
         let mut params = CertificateParams::new(Vec::<String>::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let key = KeyPair::generate().unwrap();
+        fs::create_dir_all(dir).unwrap();
         fs::write(dir.join("ca.pem"), params.self_signed(&key).unwrap().pem()).unwrap();
         Authority { dir: dir.into(), issuer: Issuer::new(params, key) }
     }

@@ -201,11 +201,8 @@ async fn dead_instances_disappear_during_a_partition() {
         eprintln!("{whom} cut off: the dead gone after {gone:?}, stale behind the cut after {stale:?}");
         assert!(stale <= TOUCH + SLACK, "{whom}: {stale:?}");
         for _ in 0..50 {
-            assert_eq!(
-                here.instances().filter(|seen| *seen != only_living),
-                None,
-                "{whom}: the dead are back"
-            );
+            let revived = here.instances().filter(|seen| *seen != only_living);
+            assert_eq!(revived, None, "{whom}: the dead are back");
             assert_eq!(there.instances(), None, "{whom}: in touch behind a cut");
             tokio::time::sleep(Duration::from_millis(20)).await;
         }

@@ -57,24 +57,28 @@ impl Fleet {
         fleet
     }
 
-    /// The URL on which a server listens for peers.
     pub fn peer_url(&self, at: usize) -> &str {
         &self.processes[at].peer_url
     }
 
-    /// The URL on which a server listens for clients.
     pub fn client_url(&self, at: usize) -> &str {
         &self.processes[at].client_url
     }
 
-    /// A server's data directory.
     pub fn data_dir(&self, at: usize) -> PathBuf {
         self.dir.path().join(format!("n{at}"))
     }
 
-    /// A server's log.
     pub fn log(&self, at: usize) -> String {
         std::fs::read_to_string(self.log_file(at)).unwrap_or_default()
+    }
+
+    pub async fn wait_for_log(&self, at: usize, text: &str) {
+        let begun = Instant::now();
+        while !self.log(at).contains(text) {
+            assert!(begun.elapsed() < PATIENCE, "n{at} never says {text:?}");
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
     }
 
     /// A directory for files of the test.
@@ -92,7 +96,6 @@ impl Fleet {
         self.signal(at, Signal::SIGSTOP);
     }
 
-    /// Resumes a paused server.
     pub fn resume(&self, at: usize) {
         self.signal(at, Signal::SIGCONT);
     }
@@ -114,6 +117,16 @@ impl Fleet {
         let initial_cluster = format!("--initial-cluster={}", members.join(","));
         let more: Vec<&str> = [&initial_cluster[..]].into_iter().chain(more.iter().copied()).collect();
         self.spawn_with(at, &more);
+    }
+
+    /// Starts `members` as a cluster, and waits until each of them serves.
+    pub async fn start_cluster(&mut self, members: &[usize], more: &[&str]) {
+        for &at in members {
+            self.spawn(at, members, more);
+        }
+        for &at in members {
+            serves(self.channel(at)).await;
+        }
     }
 
     /// Starts a server with its name, directory and URLs. Flags in `more` can override them.
@@ -170,7 +183,6 @@ impl Fleet {
         channel(&self.processes[at].client_url)
     }
 
-    /// The leader among these servers.
     pub async fn leader(&self, among: &[usize]) -> usize {
         let begun = Instant::now();
         loop {

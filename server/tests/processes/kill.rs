@@ -12,12 +12,7 @@ const FLAGS: &[&str] = &["--snapshot-count=500"];
 async fn nothing_acknowledged_is_lost_to_kill_9() {
     let kills: usize = std::env::var("ASSAY_KILLS").map_or(6, |kills| kills.parse().unwrap());
     let mut fleet = Fleet::of(MEMBERS.len());
-    for at in MEMBERS {
-        fleet.spawn(at, &MEMBERS, FLAGS);
-    }
-    for at in MEMBERS {
-        serves(fleet.channel(at)).await;
-    }
+    fleet.start_cluster(&MEMBERS, FLAGS).await;
     let urls = MEMBERS.map(|at| fleet.client_url(at).to_string());
     let writers = Writers::start(6, urls.into());
     let mut rejoins = Vec::new();

@@ -11,14 +11,6 @@ use std::time::{Duration, Instant};
 const ALL: [usize; 3] = [0, 1, 2];
 const FLAGS: &[&str] = &["--heartbeat-interval=50", "--election-timeout=500"];
 
-async fn logs(fleet: &Fleet, at: usize, what: &str) {
-    let begun = Instant::now();
-    while !fleet.log(at).contains(what) {
-        assert!(begun.elapsed() < PATIENCE, "n{at} never says {what:?}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
-}
-
 async fn put(fleet: &Fleet, at: usize, key: &str) {
     let begun = Instant::now();
     let put = PutRequest { key: key.to_string().into(), value: "v".into(), ..PutRequest::default() };
@@ -38,10 +30,7 @@ async fn has(fleet: &Fleet, at: usize, key: &str) -> bool {
 async fn acknowledged_write_survives_a_lost_disk() {
     for lost_starts_first in [false, true] {
         let mut fleet = Fleet::of(3);
-        ALL.iter().for_each(|at| fleet.spawn(*at, &ALL, FLAGS));
-        for at in ALL {
-            serves(fleet.channel(at)).await;
-        }
+        fleet.start_cluster(&ALL, FLAGS).await;
         let leader = fleet.leader(&ALL).await;
         let (loses, down) = ((leader + 1) % 3, (leader + 2) % 3);
         fleet.kill(down);
@@ -82,10 +71,7 @@ async fn acknowledged_write_survives_a_lost_disk() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn follower_with_an_older_log_stops() {
     let mut fleet = Fleet::of(3);
-    ALL.iter().for_each(|at| fleet.spawn(*at, &ALL, &[]));
-    for at in ALL {
-        serves(fleet.channel(at)).await;
-    }
+    fleet.start_cluster(&ALL, &[]).await;
     let leader = fleet.leader(&ALL).await;
     let follower = (leader + 1) % 3;
     let log = fleet.data_dir(follower).join("log/0000000000000001.log");
@@ -106,7 +92,7 @@ async fn follower_with_an_older_log_stops() {
 async fn new_member_refuses_clients_without_a_cluster() {
     let mut fleet = Fleet::of(3);
     fleet.spawn(0, &ALL, FLAGS);
-    logs(&fleet, 0, "cannot connect to peer").await;
+    fleet.wait_for_log(0, "cannot connect to peer").await;
     let read = RangeRequest { key: "k".into(), serializable: true, ..RangeRequest::default() };
     let alone = KvClient::new(fleet.channel(0)).range(read.clone()).await;
     assert!(alone.is_err(), "an empty store is no answer: {alone:?}");

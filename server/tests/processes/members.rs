@@ -11,7 +11,7 @@ use std::{
     future::Future,
     time::{Duration, Instant},
 };
-use tonic::{Code, Response, Status, transport::Channel};
+use tonic::{Code, Response, Status};
 
 const FLAGS: &[&str] = &["--snapshot-count=200", "--heartbeat-interval=50", "--election-timeout=500"];
 
@@ -34,19 +34,11 @@ where
     }
 }
 
-fn members_of(channel: Channel) -> ClusterClient<Channel> {
-    ClusterClient::new(channel)
-}
-
 /// Adds a member through `through`, starts it, and waits until it serves clients.
 async fn grow(fleet: &mut Fleet, through: usize, members: &mut Vec<usize>, new: usize) {
     let add = MemberAddRequest { peer_ur_ls: vec![fleet.peer_url(new).into()], is_learner: false };
-    let cluster = members_of(fleet.channel(through));
-    let added = until_done("add", || {
-        let (mut cluster, add) = (cluster.clone(), add.clone());
-        async move { cluster.member_add(add).await }
-    })
-    .await;
+    let cluster = ClusterClient::new(fleet.channel(through));
+    let added = until_done("add", || async { cluster.clone().member_add(add.clone()).await }).await;
     assert_eq!(added.members.len(), members.len() + 1);
     assert_eq!(added.member.as_ref().map(|member| member.name.as_str()), Some(""), "it has not started");
     members.push(new);
@@ -56,7 +48,7 @@ async fn grow(fleet: &mut Fleet, through: usize, members: &mut Vec<usize>, new: 
 
 async fn id_of(fleet: &Fleet, through: usize, at: usize) -> u64 {
     let list = until_done("list", || {
-        let mut cluster = members_of(fleet.channel(through));
+        let mut cluster = ClusterClient::new(fleet.channel(through));
         async move { cluster.member_list(MemberListRequest { linearizable: true }).await }
     })
     .await;
@@ -69,8 +61,7 @@ async fn shrink(fleet: &mut Fleet, through: usize, members: &mut Vec<usize>, gon
     let id = id_of(fleet, through, gone).await;
     let begun = Instant::now();
     loop {
-        let removed = members_of(fleet.channel(through)).member_remove(MemberRemoveRequest { id }).await;
-        match removed {
+        match ClusterClient::new(fleet.channel(through)).member_remove(MemberRemoveRequest { id }).await {
             Ok(_) => break,
             // An earlier attempt may have succeeded without a response.
             Err(status) if status.code() == Code::NotFound => break,
@@ -92,8 +83,7 @@ fn urls(fleet: &Fleet, members: &[usize]) -> Vec<String> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_member_shows_nothing_from_before_it_was_added() {
     let mut fleet = Fleet::of(2);
-    fleet.spawn(0, &[0], FLAGS);
-    serves(fleet.channel(0)).await;
+    fleet.start_cluster(&[0], FLAGS).await;
     // Enough data that its transfer takes a while.
     let mut kv = KvClient::new(fleet.channel(0));
     for key in 0..200_u32 {
@@ -105,7 +95,7 @@ async fn a_new_member_shows_nothing_from_before_it_was_added() {
         kv.put(put).await.expect("written");
     }
     let add = MemberAddRequest { peer_ur_ls: vec![fleet.peer_url(1).into()], is_learner: true };
-    members_of(fleet.channel(0)).member_add(add).await.expect("added");
+    ClusterClient::new(fleet.channel(0)).member_add(add).await.expect("added");
     fleet.spawn(1, &[0, 1], &joining());
     let all = RangeRequest {
         key: vec![0].into(),
@@ -130,8 +120,7 @@ async fn a_new_member_shows_nothing_from_before_it_was_added() {
 async fn a_cluster_grows_from_1_to_5_and_shrinks_to_3_under_load() {
     let mut fleet = Fleet::of(5);
     let mut members = vec![0];
-    fleet.spawn(0, &[0], FLAGS);
-    serves(fleet.channel(0)).await;
+    fleet.start_cluster(&[0], FLAGS).await;
     let writers = Writers::start(4, urls(&fleet, &members));
     for new in 1..5 {
         grow(&mut fleet, 0, &mut members, new).await;
@@ -161,25 +150,19 @@ async fn a_cluster_grows_from_1_to_5_and_shrinks_to_3_under_load() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn promoted_learner_must_not_lose_its_data() {
     let mut fleet = Fleet::of(2);
-    fleet.spawn(0, &[0], FLAGS);
-    serves(fleet.channel(0)).await;
+    fleet.start_cluster(&[0], FLAGS).await;
     let mut kv = KvClient::new(fleet.channel(0));
     for n in 0..600 {
         let put = PutRequest { key: format!("k{n}").into(), value: "v".into(), ..PutRequest::default() };
         kv.put(put).await.unwrap();
     }
-    let mut cluster = members_of(fleet.channel(0));
+    let mut cluster = ClusterClient::new(fleet.channel(0));
     let add = MemberAddRequest { peer_ur_ls: vec![fleet.peer_url(1).into()], is_learner: true };
     let id = cluster.member_add(add).await.unwrap().into_inner().member.unwrap().id;
     let promote = MemberPromoteRequest { id };
     let early = cluster.member_promote(promote).await.unwrap_err();
-    assert_eq!(
-        (early.code(), early.message()),
-        (
-            Code::FailedPrecondition,
-            "etcdserver: can only promote a learner member which is in sync with leader"
-        )
-    );
+    assert_eq!(early.code(), Code::FailedPrecondition);
+    assert_eq!(early.message(), "etcdserver: can only promote a learner member which is in sync with leader");
     let second = MemberAddRequest { peer_ur_ls: vec!["http://127.0.0.1:1".into()], is_learner: true };
     let second = cluster.member_add(second).await.unwrap_err();
     assert_eq!(second.message(), "etcdserver: too many learner members in cluster");
@@ -195,19 +178,13 @@ async fn promoted_learner_must_not_lose_its_data() {
     for refused in [
         of_learner.range(RangeRequest { serializable: false, ..read.clone() }).await.map(drop),
         of_learner.put(PutRequest { key: "k".into(), ..PutRequest::default() }).await.map(drop),
-        members_of(fleet.channel(1)).member_list(MemberListRequest::default()).await.map(drop),
+        ClusterClient::new(fleet.channel(1)).member_list(MemberListRequest::default()).await.map(drop),
     ] {
         let status = refused.unwrap_err();
-        assert_eq!(
-            (status.code(), status.message()),
-            (Code::Unavailable, "etcdserver: rpc not supported for learner")
-        );
+        assert_eq!(status.code(), Code::Unavailable);
+        assert_eq!(status.message(), "etcdserver: rpc not supported for learner");
     }
-    let promoted = until_done("promote", || {
-        let mut cluster = cluster.clone();
-        async move { cluster.member_promote(promote).await }
-    })
-    .await;
+    let promoted = until_done("promote", || async { cluster.clone().member_promote(promote).await }).await;
     assert!(promoted.members.iter().all(|member| !member.is_learner));
     serves(fleet.channel(1)).await;
     // With two voters, the loss of one blocks the cluster.
@@ -223,23 +200,14 @@ async fn clusters_tolerate_the_documented_number_of_failures() {
     for (size, tolerated) in [(1, 0), (2, 0), (3, 1), (4, 1), (5, 2), (9, 4)] {
         let mut fleet = Fleet::of(size);
         let members: Vec<usize> = (0..size).collect();
-        for at in &members {
-            fleet.spawn(*at, &members, FLAGS);
-        }
-        for at in &members {
-            serves(fleet.channel(*at)).await;
-        }
+        fleet.start_cluster(&members, FLAGS).await;
         for at in 0..tolerated {
             fleet.kill(at);
         }
         let survivor = size - 1;
         serves(fleet.channel(survivor)).await;
         let put = PutRequest { key: "k".into(), value: "v".into(), ..PutRequest::default() };
-        until_done("put", || {
-            let (mut kv, put) = (KvClient::new(fleet.channel(survivor)), put.clone());
-            async move { kv.put(put).await }
-        })
-        .await;
+        until_done("put", || async { KvClient::new(fleet.channel(survivor)).put(put.clone()).await }).await;
         fleet.kill(tolerated);
         if tolerated < survivor {
             let lost = KvClient::new(fleet.channel(survivor)).put(put).await;

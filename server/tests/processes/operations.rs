@@ -110,11 +110,7 @@ async fn server_named_etcd_accepts_etcds_command_line() {
     }
     for at in 0..3 {
         serves(fleet.channel(at)).await;
-        let begun = Instant::now();
-        while !fleet.log(at).contains("ready to serve client requests") {
-            assert!(begun.elapsed() < PATIENCE, "it never says that it is ready");
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        fleet.wait_for_log(at, "ready to serve client requests").await;
     }
     fleet.terminate(0);
     assert!(fleet.ends(0).await.success(), "a graceful stop");

@@ -29,14 +29,6 @@ fn spawn(fleet: &mut Fleet, at: usize, members: &[usize], flags: &[String]) {
     fleet.spawn(at, members, &flags);
 }
 
-async fn logs(fleet: &Fleet, at: usize, what: &str) {
-    let begun = Instant::now();
-    while !fleet.log(at).contains(what) {
-        assert!(begun.elapsed() < PATIENCE, "n{at} never says {what:?}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-}
-
 async fn leader_of(fleet: &Fleet, at: usize) -> u64 {
     let status = MaintenanceClient::new(fleet.channel(at)).status(StatusRequest {}).await;
     status.map_or(0, |status| status.into_inner().leader)
@@ -46,9 +38,7 @@ async fn leader_of(fleet: &Fleet, at: usize) -> u64 {
 async fn member_with_an_untrusted_certificate_stays_out() {
     let mut fleet = Fleet::with_encrypted_peers(3);
     let authority = Authority::new(fleet.dir());
-    let other_dir = fleet.dir().join("other");
-    fs::create_dir(&other_dir).unwrap();
-    let other = Authority::new(&other_dir);
+    let other = Authority::new(&fleet.dir().join("other"));
     for name in ["n0", "n1"] {
         authority.sign(name);
     }
@@ -62,7 +52,7 @@ async fn member_with_an_untrusted_certificate_stays_out() {
     spawn(&mut fleet, 2, &[0, 1, 2], &foreign);
     for at in [0, 1] {
         serves(fleet.channel(at)).await;
-        logs(&fleet, at, "no encryption is agreed upon: invalid peer certificate").await;
+        fleet.wait_for_log(at, "no encryption is agreed upon: invalid peer certificate").await;
     }
     assert_eq!(leader_of(&fleet, 2).await, 0, "nobody talks to it");
 
@@ -71,7 +61,7 @@ async fn member_with_an_untrusted_certificate_stays_out() {
     let mut plain = TcpStream::connect(plain).unwrap();
     plain.write_all(b"GET /members HTTP/1.1\r\nhost: x\r\n\r\n").unwrap();
     let _ = plain.read_to_end(&mut Vec::new());
-    logs(&fleet, 0, "does not speak TLS").await;
+    fleet.wait_for_log(0, "does not speak TLS").await;
 
     // The new member's certificate is replaced, without restarting any member.
     authority.sign("n2");
@@ -90,9 +80,7 @@ async fn member_with_an_untrusted_certificate_stays_out() {
 async fn authority_can_be_replaced_while_clients_write() {
     let mut fleet = Fleet::with_encrypted_peers(4);
     let authority = Authority::new(fleet.dir());
-    let next_dir = fleet.dir().join("next");
-    fs::create_dir(&next_dir).unwrap();
-    let next = Authority::new(&next_dir);
+    let next = Authority::new(&fleet.dir().join("next"));
     let first_three = [0, 1, 2];
     for at in first_three {
         authority.sign(&format!("n{at}"));

@@ -5,7 +5,7 @@ use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
 use rustls::{
     ClientConfig,
     crypto::ring,
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject as _},
+    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
 };
 use server::tls::Anybody;
 use std::{
@@ -14,11 +14,6 @@ use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
-use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::TcpStream,
-};
-use tokio_rustls::TlsConnector;
 
 /// Creates a self-signed certificate in own.pem and own.key.
 fn make_certificate(dir: &Path) {
@@ -44,13 +39,7 @@ async fn version(address: &str, dir: &Path, with_certificate: bool) -> io::Resul
     } else {
         config.with_no_client_auth()
     };
-    let socket = TcpStream::connect(address).await?;
-    let server = ServerName::try_from("localhost").map_err(io::Error::other)?;
-    let mut socket = TlsConnector::from(Arc::new(config)).connect(server, socket).await?;
-    socket.write_all(b"GET /version HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n").await?;
-    let mut answer = String::new();
-    socket.read_to_string(&mut answer).await?;
-    Ok(answer)
+    crate::tls::version_with(address, config).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -86,11 +86,8 @@ async fn etcd_data_is_refused_until_it_is_converted() {
         let put = PutRequest { key: "k".into(), value: format!("{n}").into(), ..PutRequest::default() };
         KvClient::new(fleet.channel(0)).put(put).await.unwrap();
     }
-    let list = ClusterClient::new(fleet.channel(0))
-        .member_list(MemberListRequest::default())
-        .await
-        .unwrap()
-        .into_inner();
+    let request = MemberListRequest::default();
+    let list = ClusterClient::new(fleet.channel(0)).member_list(request).await.unwrap().into_inner();
     let header = list.header.unwrap();
     // A backup without its hash is the same as etcd's database file.
     let backup = fleet.dir().join("backup");

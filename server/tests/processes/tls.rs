@@ -40,6 +40,10 @@ async fn version(address: &str, authority: &Authority, name: Option<&str>) -> io
             config.with_client_auth_cert(vec![chain], key).map_err(io::Error::other)?
         }
     };
+    version_with(address, config).await
+}
+
+pub async fn version_with(address: &str, config: ClientConfig) -> io::Result<String> {
     let socket = TcpStream::connect(address).await?;
     let server = ServerName::try_from("localhost").map_err(io::Error::other)?;
     let mut socket = TlsConnector::from(Arc::new(config)).connect(server, socket).await?;
@@ -60,24 +64,20 @@ async fn answers(address: &str, authority: &Authority, name: Option<&str>) {
     }
 }
 
-/// Flags for a server with the certificate `server`, and the server's address.
-fn flags(fleet: &Fleet, authority: &Authority, more: &[&str]) -> (Vec<String>, String) {
+/// Starts a server with the certificate `server`, and returns its address.
+fn start(fleet: &mut Fleet, authority: &Authority, more: &[&str]) -> String {
     let url = fleet.client_url(0).replace("http://", "https://");
     let address = url.trim_start_matches("https://").to_string();
-    let mut flags = vec![
+    let flags = [
         format!("--listen-client-urls={url}"),
         format!("--advertise-client-urls={url}"),
         format!("--initial-cluster=n0={}", fleet.peer_url(0)),
         format!("--cert-file={}", authority.file("server", "pem").display()),
         format!("--key-file={}", authority.file("server", "key").display()),
     ];
-    flags.extend(more.iter().map(|flag| flag.to_string()));
-    (flags, address)
-}
-
-fn start(fleet: &mut Fleet, flags: &[String]) {
-    let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
+    let flags: Vec<&str> = flags.iter().map(String::as_str).chain(more.iter().copied()).collect();
     fleet.spawn_with(0, &flags);
+    address
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -85,8 +85,7 @@ async fn renewed_certificate_needs_no_restart() {
     let mut fleet = Fleet::of(1);
     let authority = Authority::new(fleet.dir());
     authority.sign("server");
-    let (flags, address) = flags(&fleet, &authority, &[]);
-    start(&mut fleet, &flags);
+    let address = start(&mut fleet, &authority, &[]);
     answers(&address, &authority, None).await;
     let mut plain = TcpStream::connect(&address).await.unwrap();
     plain.write_all(b"GET /version HTTP/1.1\r\nhost: x\r\n\r\n").await.unwrap();
@@ -95,9 +94,7 @@ async fn renewed_certificate_needs_no_restart() {
     assert!(!String::from_utf8_lossy(&answer).contains("etcdserver"), "without TLS nothing is told");
     // The server's certificate is replaced by one of another authority. Clients that trust only that authority are
     // served without a restart.
-    let other_dir = fleet.dir().join("other");
-    fs::create_dir(&other_dir).unwrap();
-    let other = Authority::new(&other_dir);
+    let other = Authority::new(&fleet.dir().join("other"));
     other.sign("server");
     assert!(version(&address, &other, None).await.is_err(), "not trusted yet");
     for ending in ["key", "pem"] {
@@ -113,14 +110,11 @@ async fn required_client_certificate_is_enforced() {
     authority.sign("server");
     authority.sign("root");
     let ca = format!("--trusted-ca-file={}", authority.file("ca", "pem").display());
-    let (flags, address) = flags(&fleet, &authority, &["--client-cert-auth", &ca]);
-    start(&mut fleet, &flags);
+    let address = start(&mut fleet, &authority, &["--client-cert-auth", &ca]);
     answers(&address, &authority, Some("root")).await;
     let refused = version(&address, &authority, None).await;
     assert!(refused.is_err() || refused.is_ok_and(|answer| answer.is_empty()), "no certificate");
-    let other_dir = fleet.dir().join("other");
-    fs::create_dir(&other_dir).unwrap();
-    let other = Authority::new(&other_dir);
+    let other = Authority::new(&fleet.dir().join("other"));
     other.sign("root");
     fs::copy(authority.file("ca", "pem"), other.file("ca", "pem")).unwrap();
     let refused = version(&address, &other, Some("root")).await;
@@ -147,27 +141,23 @@ async fn server_starts_from_the_manifest_of_kubeadm() {
     let [cert, key, ca] = [("server", "pem"), ("server", "key"), ("ca", "pem")]
         .map(|(name, ending)| authority.file(name, ending));
     let peer = fleet.peer_url(0).replace("http://", "https://");
-    let (flags, address) = flags(
-        &fleet,
-        &authority,
-        &[
-            "--client-cert-auth=true",
-            "--experimental-initial-corrupt-check=true",
-            "--experimental-watch-progress-notify-interval=5s",
-            &format!("--initial-advertise-peer-urls={peer}"),
-            &format!("--initial-cluster=n0={peer}"),
-            // Uses the port of a member that is never started.
-            &format!("--listen-metrics-urls={}", fleet.client_url(1)),
-            &format!("--listen-peer-urls={peer}"),
-            &format!("--peer-cert-file={}", cert.display()),
-            "--peer-client-cert-auth=true",
-            &format!("--peer-key-file={}", key.display()),
-            &format!("--peer-trusted-ca-file={}", ca.display()),
-            "--snapshot-count=10000",
-            &format!("--trusted-ca-file={}", ca.display()),
-        ],
-    );
-    start(&mut fleet, &flags);
+    let manifest = [
+        "--client-cert-auth=true",
+        "--experimental-initial-corrupt-check=true",
+        "--experimental-watch-progress-notify-interval=5s",
+        &format!("--initial-advertise-peer-urls={peer}"),
+        &format!("--initial-cluster=n0={peer}"),
+        // Uses the port of a member that is never started.
+        &format!("--listen-metrics-urls={}", fleet.client_url(1)),
+        &format!("--listen-peer-urls={peer}"),
+        &format!("--peer-cert-file={}", cert.display()),
+        "--peer-client-cert-auth=true",
+        &format!("--peer-key-file={}", key.display()),
+        &format!("--peer-trusted-ca-file={}", ca.display()),
+        "--snapshot-count=10000",
+        &format!("--trusted-ca-file={}", ca.display()),
+    ];
+    let address = start(&mut fleet, &authority, &manifest);
     answers(&address, &authority, Some("server")).await;
     let watched = fleet.client_url(1).trim_start_matches("http://").to_string();
     for probe in ["/health?exclude=NOSPACE&serializable=true", "/livez", "/readyz"] {

@@ -101,12 +101,8 @@ impl Services {
                 if let Ok(Some(_)) = process.kill(node).await
                     && let Err(error) = process.start(node, &launch, &*self.containers).await
                 {
-                    connections.network.complaints.add(
-                        &node.name,
-                        ComplaintKind::Ended,
-                        None,
-                        &error.to_string(),
-                    );
+                    let reason = error.to_string();
+                    connections.network.complaints.add(&node.name, ComplaintKind::Ended, None, &reason);
                 }
             }
         }

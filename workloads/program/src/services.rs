@@ -278,11 +278,8 @@ mod tests {
         let (mut stale, mut last) = (0, 0);
         for n in 1..500 {
             asked.ask("seq-kv", "n1", json!({ "type": "write", "key": "k", "value": n }));
-            assert_eq!(
-                asked.ask("seq-kv", "n1", json!({ "type": "read", "key": "k" }))["value"],
-                n,
-                "own writes are seen"
-            );
+            let own_read = asked.ask("seq-kv", "n1", json!({ "type": "read", "key": "k" }));
+            assert_eq!(own_read["value"], n, "own writes are seen");
             let seen = asked.ask("seq-kv", "n2", json!({ "type": "read", "key": "k" }))["value"]
                 .as_i64()
                 .unwrap_or(0);

@@ -194,10 +194,7 @@ mod tests {
         );
         let killed =
             Crash { node: "n2".into(), status: "signal: 9 (SIGKILL)".into(), log_tail: String::new() };
-        assert_eq!(
-            members_stay_up(&[killed], &FaultSet::default()).verdict,
-            Conclusion::Unknown,
-            "nobody's fault"
-        );
+        let verdict = members_stay_up(&[killed], &FaultSet::default()).verdict;
+        assert_eq!(verdict, Conclusion::Unknown, "nobody's fault");
     }
 }

@@ -172,13 +172,8 @@ mod tests {
         let online = begin(WorkloadName::Register, &recorder, stop.clone()).unwrap().expect("a check");
         operation(&recorder, "write", json!(1), Value::Null, Some(2));
         operation(&recorder, "write", json!(2), Value::Null, Some(3));
-        operation(
-            &recorder,
-            "read",
-            Value::Null,
-            json!({"value": 1, "mod_revision": 2, "version": 1}),
-            Some(3),
-        );
+        let pair = json!({"value": 1, "mod_revision": 2, "version": 1});
+        operation(&recorder, "read", Value::Null, pair, Some(3));
         stop.cancelled().await;
         let check = online.end().check().expect("it found something");
         assert_eq!(check.verdict, Conclusion::Anomaly);
@@ -208,13 +203,8 @@ mod tests {
         let (recorder, stop) = (recorder(&dir), Flag::new());
         let online = begin(WorkloadName::Register, &recorder, stop.clone()).unwrap().expect("a check");
         operation(&recorder, "write", json!(1), Value::Null, Some(2));
-        operation(
-            &recorder,
-            "read",
-            Value::Null,
-            json!({"value": 1, "mod_revision": 2, "version": 1}),
-            Some(2),
-        );
+        let pair = json!({"value": 1, "mod_revision": 2, "version": 1});
+        operation(&recorder, "read", Value::Null, pair, Some(2));
         let outcome = online.end();
         let check = outcome.check().expect("all was judged");
         assert_eq!(

@@ -213,11 +213,8 @@ fn check(spec: &RunSpec, name: String, file: Result<PathBuf, Failure>) -> Worklo
         Ok((Ok(history), file)) => {
             let options = checker::Options { time_limit: CHECK_LIMIT, ..checker::Options::default() };
             report::measure(&history, &mut result);
-            conclude(
-                &judge::report(&history, &options, spec.model.as_ref(), false),
-                &mut result,
-                file.parent(),
-            );
+            let report = judge::report(&history, &options, spec.model.as_ref(), false);
+            conclude(&report, &mut result, file.parent());
             // A load of reads writes each key only once.
             writes::missing(&history, true).filter(|_| spec.model.is_none())
         }

@@ -85,28 +85,27 @@ async fn chatter(to: String) {
     }
 }
 
-fn not_here<T>() -> Result<Response<T>, Status> {
+type Reply<T> = Result<Response<T>, Status>;
+
+fn not_here<T>() -> Reply<T> {
     Err(Status::unimplemented("a stand-in has no such call"))
 }
 
 #[tonic::async_trait]
 impl Kv for Node {
-    async fn range(&self, _: Request<RangeRequest>) -> Result<Response<RangeResponse>, Status> {
+    async fn range(&self, _: Request<RangeRequest>) -> Reply<RangeResponse> {
         Ok(Response::new(RangeResponse::default()))
     }
-    async fn put(&self, _: Request<PutRequest>) -> Result<Response<PutResponse>, Status> {
+    async fn put(&self, _: Request<PutRequest>) -> Reply<PutResponse> {
         not_here()
     }
-    async fn delete_range(
-        &self,
-        _: Request<DeleteRangeRequest>,
-    ) -> Result<Response<DeleteRangeResponse>, Status> {
+    async fn delete_range(&self, _: Request<DeleteRangeRequest>) -> Reply<DeleteRangeResponse> {
         not_here()
     }
-    async fn txn(&self, _: Request<TxnRequest>) -> Result<Response<TxnResponse>, Status> {
+    async fn txn(&self, _: Request<TxnRequest>) -> Reply<TxnResponse> {
         not_here()
     }
-    async fn compact(&self, _: Request<CompactionRequest>) -> Result<Response<CompactionResponse>, Status> {
+    async fn compact(&self, _: Request<CompactionRequest>) -> Reply<CompactionResponse> {
         not_here()
     }
 }
@@ -115,40 +114,30 @@ impl Kv for Node {
 impl Maintenance for Node {
     type SnapshotStream = tokio_stream::Empty<Result<SnapshotResponse, Status>>;
 
-    async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
+    async fn status(&self, _: Request<StatusRequest>) -> Reply<StatusResponse> {
         let header = ResponseHeader { member_id: self.member_id, raft_term: 1, ..Default::default() };
-        Ok(Response::new(StatusResponse {
-            header: Some(header),
-            leader: 1,
-            raft_term: 1,
-            ..Default::default()
-        }))
+        let status = StatusResponse { header: Some(header), leader: 1, raft_term: 1, ..Default::default() };
+        Ok(Response::new(status))
     }
-    async fn alarm(&self, _: Request<AlarmRequest>) -> Result<Response<AlarmResponse>, Status> {
+    async fn alarm(&self, _: Request<AlarmRequest>) -> Reply<AlarmResponse> {
         not_here()
     }
-    async fn defragment(
-        &self,
-        _: Request<DefragmentRequest>,
-    ) -> Result<Response<DefragmentResponse>, Status> {
+    async fn defragment(&self, _: Request<DefragmentRequest>) -> Reply<DefragmentResponse> {
         not_here()
     }
-    async fn hash(&self, _: Request<HashRequest>) -> Result<Response<HashResponse>, Status> {
+    async fn hash(&self, _: Request<HashRequest>) -> Reply<HashResponse> {
         not_here()
     }
-    async fn hash_kv(&self, _: Request<HashKvRequest>) -> Result<Response<HashKvResponse>, Status> {
+    async fn hash_kv(&self, _: Request<HashKvRequest>) -> Reply<HashKvResponse> {
         not_here()
     }
-    async fn snapshot(&self, _: Request<SnapshotRequest>) -> Result<Response<Self::SnapshotStream>, Status> {
+    async fn snapshot(&self, _: Request<SnapshotRequest>) -> Reply<Self::SnapshotStream> {
         not_here()
     }
-    async fn move_leader(
-        &self,
-        _: Request<MoveLeaderRequest>,
-    ) -> Result<Response<MoveLeaderResponse>, Status> {
+    async fn move_leader(&self, _: Request<MoveLeaderRequest>) -> Reply<MoveLeaderResponse> {
         not_here()
     }
-    async fn downgrade(&self, _: Request<DowngradeRequest>) -> Result<Response<DowngradeResponse>, Status> {
+    async fn downgrade(&self, _: Request<DowngradeRequest>) -> Reply<DowngradeResponse> {
         not_here()
     }
 }

@@ -337,10 +337,7 @@ async fn a_watch_needs_the_right_to_read_all_of_its_keys() {
             WatchClient::new(server.channel().await).watch(request).await.expect("a stream").into_inner();
         let answer = answers.message().await.expect("it goes on").expect("an answer");
         assert!(answer.created);
-        assert_eq!(
-            (answer.canceled, &answer.cancel_reason[..]),
-            (!want.is_empty(), want),
-            "{key:?} {range_end:?}"
-        );
+        let outcome = (answer.canceled, &answer.cancel_reason[..]);
+        assert_eq!(outcome, (!want.is_empty(), want), "{key:?} {range_end:?}");
     }
 }

@@ -109,11 +109,8 @@ mod tests {
             (false, "d", "a", true),
             (false, "i", "a", false),
         ] {
-            assert_eq!(
-                covers(permissions.iter(), write, key.as_bytes(), end.as_bytes()),
-                want,
-                "write {write}, {key:?} to {end:?}"
-            );
+            let covered = covers(permissions.iter(), write, key.as_bytes(), end.as_bytes());
+            assert_eq!(covered, want, "write {write}, {key:?} to {end:?}");
         }
         assert!(!covers([].iter(), false, b"a", b""));
     }

@@ -151,11 +151,8 @@ impl FaultSet {
     }
 
     pub fn parse(text: &str) -> std::result::Result<FaultSet, UnknownFault> {
-        faults::FaultSet::parse(text, &[], etcd::fault_names)?
-            .names()
-            .iter()
-            .map(|name| name.parse())
-            .collect()
+        let parsed = faults::FaultSet::parse(text, &[], etcd::fault_names)?;
+        parsed.names().iter().map(|name| name.parse()).collect()
     }
 
     pub fn for_nodes(self, nodes: usize) -> (FaultSet, Vec<Fault>) {

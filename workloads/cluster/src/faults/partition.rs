@@ -90,11 +90,8 @@ impl Definition for Partition {
 
     fn needs(shape: Shape) -> Vec<Need> {
         let payload = (shape == Shape::OneWay).then_some(Need::Hosts(Ability::Payload));
-        [Need::Links]
-            .into_iter()
-            .chain(payload)
-            .chain((shape == Shape::Leader).then_some(Need::Leader))
-            .collect()
+        let leader = (shape == Shape::Leader).then_some(Need::Leader);
+        [Need::Links].into_iter().chain(payload).chain(leader).collect()
     }
 
     async fn inject(scene: &mut Scene, shape: Shape) -> Result<Option<Injection>, FaultError> {

@@ -167,25 +167,17 @@ mod tests {
         file.plan(1, &Plan::again(vec![planned(0, 5), planned(1, 10), planned(2, 20)], Default::default()));
         let outcome = |planned, result| FaultRecord { planned, result };
         let proved = FaultResult::Proved { start_ms: 12, end_ms: 30 };
-        file.carried_out(
-            1,
-            &Summary {
-                outcomes: vec![
-                    outcome(planned(0, 11), proved),
-                    outcome(planned(1, 10), FaultResult::Skipped),
-                    outcome(planned(2, 20), FaultResult::NotReached),
-                ],
-                ..Summary::default()
-            },
-        );
+        let outcomes = vec![
+            outcome(planned(0, 11), proved),
+            outcome(planned(1, 10), FaultResult::Skipped),
+            outcome(planned(2, 20), FaultResult::NotReached),
+        ];
+        file.carried_out(1, &Summary { outcomes, ..Summary::default() });
         file.write(folder.path()).unwrap();
         let read = PlanFile::read(folder.path()).unwrap();
         assert_eq!(read, file);
-        assert_eq!(
-            read.of_phase(1),
-            [planned(1, 10), planned(0, 11)],
-            "by their true times, without the last"
-        );
+        let reached = [planned(1, 10), planned(0, 11)];
+        assert_eq!(read.of_phase(1), reached, "by their true times, without the last");
         assert!(read.of_phase(2).is_empty());
     }
 

@@ -126,11 +126,8 @@ mod tests {
         };
         let proved = Result::Proved { start_ms: 2, end_ms: 3 };
         assert_eq!(summary(proved).doubts(), Vec::<String>::new());
-        assert_eq!(
-            summary(Result::NotReached).doubts(),
-            Vec::<String>::new(),
-            "the run as a whole sees to that"
-        );
+        let doubts = summary(Result::NotReached).doubts();
+        assert_eq!(doubts, Vec::<String>::new(), "the run as a whole sees to that");
         let failed = summary(Result::Failed { error: "counters do not move".to_owned() });
         assert_eq!(failed.doubts().len(), 1, "{:?}", failed.doubts());
         assert_eq!(failed.proved(), BTreeMap::from([(Family::Kill, 1)]));

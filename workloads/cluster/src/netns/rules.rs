@@ -84,14 +84,12 @@ mod tests {
     #[test]
     fn rules_name_one_link_each_and_counters_are_read_back() {
         let link = |from, to| Link::new(NodeIndex(from), NodeIndex(to));
-        let text = render(
-            &Hindrance {
-                links: BTreeMap::from([(link(0, 1), Block::Packets), (link(1, 2), Block::Payload)]),
-                unreachable: [NodeIndex(2)].into(),
-                disturbed: BTreeMap::from([(link(2, 0), Disturbance::default())]),
-            },
-            &[2379; 3],
-        );
+        let hindrance = Hindrance {
+            links: BTreeMap::from([(link(0, 1), Block::Packets), (link(1, 2), Block::Payload)]),
+            unreachable: [NodeIndex(2)].into(),
+            disturbed: BTreeMap::from([(link(2, 0), Disturbance::default())]),
+        };
+        let text = render(&hindrance, &[2379; 3]);
         let lines: Vec<&str> = text.lines().collect();
         assert_eq!(lines[..2], ["*filter", ":ASSAY - [0:0]"]);
         assert_eq!(lines[2], "-A ASSAY -s 10.99.0.1 -d 10.99.0.13 -p tcp --dport 2379 -j DROP");

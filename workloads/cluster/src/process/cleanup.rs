@@ -15,19 +15,12 @@ impl Cleanup {
     /// The script gets `argument` as `$0`.
     pub(crate) fn new(script: &str, argument: impl AsRef<OsStr>) -> Cleanup {
         let mut command = Command::new("sh");
-        command
-            .arg("-c")
-            .arg(format!("trap '' HUP INT TERM; read -r _; {script}"))
-            .arg(argument)
-            .current_dir("/");
+        let script = format!("trap '' HUP INT TERM; read -r _; {script}");
+        command.arg("-c").arg(script).arg(argument).current_dir("/");
         // It does not inherit our output, because a caller may wait until that is closed.
         command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
-        Cleanup(
-            command
-                .spawn()
-                .inspect_err(|error| tracing::warn!(%error, "nothing cleans up after a kill"))
-                .ok(),
-        )
+        let spawned = command.spawn();
+        Cleanup(spawned.inspect_err(|error| tracing::warn!(%error, "nothing cleans up after a kill")).ok())
     }
 }
 

@@ -136,12 +136,8 @@ impl Workload for Kafka {
 fn commit(positions: &BTreeMap<String, u64>) -> Request {
     let polled = positions.iter().filter_map(|(name, position)| Some((name, position.checked_sub(1)?)));
     let offsets = json!(polled.collect::<BTreeMap<_, _>>());
-    Request::new(
-        "commit_offsets",
-        None,
-        offsets.clone(),
-        json!({ "type": "commit_offsets", "offsets": offsets }),
-    )
+    let message = json!({ "type": "commit_offsets", "offsets": offsets });
+    Request::new("commit_offsets", None, offsets, message)
 }
 
 fn list(keys: Value) -> Request {

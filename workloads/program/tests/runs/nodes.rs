@@ -9,10 +9,9 @@ use std::{
     process::Command,
     time::Duration,
 };
-use tempfile::TempDir;
 
 /// Whether Python is missing, so that the calling test is skipped.
-fn without_python() -> bool {
+pub(crate) fn without_python() -> bool {
     let missing = Command::new("python3").arg("--version").output().is_err();
     if missing {
         eprintln!("SKIPPED: python3 is missing; on Debian: apt-get install python3");
@@ -24,7 +23,7 @@ fn example(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/program").join(name)
 }
 
-fn config(folder: &TempDir, program: PathBuf, workload: WorkloadName) -> Config {
+pub(crate) fn config(folder: &Path, program: PathBuf, workload: WorkloadName) -> Config {
     Config {
         program,
         system: None,
@@ -41,8 +40,8 @@ fn config(folder: &TempDir, program: PathBuf, workload: WorkloadName) -> Config 
         concurrency: 6,
         deadline: Duration::from_millis(500),
         seed: 1,
-        folder: folder.path().to_owned(),
-        history: folder.path().join("history.jsonl"),
+        folder: folder.to_owned(),
+        history: folder.join("history.jsonl"),
     }
 }
 
@@ -73,14 +72,11 @@ fn correct_examples_are_valid_under_faults() {
             faults: vec![Fault::Kill, Fault::Pause, Fault::Partition],
             time_limit: Duration::from_secs(6),
             conditions,
-            ..config(&folder, example(name), workload)
+            ..config(folder.path(), example(name), workload)
         };
         let outcome = run(&config);
-        assert_eq!(
-            (outcome.complaints, outcome.fault_errors, outcome.unread),
-            (vec![], vec![], vec![]),
-            "{name}"
-        );
+        let problems = (outcome.complaints, outcome.fault_errors, outcome.unread);
+        assert_eq!(problems, (vec![], vec![], vec![]), "{name}");
         assert!(verdict(&config).is_valid(), "{name}: {:?}", verdict(&config));
         let history = History::load(&config.history).unwrap();
         assert_eq!(history.faults().len(), 3, "{name}");
@@ -97,7 +93,8 @@ fn nodes_without_files_lose_everything_when_all_are_killed() {
         let folder = tempfile::tempdir().unwrap();
         let faults = vec![Fault::KillAll];
         let time_limit = Duration::from_secs(4);
-        let config = Config { faults, time_limit, ..config(&folder, example(name), WorkloadName::LinKv) };
+        let config =
+            Config { faults, time_limit, ..config(folder.path(), example(name), WorkloadName::LinKv) };
         let outcome = run(&Config { nodes: if keeps { 3 } else { 1 }, ..config.clone() });
         assert_eq!((outcome.complaints, outcome.fault_errors), (vec![], vec![]), "{name}");
         assert_eq!(verdict(&config).is_valid(), keeps, "{name}: {:?}", verdict(&config));
@@ -118,7 +115,7 @@ fn a_store_with_values_of_an_earlier_run_is_left_alone() {
     );
     fs::write(&file, program).unwrap();
     fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).unwrap();
-    let config = Config { nodes: 1, ..config(&folder, file, WorkloadName::LinKv) };
+    let config = Config { nodes: 1, ..config(folder.path(), file, WorkloadName::LinKv) };
     let complaints = run(&config).complaints;
     assert_eq!(complaints.iter().map(|one| one.kind).collect::<Vec<_>>(), [ComplaintKind::HasData]);
     assert_eq!(History::load(&config.history).unwrap().operations().len(), 0);
@@ -138,7 +135,7 @@ fn bugs_of_the_examples_are_found() {
         let config = Config {
             faults: vec![Fault::Partition],
             time_limit: Duration::from_secs(4),
-            ..config(&folder, example(name), workload)
+            ..config(folder.path(), example(name), workload)
         };
         run(&config);
         assert!(matches!(verdict(&config), Verdict::Anomaly(_)), "{name}: {:?}", verdict(&config));
@@ -164,7 +161,7 @@ fn complaints(on: &str) -> Vec<Complaint> {
     let config = Config {
         nodes: 1,
         time_limit: Duration::from_secs(1),
-        ..config(&folder, program, WorkloadName::Echo)
+        ..config(folder.path(), program, WorkloadName::Echo)
     };
     let outcome = run(&config);
     assert!(!left_behind(folder.path()), "no process is left: {on}");
@@ -230,7 +227,7 @@ fn a_file_that_is_no_program_is_refused_with_a_remedy() {
     let program = folder.path().join("node");
     fs::write(&program, "no program").unwrap();
     let refused = |path: &Path| {
-        let config = config(&folder, path.to_owned(), WorkloadName::Echo);
+        let config = config(folder.path(), path.to_owned(), WorkloadName::Echo);
         config.check().expect_err("refused").to_string()
     };
     assert!(refused(&program).contains("chmod +x"), "{}", refused(&program));
@@ -256,7 +253,7 @@ fn a_stopped_run_leaves_no_process() {
     let config = Config {
         faults: vec![Fault::Pause],
         time_limit: Duration::from_secs(600),
-        ..config(&folder, example("echo.py"), WorkloadName::Echo)
+        ..config(folder.path(), example("echo.py"), WorkloadName::Echo)
     };
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let run = async { program::run(&config, |_| {}, first_answer(&config.history)).await };
@@ -282,9 +279,6 @@ fn a_node_that_stops_answering_is_named() {
     }
     let hang =
         "def on(m):\n    if m['body']['msg_id'] > 5: time.sleep(600)\n    ok(m, echo=m['body']['echo'])";
-    let complaints = complaints(hang);
-    assert_eq!(
-        complaints.iter().map(|complaint| complaint.kind).collect::<Vec<_>>(),
-        [ComplaintKind::Silent]
-    );
+    let kinds: Vec<_> = complaints(hang).iter().map(|complaint| complaint.kind).collect();
+    assert_eq!(kinds, [ComplaintKind::Silent]);
 }

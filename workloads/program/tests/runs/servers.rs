@@ -1,26 +1,15 @@
 //! Runs the example of `assay init`: a server and an adapter, on loopback addresses.
 
+use crate::nodes::{self, without_python};
 use checker::{History, Options};
 use cluster::Kind;
-use program::{
-    Conditions, Config, Fault, Mix, Outcome, RunError, System, TEMPLATE, TEMPLATE_PROGRAMS, WorkloadName,
-};
+use program::{Config, Fault, Outcome, RunError, System, TEMPLATE, TEMPLATE_PROGRAMS, WorkloadName};
 use std::{
     fs,
     path::Path,
-    process::Command,
     sync::{Mutex, PoisonError},
     time::Duration,
 };
-
-/// Whether Python is missing, so that the calling test is skipped.
-fn without_python() -> bool {
-    let missing = Command::new("python3").arg("--version").output().is_err();
-    if missing {
-        eprintln!("SKIPPED: python3 is missing; on Debian: apt-get install python3");
-    }
-    missing
-}
 
 /// Writes the template into a folder, with `to` instead of `from`, and configures a run of it.
 fn config(folder: &Path, from: &str, to: &str) -> Config {
@@ -30,23 +19,11 @@ fn config(folder: &Path, from: &str, to: &str) -> Config {
         fs::write(folder.join(name), text).unwrap();
     }
     Config {
-        program: file.clone(),
         system: Some((System::read(&file).unwrap(), Kind::Local)),
-        compose: None,
-        targets: Vec::new(),
-        mix: Mix::default(),
-        workload: WorkloadName::LinKv,
         nodes: 1,
-        conditions: Conditions::default(),
-        faults: Vec::new(),
-        fault_time: None,
         time_limit: Duration::from_secs(4),
-        rate_per_s: 100,
-        concurrency: 6,
-        deadline: Duration::from_millis(500),
-        seed: 1,
         folder: folder.join("nodes"),
-        history: folder.join("history.jsonl"),
+        ..nodes::config(folder, file, WorkloadName::LinKv)
     }
 }
 

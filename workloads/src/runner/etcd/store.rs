@@ -167,12 +167,8 @@ impl EtcdStore {
         progress.phase(&format!("starting {nodes} nodes of {system} ({})", self.hosts_name()), Vec::new());
         let dir = run.out.join("nodes");
         // The paths become arguments of the nodes' programs, so they must not depend on the working directory.
-        let mut spec = Spec::new(
-            placement.kind_on_host(),
-            system.clone(),
-            nodes,
-            std::path::absolute(&dir).unwrap_or(dir),
-        );
+        let dir = std::path::absolute(&dir).unwrap_or(dir);
+        let mut spec = Spec::new(placement.kind_on_host(), system.clone(), nodes, dir);
         spec.tuning = self.tuning;
         // Proxies would be in every figure of a benchmark.
         spec.direct = run.recorded != Recorded::All && run.faults.is_empty();

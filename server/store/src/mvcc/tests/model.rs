@@ -321,12 +321,8 @@ impl Model {
                 .any(|later| later.key == write.key && later.mod_revision <= self.compacted);
             !superseded && (write.version > 0 || write.mod_revision >= self.compacted)
         };
-        self.writes
-            .iter()
-            .enumerate()
-            .filter(|(place, write)| is_visible(*place, write))
-            .map(|(_, w)| w)
-            .collect()
+        let visible = self.writes.iter().enumerate().filter(|(place, write)| is_visible(*place, write));
+        visible.map(|(_, w)| w).collect()
     }
 }
 
