@@ -20,7 +20,6 @@ pub(crate) const FILE: &str = "series.json";
 /// The files of a run that `assay serve` and comparisons need.
 pub(crate) const RESULTS: [&str; 3] = [report::RESULTS, report::SUMMARY, report::JUNIT];
 
-/// Several runs with their results.
 #[derive(Debug, Serialize)]
 pub(crate) struct Series {
     /// Version of this file's format.
@@ -43,7 +42,6 @@ pub(crate) struct Series {
     began: Instant,
 }
 
-/// A completed run.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Done {
     name: String,
@@ -129,7 +127,6 @@ impl Series {
         self.write().map(|()| self.verdict)
     }
 
-    /// Adds a run, and updates the verdict.
     fn take(&mut self, done: Done) {
         let (verdict, reason) = done.judged();
         self.verdict = self.verdict.max(verdict);
@@ -216,22 +213,18 @@ impl Series {
         );
         for done in &self.runs {
             let expected = done.expected.map_or(String::new(), |expected| format!(" (expected: {expected})"));
-            page.push_str(&format!(
-                "| {} | {}{expected} | {} | {} | {} | {:.0} |\n",
-                report::escape_markdown(&done.name),
-                done.verdict,
-                done.operations,
-                done.faults,
-                report::percent(done.availability),
-                done.duration_s
-            ));
+            let Done { verdict, operations, faults, duration_s, .. } = done;
+            let name = report::escape_markdown(&done.name);
+            let share = report::percent(done.availability);
+            page += &format!(
+                "| {name} | {verdict}{expected} | {operations} | {faults} | {share} | {duration_s:.0} |\n"
+            );
         }
         page.push_str(&format!("\nRepeat it: `{}`\n", self.command));
         page
     }
 }
 
-/// Reads the runs of the series in a folder.
 pub(crate) fn runs(dir: &Path) -> io::Result<Vec<Done>> {
     #[derive(Deserialize)]
     struct Stored {
@@ -286,26 +279,21 @@ impl Done {
             None => "",
         };
         let memory = self.resident_kib.map_or(String::new(), |kib| format!(", {} MiB", kib / 1024));
+        let Done { name, verdict, operations, faults, duration_s, .. } = self;
+        let availability = report::percent(self.availability);
         format!(
-            "{:<28} {}{as_expected}: {} operations, {} faults, availability {}, {:.1} s{memory}",
-            self.name,
-            self.verdict,
-            self.operations,
-            self.faults,
-            report::percent(self.availability),
-            self.duration_s
+            "{name:<28} {verdict}{as_expected}: {operations} operations, {faults} faults, \
+             availability {availability}, {duration_s:.1} s{memory}"
         )
     }
 }
 
-/// Memory usage of this program, in KiB.
 fn resident_kib() -> Option<u64> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find(|line| line.starts_with("VmRSS:"))?;
     line.split_whitespace().nth(1)?.parse().ok()
 }
 
-/// Removes everything from a folder, except these names.
 fn leave_only(dir: &Path, names: &[&str]) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
@@ -345,11 +333,8 @@ mod tests {
         ] {
             let mut series = series(Path::new("."));
             series.take(done("x", verdict, expected));
-            assert_eq!(
-                (series.verdict, series.reasons.is_empty()),
-                (want, want == Valid),
-                "{verdict} {expected:?}"
-            );
+            assert_eq!(series.verdict, want, "{verdict} {expected:?}");
+            assert_eq!(series.reasons.is_empty(), want == Valid, "{verdict} {expected:?}");
         }
     }
 

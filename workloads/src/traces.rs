@@ -26,7 +26,6 @@ pub(crate) struct Judged {
     pub(crate) unknown: Vec<String>,
 }
 
-/// A replayed Raft core.
 struct Core {
     raft: Raft,
     /// Turns that are not yet known to be durable, by their number in the trace.
@@ -73,7 +72,6 @@ pub(crate) fn judge<'a>(traces: &[(&'a Path, Bytes)]) -> Result<Judged, (&'a Pat
 enum Look {
     /// Turns, applied entries, and whether acknowledged state survived restarts.
     Applied,
-    /// Leaders.
     Leaders,
 }
 
@@ -172,11 +170,8 @@ fn take(record: Record, core: &mut Option<Core>, observer: &mut Observer, look: 
             promise(std::mem::take(&mut ready.messages), observer, look)?;
             let Ok(Saved { messages, mark }) = ready.save(&mut Nowhere);
             // A turn without writes has the number of the previous turn.
-            core.turns
-                .entry(number)
-                .or_insert_with(|| Given { mark, after: Vec::new() })
-                .after
-                .extend(messages);
+            let given = core.turns.entry(number).or_insert_with(|| Given { mark, after: Vec::new() });
+            given.after.extend(messages);
         }
     }
     Ok(())
@@ -311,16 +306,11 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let bytes = trace(dir.path(), b"a");
         // Replaces the command but keeps its digests. The record's checksum is adjusted.
-        let at = bytes
-            .windows(2)
-            .rposition(|window| window == [1, b'a'])
-            .or_else(|| bytes.iter().rposition(|byte| *byte == b'a'));
-        let at = at.expect("the command is in it");
+        let after_length = bytes.windows(2).rposition(|window| window == [1, b'a']).map(|at| at + 1);
+        let at = after_length.or_else(|| bytes.iter().rposition(|byte| *byte == b'a'));
         let mut changed = bytes.to_vec();
-        let place = changed[at..].iter().position(|byte| *byte == b'a').expect("it is there") + at;
-        changed[place] = b'z';
-        let changed = mend(changed);
-        let found = broken(&[Bytes::from(changed)]);
+        changed[at.expect("the command is in it")] = b'z';
+        let found = broken(&[Bytes::from(mend(changed))]);
         assert!(found.iter().any(|line| line.contains("another turn")), "{found:?}");
     }
 

@@ -118,13 +118,8 @@ impl<L: Load> Clients<L> {
     ) -> io::Result<(&'static str, Option<String>)> {
         let Invocation { f, key, value } = L::invocation(op);
         let node = Some(self.settings.nodes[process.node].clone());
-        self.record(What::Invoke {
-            p: process.id,
-            node,
-            f: f.to_owned(),
-            key: key.clone(),
-            value: value.into(),
-        })?;
+        let value = value.into();
+        self.record(What::Invoke { p: process.id, node, f: f.to_owned(), key: key.clone(), value })?;
         Ok((f, key))
     }
 

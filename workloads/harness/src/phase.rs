@@ -111,10 +111,8 @@ impl<L: Load> Job for Clients<L> {
     }
 
     fn served(&self) -> Vec<(&str, bool)> {
-        self.settings
-            .nodes
-            .iter()
-            .enumerate()
+        let nodes = self.settings.nodes.iter().enumerate();
+        nodes
             .map(|(node, name)| (&**name, self.settings.rate_per_s == 0 || self.served_by(node) > 0))
             .collect()
     }

@@ -98,11 +98,8 @@ async fn each_missing_piece_of_evidence_is_a_gap() {
     ];
     for (number, (answer, kinds)) in cases.into_iter().enumerate() {
         let gaps = run(3, answer).await.0.gaps;
-        assert_eq!(
-            gaps.iter().map(|gap| gap.kind.clone()).collect::<Vec<_>>(),
-            kinds,
-            "case {number}: {gaps:?}"
-        );
+        let found = gaps.iter().map(|gap| gap.kind.clone()).collect::<Vec<_>>();
+        assert_eq!(found, kinds, "case {number}: {gaps:?}");
     }
 }
 

@@ -31,7 +31,6 @@ const PRELOAD_CLIENTS: usize = 256;
 /// Consecutive intervals without a single written key after which the run gives up.
 const PRELOAD_IDLE_MAX: u32 = 10;
 
-/// Name of watch events among the operations in results.
 const EVENT: &str = "watch-event";
 
 /// The client that sends the requests.
@@ -222,10 +221,8 @@ impl Bench {
         drive: impl FnOnce(&mut dyn FnMut(Interval)),
     ) -> Result<(BenchResults, Interval), BenchError> {
         let names = self.names(adapters);
-        let mut journal = match dir {
-            Some(dir) => Some(Journal::create(dir, names.clone(), SystemTime::now(), &results.started)?),
-            None => None,
-        };
+        let journal = dir.map(|dir| Journal::create(dir, names.clone(), SystemTime::now(), &results.started));
+        let mut journal = journal.transpose()?;
         let mut collected = self.collector(names.clone());
         let mut written = Ok(());
         let mut stamped = 0;

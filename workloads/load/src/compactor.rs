@@ -63,7 +63,6 @@ impl Compactor {
         Ok(Compactor { end, seen, thread: Some(thread) })
     }
 
-    /// Stops the compactor, and returns its counters.
     pub(super) fn stop(mut self) -> Compactions {
         self.end.send_replace(true);
         if let Some(thread) = self.thread.take() {

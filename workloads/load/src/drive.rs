@@ -144,15 +144,8 @@ pub(super) fn drive_part(
         let source = Source::new(Arc::clone(&plan.workload), Arc::clone(&space), plan.seed, number, all);
         Grpc::new(endpoints, source, plan.trace.clone())
     };
-    run_workers(
-        plan,
-        part,
-        begin,
-        (0..workers).map(transport).collect(),
-        plan.workload.names().len(),
-        stop,
-        each,
-    );
+    let transports = (0..workers).map(transport).collect();
+    run_workers(plan, part, begin, transports, plan.workload.names().len(), stop, each);
 }
 
 /// Runs a worker for each transport. `ops` is the number of kinds of operations.
@@ -193,25 +186,21 @@ struct Totals {
 
 /// Merges the intervals of all workers, in order, until all workers have ended.
 fn merge(inboxes: &[Receiver<Interval>], each: &mut impl FnMut(Interval)) {
-    let mut held: BTreeMap<u64, Interval> = BTreeMap::new();
     loop {
-        let mut any = false;
+        let mut held: BTreeMap<u64, Interval> = BTreeMap::new();
         for inbox in inboxes {
             // Each worker sends one interval per round, so a round completes one interval unless some workers have
             // ended.
             let Ok(interval) = inbox.recv() else { continue };
-            any = true;
             match held.get_mut(&interval.index) {
                 Some(sum) => sum.add_parallel(&interval),
                 None => drop(held.insert(interval.index, interval)),
             }
         }
-        while let Some((_, whole)) = held.pop_first() {
-            each(whole);
-        }
-        if !any {
+        if held.is_empty() {
             return;
         }
+        held.into_values().for_each(&mut *each);
     }
 }
 

@@ -206,13 +206,9 @@ impl Endpoint {
     pub async fn is_leader(&self) -> bool {
         let Ok(channel) = self.channel() else { return false };
         let status = async { MaintenanceClient::new(channel).status(StatusRequest {}).await };
-        match tokio::time::timeout(CONNECT_LIMIT, status).await {
-            Ok(Ok(answer)) => {
-                let status = answer.into_inner();
-                status.header.is_some_and(|header| header.member_id == status.leader)
-            }
-            Ok(Err(_)) | Err(_) => false,
-        }
+        let Ok(Ok(answer)) = tokio::time::timeout(CONNECT_LIMIT, status).await else { return false };
+        let status = answer.into_inner();
+        status.header.is_some_and(|header| header.member_id == status.leader)
     }
 
     /// Requests an auth token for this user, which later requests carry.

@@ -49,13 +49,9 @@ impl Journal {
     ) -> io::Result<Journal> {
         let file = |name: &str| File::create(dir.join(name)).map(BufWriter::new);
         let start_s = started.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64();
-        let mut journal = Journal {
-            hlog: file(HLOG)?,
-            lines: file("series.jsonl")?,
-            csv: file("series.csv")?,
-            start_s,
-            names,
-        };
+        let hlog = file(HLOG)?;
+        let lines = file("series.jsonl")?;
+        let mut journal = Journal { hlog, lines, csv: file("series.csv")?, start_s, names };
         writeln!(journal.hlog, "#[Response and service times of an assay bench, in ns]")?;
         writeln!(journal.hlog, "#[Histogram log format version 1.3]")?;
         writeln!(journal.hlog, "#[StartTime: {start_s:.3} (seconds since epoch), {date}]")?;
@@ -91,23 +87,11 @@ impl Journal {
         }
         for (name, op) in &row.ops {
             let (r, s) = (&op.response, &op.service);
-            writeln!(
-                self.csv,
-                "{},{},{},{name},{},{},{},{},{},{},{},{},{},{}",
-                row.t_s,
-                row.length_s,
-                row.outside,
-                op.ok,
-                op.failed,
-                r.p50_ms,
-                r.p90_ms,
-                r.p99_ms,
-                r.p999_ms,
-                r.max_ms,
-                s.p50_ms,
-                s.p99_ms,
-                s.max_ms
-            )?;
+            write!(self.csv, "{},{},{},{name},{},{}", row.t_s, row.length_s, row.outside, op.ok, op.failed)?;
+            for ms in [r.p50_ms, r.p90_ms, r.p99_ms, r.p999_ms, r.max_ms, s.p50_ms, s.p99_ms, s.max_ms] {
+                write!(self.csv, ",{ms}")?;
+            }
+            writeln!(self.csv)?;
         }
         serde_json::to_writer(&mut self.lines, row)?;
         writeln!(self.lines)?;

@@ -19,7 +19,6 @@ const RETRY_NS: (u64, u64) = (10_000_000, 500_000_000);
 const CONNECT_NS: u64 = 2_000_000_000;
 const READ_BYTES: usize = 256 << 10;
 
-/// A connection with its state.
 #[derive(Debug)]
 struct ConnectionSlot {
     endpoint: Endpoint,
@@ -248,7 +247,6 @@ impl Grpc {
         }
     }
 
-    /// Sends the next calls of operations with several calls.
     fn send_follow_ups(&mut self, ledger: &mut Ledger) {
         if self.follow_ups.is_empty() {
             return;

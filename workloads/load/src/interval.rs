@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 
 /// Upper limit of the histograms, in ns. Longer times count as this.
 pub const LATENCY_NS_MAX: u64 = 600_000_000_000;
-/// Significant digits of the histograms.
 pub(super) const DIGITS: u8 = 3;
 
 /// A histogram of times in ns, with three significant digits.
@@ -110,10 +109,8 @@ impl Interval {
 
     /// Adds another worker's measurements of the same interval.
     pub fn add_parallel(&mut self, other: &Interval) {
-        self.add(other);
         // Every worker already sees the total over all workers.
-        self.backlog_max = self.backlog_max.max(other.backlog_max);
-        self.in_flight_max = self.in_flight_max.max(other.in_flight_max);
+        self.add_serial(other);
     }
 
     /// Adds another process's measurements of the same interval. The maxima become upper bounds, because the processes

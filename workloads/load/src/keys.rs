@@ -83,7 +83,6 @@ impl FromStr for Distribution {
     }
 }
 
-/// Zipfian generator over a number of items that may grow.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Zipfian {
     items: u64,
@@ -129,12 +128,10 @@ impl Zipfian {
 }
 
 /// YCSB's hash: FNV-1a over the eight bytes of a number in little-endian order, without the sign.
-pub(super) fn fnv(mut number: u64) -> u64 {
+pub(super) fn fnv(number: u64) -> u64 {
     let mut hash = 0xCBF2_9CE4_8422_2325u64;
-    for _ in 0..8 {
-        hash ^= number & 0xff;
-        hash = hash.wrapping_mul(1_099_511_628_211);
-        number >>= 8;
+    for byte in number.to_le_bytes() {
+        hash = (hash ^ u64::from(byte)).wrapping_mul(1_099_511_628_211);
     }
     hash.cast_signed().unsigned_abs()
 }
@@ -154,15 +151,11 @@ impl Keys {
         let zipfian = match distribution {
             Distribution::Scrambled => Zipfian::with_zeta(SCRAMBLED_ITEMS, SCRAMBLED_ZETA),
             Distribution::Zipfian | Distribution::Latest => Zipfian::new(count),
-            Distribution::Uniform
-            | Distribution::Sequential
-            | Distribution::Hotspot
-            | Distribution::Exponential => Zipfian::new(1),
+            _not_zipfian => Zipfian::new(1),
         };
         Keys { distribution, zipfian, next: worker as u64, step: workers as u64 }
     }
 
-    /// Draws one of the `count` existing keys.
     pub(super) fn draw(&mut self, count: u64, rng: &mut impl Rng) -> u64 {
         let count = count.max(1);
         match self.distribution {
@@ -208,7 +201,6 @@ mod tests {
 
     const DRAWS: usize = 1_000_000;
 
-    /// The share of draws for each key.
     fn shares(distribution: Distribution, count: u64) -> Vec<f64> {
         let mut rng = ChaCha8Rng::seed_from_u64(11);
         let mut keys = Keys::new(distribution, count, 0, 1);

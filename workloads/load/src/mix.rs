@@ -75,17 +75,7 @@ impl Action {
 
     /// Whether the operation changes the store.
     pub fn writes(self) -> bool {
-        match self {
-            Action::Get | Action::GetSerializable | Action::Scan | Action::List | Action::Count => false,
-            Action::Put
-            | Action::Insert
-            | Action::ReadModifyWrite
-            | Action::Delete
-            | Action::TxnPut
-            | Action::Stm
-            | Action::Update
-            | Action::Event => true,
-        }
+        !matches!(self, Action::Get | Action::GetSerializable | Action::Scan | Action::List | Action::Count)
     }
 }
 
@@ -129,14 +119,10 @@ impl FromStr for Mix {
                 let names = Action::ALL.map(Action::name).join(", ");
                 format!("there is no operation `{name}`; known are {names}")
             })?;
-            let weight: u32 = weight
-                .trim_end_matches('%')
-                .parse()
-                .ok()
-                .filter(|w| (1..=Mix::WEIGHT_MAX).contains(w))
-                .ok_or_else(|| {
-                    format!("`{part}`: a weight is a whole number from 1 to {}", Mix::WEIGHT_MAX)
-                })?;
+            let weight = weight.trim_end_matches('%').parse::<u32>().ok();
+            let weight = weight.filter(|w| (1..=Mix::WEIGHT_MAX).contains(w)).ok_or_else(|| {
+                format!("`{part}`: a weight is a whole number from 1 to {}", Mix::WEIGHT_MAX)
+            })?;
             if mix.iter().any(|(other, _)| *other == action) {
                 return Err(format!("`{name}` stands twice in the mix"));
             }
@@ -335,7 +321,6 @@ impl Workload {
         debug_assert!(out.len() - start >= self.key_bytes, "a key is as long as asked for");
     }
 
-    /// End of the range that contains all keys with the prefix.
     pub(super) fn prefix_end(&self) -> Vec<u8> {
         let mut end = self.prefix.as_bytes().to_vec();
         while let Some(last) = end.pop() {

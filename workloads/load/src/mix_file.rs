@@ -13,7 +13,6 @@ use std::{
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct File {
-    /// Name of that workload.
     based_on: Option<String>,
     mix: Option<BTreeMap<String, u32>>,
     keys: Option<u64>,

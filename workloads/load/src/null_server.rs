@@ -135,11 +135,7 @@ impl Shared {
                 let (from, to) = (*first + after, *first + after + lasts);
                 if (from..to).contains(&now) { to } else { now }
             }
-            Behaviour::Echo
-            | Behaviour::Status(_)
-            | Behaviour::Silent
-            | Behaviour::Garbage
-            | Behaviour::Leaves { .. } => now,
+            _without_delay => now,
         }
     }
 }
@@ -267,13 +263,8 @@ impl ClientConnection<'_> {
                 self.window -= MESSAGE.len() as i64;
                 frame::write(&mut self.out, kind::DATA, 0, stream, &MESSAGE);
             }
-            frame::write(
-                &mut self.out,
-                kind::HEADERS,
-                flag::END_HEADERS | flag::END_STREAM,
-                stream,
-                &trailers,
-            );
+            let flags = flag::END_HEADERS | flag::END_STREAM;
+            frame::write(&mut self.out, kind::HEADERS, flags, stream, &trailers);
         }
     }
 

@@ -83,12 +83,10 @@ pub(super) fn compare_mod_revision(out: &mut Vec<u8>, key: &[u8], revision: i64)
     varint(out, revision);
 }
 
-/// Appends a put to the success operations of a `TxnRequest`.
 pub(super) fn then_put(out: &mut Vec<u8>, key: &[u8], value: &[u8]) {
     operation(out, 2, 2, octets_bytes(key) + octets_bytes(value), |out| put(out, key, value, 0));
 }
 
-/// Appends a read of a key to the failure operations of a `TxnRequest`.
 pub(super) fn else_get(out: &mut Vec<u8>, key: &[u8]) {
     operation(out, 3, 1, octets_bytes(key), |out| range(out, key, &[], RangeOptions::default()));
 }

@@ -66,14 +66,9 @@ impl MachineUse {
         MachineUse { own_s: own_cpu_s(), ..machine_use(&text) }
     }
 
-    /// The difference between now and this earlier reading.
     pub(super) fn since(self) -> MachineUse {
-        let now = MachineUse::now();
-        MachineUse {
-            busy_s: now.busy_s - self.busy_s,
-            all_s: now.all_s - self.all_s,
-            own_s: now.own_s - self.own_s,
-        }
+        let MachineUse { busy_s, all_s, own_s } = MachineUse::now();
+        MachineUse { busy_s: busy_s - self.busy_s, all_s: all_s - self.all_s, own_s: own_s - self.own_s }
     }
 
     /// Share of the machine's CPU time used by programs other than this process and the servers, which used
@@ -282,10 +277,8 @@ fn children(pid: u32) -> Vec<u32> {
 fn detached(pid: u32) -> Vec<u32> {
     let mark = |pid: u32| {
         let environment = fs::read(format!("/proc/{pid}/environ")).ok()?;
-        environment
-            .split(|byte| *byte == 0)
-            .find(|entry| entry.starts_with(b"ASSAY_PROCESS="))
-            .map(<[u8]>::to_vec)
+        let mut entries = environment.split(|byte| *byte == 0);
+        entries.find(|entry| entry.starts_with(b"ASSAY_PROCESS=")).map(<[u8]>::to_vec)
     };
     let parent = |pid: &u32| {
         let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
@@ -321,9 +314,8 @@ fn read_proc(pid: u32) -> Reading {
 fn metrics(address: SocketAddr) -> std::io::Result<String> {
     let mut stream = TcpStream::connect_timeout(&address, METRICS_TIMEOUT)?;
     stream.set_read_timeout(Some(METRICS_TIMEOUT))?;
-    stream.write_all(
-        format!("GET /metrics HTTP/1.0\r\nHost: {address}\r\nConnection: close\r\n\r\n").as_bytes(),
-    )?;
+    let request = format!("GET /metrics HTTP/1.0\r\nHost: {address}\r\nConnection: close\r\n\r\n");
+    stream.write_all(request.as_bytes())?;
     let mut page = Vec::new();
     // If the server keeps the connection open, reading ends with a timeout, and the data is complete.
     let _ = stream.take(16 << 20).read_to_end(&mut page);
@@ -383,11 +375,7 @@ mod tests {
     #[test]
     fn a_server_is_found_again_by_its_data_directory() {
         let dir = tempfile::tempdir().unwrap();
-        let start = || {
-            let mut command = std::process::Command::new("sleep");
-            command.args(["600"]).arg0(dir.path());
-            command.spawn().unwrap()
-        };
+        let start = || std::process::Command::new("sleep").arg("600").arg0(dir.path()).spawn().unwrap();
         let (mut first, mut second) = (start(), start());
         let data = Some(dir.path().to_path_buf());
         let mut server = MonitoredServer { name: "n1".into(), pid: Some(first.id()), address: None, data };

@@ -102,18 +102,10 @@ impl FromStr for Slo {
 
 fn time_ms(text: &str) -> Option<f64> {
     let text = text.trim();
-    let (number, unit_ms) = match text {
-        _ if text.ends_with("us") => (&text[..text.len() - 2], 0.001),
-        _ if text.ends_with("ms") => (&text[..text.len() - 2], 1.0),
-        _ if text.ends_with('s') => (&text[..text.len() - 1], 1000.0),
-        _ => return None,
-    };
-    number
-        .trim()
-        .parse::<f64>()
-        .ok()
-        .filter(|value| *value > 0.0 && *value < 1e9)
-        .map(|value| value * unit_ms)
+    let mut units = [("us", 0.001), ("ms", 1.0), ("s", 1000.0)].into_iter();
+    let (number, unit_ms) = units.find_map(|(unit, ms)| Some((text.strip_suffix(unit)?, ms)))?;
+    let value: f64 = number.trim().parse().ok()?;
+    (value > 0.0 && value < 1e9).then_some(value * unit_ms)
 }
 
 fn share(text: &str) -> Option<f64> {
@@ -193,10 +185,8 @@ impl Slo {
         }
         let probe = Probe::of(results.target_per_s.unwrap_or_default(), results);
         let bounds = self.bounds.iter().copied().chain((!self.limits_errors()).then_some(Bound::Errors(0.0)));
-        missed_rate(results, lag)
-            .into_iter()
-            .chain(bounds.filter_map(|bound| bound.violation(&probe, lag)))
-            .collect()
+        let violations = bounds.filter_map(|bound| bound.violation(&probe, lag));
+        missed_rate(results, lag).into_iter().chain(violations).collect()
     }
 }
 
@@ -429,12 +419,8 @@ mod tests {
     fn bench(ok: u64, failed: u64, ms: f64) -> BenchResults {
         let response = Quantiles { count: ok + failed, p50_ms: ms, p99_ms: ms, ..Quantiles::default() };
         let rows = vec![Row { ok, failed, response, ..Row::default() }];
-        let mut results = BenchResults {
-            rows,
-            per_s: ok as f64 / 10.0,
-            target_per_s: Some(100.0),
-            ..BenchResults::default()
-        };
+        let per_s = ok as f64 / 10.0;
+        let mut results = BenchResults { rows, per_s, target_per_s: Some(100.0), ..BenchResults::default() };
         results.all = crate::OpSummary { ok, failed, response, ..Default::default() };
         results.generator.lag.count = 1000;
         results

@@ -46,7 +46,6 @@ pub(super) struct Token {
 }
 
 impl Token {
-    /// The token of an operation's first call.
     pub(super) fn first(op: u8, key: u64, due_ns: u64, now_ns: u64) -> Token {
         Token { due_ns, sent_ns: now_ns, call_ns: now_ns, key, op, calls: 0, trace: 0 }
     }
@@ -258,7 +257,6 @@ impl Source {
         }
     }
 
-    /// The key of the last generated call.
     pub(super) fn key(&self) -> &[u8] {
         &self.key
     }
@@ -273,13 +271,7 @@ impl Source {
         match self.action(token.op) {
             Action::Insert | Action::Update | Action::Delete | Action::Stm => true,
             Action::ReadModifyWrite | Action::Event => token.calls == 0,
-            Action::Put
-            | Action::Get
-            | Action::GetSerializable
-            | Action::Scan
-            | Action::List
-            | Action::Count
-            | Action::TxnPut => false,
+            _single_call => false,
         }
     }
 
@@ -318,16 +310,7 @@ impl Source {
                 self.known_revisions.remove(&token.key);
                 None
             }
-            Action::Put
-            | Action::Get
-            | Action::GetSerializable
-            | Action::Scan
-            | Action::List
-            | Action::Count
-            | Action::ReadModifyWrite
-            | Action::TxnPut
-            | Action::Event
-            | Action::Stm => None,
+            _complete => None,
         }
     }
 }

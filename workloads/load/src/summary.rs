@@ -19,7 +19,6 @@ const LAG_SHARE_MAX: f64 = 0.1;
 const LAG_MS_FREE: f64 = 0.2;
 /// Maximum busy share of a worker's time. Above it, the worker may miss its schedule.
 const BUSY_MAX: f64 = 0.95;
-/// Maximum share of the machine's CPU time for the generator.
 const MACHINE_SHARE_MAX: f64 = 0.5;
 
 /// The beginning of the doubt about the generator's lag.
@@ -139,12 +138,11 @@ impl Row {
     /// Summarizes an interval.
     pub fn of(interval: &Interval, names: &[&str], length_s: f64, outside: bool) -> Row {
         let all = interval.all();
-        let ops = names.iter().zip(&interval.tallies);
         Row {
             t_s: interval.index as f64 * length_s,
             length_s,
             outside,
-            ops: ops.map(|(name, tally)| ((*name).to_owned(), OpSummary::of(tally))).collect(),
+            ops: summaries(names, &interval.tallies),
             ok: all.ok,
             failed: all.failed(),
             response: Quantiles::of(&all.response),
@@ -157,6 +155,10 @@ impl Row {
             heat: heat(&all.response),
         }
     }
+}
+
+fn summaries(names: &[&str], tallies: &[Tally]) -> BTreeMap<String, OpSummary> {
+    names.iter().zip(tallies).map(|(name, tally)| ((*name).to_owned(), OpSummary::of(tally))).collect()
 }
 
 fn heat(histogram: &Histogram<u64>) -> Vec<(u32, u64)> {
@@ -425,12 +427,7 @@ impl Collected {
         results.bench_version = VERSION;
         results.measured_s = measured_s;
         results.per_s = if measured_s > 0.0 { in_time as f64 / measured_s } else { 0.0 };
-        results.ops = self
-            .names
-            .iter()
-            .zip(&self.sum.tallies)
-            .map(|(name, tally)| ((*name).to_owned(), OpSummary::of(tally)))
-            .collect();
+        results.ops = summaries(&self.names, &self.sum.tallies);
         results.all = OpSummary::of(&all);
         results.backlog_max = self.sum.backlog_max;
         results.disconnects = self.sum.disconnects;
@@ -518,10 +515,8 @@ mod tests {
         ]);
         assert_eq!((results.all.ok, results.measured_s, results.per_s), (41, 2.0, 20.0));
         assert!(results.all.response.max_ms > 899.0);
-        assert_eq!(
-            results.rows.iter().map(|row| row.outside).collect::<Vec<_>>(),
-            [true, false, false, true]
-        );
+        let outside: Vec<bool> = results.rows.iter().map(|row| row.outside).collect();
+        assert_eq!(outside, [true, false, false, true]);
         assert!(results.invalid.is_empty(), "{:?}", results.invalid);
     }
 
@@ -543,11 +538,8 @@ mod tests {
         (0..500).for_each(|_| short.record(0, 0, None, 1_000_000, &Err(Failure::NotSent)));
         let mut results = collect(&[short, interval(2, &[700_000], 0)]);
         assert_eq!(results.shortfall(), None, "a closed loop has no rate");
-        assert!(
-            results.invalid.iter().any(|reason| reason.contains("longer than 600 s")),
-            "{:?}",
-            results.invalid
-        );
+        let why = &results.invalid;
+        assert!(why.iter().any(|reason| reason.contains("longer than 600 s")), "{why:?}");
         results.target_per_s = Some(500.0);
         let text = results.shortfall().unwrap_or_default();
         assert!(text.contains("250/s of 500/s") && text.contains(" 500 were never sent"), "{text}");
@@ -562,7 +554,6 @@ mod tests {
     #[test]
     fn heat_counts_every_operation_in_its_bucket() {
         let row = Row::of(&interval(0, &[1, 1, 64], 0), &["put"], 1.0, false);
-        assert_eq!(row.heat.iter().map(|(_, count)| count).sum::<u64>(), 3);
         // 1 ms is 2^9.97 µs, 64 ms is 2^15.97 µs.
         assert_eq!(row.heat, [(39, 2), (63, 1)]);
     }

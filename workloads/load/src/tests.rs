@@ -119,10 +119,8 @@ fn client_reconnects_after_goaway() {
 #[test]
 fn stopped_load_ends_and_keeps_its_results() {
     let server = NullServer::start(Behaviour::Echo).unwrap();
-    let plan = Plan {
-        interval: Duration::from_millis(100),
-        ..plan(&server, "put", open(1000.0), Duration::from_secs(600))
-    };
+    let mut plan = plan(&server, "put", open(1000.0), Duration::from_secs(600));
+    plan.interval = Duration::from_millis(100);
     let stop = AtomicBool::new(false);
     let mut ok = 0;
     drive(&plan, &stop, |interval| {
@@ -172,12 +170,9 @@ fn run_ends_if_the_store_dies_during_preload() {
     let mut workload = Workload::named("put").unwrap();
     (workload.preload, workload.key_count) = (true, 50_000_000);
     let load = Load::Closed { clients: 2, operations_max: Some(100) };
-    let plan = Plan {
-        workload: std::sync::Arc::new(workload),
-        interval: Duration::from_millis(100),
-        deadline: Duration::from_millis(200),
-        ..plan(&server, "put", load, Duration::from_secs(60))
-    };
+    let mut plan = Plan::new(vec![endpoint(&server)], workload, load, Duration::from_secs(60));
+    plan.interval = Duration::from_millis(100);
+    plan.deadline = Duration::from_millis(200);
     let mut bench = Bench { plan, warmup: Duration::ZERO, client: Client::Raw, watched: Vec::new() };
     let error = bench.prepare(&AtomicBool::new(false)).unwrap_err().to_string();
     assert!(error.contains("before the load"), "{error}");
@@ -190,10 +185,8 @@ fn results_are_reported_even_if_files_cannot_be_written() {
     let dir = tempfile::tempdir().unwrap();
     std::os::unix::fs::symlink("/dev/full", dir.path().join("series.csv")).unwrap();
     let load = Load::Closed { clients: 2, operations_max: Some(100) };
-    let plan = Plan {
-        workload: std::sync::Arc::new(Workload::named("put").unwrap()),
-        ..plan(&server, "put", load, Duration::from_secs(60))
-    };
+    let workload = Workload::named("put").unwrap();
+    let plan = Plan::new(vec![endpoint(&server)], workload, load, Duration::from_secs(60));
     let bench = Bench { plan, warmup: Duration::ZERO, client: Client::Raw, watched: Vec::new() };
     let outcome = bench.run(Some(dir.path()), BenchResults::default(), &AtomicBool::new(false), |_| {});
     let (results, _) = outcome.unwrap();

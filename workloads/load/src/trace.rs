@@ -108,13 +108,9 @@ impl Trace {
 
     /// Records the invocation of a call.
     pub fn invoke(&self, p: ProcessId, node: &str, key: &str, act: Act) {
-        self.append(What::Invoke {
-            p,
-            node: Some(node.to_owned()),
-            f: act.f().to_owned(),
-            key: Some(key.to_owned()),
-            value: act.value().into(),
-        });
+        let node = Some(node.to_owned());
+        let key = Some(key.to_owned());
+        self.append(What::Invoke { p, node, f: act.f().to_owned(), key, value: act.value().into() });
     }
 
     /// Records the outcome of a call. Returns true if the outcome is known, so that the process may be reused.
@@ -128,13 +124,8 @@ impl Trace {
                     Act::Read { .. } if !self.has_revisions => json!(answer.tag),
                     Act::Read { .. } => json!({ "value": answer.tag, "mod_revision": answer.mod_revision }),
                 };
-                What::Ok {
-                    p,
-                    f,
-                    key,
-                    value: value.into(),
-                    rev: self.has_revisions.then_some(answer.revision),
-                }
+                let rev = self.has_revisions.then_some(answer.revision);
+                What::Ok { p, f, key, value: value.into(), rev }
             }
             Err(failure) => {
                 let error = OpError { kind: failure.kind(), text: String::new() };
@@ -158,7 +149,6 @@ impl Trace {
     }
 }
 
-/// An in-flight call.
 #[derive(Clone, Debug)]
 struct Open {
     process: ProcessId,
@@ -187,7 +177,6 @@ impl Tracer {
         key < self.trace.keys
     }
 
-    /// A new value number.
     pub(super) fn value(&self) -> u64 {
         self.trace.value()
     }
@@ -198,16 +187,12 @@ impl Tracer {
         let key = String::from_utf8_lossy(key).into_owned();
         self.trace.invoke(process, node, &key, act);
         let open = Some(Open { process, line, key, act });
-        match self.free_slots.pop() {
-            Some(at) => {
-                self.open[at as usize] = open;
-                at + 1
-            }
-            None => {
-                self.open.push(open);
-                u32::try_from(self.open.len()).expect("fewer calls are under way than 2^32")
-            }
+        if let Some(at) = self.free_slots.pop() {
+            self.open[at as usize] = open;
+            return at + 1;
         }
+        self.open.push(open);
+        u32::try_from(self.open.len()).expect("fewer calls are under way than 2^32")
     }
 
     /// Records the end of a call. 0 stands for a call that is not recorded.
@@ -221,7 +206,6 @@ impl Tracer {
     }
 }
 
-/// Records the end of a call, if it is recorded.
 pub(super) fn complete(tracer: &mut Option<Tracer>, token: &Token, outcome: &Result<Answer, Failure>) {
     if let Some(tracer) = tracer {
         tracer.complete(token.trace, outcome);

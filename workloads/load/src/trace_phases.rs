@@ -54,18 +54,12 @@ impl Trace {
                 value_bytes: plan.workload.values.min().max(Stamp::BYTES),
                 process: self.process(),
             };
-            let keys: Vec<String> = self
-                .part
-                .own_keys()
-                .skip(number as usize)
-                .step_by(CLIENTS as usize)
-                .map(|key| {
-                    let mut name = Vec::new();
-                    plan.workload.write_key(key, &mut name);
-                    String::from_utf8_lossy(&name).into_owned()
-                })
-                .collect();
-            clients.spawn(client.run(keys, end));
+            let keys = self.part.own_keys().skip(number as usize).step_by(CLIENTS as usize).map(|key| {
+                let mut name = Vec::new();
+                plan.workload.write_key(key, &mut name);
+                String::from_utf8_lossy(&name).into_owned()
+            });
+            clients.spawn(client.run(keys.collect(), end));
         }
         while let Some(ended) = clients.join_next().await {
             ended.map_err(|error| error.to_string())??;
@@ -90,10 +84,8 @@ impl Client {
             // Each attempt is an operation of its own.
             while let Err(error) = self.attempt(&key, end).await {
                 if Instant::now() >= until {
-                    return Err(format!(
-                        "{}: {key} can be neither written nor read: {error}",
-                        self.endpoint.url
-                    ));
+                    let url = &self.endpoint.url;
+                    return Err(format!("{url}: {key} can be neither written nor read: {error}"));
                 }
                 tokio::time::sleep(RETRY_PAUSE).await;
             }

@@ -93,7 +93,6 @@ pub(super) enum RunMax {
 /// Chooses connections round-robin.
 #[derive(Debug, Default)]
 pub(super) struct Turn {
-    /// Index of the current connection.
     at: usize,
     /// Number of operations sent on it in a row.
     run: usize,

@@ -137,14 +137,11 @@ impl Watchers {
         let watchers = Watchers { seen, watching, end, thread: Some(thread) };
         let until = Instant::now() + CREATE_LIMIT;
         for _ in 0..watching.streams {
-            match created.recv_timeout(until.saturating_duration_since(Instant::now())) {
-                Ok(Ok(())) => {}
-                Ok(Err(error)) => return Err(error),
-                Err(_) => {
-                    let text = watchers.error().unwrap_or_else(|| "the server does not confirm them".into());
-                    return Err(format!("watches were not created in {} s: {text}", CREATE_LIMIT.as_secs()));
-                }
-            }
+            let Ok(outcome) = created.recv_timeout(until.saturating_duration_since(Instant::now())) else {
+                let text = watchers.error().unwrap_or_else(|| "the server does not confirm them".into());
+                return Err(format!("watches were not created in {} s: {text}", CREATE_LIMIT.as_secs()));
+            };
+            outcome?;
         }
         Ok(watchers)
     }

@@ -99,7 +99,6 @@ impl<'a, T: Transport> Worker<'a, T> {
         self.send_interval();
     }
 
-    /// Whether no operation is in flight or waiting.
     fn is_idle(&self) -> bool {
         let waiting = match &self.ledger.pace {
             // A thread that woke up late must still send what was due before the end.
@@ -167,7 +166,6 @@ impl<'a, T: Transport> Worker<'a, T> {
         }
     }
 
-    /// Fails operations that could not be sent in time.
     fn fail_overdue(&mut self, now: u64) {
         let deadline_ns = self.settings.deadline_ns;
         while let Pace::Open { backlog, .. } = &mut self.ledger.pace {
@@ -178,7 +176,6 @@ impl<'a, T: Transport> Worker<'a, T> {
         }
     }
 
-    /// Sends the backlog as far as there is capacity.
     fn send_due(&mut self) {
         let mut batch = 0;
         let mut now = self.ledger.now();

@@ -40,12 +40,8 @@ pub(super) fn check(plan: &Plan, world: &mut World) -> Result<(), String> {
 
 /// Like [`check`], for the promises whose trials write keys.
 pub(super) fn check_writes(plan: &Plan, world: &mut World) -> Result<(), String> {
-    repeat(
-        plan,
-        world,
-        drops_request,
-        "a request failed that reached a member just before it found its leader",
-    )
+    let failure = "a request failed that reached a member just before it found its leader";
+    repeat(plan, world, drops_request, failure)
 }
 
 /// Repeats a trial until it succeeds.

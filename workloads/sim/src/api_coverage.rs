@@ -6,9 +6,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use workload::scenario::WorkloadName;
 
-/// Maximum number of runs per workload.
 const RUNS_MAX: usize = 20;
-/// Number of times that each option must be used.
 const USES_MIN: u64 = 6;
 
 /// Counts the field names in a request, and its texts, which name the kinds of some operations.
@@ -36,8 +34,8 @@ fn quick_plans(workload: WorkloadName) -> impl Iterator<Item = Plan> {
 }
 
 /// Runs a workload until its successful requests have used each name often enough. Returns the names that they have not.
-fn rarely_used(workload: WorkloadName, names: &[&'static str]) -> Vec<&'static str> {
-    let mut rare = names.to_vec();
+fn rarely_used(workload: WorkloadName, names: &'static str) -> Vec<&'static str> {
+    let mut rare = Vec::from_iter(names.split(", "));
     let mut counts = BTreeMap::new();
     for plan in quick_plans(workload).take(RUNS_MAX) {
         let mut open: BTreeMap<u64, Value> = BTreeMap::new();
@@ -72,68 +70,18 @@ fn rarely_used(workload: WorkloadName, names: &[&'static str]) -> Vec<&'static s
 
 #[test]
 fn runs_exercise_the_api() {
-    let kv = [
-        "range",
-        "put",
-        "delete",
-        "txn",
-        "compact",
-        "limit",
-        "revision",
-        "serializable",
-        "count_only",
-        "keys_only",
-        "sort",
-        "descending",
-        "min_mod_revision",
-        "max_mod_revision",
-        "min_create_revision",
-        "max_create_revision",
-        "prev_kv",
-        "version",
-        "create_revision",
-        "mod_revision",
-        "lease",
-        "=",
-        "!=",
-        "<",
-        ">",
-    ];
-    let lease = [
-        "untouched",
-        "same-lease",
-        "ignore-lease",
-        "ignore-value",
-        "recreated",
-        "detached",
-        "moved",
-        "revoked",
-    ];
-    let watch =
-        ["put", "delete", "from", "end", "no_put", "no_delete", "prev_kv", "fragment", "compact sent"];
-    let api = [
-        "grant",
-        "revoke",
-        "lease",
-        "ignore_value",
-        "ignore_lease",
-        "keys_only",
-        "by_value",
-        "none",
-        "key_not_found",
-        "lease_not_found",
-        "lease_exists",
-        "duplicate_key",
-        "deleted",
-        "prev",
-        "canceled_at",
-        "\0",
-    ];
+    let kv = "range, put, delete, txn, compact, limit, revision, serializable, count_only, keys_only, \
+        sort, descending, min_mod_revision, max_mod_revision, min_create_revision, \
+        max_create_revision, prev_kv, version, create_revision, mod_revision, lease, =, !=, <, >";
+    let lease = "untouched, same-lease, ignore-lease, ignore-value, recreated, detached, moved, revoked";
+    let watch = "put, delete, from, end, no_put, no_delete, prev_kv, fragment, compact sent";
+    let api = "grant, revoke, lease, ignore_value, ignore_lease, keys_only, by_value, none, \
+        key_not_found, lease_not_found, lease_exists, duplicate_key, deleted, prev, canceled_at, \0";
     for (workload, names) in [
-        (WorkloadName::Kv, &kv[..]),
-        (WorkloadName::Lease, &lease),
-        (WorkloadName::Watch, &watch),
-        (WorkloadName::Api, &api),
+        (WorkloadName::Kv, kv),
+        (WorkloadName::Lease, lease),
+        (WorkloadName::Watch, watch),
+        (WorkloadName::Api, api),
     ] {
         assert_eq!(rarely_used(workload, names), [""; 0], "{workload} in {RUNS_MAX} runs");
     }

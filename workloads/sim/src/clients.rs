@@ -22,7 +22,6 @@ type Execution = Pin<Box<dyn Future<Output = (Completion, Client)> + Send>>;
 pub(super) struct Process {
     /// Process number in the history. It changes after an operation of unknown outcome.
     pub(super) number: u64,
-    /// Index of its member.
     pub(super) member: usize,
     client: Option<Client>,
     execution: Option<Execution>,
@@ -76,7 +75,6 @@ impl Process {
         !self.is_free() && self.woken.0.load(Relaxed)
     }
 
-    /// Starts an operation.
     pub(super) fn begin(&mut self, op: Operation, serial: u64) {
         let mut client = self.client.take().expect("a free process is chosen");
         self.serial = serial;

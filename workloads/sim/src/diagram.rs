@@ -5,7 +5,6 @@ use raft::{Body, Entry, Payload};
 use server::{node::stepped::Packet, proto::internal::Command, replica::PeerMessage};
 use std::{collections::VecDeque, fmt};
 
-/// Maximum length of a line's text.
 const CHARS_MAX: usize = 200;
 
 /// The last events, one per line.
@@ -19,7 +18,6 @@ impl Diagram {
         Diagram { lines: VecDeque::new(), lines_max }
     }
 
-    /// Adds an event, unless none are wanted.
     pub(super) fn add(&mut self, now: Micros, line: impl FnOnce() -> String) {
         if self.lines_max == 0 {
             return;

@@ -144,7 +144,6 @@ impl Part {
     }
 }
 
-/// An open file for appending.
 #[derive(Debug)]
 pub(super) struct SimFile(SimFiles, usize);
 
@@ -167,7 +166,6 @@ impl SimFiles {
         SimFiles(Arc::new(Mutex::new(copy)))
     }
 
-    /// Makes every flush fail from now on.
     pub(super) fn fail_sync(&self) {
         self.disk().fail_sync = true;
     }
@@ -256,10 +254,6 @@ impl SimFiles {
         let reach = part.reach(content);
         act(rng, &mut content.bytes[..reach])
     }
-
-    fn id(&self, path: &Path) -> io::Result<usize> {
-        self.disk().id(path)
-    }
 }
 
 impl Disk {
@@ -285,7 +279,6 @@ impl Disk {
     }
 }
 
-/// Splits a path into directory and file name.
 fn split(path: &Path) -> io::Result<(&str, &str)> {
     text(path)?.rsplit_once('/').ok_or(io::ErrorKind::InvalidInput.into())
 }
@@ -307,7 +300,7 @@ impl Files for SimFiles {
     }
 
     fn open_append(&self, path: &Path) -> io::Result<SimFile> {
-        let id = self.id(path)?;
+        let id = self.disk().id(path)?;
         self.disk().contents[id].fill();
         Ok(SimFile(self.clone(), id))
     }
@@ -452,10 +445,7 @@ mod tests {
             file.sync().unwrap();
             assert!(files.flip_bit(&mut rng, Part::Log));
             let bytes = files.read(log).unwrap();
-            assert!(
-                bytes[bytes.len() - 100..].iter().all(|byte| *byte == 0),
-                "the last record is left alone"
-            );
+            assert!(bytes.ends_with(&[0; 100]), "the last record is left alone");
         }
         assert!(!files.flip_bit(&mut rng, Part::Images));
     }

@@ -132,28 +132,10 @@ impl FaultKind {
     pub(super) fn damages_disk_of(&self) -> Option<usize> {
         match self {
             FaultKind::BitRot(at) | FaultKind::Misdirected(at) | FaultKind::DiskLost(at) => Some(*at),
-            FaultKind::Crash(_)
-            | FaultKind::Pause(_)
-            | FaultKind::Partition(_)
-            | FaultKind::OneWay(..)
-            | FaultKind::SlowNetwork(_)
-            | FaultKind::FlushFails(_)
-            | FaultKind::DiskFull(_)
-            | FaultKind::Join { .. }
-            | FaultKind::Promote(_)
-            | FaultKind::Leave(_)
-            | FaultKind::SlowFlush(_)
-            | FaultKind::Leader(_)
-            | FaultKind::RepeatedRestarts(_)
-            | FaultKind::Blackout
-            | FaultKind::Transfer(_)
-            | FaultKind::Administration
-            | FaultKind::Alarm
-            | FaultKind::PowerLossAt { .. } => None,
+            _ => None,
         }
     }
 
-    /// Whether the fault adds or removes members.
     pub(super) fn changes_membership(&self) -> bool {
         matches!(self, FaultKind::Join { .. } | FaultKind::Leave(_))
     }

@@ -50,7 +50,6 @@ const EXCEPTIONS: &[(&[&str], &str)] = &[
     (&["MemberPromoteResponse"], "no learner of the workload ever starts; faults promote others"),
 ];
 
-/// The turns of a simulated run, in order.
 fn turns_of(seed: u64) -> Vec<Turn> {
     let (mut plan, mut turns) = (Plan::of(seed), Vec::<Turn>::new());
     plan.set_workload(WorkloadName::Api);

@@ -34,24 +34,19 @@ use server::{
 use std::{collections::BTreeSet, fmt, ops::Deref, path::Path, time::Duration};
 use steps::Steps;
 
-/// Id of the cluster.
 const CLUSTER: u64 = 0xa55a;
-/// Maximum number of attempts for a change of the roster.
 const ADMINISTER_TRIES: usize = 50;
 /// The lowest cost that bcrypt allows.
 const BCRYPT_COST: u32 = 4;
 /// Ticks between two audits of a member, which take time in proportion to its state.
 const AUDIT_TICKS: u64 = 64;
 
-/// The visible effects of a member's step.
 #[derive(Debug, Default)]
 pub(super) struct Effects {
     pub(super) packets: Vec<(NodeId, Packet)>,
-    /// Entries that the member has found committed.
     pub(super) committed: Vec<Entry>,
     /// The digests of its state after the entries that it has applied.
     pub(super) digests: Vec<(LogIndex, StateDigest)>,
-    /// The member has a new snapshot.
     pub(super) has_new_image: bool,
     /// The last entry of a snapshot and the digest of its state, if it was read back.
     pub(super) reread: Option<(LogIndex, StateDigest)>,
@@ -63,7 +58,6 @@ pub(super) struct Effects {
     pub(super) violation: Option<String>,
 }
 
-/// Why a member does not start.
 #[derive(Debug)]
 pub(super) enum StartFailure {
     /// The data on its disk is inconsistent.
@@ -93,7 +87,6 @@ pub(super) struct Scheduled {
 pub(super) struct Running {
     pub(super) node: Stepped<SimFiles>,
     pub(super) scheduled: Scheduled,
-    /// The peers to which it has a connection.
     pub(super) connected: BTreeSet<NodeId>,
     pub(super) ticks: u64,
     steps: Steps,
@@ -101,7 +94,6 @@ pub(super) struct Running {
     backup: Option<Backup>,
 }
 
-/// A member, running or not.
 pub(super) struct Member {
     pub(super) id: NodeId,
     pub(super) files: SimFiles,
@@ -161,7 +153,6 @@ impl Member {
         self.running.is_some()
     }
 
-    /// The node, while the member is up.
     pub(super) fn node(&self) -> Option<&Stepped<SimFiles>> {
         self.running.as_ref().map(|running| &running.node)
     }
@@ -264,7 +255,6 @@ impl Member {
         }
     }
 
-    /// Lets a tick of time pass.
     pub(super) fn tick(&mut self, effects: &mut Effects) {
         let Some(running) = &mut self.running else { return };
         running.ticks += 1;
@@ -299,7 +289,6 @@ impl Member {
         }
     }
 
-    /// Audits the member after a step.
     pub(super) fn audit(&self, effects: &Effects) {
         if let Some(node) = self.node().filter(|_| effects.stopped.is_none()) {
             node.audit(!effects.digests.is_empty() || node.has_scrub());

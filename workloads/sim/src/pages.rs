@@ -5,7 +5,6 @@ use raft::Role;
 use server::mvcc::Store;
 use std::collections::BTreeMap;
 
-/// Maximum number of ticks until a page is answered.
 const TICKS_MAX: u32 = 500;
 /// The labels of the method `Put`.
 const PUT: &str = r#"grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary""#;

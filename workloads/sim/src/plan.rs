@@ -17,7 +17,6 @@ use rand_chacha::ChaCha8Rng;
 use server::watch::Limits;
 use workload::scenario::WorkloadName;
 
-/// Maximum number of members that join in one run.
 const JOINS_MAX: usize = 3;
 
 /// All parameters of a run.
@@ -359,7 +358,6 @@ impl Plan {
         self.faults.iter().any(|fault| fault.kind.changes_membership())
     }
 
-    /// Maximum number of members during the run.
     pub(super) fn members_max(&self) -> usize {
         let joins = self.faults.iter().filter_map(|fault| match fault.kind {
             FaultKind::Join { at, .. } => Some(at + 1),

@@ -122,7 +122,6 @@ pub(super) struct SimPort {
     api: MemberApi,
     connection: Mutex<Option<Connection>>,
     time: SimTime,
-    /// Timeout of a call.
     deadline: Duration,
 }
 
@@ -180,7 +179,6 @@ impl SimPort {
         Ok((call, Some(fields(signature.response))))
     }
 
-    /// Reads a streamed response to its end, however long that takes.
     pub(super) fn read_stream<R: Message + Default + 'static>(
         &self,
         method: &str,

@@ -89,7 +89,6 @@ pub struct Outcome {
     pub diagram: String,
 }
 
-/// Receives the events of a history.
 type HistoryObserver<'a> = &'a mut dyn FnMut(&[Event]);
 
 /// Number of events that are kept by default.
@@ -116,11 +115,8 @@ pub(super) fn run_with_history(
     // The members log as servers do.
     let _quiet = tracing::dispatcher::set_default(&tracing::Dispatch::none());
     let mut world = World::new(plan, operations_of(plan), lines_max);
-    world.record(What::Observe {
-        node: "n1".into(),
-        f: "base".into(),
-        value: json!({ "revision": 1, "alone": true }),
-    });
+    let value = json!({ "revision": 1, "alone": true });
+    world.record(What::Observe { node: "n1".into(), f: "base".into(), value });
     world.record(What::Phase { f: "load".into() });
     // Faults overlap, and messages get lost all the time, so the checks see one fault as long as the load phase.
     let (f, fault) = ("simulated".to_string(), 0);
@@ -196,10 +192,8 @@ pub(super) fn recover(plan: &Plan, world: &mut World) -> Result<(), String> {
         await_convergence(world)?;
     }
     if let Some((leader, _)) = world.leader().filter(|(leader, _)| world.counts_committed_bytes(*leader)) {
-        return Err(format!(
-            "n{} has committed all entries, and still refuses writes as too many",
-            leader + 1
-        ));
+        let id = leader + 1;
+        return Err(format!("n{id} has committed all entries, and still refuses writes as too many"));
     }
     if plan.absence {
         absence::check(plan, world)?;
@@ -247,10 +241,8 @@ fn check_services(plan: &Plan, world: &mut World) -> Result<(), String> {
     for member in Vec::from_iter(part.iter().copied().filter(|at| !world.is_voter(*at))) {
         let is_learner = |world: &World| world.participants() == part && !world.is_voter(member);
         if !succeeds(plan, world, member, vec![service::of_learner(plan)])? && is_learner(world) {
-            return Err(format!(
-                "the learner n{} serves other requests than serializable reads, or none",
-                member + 1
-            ));
+            let id = member + 1;
+            return Err(format!("the learner n{id} serves other requests than serializable reads, or none"));
         }
     }
     if plan.absence {
@@ -290,8 +282,7 @@ fn succeeds(plan: &Plan, world: &mut World, member: usize, ops: Vec<Operation>) 
                 return Ok(false);
             }
             // A member that is not ready yet rejects requests at once.
-            let next = world.now + TICK_US;
-            world.run_until(next);
+            world.run_until(world.now + TICK_US);
             await_leader(plan, world)?;
         }
     }
@@ -305,21 +296,18 @@ pub(super) fn await_leader(plan: &Plan, world: &mut World) -> Result<(), String>
         if world.now >= until || world.violation.is_some() {
             return Err(format!("no leader {ELECTIONS_MAX} election timeouts after all faults ended"));
         }
-        let next = world.now + TICK_US;
-        world.run_until(next);
+        world.run_until(world.now + TICK_US);
     }
     Ok(())
 }
 
-/// Waits until the cluster has converged.
 pub(super) fn await_convergence(world: &mut World) -> Result<(), String> {
     let until = world.now + CONVERGE_US;
     while !world.has_converged() {
         if world.now >= until || world.violation.is_some() {
             return Err(format!("not converged {} s after all faults ended", CONVERGE_US / SECOND));
         }
-        let next = world.now + SECOND / 10;
-        world.run_until(next);
+        world.run_until(world.now + SECOND / 10);
     }
     Ok(())
 }

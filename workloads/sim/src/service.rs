@@ -25,7 +25,6 @@ const FUTURE_WATCH: i64 = 1;
 const TTL_S: i64 = 60;
 /// A lease without keys that is granted at the start of a run, and outlasts it.
 pub(super) const OLD_LEASE: LeaseGrantRequest = LeaseGrantRequest { id: 1, ttl: 100_000 };
-/// Time limit for a response of a watch.
 const WATCH_LIMIT: Duration = Duration::from_secs(1);
 
 /// Returns an operation that succeeds if its member offers all services.
@@ -171,7 +170,6 @@ async fn try_rewrite(
     Ok(())
 }
 
-/// Waits for a response that is `wanted`.
 async fn receive(
     watch: &mut WatchStream,
     clock: &Clock,

@@ -2,7 +2,6 @@ use super::*;
 use checker::history::event::What;
 use time::SECOND;
 
-/// A short run with this seed.
 fn plan(seed: u64) -> Plan {
     let mut plan = Plan::of(seed);
     plan.safety_us = plan.safety_us.min(6_000_000);
@@ -23,7 +22,6 @@ fn seeds_pass_and_repeat_exactly() {
     assert_eq!(traces.len(), 4, "every seed is another run");
 }
 
-/// Checks that the simulation finds a deliberately activated bug.
 #[cfg(feature = "plant")]
 #[test]
 fn a_leader_that_acknowledges_too_early_is_found() {

@@ -14,7 +14,6 @@ use workload::driver::VirtualTime;
 pub(super) type Micros = u64;
 
 pub(super) const SECOND: Micros = 1_000_000;
-/// Length of a Raft tick.
 pub(super) const TICK_US: Micros = 20_000;
 
 /// A virtual clock. All clones share the same time.

@@ -70,7 +70,6 @@ enum Event {
         ok: bool,
     },
     NextOperation,
-    /// A client's operation must be polled.
     Wake(usize, u64),
     FaultBegins(usize),
     FaultEnds(usize),
@@ -80,7 +79,6 @@ enum Event {
         incarnation: u64,
         down_us: Micros,
     },
-    /// A leader fault ends.
     Recover(usize, LeaderFault),
     /// A joint membership has begun or ended at this leader.
     JointChanged(usize),
@@ -93,7 +91,6 @@ enum Part {
     Tasks,
     /// The disk, which ends a write of the log.
     Write,
-    /// The apply thread.
     Apply,
 }
 
@@ -123,7 +120,6 @@ impl Ord for Queued {
     }
 }
 
-/// One simulated cluster with its clients.
 pub(super) struct World {
     plan: Plan,
     shell: Shell,
@@ -147,7 +143,6 @@ pub(super) struct World {
     flushes_stuck_until: BTreeMap<usize, Micros>,
     /// Active faults that hit members at certain moments.
     armed_faults: BTreeSet<usize>,
-    /// Members known to be leaders, with their terms.
     leaders: BTreeMap<usize, raft::Term>,
     /// The commit index with which the leader of each term began.
     inherited_commits: BTreeMap<raft::Term, raft::LogIndex>,
@@ -169,7 +164,6 @@ pub(super) struct World {
     issued: u64,
     last_serial: u64,
     pub(super) history: Vec<Line>,
-    /// The first violated invariant.
     pub(super) violation: Option<String>,
     trace: FxHasher,
     pub(super) events: u64,
@@ -408,7 +402,6 @@ impl World {
         }
     }
 
-    /// Time of the next event.
     fn next_at(&self) -> Option<Micros> {
         self.queue.peek().map(|Reverse(next)| next.at)
     }

@@ -107,7 +107,6 @@ enum CheckFormat {
     Html,
 }
 
-/// Validates the name of a workload.
 fn workload(text: &str) -> Result<String, String> {
     match workloads::is_known(text) {
         true => Ok(text.to_owned()),
@@ -126,12 +125,8 @@ fn workloads_help() -> String {
 /// Parses a value as JSON or EDN. A plain word is a string.
 #[expect(clippy::unnecessary_wraps, reason = "clap asks for a result")]
 fn initial(text: &str) -> Result<serde_json::Value, String> {
-    let word = || text.strip_prefix(':').unwrap_or(text).into();
-    Ok(if text == "nil" {
-        serde_json::Value::Null
-    } else {
-        serde_json::from_str(text).unwrap_or_else(|_| word())
-    })
+    let json = if text == "nil" { "null" } else { text };
+    Ok(serde_json::from_str(json).unwrap_or_else(|_| text.strip_prefix(':').unwrap_or(text).into()))
 }
 
 pub(super) fn check(args: CheckArgs) -> Result<u8, Failure> {
@@ -150,11 +145,8 @@ pub(super) fn check(args: CheckArgs) -> Result<u8, Failure> {
     let drawings = drawings.as_ref().map(tempfile::TempDir::path);
     interrupt::tell_how_far()?;
     let budget = || {
-        Budget::new(&Options {
-            time_limit: Duration::MAX,
-            memory_max: Some(memory(&args)),
-            ..Options::default()
-        })
+        let memory_max = Some(memory(&args));
+        Budget::new(&Options { time_limit: Duration::MAX, memory_max, ..Options::default() })
     };
     if let Some((form, history)) =
         joined::logs_of_clients(&files, &mapping, &budget()).map_err(Failure::Usage)?
@@ -192,11 +184,8 @@ pub(super) fn check(args: CheckArgs) -> Result<u8, Failure> {
             Err(error) if files.len() > 1 => unreadable(file, with_forms(&error)),
             Err(error) => return Err(Failure::Usage(with_forms(&error))),
         };
-        if files.len() > 1 {
-            let line = one_line(&result, begun.elapsed());
-            if matches!(args.format, CheckFormat::Text) {
-                print(&line)?;
-            }
+        if files.len() > 1 && matches!(args.format, CheckFormat::Text) {
+            print(&one_line(&result, begun.elapsed()))?;
         }
         results.push(result);
     }
@@ -212,9 +201,7 @@ pub(super) fn check(args: CheckArgs) -> Result<u8, Failure> {
                 CheckFormat::Junit => {
                     report::junit(&results).map_err(|error| Failure::Unknown(error.to_string()))?
                 }
-                CheckFormat::Html | CheckFormat::Text | CheckFormat::Json => {
-                    report::html(&results, Path::new("."))
-                }
+                _html => report::html(&results, Path::new(".")),
             };
             print(&page)?;
         }
@@ -251,7 +238,6 @@ fn with_forms(error: &ReadError) -> String {
     )
 }
 
-/// The result for an unreadable file: unknown, with the reason.
 fn unreadable(path: &Path, why: String) -> WorkloadResult {
     let name = "file".to_owned();
     let check =
@@ -265,7 +251,6 @@ fn unreadable(path: &Path, why: String) -> WorkloadResult {
     }
 }
 
-/// Checks a history, and returns it with the result.
 fn judge(
     args: &CheckArgs,
     mapping: &Mapping,
@@ -351,10 +336,8 @@ fn judged_as(
     let (workload, origin) = (&history.header().scenario, history.origin());
     let is_table = form == Form::Json && path.is_file() && mapping.is_table(path);
     let form = if is_table { "table".to_owned() } else { form.to_string() };
-    let mut reasons = vec![format!(
-        "{form}, judged as {workload}: {}",
-        reason.as_deref().unwrap_or(origin.workload_reason())
-    )];
+    let reason = reason.as_deref().unwrap_or(origin.workload_reason());
+    let mut reasons = vec![format!("{form}, judged as {workload}: {reason}")];
     if !origin.assumptions().is_empty() {
         reasons.push(format!("assumed: {}", origin.assumptions().join("; ")));
     }
@@ -426,16 +409,12 @@ fn one_line(result: &WorkloadResult, took: Duration) -> String {
     if let Some(reason) = judged_as.and_then(|check| check.reasons.first()) {
         let _ = write!(line, "  ({reason})");
     }
-    let checks = result.checks.iter().filter(|check| check.verdict == result.verdict);
+    let mut checks = result.checks.iter().filter(|check| check.verdict == result.verdict);
     if result.verdict != Conclusion::Valid {
-        let said = checks.flat_map(|check| {
-            check
-                .anomalies
-                .iter()
-                .map(|anomaly| anomaly.sentence.as_str())
-                .chain(check.reasons.iter().map(String::as_str))
+        let first = checks.find_map(|check| {
+            check.anomalies.first().map(|anomaly| &anomaly.sentence).or(check.reasons.first())
         });
-        if let Some(first) = said.take(1).next() {
+        if let Some(first) = first {
             let _ = write!(line, "\n         {first}");
         }
     }
@@ -445,13 +424,11 @@ fn one_line(result: &WorkloadResult, took: Duration) -> String {
 
 fn sum(results: &[WorkloadResult], took: Duration) -> String {
     let count = |verdict| results.iter().filter(|result| result.verdict == verdict).count();
+    let [valid, anomaly, unknown] = [Conclusion::Valid, Conclusion::Anomaly, Conclusion::Unknown].map(count);
+    let took_s = took.as_secs_f64();
     format!(
-        "{} histories in {:.2} s: {} valid, {} anomaly, {} unknown\n",
-        results.len(),
-        took.as_secs_f64(),
-        count(Conclusion::Valid),
-        count(Conclusion::Anomaly),
-        count(Conclusion::Unknown),
+        "{} histories in {took_s:.2} s: {valid} valid, {anomaly} anomaly, {unknown} unknown\n",
+        results.len()
     )
 }
 

@@ -65,13 +65,8 @@ impl CheckAdapterArgs {
             .map_err(|why| Failure::Usage(format!("the check needs network namespaces: {why}")))?;
         let Some((file, name)) = stores::system_file(self.store, self.system_file.as_deref())? else {
             let adapter = self.adapter.clone().unwrap_or_default();
-            let survey = Subject::compose(
-                self.compose_file.clone(),
-                self.nodes_from.clone(),
-                Vec::new(),
-                &adapter,
-                None,
-            );
+            let files = self.compose_file.clone();
+            let survey = Subject::compose(files, self.nodes_from.clone(), Vec::new(), &adapter, None);
             let subject = Builder::new_current_thread().enable_all().build()?.wait_for(survey);
             return subject.map_err(|error| Failure::Usage(error.to_string()));
         };
@@ -87,11 +82,8 @@ impl CheckAdapterArgs {
             return Err(Failure::Usage(format!("--workload: {name} has no write to check; name another")));
         }
         if !self.workload.is_empty() {
-            tables = self
-                .workload
-                .iter()
-                .map(|name| (*name, tables.get(name).cloned().unwrap_or_default()))
-                .collect();
+            let named = self.workload.iter();
+            tables = named.map(|name| (*name, tables.get(name).cloned().unwrap_or_default())).collect();
         }
         tables.retain(|name, _| adapter_check::has_writes(*name));
         if tables.is_empty() {

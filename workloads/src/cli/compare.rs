@@ -90,9 +90,7 @@ pub(super) fn compare_dirs(args: &CompareArgs) -> Result<u8, Failure> {
                     dir.display()
                 )));
             }
-            for reason in &results.invalid {
-                notes.push(format!("{}: INVALID: {reason}", dir.display()));
-            }
+            notes.extend(results.invalid.iter().map(|why| format!("{}: INVALID: {why}", dir.display())));
             runs.push(run);
         }
         systems.push((dirs.clone(), runs));
@@ -154,7 +152,6 @@ fn unlike(one: &BTreeMap<String, String>, other: &BTreeMap<String, String>) -> O
     Some(format!("--{} was {} and {}", flag_of(name), value(one), value(other)))
 }
 
-/// The rules for the comparison, if the values are valid.
 pub(super) fn rules(alpha: f64, effect_min: f64) -> Result<Rules, Failure> {
     if !(0.0005..=0.5).contains(&alpha) {
         return Err(Failure::Usage("--alpha: choose 0.0005 to 0.5".into()));
@@ -162,7 +159,6 @@ pub(super) fn rules(alpha: f64, effect_min: f64) -> Result<Rules, Failure> {
     Ok(Rules { alpha, effect_min, ..Rules::default() })
 }
 
-/// Prints comparisons.
 pub(super) fn tell(compared: &[Compared], notes: &[String], format: Format) -> Result<(), Failure> {
     match format {
         Format::Json => {
@@ -222,24 +218,14 @@ fn text(compared: &[Compared], notes: &[String]) -> String {
                 metric.verdict
             );
         }
-        let _ = writeln!(
-            out,
-            "{:<12}{:>12}{:>12}{:>29}",
-            "errors of", "before", "after", "interval of the change"
-        );
+        let _ = writeln!(out, "errors of         before       after       interval of the change");
         for errors in &one.errors {
-            let percent = |share: f64| format!("{:.2} %", 100.0 * share);
+            let [before, after] =
+                [errors.before, errors.after].map(|share| format!("{:.2} %", 100.0 * share));
             let (low, high) = errors.interval;
-            let _ = writeln!(
-                out,
-                "{:<12}{:>12}{:>12}{:>29}{:>23}  {}",
-                errors.operation,
-                percent(errors.before),
-                percent(errors.after),
-                format!("{:+.2} to {:+.2} points", 100.0 * low, 100.0 * high),
-                "",
-                errors.verdict
-            );
+            let change = format!("{:+.2} to {:+.2} points", 100.0 * low, 100.0 * high);
+            let ErrorComparison { operation, verdict, .. } = errors;
+            let _ = writeln!(out, "{operation:<12}{before:>12}{after:>12}{change:>29}{:23}  {verdict}", "");
         }
     }
     for note in notes {
@@ -255,19 +241,13 @@ impl Compared {
         (after, theirs): (String, &[Run]),
         rules: Rules,
     ) -> Compared {
-        Compared {
-            before,
-            after,
-            metrics: compare(ours, theirs, rules),
-            errors: compare_errors(ours, theirs, rules),
-        }
+        let metrics = compare(ours, theirs, rules);
+        Compared { before, after, metrics, errors: compare_errors(ours, theirs, rules) }
     }
 
     fn verdicts(&self) -> impl Iterator<Item = Verdict> {
-        self.metrics
-            .iter()
-            .map(|metric| metric.verdict)
-            .chain(self.errors.iter().map(|errors| errors.verdict))
+        let of_metrics = self.metrics.iter().map(|metric| metric.verdict);
+        of_metrics.chain(self.errors.iter().map(|errors| errors.verdict))
     }
 }
 
@@ -290,10 +270,8 @@ mod tests {
             pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
         };
         let one = config(&[("system", "assay"), ("rate", "1000"), ("workload", "put")]);
-        assert_eq!(
-            unlike(&one, &config(&[("system", "etcd:x"), ("rate", "1000"), ("workload", "put")])),
-            None
-        );
+        let etcd = config(&[("system", "etcd:x"), ("rate", "1000"), ("workload", "put")]);
+        assert_eq!(unlike(&one, &etcd), None);
         let other = config(&[("system", "assay"), ("clients", "9"), ("workload", "put")]);
         assert_eq!(unlike(&one, &other).as_deref(), Some("--clients was nothing and `9`"));
         let faster = config(&[("system", "assay"), ("rate", "2000"), ("workload", "put")]);

@@ -241,10 +241,8 @@ fn search(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
     let mut ticks = 0_u32;
     let report = search.run(|progress| {
         ticks += 1;
-        interrupt::reached(format!(
-            "no counter-example in {} states, to depth {}",
-            progress.distinct, progress.depth
-        ));
+        let Progress { distinct, depth, .. } = progress;
+        interrupt::reached(format!("no counter-example in {distinct} states, to depth {depth}"));
         // Every second at first, and then every ten seconds.
         if ticks <= 5 || ticks.is_multiple_of(10) {
             let _ = print(&progress_line(progress));
@@ -282,18 +280,15 @@ fn progress_line(progress: &Progress) -> String {
 fn report_text(report: &Report) -> String {
     let Report { progress, end, sometimes, mirrors, parts, .. } = report;
     let cpu = cpu_s();
+    let Progress { distinct, generated, depth, .. } = progress;
+    let end = match end {
+        End::Exhausted => "exhausted",
+        End::Broken => "broken",
+        End::Limit => "stopped at a limit; nothing is known of the rest",
+        End::TooManyMessages => "stopped",
+    };
     let mut text = format!(
-        "{}: {} distinct states ({} mirror images each at most), {} generated, depth {}\n",
-        match end {
-            End::Exhausted => "exhausted",
-            End::Broken => "broken",
-            End::Limit => "stopped at a limit; nothing is known of the rest",
-            End::TooManyMessages => "stopped",
-        },
-        progress.distinct,
-        mirrors,
-        progress.generated,
-        progress.depth
+        "{end}: {distinct} distinct states ({mirrors} mirror images each at most), {generated} generated, depth {depth}\n"
     );
     let _ = writeln!(
         text,
@@ -334,14 +329,10 @@ fn walk(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
         report.steps as f64 / cpu,
         sometimes_text(&report.sometimes)
     ))?;
-    match &report.counterexample {
-        Some((number, found)) => {
-            print(&format!("walk {number} of seed {}:\n", args.seed))?;
-            tell_counterexample(args, &walks.bounds, found)?;
-            Ok(ANOMALY)
-        }
-        None => Ok(0),
-    }
+    let Some((number, found)) = &report.counterexample else { return Ok(0) };
+    print(&format!("walk {number} of seed {}:\n", args.seed))?;
+    tell_counterexample(args, &walks.bounds, found)?;
+    Ok(ANOMALY)
 }
 
 fn tell_counterexample(args: &ModelArgs, bounds: &Bounds, found: &Counterexample) -> Result<(), Failure> {
@@ -392,16 +383,12 @@ fn replay(file: &Path, bounds: &Bounds) -> Result<u8, Failure> {
     script.keep_mutation(bounds);
     let (done, _) = script.play();
     print(&story(&script))?;
-    match done.last().and_then(|(_, replayed)| replayed.broken.as_ref()) {
-        Some(broken) => {
-            print(&format!("\n{broken}\n"))?;
-            Ok(ANOMALY)
-        }
-        None => {
-            print("\nevery property holds\n")?;
-            Ok(0)
-        }
+    if let Some(broken) = done.last().and_then(|(_, replayed)| replayed.broken.as_ref()) {
+        print(&format!("\n{broken}\n"))?;
+        return Ok(ANOMALY);
     }
+    print("\nevery property holds\n")?;
+    Ok(0)
 }
 
 fn with_stateright(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
@@ -427,27 +414,19 @@ fn with_stateright(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
         distinct as f64 / cpu,
         memory_mib()
     ))?;
-    match found {
-        Some(actions) => {
-            let mut replay = model::raft::Replay::new(&bounds);
-            let broken = actions.iter().find_map(|action| replay.step(action)?.broken);
-            let broken =
-                broken.ok_or_else(|| Failure::Unknown("its counterexample breaks nothing".into()))?;
-            tell_counterexample(args, &bounds, &Counterexample { actions, broken })?;
-            Ok(ANOMALY)
-        }
-        None => Ok(0),
-    }
+    let Some(actions) = found else { return Ok(0) };
+    let mut replay = model::raft::Replay::new(&bounds);
+    let broken = actions.iter().find_map(|action| replay.step(action)?.broken);
+    let broken = broken.ok_or_else(|| Failure::Unknown("its counterexample breaks nothing".into()))?;
+    tell_counterexample(args, &bounds, &Counterexample { actions, broken })?;
+    Ok(ANOMALY)
 }
 
 type Finished = (usize, usize, usize, Option<Vec<model::raft::Action>>);
 
 /// The counters, and the path to a violated property, if there is one.
 fn finish(checker: impl stateright::Checker<RaftModel>) -> Finished {
-    let broken = checker
-        .discoveries()
-        .into_iter()
-        .find(|(name, _)| model::raft::ALWAYS.contains(name))
-        .map(|(_, path)| path.into_actions());
+    let broken = checker.discoveries().into_iter().find(|(name, _)| model::raft::ALWAYS.contains(name));
+    let broken = broken.map(|(_, path)| path.into_actions());
     (checker.unique_state_count(), checker.state_count(), checker.max_depth(), broken)
 }

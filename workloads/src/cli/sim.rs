@@ -1,7 +1,8 @@
 //! `assay sim`: simulates clusters, one per seed.
 
 use super::{
-    Failure, UNKNOWN, interrupt, merge, print, rare::RareCounts, remote::RemoteArgs, workers::WorkerArgs,
+    ANOMALY, Failure, UNKNOWN, interrupt, merge, print, rare::RareCounts, remote::RemoteArgs,
+    workers::WorkerArgs,
 };
 use crate::{
     report::{Conclusion, Progress},
@@ -25,8 +26,6 @@ use std::{
     time::Instant,
 };
 
-/// Exit status for an anomaly.
-const ANOMALY: u8 = 1;
 /// Maximum number of reported failures, after which the simulation ends.
 const FAILURES_MAX: usize = 5;
 
@@ -93,7 +92,6 @@ fn simulated(name: &str) -> Result<WorkloadName, String> {
     })
 }
 
-/// A shard of the seeds.
 #[derive(Clone, Copy, Debug)]
 struct Shard {
     this: u64,
@@ -117,7 +115,6 @@ impl FromStr for Shard {
     }
 }
 
-/// The results of all seeds.
 #[derive(Default)]
 struct Total {
     seeds: u64,
@@ -168,7 +165,6 @@ fn plan_flags(args: &SimArgs) -> Vec<String> {
     flags.into_iter().flatten().flat_map(|(flag, value)| [flag.to_owned(), value]).collect()
 }
 
-/// The command that repeats the run.
 fn command(args: &SimArgs, seed: u64, less: &Less) -> String {
     let mut text = format!("assay sim --seed {seed}");
     for word in plan_flags(args) {
@@ -187,11 +183,9 @@ fn command(args: &SimArgs, seed: u64, less: &Less) -> String {
 
 fn one(args: &SimArgs, seed: u64) -> Result<u8, Failure> {
     let full = plan(args, seed);
-    if let Some(number) = args.without.iter().find(|number| !(1..=full.faults.len()).contains(number)) {
-        return Err(Failure::Usage(format!(
-            "--without {number}: seed {seed} has {} faults",
-            full.faults.len()
-        )));
+    let faults = full.faults.len();
+    if let Some(number) = args.without.iter().find(|number| !(1..=faults).contains(number)) {
+        return Err(Failure::Usage(format!("--without {number}: seed {seed} has {faults} faults")));
     }
     let less = Less { without: args.without.clone(), changes: args.changes.clone() };
     let plan = less.of(&full);
@@ -215,18 +209,14 @@ fn one(args: &SimArgs, seed: u64) -> Result<u8, Failure> {
         let names: Vec<&str> = reached.iter().map(|situation| situation.name()).collect();
         print(&format!("rare situations: {}\n", names.join(", ")))?;
     }
-    match &outcome.failure {
-        None => {
-            print("every promise is kept\n")?;
-            Ok(0)
-        }
-        Some(failure) => {
-            print(&format!("{}\n{failure}\n", outcome.diagram))?;
-            let less = shrink(&full, less, failure.finder());
-            print(&format!("{}\n", command(args, seed, &less)))?;
-            Ok(ANOMALY)
-        }
-    }
+    let Some(failure) = &outcome.failure else {
+        print("every promise is kept\n")?;
+        return Ok(0);
+    };
+    print(&format!("{}\n{failure}\n", outcome.diagram))?;
+    let less = shrink(&full, less, failure.finder());
+    print(&format!("{}\n", command(args, seed, &less)))?;
+    Ok(ANOMALY)
 }
 
 fn many(args: &SimArgs) -> Result<u8, Failure> {
@@ -257,14 +247,11 @@ fn many(args: &SimArgs) -> Result<u8, Failure> {
                     let mut total = total.lock().unwrap_or_else(PoisonError::into_inner);
                     total.add(seed, found);
                     total.rare.add(&RareCounts::of_seed(&reached));
-                    if total.failed.len() >= args.failures_max {
+                    let failed = total.failed.len();
+                    if failed >= args.failures_max {
                         over.store(true, Relaxed);
                     }
-                    progress.update(format!(
-                        "{} of {count} seeds, {} failed",
-                        total.seeds,
-                        total.failed.len()
-                    ));
+                    progress.update(format!("{} of {count} seeds, {failed} failed", total.seeds));
                 }
             });
         }
@@ -331,12 +318,8 @@ fn on_workers(args: &SimArgs, site: &Site) -> Result<u8, Failure> {
     let words = |worker: usize| {
         let (first, seeds, this) = (args.first, args.seeds, worker + 1);
         let mut words = plan_flags(args);
-        words.extend([
-            format!("--first={first}"),
-            format!("--seeds={seeds}"),
-            format!("--shard={this}/{count}"),
-        ]);
-        words.push("--failures-max=1".to_owned());
+        words.extend([format!("--first={first}"), format!("--seeds={seeds}")]);
+        words.extend([format!("--shard={this}/{count}"), "--failures-max=1".to_owned()]);
         words.extend(threads.map(|threads| format!("--threads={threads}")));
         words.extend(args.check_determinism.then(|| "--check-determinism".to_owned()));
         words

@@ -96,23 +96,13 @@ impl Mutant {
             .filter(|mutation| IN_MODEL.iter().all(|(_, known)| known != *mutation))
             .map(|mutation| Mutant::Core(*mutation))
             .partition(|mutant| mutant.is_of_membership());
-        let mut all = core;
-        all.extend(members);
-        let mut server: Vec<Mutant> = Plant::ALL
-            .iter()
-            .filter(|plant| plant.area() != Area::Raft)
-            .map(|plant| Mutant::Server(*plant))
-            .collect();
-        server.shared_sort_by_key(|mutant| mutant.area());
-        let (members, others): (Vec<Mutant>, Vec<Mutant>) =
-            server.into_iter().partition(|mutant| mutant.area() == "Membership");
-        all.extend(members);
-        all.extend(others);
-        all
+        let plants = Plant::ALL.iter().filter(|plant| plant.area() != Area::Raft);
+        let mut server: Vec<Mutant> = plants.map(|plant| Mutant::Server(*plant)).collect();
+        server.shared_sort_by_key(|mutant| (mutant.area() != "Membership", mutant.area()));
+        [core, members, server].concat()
     }
 }
 
-/// Mutants that violate no guarantee, and why.
 const EQUIVALENT: &[(&str, &str)] = &[
     (
         "commit-not-clamped",
@@ -150,7 +140,6 @@ pub(crate) fn elsewhere(name: &str) -> Option<&'static str> {
     ELSEWHERE.iter().find(|(known, _)| *known == name).map(|(_, by)| *by)
 }
 
-/// Why a mutant violates no guarantee; `None` if it does.
 pub(crate) fn equivalent(name: &str) -> Option<&'static str> {
     EQUIVALENT.iter().find(|(known, _)| *known == name).map(|(_, why)| *why)
 }

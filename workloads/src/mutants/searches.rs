@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use server::plant::{Area, Plant};
 use std::fmt;
 
-/// The limits of the searches for one mutant.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
     /// Seeds of each random search.
@@ -96,10 +95,8 @@ impl Cell {
     /// The inverse of [`Cell::text`], with rounded times.
     pub(super) fn parse(text: &str) -> Option<Cell> {
         let Some((numbers, by)) = text.split_once(" s: ") else {
-            return [0, 1]
-                .map(|tried| Cell { tried, found: None })
-                .into_iter()
-                .find(|cell| cell.text() == text);
+            let misses = [0, 1].map(|tried| Cell { tried, found: None });
+            return misses.into_iter().find(|cell| cell.text() == text);
         };
         let (counts, times) = numbers.split_once(", ").unwrap_or(("1/1", numbers));
         let (count, tried) = counts.split_once('/')?;
@@ -258,10 +255,8 @@ fn simulation(limits: &Limits, mutant: Mutant, seed: u64) -> Option<String> {
             }
         }
         // A check that could not decide is no finding.
-        sim::run(&plan, false)
-            .failure
-            .filter(sim::Failure::is_finding)
-            .map(|failure| failure.finder().to_string())
+        let finding = sim::run(&plan, false).failure.filter(sim::Failure::is_finding);
+        finding.map(|failure| failure.finder().to_string())
     })
 }
 

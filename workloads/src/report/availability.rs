@@ -90,10 +90,8 @@ impl Service {
 
     /// Availability over the whole load. `not_begun` operations were due but never got a free process.
     pub(crate) fn availability(&self, not_begun: u64) -> Availability {
-        Availability {
-            due: self.timeline.demands.len() as u64 + not_begun,
-            served: self.timeline.answers.len() as u64,
-        }
+        let due = self.timeline.demands.len() as u64 + not_begun;
+        Availability { due, served: self.timeline.answers.len() as u64 }
     }
 
     /// Number of operations that the store could have served if every second had been like its best one. This is less

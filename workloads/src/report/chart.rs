@@ -15,7 +15,6 @@ pub(super) struct Line<'a> {
     pub points: Vec<(f64, Option<f64>)>,
 }
 
-/// Maps values to heights.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Scale {
     Linear,
@@ -102,7 +101,6 @@ impl Axis {
     }
 }
 
-/// Marks of the horizontal axis.
 pub(super) fn ticks(end: f64) -> Vec<f64> {
     steps(end, MARKS)
 }
@@ -161,11 +159,8 @@ mod tests {
 
     #[test]
     fn a_gap_lifts_the_pen_and_nothing_is_no_number() {
-        let line = |values: Vec<_>| Line {
-            name: "ok",
-            class: "ok",
-            points: (0..).map(f64::from).zip(values).collect(),
-        };
+        let points = |values: Vec<_>| (0..).map(f64::from).zip(values).collect();
+        let line = |values| Line { name: "ok", class: "ok", points: points(values) };
         let axis = Axis::over(&[line(vec![Some(1.0)])], Scale::Linear);
         let drawn = path(&line(vec![Some(1.0), Some(1.0), None, Some(1.0)]), &axis);
         assert_eq!(drawn.matches('M').count(), 2, "{drawn}");

@@ -259,12 +259,7 @@ impl Shared {
             What::NemesisError { f, fault, error } => {
                 self.note(&format!("fault {fault}: {f} FAILED: {error}"));
             }
-            What::Invoke { .. }
-            | What::Ok { .. }
-            | What::Fail { .. }
-            | What::Info { .. }
-            | What::Observe { .. }
-            | What::Phase { .. } => {}
+            _no_fault => {}
         }
     }
 

@@ -364,13 +364,10 @@ impl Results {
 
     /// Every anomaly with the check that found it and the name of the workload, or "the run".
     pub fn anomalies(&self) -> impl Iterator<Item = (&str, &Check, &Anomaly)> {
-        let of_workloads = self
-            .workloads
-            .iter()
-            .flat_map(|workload| workload.checks.iter().map(|check| (workload.name.as_str(), check)));
-        let of_run = self.checks.iter().map(|check| ("the run", check));
+        let of_workloads = self.workloads.iter().map(|workload| (workload.name.as_str(), &workload.checks));
         of_workloads
-            .chain(of_run)
+            .chain([("the run", &self.checks)])
+            .flat_map(|(name, checks)| checks.iter().map(move |check| (name, check)))
             .flat_map(|(name, check)| check.anomalies.iter().map(move |anomaly| (name, check, anomaly)))
     }
 
@@ -388,13 +385,11 @@ impl Results {
 pub fn read(dir: &Path) -> io::Result<Results> {
     let path = dir.join(FILE);
     let text = text_file::read(&path)?;
-    let results: Results = serde_json::from_str(&text).map_err(|error| {
-        io::Error::new(io::ErrorKind::InvalidData, format!("{}: {error}", path.display()))
-    })?;
+    let invalid =
+        |why: String| io::Error::new(io::ErrorKind::InvalidData, format!("{}: {why}", path.display()));
+    let results: Results = serde_json::from_str(&text).map_err(|error| invalid(error.to_string()))?;
     if results.v != VERSION {
-        let text =
-            format!("{}: version {} of the format, this program knows {VERSION}", path.display(), results.v);
-        return Err(io::Error::new(io::ErrorKind::InvalidData, text));
+        return Err(invalid(format!("version {} of the format, this program knows {VERSION}", results.v)));
     }
     Ok(results)
 }

@@ -43,12 +43,8 @@ mod tests {
             ..WorkloadResult::default()
         };
         let impact = Impact { recovery_s: Some(1.0), ..Impact::default() };
-        let fault = FaultResult {
-            value: json!({ "nodes": ["n1"] }),
-            end_s: Some(1.0),
-            impact: Some(impact),
-            ..FaultResult::default()
-        };
+        let value = json!({ "nodes": ["n1"] });
+        let fault = FaultResult { value, end_s: Some(1.0), impact: Some(impact), ..FaultResult::default() };
         Results {
             v: VERSION,
             doubts: DoubtKind::ALL.map(|kind| Doubt::new(kind, "why")).into(),

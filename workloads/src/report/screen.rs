@@ -31,30 +31,20 @@ pub(crate) fn screen(results: &Results, dir: &Path, colour: bool) -> String {
 fn write(out: &mut String, results: &Results, dir: &Path, colour: bool) -> fmt::Result {
     let width =
         results.workloads.iter().map(|workload| workload.name.len()).fold("workload".len(), usize::max);
-    writeln!(
-        out,
-        "\n{:width$}{:>9}{:>7}{:>7}{:>9}{:>9}  verdict",
-        "workload", "ok", "fail", "info", "p50 ms", "p99 ms"
-    )?;
+    writeln!(out, "\n{:width$}       ok   fail   info   p50 ms   p99 ms  verdict", "workload")?;
     for workload in &results.workloads {
         let Counts { ok, fail, info } =
             workload.counts.values().copied().fold(Counts::default(), Counts::plus);
         let (name, time, verdict) = (&workload.name, workload.response, paint(workload.verdict, colour));
-        writeln!(
-            out,
-            "{name:width$}{ok:>9}{fail:>7}{info:>7}{:>9}{:>9}  {verdict}",
-            time.cell(time.p50_ms),
-            time.cell(time.p99_ms)
-        )?;
+        let [p50, p99] = [time.p50_ms, time.p99_ms].map(|ms| time.cell(ms));
+        writeln!(out, "{name:width$}{ok:>9}{fail:>7}{info:>7}{p50:>9}{p99:>9}  {verdict}")?;
     }
     write_faults(out, results)?;
     if let Some((workload, _, anomaly)) = results.clearest_anomaly() {
         writeln!(out, "\nANOMALY {} in {workload}\n  {}", anomaly.kind, anomaly.sentence)?;
-        anomaly
-            .text
-            .lines()
-            .take(WITNESS_LINES)
-            .try_for_each(|line| writeln!(out, "  {}", cut(line, LINE_CHARS)))?;
+        for line in anomaly.text.lines().take(WITNESS_LINES) {
+            writeln!(out, "  {}", cut(line, LINE_CHARS))?;
+        }
     }
     writeln!(out, "\n{}", verdict_line(results, colour))?;
     let more = match results.verdict {
@@ -102,10 +92,8 @@ fn write_faults(out: &mut String, results: &Results) -> fmt::Result {
 
 #[cfg(test)]
 mod tests {
-    use super::{
-        super::{Anomaly, Check, FaultResult, WorkloadResult},
-        *,
-    };
+    use super::*;
+    use crate::report::{Anomaly, Check, FaultResult, WorkloadResult};
 
     #[test]
     fn many_faults_and_anomalies_fit_one_screen() {

@@ -115,10 +115,8 @@ pub(super) struct Series {
 impl Series {
     /// A value of each bucket, at the time of its middle.
     pub(super) fn points(&self, value: impl Fn(&Bucket) -> Option<f64>) -> Vec<(f64, Option<f64>)> {
-        (0..)
-            .map(|index| (f64::from(index) + 0.5) * self.bucket_s)
-            .zip(self.buckets.iter().map(value))
-            .collect()
+        let middles = (0..).map(|index| (f64::from(index) + 0.5) * self.bucket_s);
+        middles.zip(self.buckets.iter().map(value)).collect()
     }
 }
 
@@ -141,23 +139,17 @@ pub(super) fn series(histories: &[&History]) -> Series {
     let operations = || histories.iter().flat_map(|history| history.operations());
     let end_ns = operations().filter_map(Operation::ended).map(|at| at.t).max().unwrap_or(0);
     let end_ms = end_ns / 1_000_000;
-    let width_ms = *WIDTHS_MS
-        .iter()
-        .find(|width| end_ms / **width < BUCKETS_MAX)
-        .unwrap_or(&WIDTHS_MS[WIDTHS_MS.len() - 1]);
+    let narrowest = WIDTHS_MS.iter().find(|width| end_ms / **width < BUCKETS_MAX);
+    let width_ms = *narrowest.unwrap_or(&WIDTHS_MS[WIDTHS_MS.len() - 1]);
     let bucket_of = |ns: u64| usize::try_from(ns / 1_000_000 / width_ms).unwrap_or(usize::MAX);
     let mut counts = vec![Counts::default(); bucket_of(end_ns) + 1];
     let mut latencies: Vec<Vec<u64>> = vec![Vec::new(); counts.len()];
     for operation in operations() {
         let Some(ended) = operation.ended() else { continue };
         let bucket = bucket_of(ended.t);
-        match &operation.outcome {
-            Outcome::Ok { .. } => {
-                counts[bucket].ok += 1;
-                latencies[bucket].push(ended.t.saturating_sub(operation.invoked.t));
-            }
-            Outcome::Fail { .. } => counts[bucket].fail += 1,
-            Outcome::Info { .. } => counts[bucket].info += 1,
+        count(operation, &mut counts[bucket]);
+        if operation.is_ok() {
+            latencies[bucket].push(ended.t.saturating_sub(operation.invoked.t));
         }
     }
     let mut buckets: Vec<Bucket> = counts

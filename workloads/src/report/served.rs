@@ -19,7 +19,6 @@ const FAULTS_MIN: f64 = 0.05;
 /// A shorter fault, in s, may be over before a new leader is elected, so it does not count for this minimum.
 const ELECTION_MAX_S: f64 = 2.5;
 
-/// Due and served operations during all faults that took effect.
 pub(super) fn during_faults(results: &Results) -> Availability {
     sum(results.faults.iter())
 }
@@ -53,10 +52,7 @@ pub(crate) fn too_little(results: &Results, possible: u64, is_rough: bool) -> Ve
     if is_rough {
         let low = share(results.availability).filter(|share| *share < ROUGH_LOAD_MIN);
         let remedy = "leave more time between faults, with --rough";
-        return low
-            .map(|share| doubt("in the whole run", share, ROUGH_LOAD_MIN, remedy))
-            .into_iter()
-            .collect();
+        return Vec::from_iter(low.map(|share| doubt("in the whole run", share, ROUGH_LOAD_MIN, remedy)));
     }
     let mut doubts = Vec::new();
     let members = results.nodes.len();
@@ -74,27 +70,20 @@ pub(crate) fn too_little(results: &Results, possible: u64, is_rough: bool) -> Ve
         }
     }
     if let Some(share) = share(whole).filter(|share| *share < LOAD_MIN) {
-        doubts.push(doubt(
-            "in the whole run",
-            share,
-            LOAD_MIN,
-            if results.faults.is_empty() {
-                "the errors of the workloads tell why"
-            } else {
-                "leave the store more time between faults: name fewer --faults, or use --fault-time 1s"
-            },
-        ));
+        let remedy = if results.faults.is_empty() {
+            "the errors of the workloads tell why"
+        } else {
+            "leave the store more time between faults: name fewer --faults, or use --fault-time 1s"
+        };
+        doubts.push(doubt("in the whole run", share, LOAD_MIN, remedy));
     }
     let is_long =
         |fault: &&FaultResult| fault.end_s.is_none_or(|end_s| end_s - fault.start_s > ELECTION_MAX_S);
     let survivable = results.faults.iter().filter(|fault| leaves_majority(fault, members)).filter(is_long);
     if let Some(share) = share(sum(survivable)).filter(|share| *share < FAULTS_MIN) {
         let what = "during faults that left a majority";
-        let longest_s = results
-            .faults
-            .iter()
-            .filter_map(|fault| Some(fault.end_s? - fault.start_s))
-            .fold(ELECTION_MAX_S, f64::max);
+        let lengths_s = results.faults.iter().filter_map(|fault| Some(fault.end_s? - fault.start_s));
+        let longest_s = lengths_s.fold(ELECTION_MAX_S, f64::max);
         let remedy = format!(
             "if a failover takes more than {longest_s:.0} s, use --fault-time {:.0}s; if the store has none, use --fault-time 1s",
             longest_s * 4.0
@@ -142,10 +131,8 @@ mod tests {
         ] {
             let found = too_little(&results, 1000, false);
             assert_eq!(found.len(), doubts.len(), "{found:?}");
-            assert!(
-                found.iter().zip(doubts).all(|(doubt, text)| doubt.sentence.starts_with(text)),
-                "{found:?}"
-            );
+            let agree = found.iter().zip(doubts).all(|(doubt, text)| doubt.sentence.starts_with(text));
+            assert!(agree, "{found:?}");
         }
         // The rate is three times the throughput.
         assert!(too_little(&run(312, vec![]), 333, false).is_empty());

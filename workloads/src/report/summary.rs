@@ -6,6 +6,7 @@ use super::{
     progress::describe,
     proof::proof_text,
     results::{Check, Conclusion, FaultResult, Results, WorkloadResult},
+    text::outcomes,
 };
 use std::fmt::{self, Write as _};
 
@@ -35,20 +36,15 @@ fn write(out: &mut String, results: &Results) -> fmt::Result {
     let run = &results.run;
     writeln!(out, "## Assay: {} {}\n", mark(results.verdict), results.verdict)?;
     writeln!(out, "{}\n", escape(&results.sentence()))?;
-    let total = results.total();
     writeln!(
         out,
-        "{} on {}, {} nodes, seed {}, {:.1} s: {} operations ({} ok, {} fail, {} info), {} of {} faults proved, \
-         availability {}\n",
+        "{} on {}, {} nodes, seed {}, {:.1} s: {}, {} of {} faults proved, availability {}\n",
         escape(&run.system),
         escape(&run.cluster),
         results.nodes.len(),
         run.seed,
         run.duration_s,
-        total.total(),
-        total.ok,
-        total.fail,
-        total.info,
+        outcomes(results.total()),
         results.faults.iter().filter(|fault| fault.is_proved()).count(),
         results.faults.len(),
         percent(results.availability.share()),
@@ -83,11 +79,9 @@ fn checks(out: &mut String, results: &Results) -> fmt::Result {
     writeln!(out, "| workload | check | verdict | why | ok | fail | info | p50 ms | p99 ms |")?;
     writeln!(out, "|---|---|---|---|--:|--:|--:|--:|--:|")?;
     for workload in &results.workloads {
-        workload
-            .checks
-            .iter()
-            .enumerate()
-            .try_for_each(|(n, check)| row(out, (n == 0).then_some(workload), check))?;
+        for (n, check) in workload.checks.iter().enumerate() {
+            row(out, (n == 0).then_some(workload), check)?;
+        }
     }
     results.checks.iter().try_for_each(|check| row(out, None, check))?;
     writeln!(out)
@@ -98,15 +92,8 @@ fn row(out: &mut String, workload: Option<&WorkloadResult>, check: &Check) -> fm
     let name = workload.map_or("", |workload| workload.name.as_str());
     let sentences = check.anomalies.iter().map(|anomaly| anomaly.kind.as_str());
     let why: Vec<&str> = sentences.chain(check.reasons.iter().map(String::as_str)).collect();
-    write!(
-        out,
-        "| {} | {} | {} {} | {} |",
-        escape(name),
-        escape(&check.name),
-        mark(check.verdict),
-        check.verdict,
-        escape(&why.join("; "))
-    )?;
+    let [name, check_name, why] = [name, check.name.as_str(), why.join("; ").as_str()].map(escape);
+    write!(out, "| {name} | {check_name} | {} {} | {why} |", mark(check.verdict), check.verdict)?;
     let Some(workload) = workload else { return writeln!(out, " | | | | |") };
     let sum = workload.counts.values().fold(super::Counts::default(), |sum, counts| sum.plus(*counts));
     let p = workload.response;
@@ -163,10 +150,7 @@ pub(crate) fn escape(text: &str) -> String {
             '&' => out.push_str("&amp;"),
             '<' => out.push_str("&lt;"),
             '>' => out.push_str("&gt;"),
-            '\\' | '`' | '*' | '_' | '[' | ']' | '|' | '#' | '~' => {
-                out.push('\\');
-                out.push(letter);
-            }
+            '\\' | '`' | '*' | '_' | '[' | ']' | '|' | '#' | '~' => out.extend(['\\', letter]),
             '\n' | '\r' => out.push(' '),
             letter => out.push(letter),
         }
@@ -196,12 +180,9 @@ mod tests {
             text: "```\nnot a fence".into(),
             ..Anomaly::default()
         };
-        let check = Check {
-            name: "order".into(),
-            verdict: Conclusion::Anomaly,
-            anomalies: vec![anomaly],
-            ..Check::default()
-        };
+        let anomalies = vec![anomaly];
+        let check =
+            Check { name: "order".into(), verdict: Conclusion::Anomaly, anomalies, ..Check::default() };
         let workload = WorkloadResult { name: "register".into(), checks: vec![check], ..Default::default() };
         let results = Results {
             verdict: Conclusion::Anomaly,

@@ -8,7 +8,7 @@ use super::{
     losses,
     progress::describe,
     proof::proof_text,
-    results::{Anomaly, Check, Conclusion, FaultResult, Results, WorkloadResult},
+    results::{Anomaly, Check, Conclusion, Counts, FaultResult, Results, Run, WorkloadResult},
     served::during_faults,
     summary::percent,
 };
@@ -74,13 +74,10 @@ fn write(out: &mut String, results: &Results, dir: &Path, colour: bool) -> fmt::
     if results.availability.due > 0 {
         let Availability { due, served } = results.availability;
         let faults = during_faults(results).share();
-        writeln!(
-            out,
-            "  available to {} of {due} operations that were due: {}{}",
-            served,
-            percent(results.availability.share()),
-            faults.map_or(String::new(), |share| format!("; during faults: {}", percent(Some(share))))
-        )?;
+        let faults =
+            faults.map_or(String::new(), |share| format!("; during faults: {}", percent(Some(share))));
+        let share = percent(results.availability.share());
+        writeln!(out, "  available to {served} of {due} operations that were due: {share}{faults}")?;
     }
     writeln!(out, "\nreport    {}", dir.join("report.html").display())?;
     writeln!(out, "results   {}", dir.join("results.json").display())?;
@@ -91,19 +88,15 @@ fn write(out: &mut String, results: &Results, dir: &Path, colour: bool) -> fmt::
 }
 
 pub(super) fn verdict_line(results: &Results, colour: bool) -> String {
-    let total = results.total();
-    format!(
-        "{}  {} operations ({} ok, {} fail, {} info), {} faults, {} on {}, {:.1} s",
-        paint(results.verdict, colour),
-        total.total(),
-        total.ok,
-        total.fail,
-        total.info,
-        results.faults.iter().filter(|fault| fault.is_proved()).count(),
-        results.run.system,
-        results.run.cluster,
-        results.run.duration_s
-    )
+    let verdict = paint(results.verdict, colour);
+    let total = outcomes(results.total());
+    let Run { system, cluster, duration_s, .. } = &results.run;
+    let proved = results.faults.iter().filter(|fault| fault.is_proved()).count();
+    format!("{verdict}  {total}, {proved} faults, {system} on {cluster}, {duration_s:.1} s")
+}
+
+pub(super) fn outcomes(counts: Counts) -> String {
+    format!("{} operations ({} ok, {} fail, {} info)", counts.total(), counts.ok, counts.fail, counts.info)
 }
 
 /// The reasons for the verdict, the decisive one first.
@@ -123,11 +116,7 @@ pub(super) fn reasons(results: &Results) -> Vec<String> {
 fn write_workload(out: &mut String, workload: &WorkloadResult, colour: bool) -> fmt::Result {
     writeln!(out, "\n{}  {}", workload.name, paint(workload.verdict, colour))?;
     let width = workload.counts.keys().map(String::len).fold(10, usize::max).min(30);
-    writeln!(
-        out,
-        "  {:<width$}{:>8}{:>8}{:>8}   {:>9}{:>9}{:>9}{:>9} ms",
-        "", "ok", "fail", "info", "p50", "p90", "p99", "max"
-    )?;
+    writeln!(out, "  {:width$}      ok    fail    info         p50      p90      p99      max ms", "")?;
     for (f, counts) in &workload.counts {
         let latency = workload.service.get(f).copied().unwrap_or_default();
         write!(out, "  {f:<width$}{:>8}{:>8}{:>8}", counts.ok, counts.fail, counts.info)?;
@@ -164,11 +153,7 @@ fn write_faults(out: &mut String, faults: &[FaultResult]) -> fmt::Result {
         return Ok(());
     }
     writeln!(out, "\nfaults")?;
-    writeln!(
-        out,
-        "  {:>8} {:>8}  {:<FAULT_WIDTH$} {:>9} {:>9} {:>9}",
-        "at", "lasted", "", "served", "outage", "recovery"
-    )?;
+    writeln!(out, "        at   lasted  {:FAULT_WIDTH$}    served    outage  recovery", "")?;
     let seconds = |s: Option<f64>| s.map_or("-".to_string(), |s| format!("{s:.1} s"));
     for fault in faults {
         let impact = fault.impact;
@@ -229,7 +214,6 @@ pub(crate) fn paint(verdict: Conclusion, colour: bool) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::results::{Counts, Run};
     use super::*;
     use serde_json::json;
 

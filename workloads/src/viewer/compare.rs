@@ -83,11 +83,8 @@ fn numbers(a: &Results, b: &Results) -> Vec<(String, &'static str, Pair)> {
     for (f, of_a) in &faults_a {
         let of_b = faults_b.get(f);
         rows.push((format!("{f}: outage, median"), "s", (of_a.outage_s, of_b.and_then(|of| of.outage_s))));
-        rows.push((
-            format!("{f}: recovery, median"),
-            "s",
-            (of_a.recovery_s, of_b.and_then(|of| of.recovery_s)),
-        ));
+        let recovery = (of_a.recovery_s, of_b.and_then(|of| of.recovery_s));
+        rows.push((format!("{f}: recovery, median"), "s", recovery));
     }
     rows
 }

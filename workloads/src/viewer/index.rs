@@ -27,17 +27,9 @@ impl Filter {
             return false;
         }
         let seed = run.seed.map(|seed| format!("seed {seed}")).unwrap_or_default();
-        let said = [
-            &run.path,
-            &run.system,
-            &run.cluster,
-            &run.sentence,
-            &run.started,
-            &seed,
-            &run.workloads.join(" "),
-        ]
-        .map(|text| text.to_lowercase())
-        .join("\n");
+        let workloads = run.workloads.join(" ");
+        let texts = [&run.path, &run.system, &run.cluster, &run.sentence, &run.started, &seed, &workloads];
+        let said = texts.map(|text| text.to_lowercase()).join("\n");
         self.q.to_lowercase().split_whitespace().all(|word| said.contains(word))
     }
 }
@@ -230,10 +222,8 @@ mod tests {
         assert_eq!(shown("", "STALE etcd"), ["all/2"]);
         assert_eq!(shown("valid", "stale"), Vec::<String>::new());
         let page = index(&runs, &Filter::default());
-        assert!(
-            page.contains("stale-read &lt;in&gt; kv") && page.contains("/files/all/2/report.html"),
-            "{page}"
-        );
+        assert!(page.contains("stale-read &lt;in&gt; kv"), "{page}");
+        assert!(page.contains("/files/all/2/report.html"), "{page}");
     }
 
     #[test]

@@ -16,7 +16,7 @@ const DEPTH_MAX: usize = 5;
 /// Maximum number of listed runs. Older ones are still available as files.
 pub(super) const RUNS_MAX: usize = 5000;
 
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub(super) struct RunSummary {
     /// Its folder relative to the store, separated by `/`.
     pub path: String,
@@ -56,21 +56,7 @@ impl RunSummary {
     }
 
     fn without_results(path: String, why: String) -> RunSummary {
-        RunSummary {
-            path,
-            verdict: None,
-            sentence: why,
-            started: String::new(),
-            duration_s: 0.0,
-            system: String::new(),
-            cluster: String::new(),
-            nodes: 0,
-            workloads: Vec::new(),
-            faults: 0,
-            operations: 0,
-            availability: None,
-            seed: None,
-        }
+        RunSummary { path, sentence: why, ..RunSummary::default() }
     }
 }
 

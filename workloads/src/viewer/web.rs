@@ -162,17 +162,11 @@ mod tests {
 
     #[test]
     fn only_this_host_is_this_host() {
-        for (host, is) in [
-            ("localhost:8080", true),
-            ("127.0.0.1:8080", true),
-            ("127.0.0.1", true),
-            ("[::1]:8080", true),
-            ("evil.example:8080", false),
-            ("localhost.evil.example", false),
-            ("10.0.0.1:8080", false),
-            ("", false),
-        ] {
-            assert_eq!(is_this_host(host), is, "{host}");
+        for host in ["localhost:8080", "127.0.0.1:8080", "127.0.0.1", "[::1]:8080"] {
+            assert!(is_this_host(host), "{host}");
+        }
+        for host in ["evil.example:8080", "localhost.evil.example", "10.0.0.1:8080", ""] {
+            assert!(!is_this_host(host), "{host}");
         }
     }
 }

@@ -143,17 +143,7 @@ impl Named {
             Named::Deep => deep,
             // These and the following bounds contain only the necessary actions; others would only make interesting
             // walks rarer.
-            Named::Churn => Bounds {
-                puts: 0,
-                reads: 0,
-                crashes: 0,
-                snapshots: 0,
-                transfers: 0,
-                beats: 0,
-                slow_disk: false,
-                batches: false,
-                ..deep
-            },
+            Named::Churn => Bounds { terms: 5, puts: 0, reads: 0, window: 0, batches: false, ..smoke },
             Named::Members => Bounds { reconfigs: 3, transfers: 0, ..deep },
             Named::Growing => Bounds { learners: 2, reconfigs: 3, transfers: 0, ..deep },
             Named::Five => Bounds { nodes: 5, puts: 2, transfers: 0, ..deep },
@@ -161,14 +151,11 @@ impl Named {
                 nodes: 5,
                 learners: 2,
                 terms: 3,
-                puts: 1,
                 reads: 0,
-                crashes: 0,
-                snapshots: 0,
                 reconfigs: 1,
-                transfers: 0,
-                slow_disk: false,
-                ..deep
+                beats: 1,
+                window: 0,
+                ..smoke
             },
         }
     }
@@ -228,26 +215,13 @@ impl Bounds {
 
     /// Returns the bounds as command-line options.
     pub fn flags(&self) -> String {
+        let Bounds { nodes, learners, terms, log, puts, reads, crashes, snapshots, reconfigs, .. } = self;
+        let Bounds { transfers, beats, window, slow_disk, unheard, late, pre_vote, batches, .. } = self;
         let mut text = format!(
-            "--nodes {} --learners {} --terms {} --log {} --puts {} --reads {} --crashes {} --snapshots {} --reconfigs {} \
-             --transfers {} --beats {} --window {} --slow-disk {} --unheard {} --late {} --pre-vote {} --batches {}",
-            self.nodes,
-            self.learners,
-            self.terms,
-            self.log,
-            self.puts,
-            self.reads,
-            self.crashes,
-            self.snapshots,
-            self.reconfigs,
-            self.transfers,
-            self.beats,
-            self.window,
-            self.slow_disk,
-            self.unheard,
-            self.late,
-            self.pre_vote,
-            self.batches,
+            "--nodes {nodes} --learners {learners} --terms {terms} --log {log} --puts {puts} --reads {reads} \
+             --crashes {crashes} --snapshots {snapshots} --reconfigs {reconfigs} --transfers {transfers} \
+             --beats {beats} --window {window} --slow-disk {slow_disk} --unheard {unheard} --late {late} \
+             --pre-vote {pre_vote} --batches {batches}"
         );
         #[cfg(feature = "plant")]
         if let Some(mutation) = self.mutation {

@@ -24,7 +24,6 @@ pub(super) struct ActResult {
     /// Start and number of the messages to members of the model, stored as [`Act::Receive`].
     sent: (u32, u16),
     pub(super) log_or_role_changed: bool,
-    /// Whether messages to the node may have become dead.
     pub(super) may_kill_messages: bool,
 }
 
@@ -134,7 +133,6 @@ impl<'a> WorkerCache<'a> {
         }
     }
 
-    /// Loads all parts of a state that are missing.
     pub(super) fn load(&mut self, nodes: &[u32], observer: u32, network: &[u32]) {
         self.load_node(nodes.iter().copied().max().unwrap_or_default());
         self.load_observer(observer);
@@ -272,11 +270,8 @@ impl<'a> WorkerCache<'a> {
                 let mut next = self.observer.value(observer).clone();
                 let id = NodeId(at as u64 + 1);
                 let (marks, broken) = next.record(id, &self.effects[done.effects as usize]);
-                let absorbed = Absorbed {
-                    observer: self.observer_number(next),
-                    broken: self.broken_number(broken),
-                    marks,
-                };
+                let next = self.observer_number(next);
+                let absorbed = Absorbed { observer: next, broken: self.broken_number(broken), marks };
                 self.absorbed.insert(key, absorbed);
                 absorbed
             }

@@ -117,13 +117,9 @@ fn hash_of(sums: &Hashes) -> u64 {
 impl ClusterState {
     pub(super) fn first(cache: &mut WorkerCache<'_>) -> ClusterState {
         let bounds = cache.tables.bounds.clone();
-        let nodes = (1..=bounds.nodes).map(|id| cache.node_number(Node::new(NodeId(id), &bounds)));
-        ClusterState {
-            nodes: nodes.collect(),
-            observer: cache.observer_number(ObserverState::new(bounds.reads)),
-            used: 0,
-            network: Vec::new(),
-        }
+        let nodes = (1..=bounds.nodes).map(|id| cache.node_number(Node::new(NodeId(id), &bounds))).collect();
+        let observer = cache.observer_number(ObserverState::new(bounds.reads));
+        ClusterState { nodes, observer, used: 0, network: Vec::new() }
     }
 
     fn sums(&self, cache: &WorkerCache<'_>) -> Hashes {
@@ -146,7 +142,6 @@ impl ClusterState {
         hash_of(&self.sums(cache))
     }
 
-    /// Lists the possible acts, each with the index of its node.
     pub(super) fn acts(&self, cache: &mut WorkerCache<'_>, acts: &mut Vec<(u8, u32)>) {
         acts.clear();
         acts.extend(self.network.iter().map(|message| (cache.header(*message).to, *message)));
@@ -155,7 +150,6 @@ impl ClusterState {
         }
     }
 
-    /// Calls `show` with every successor.
     pub(super) fn expand(
         &self,
         cache: &mut WorkerCache<'_>,
@@ -308,7 +302,6 @@ impl ClusterState {
         changed
     }
 
-    /// Returns the cluster-wide property that a step violated, if any.
     fn violation_after(
         &self,
         cache: &mut WorkerCache<'_>,

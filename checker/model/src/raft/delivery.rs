@@ -31,7 +31,6 @@ impl ReceiverState {
 /// The role in which a receiver handles a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum HandledBy {
-    /// Every receiver handles it.
     Always,
     ByCandidate,
     ByLeader,

@@ -61,14 +61,8 @@ impl Node {
     pub(super) fn new(id: NodeId, bounds: &Bounds) -> Node {
         let durable = Durable::bootstrap(bounds.membership());
         let raft = start(id, &durable, bounds).expect("a bootstrap image is a valid start");
-        Node {
-            raft,
-            durable,
-            unsaved: VecDeque::new(),
-            applied: LogIndex::ZERO,
-            puts: Vec::new(),
-            reads: Vec::new(),
-        }
+        let unsaved = VecDeque::new();
+        Node { raft, durable, unsaved, applied: LogIndex::ZERO, puts: Vec::new(), reads: Vec::new() }
     }
 
     /// Returns the result of an act; `None` if the node rejects it. With `slow`, writes wait for [`Act::Persist`].
@@ -240,19 +234,16 @@ impl Execution<'_> {
     }
 
     fn step(&mut self, input: Input) -> bool {
-        match self.node.raft.step(input) {
-            Ok(()) => {}
-            Err(StepError::TwoLeaders { .. }) => {
-                self.effects.push(Effect::Broke(PropertyViolation::ElectionSafety))
-            }
-            Err(StepError::LogLost { .. }) => {
-                self.effects.push(Effect::Broke(PropertyViolation::DurableBeforeSent))
-            }
+        let violation = match self.node.raft.step(input) {
+            Ok(()) => None,
+            Err(StepError::TwoLeaders { .. }) => Some(PropertyViolation::ElectionSafety),
+            Err(StepError::LogLost { .. }) => Some(PropertyViolation::DurableBeforeSent),
             Err(StepError::Malformed { from, why }) => {
-                self.effects.push(Effect::Broke(PropertyViolation::Senseless(format!("{from}: {why}"))));
+                Some(PropertyViolation::Senseless(format!("{from}: {why}")))
             }
             Err(_) => return false,
-        }
+        };
+        self.effects.extend(violation.map(Effect::Broke));
         self.process_output();
         true
     }
@@ -386,14 +377,11 @@ pub(super) fn logs_match(left: &Raft, right: &Raft) -> bool {
     let mut index = left.last_index().min(right.last_index());
     let mut agree = false;
     while index > first {
-        match (left.get(index), right.get(index)) {
-            (Some(a), Some(b)) if agree || a.term == b.term => {
-                if a != b {
-                    return false;
-                }
-                agree = true;
+        if let (Some(a), Some(b)) = (left.get(index), right.get(index)) {
+            agree |= a.term == b.term;
+            if agree && a != b {
+                return false;
             }
-            _ => {}
         }
         index = LogIndex(index.0 - 1);
     }

@@ -86,14 +86,8 @@ impl ObserverState {
                     let count = usize::try_from(applied.0).expect("short logs").min(held.len());
                     let value = value_of(self.committed[..count].iter().map(|known| &known.entry));
                     self.returned(*client, RegisterRet::ReadOk(value), 1);
-                    (
-                        if self.first_led.is_none_or(|first| *term > first) {
-                            mark::READ_BY_NEW_LEADER
-                        } else {
-                            0
-                        },
-                        None,
-                    )
+                    let is_new_leader = self.first_led.is_none_or(|first| *term > first);
+                    (if is_new_leader { mark::READ_BY_NEW_LEADER } else { 0 }, None)
                 }
                 Effect::Broke(fault) => (0, Some(fault.clone())),
             };

@@ -15,17 +15,13 @@
 
 use super::{Act, Action, Bounds, Counterexample, Named, Reconfiguration, Replay, Replayed};
 use raft::{MembershipChange, NodeId};
-use std::{
-    collections::BTreeSet,
-    fmt::{self, Write as _},
-};
+use std::{collections::BTreeSet, fmt};
 
 /// A parsed script.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Script {
     /// Bounds that allow its actions.
     pub bounds: Bounds,
-    /// Its commands. Messages are referred to by link and number.
     commands: Vec<Command>,
 }
 
@@ -68,11 +64,8 @@ impl Script {
         );
         let batches = if bounds.batches { "" } else { " append_bytes=1" };
         let learners = if bounds.learners == 0 { String::new() } else { learners_of(bounds) };
-        let _ = writeln!(
-            text,
-            "cluster nodes={}{learners} pre_vote={} check_quorum=false{batches}",
-            bounds.nodes, bounds.pre_vote
-        );
+        let Bounds { nodes, pre_vote, .. } = bounds;
+        text += &format!("cluster nodes={nodes}{learners} pre_vote={pre_vote} check_quorum=false{batches}\n");
         let slow = bounds.slow_disk && bounds.crashes > 0;
         if slow {
             (1..=bounds.nodes).for_each(|id| text += &format!("hold {id} sync=true\n"));
@@ -242,7 +235,6 @@ fn step(replay: &mut Replay, action: Action) -> Option<(Action, Replayed)> {
     replay.step(&action).map(|replayed| (action, replayed))
 }
 
-/// Formats the initial learners as in a golden script.
 fn learners_of(bounds: &Bounds) -> String {
     let ids: Vec<String> = bounds.membership().learners.iter().map(|id| id.0.to_string()).collect();
     format!(" learners=\"{}\"", ids.join(","))
@@ -287,10 +279,8 @@ fn line_of(replay: &Replay, action: &Action) -> String {
         Act::Reconfigure(Reconfiguration::Add(node)) => format!("change {id} voters={}\n", node.0),
         Act::Reconfigure(Reconfiguration::Demote(node)) => format!("change {id} learners={}\n", node.0),
         Act::Reconfigure(Reconfiguration::Exchange { leave, join }) => {
-            format!(
-                "change {id} voters=\"{},{}\" remove=\"{},{}\"\n",
-                join[0].0, join[1].0, leave[0].0, leave[1].0
-            )
+            let [join, leave] = [join, leave].map(|[one, other]| format!("{},{}", one.0, other.0));
+            format!("change {id} voters=\"{join}\" remove=\"{leave}\"\n")
         }
         Act::Transfer(to) => format!("transfer {id} {}\n", to.0),
         Act::Beat => format!("tick {id}\n"),

@@ -144,7 +144,6 @@ struct Block {
 /// Maximum size of a block of states, in words.
 const BLOCK_WORDS: usize = 1 << 16;
 
-/// Appends a state as words.
 fn write(words: &mut Vec<u32>, hash: u64, parts: &Parts<'_>) {
     let begin = words.len();
     words.extend([hash as u32, (hash >> 32) as u32]);
@@ -197,7 +196,6 @@ impl Found {
         self.hashes.push((hash, before, self.words.len()));
     }
 
-    /// Moves the new states to `out` and drops the known ones.
     fn keep_new(&mut self, visited: &Visited, out: &mut Block) {
         black_box(visited.touch(self.hashes.iter().map(|(hash, _, _)| *hash)));
         let mut begin = 0;
@@ -298,6 +296,10 @@ impl<'a> Run<'a> {
     }
 
     fn work(&self, queue: &Mutex<Vec<Block>>, next: &Mutex<Vec<Block>>, cache: &mut WorkerCache<'_>) {
+        let hand_on = |block: Block| {
+            self.waiting.fetch_add(block.states as u64, Relaxed);
+            next.lock().unwrap_or_else(PoisonError::into_inner).push(block);
+        };
         let mut out = Block::default();
         let mut buffers = Buffers::default();
         let mut cluster = ClusterState::default();
@@ -305,27 +307,15 @@ impl<'a> Run<'a> {
             let Some(mut block) = queue.lock().unwrap_or_else(PoisonError::into_inner).pop() else { break };
             let states = block.states;
             if self.search.depth_first {
-                out = block;
-                self.search_depth_first(&mut out, &mut cluster, &mut buffers, cache);
+                self.search_depth_first(&mut block, &mut cluster, &mut buffers, cache);
                 return;
             }
-            self.take_block(
-                &mut block,
-                &mut cluster,
-                &mut buffers,
-                cache,
-                |full| {
-                    self.waiting.fetch_add(full.states as u64, Relaxed);
-                    next.lock().unwrap_or_else(PoisonError::into_inner).push(full);
-                },
-                &mut out,
-            );
+            self.take_block(&mut block, &mut cluster, &mut buffers, cache, hand_on, &mut out);
             let _ = self.waiting.fetch_update(Relaxed, Relaxed, |n| Some(n.saturating_sub(states as u64)));
             self.after_block();
         }
         if !out.words.is_empty() {
-            self.waiting.fetch_add(out.states as u64, Relaxed);
-            next.lock().unwrap_or_else(PoisonError::into_inner).push(out);
+            hand_on(out);
         }
     }
 
@@ -355,7 +345,6 @@ impl<'a> Run<'a> {
         found.keep_new(&visited, out);
     }
 
-    /// Searches depth first: always expands the newest state.
     fn search_depth_first(
         &self,
         stack: &mut Block,

@@ -155,11 +155,8 @@ impl Model for RaftModel {
         let mut observer = ObserverState::clone(&state.observer);
         let (marks, broken) = observer.record(action.node, &effects);
         let others = state.nodes.iter().enumerate().filter(|(other, _)| *other != at);
-        observer.forget(
-            others
-                .map(|(_, node)| ReceiverState::of(node).lowest_term())
-                .fold(ReceiverState::of(&node).lowest_term(), Ord::min),
-        );
+        let terms = others.map(|(_, node)| ReceiverState::of(node).lowest_term());
+        observer.forget(terms.fold(ReceiverState::of(&node).lowest_term(), Ord::min));
         let mut next = State {
             nodes: state.nodes.clone(),
             network: state.network.clone(),
@@ -172,11 +169,8 @@ impl Model for RaftModel {
         let receiver_states: Vec<ReceiverState> =
             next.nodes.iter().map(|node| ReceiverState::of(node)).collect();
         let dead = |message: &Message| {
-            has_no_effect(
-                MessageHeader::of_message(message),
-                receiver_states[position(message.to)],
-                self.bounds.late,
-            )
+            let receiver = receiver_states[position(message.to)];
+            has_no_effect(MessageHeader::of_message(message), receiver, self.bounds.late)
         };
         next.network.retain(|message| !dead(message));
         next.send(sent, &self.bounds);
@@ -224,9 +218,7 @@ impl State {
         if others.any(|(_, other)| !logs_match(&acting.raft, &other.raft)) {
             return Some(PropertyViolation::LogMatching);
         }
-        self.nodes
-            .iter()
-            .any(|node| self.observer.is_incomplete_leader(node))
-            .then_some(PropertyViolation::LeaderCompleteness)
+        let is_incomplete = self.nodes.iter().any(|node| self.observer.is_incomplete_leader(node));
+        is_incomplete.then_some(PropertyViolation::LeaderCompleteness)
     }
 }

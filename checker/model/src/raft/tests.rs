@@ -93,14 +93,8 @@ fn after(
 
 #[test]
 fn walks_do_not_depend_on_the_number_of_threads() {
-    let walks = Walks {
-        bounds: Named::Deep.bounds(),
-        seed: 7,
-        steps_max: 60,
-        walks_max: 300,
-        time_max: None,
-        threads: 1,
-    };
+    let bounds = Named::Deep.bounds();
+    let walks = Walks { bounds, seed: 7, steps_max: 60, walks_max: 300, time_max: None, threads: 1 };
     let (one, two) = (walks.run(), Walks { threads: 2, ..walks.clone() }.run());
     assert_eq!((one.walks, one.steps), (two.walks, two.steps));
     assert!(one.counterexample.is_none(), "{:?}", one.counterexample);
@@ -142,17 +136,9 @@ mod plants {
     use raft::Mutation;
 
     fn walk(named: Named, mutation: Mutation) -> Option<(Bounds, Counterexample)> {
-        let mut bounds = named.bounds();
-        bounds.mutation = Some(mutation);
-        let walks = Walks {
-            bounds: bounds.clone(),
-            seed: 1,
-            steps_max: 120,
-            walks_max: 200_000,
-            time_max: None,
-            threads: 2,
-        };
-        walks.run().counterexample.map(|(_, found)| (bounds.clone(), shrink(&bounds, &found)))
+        let bounds = Bounds { mutation: Some(mutation), ..named.bounds() };
+        let walks = Walks { bounds, seed: 1, steps_max: 120, walks_max: 200_000, time_max: None, threads: 2 };
+        walks.run().counterexample.map(|(_, found)| (walks.bounds.clone(), shrink(&walks.bounds, &found)))
     }
 
     #[test]
@@ -182,14 +168,10 @@ mod plants {
     fn standard_search_finds_bugs_that_need_a_crash() {
         for mutation in [Mutation::VoteNotPersisted, Mutation::AckBeforeDurable, Mutation::TornTailAccepted] {
             let bounds = Bounds { mutation: Some(mutation), ..Named::Standard.bounds() };
-            let search = Search {
-                bounds: bounds.clone(),
-                states_max: Some(20_000_000),
-                ..Search::of(Named::Standard)
-            };
+            let search = Search { bounds, states_max: Some(20_000_000), ..Search::of(Named::Standard) };
             let report = search.run(|_| {});
             let found = report.counterexample.unwrap_or_else(|| panic!("{mutation}: {:?}", report.end));
-            breaks_again(mutation, &bounds, &found);
+            breaks_again(mutation, &search.bounds, &found);
         }
     }
 }

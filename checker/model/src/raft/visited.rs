@@ -80,7 +80,6 @@ impl Visited {
         self.len() * 8 > 5 << self.bits
     }
 
-    /// Doubles the size of the table, using `threads` threads.
     pub(super) fn grow(&mut self, threads: usize) {
         self.bits += 1;
         let bits = self.bits;

@@ -126,15 +126,8 @@ impl Adapters {
             }
         };
         let tracer = plan.trace.clone().map(|trace| Tracer::new(trace, nodes));
-        run_workers(
-            plan,
-            Part::WHOLE,
-            Instant::now,
-            vec![Lines::new(&*self.nodes, generator, ongoing, tracer)],
-            ops,
-            stop,
-            each,
-        );
+        let transports = vec![Lines::new(&*self.nodes, generator, ongoing, tracer)];
+        run_workers(plan, Part::WHOLE, Instant::now, transports, ops, stop, each);
     }
 
     /// Waits until the store takes a write, since it may still elect a leader.

@@ -27,7 +27,6 @@ pub(super) struct Calls {
 pub(super) struct Stray;
 
 impl Calls {
-    /// Reserves a client without a call.
     pub(super) fn client(&mut self) -> usize {
         self.idle_clients.pop().unwrap_or_else(|| {
             self.clients += 1;
@@ -66,7 +65,6 @@ impl Calls {
         None
     }
 
-    /// Removes all calls to a node.
     pub(super) fn lose(&mut self, node: usize) -> Vec<Call> {
         self.window.iter_mut().filter_map(|slot| slot.take_if(|call| call.node == node)).collect()
     }

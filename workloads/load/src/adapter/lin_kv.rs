@@ -73,7 +73,6 @@ impl LinKv {
         LinKv { source: source.into_text(), integer: 0 }
     }
 
-    /// Draws an operation. Returns its first call.
     pub(super) fn draw(&mut self, due_ns: u64, now: u64) -> (Token, Request<'static>) {
         let (op, key) = self.source.choose();
         let token = Token::first(op, key, due_ns, now);
@@ -136,11 +135,8 @@ impl LinKv {
             (_, Some(Err(code))) => return (Err(Failure::of_adapter(code)), None),
             (_, Some(Ok(_)) | None) => return (Err(Failure::Malformed), None),
         };
-        let answer = Answer {
-            mod_revision: found.is_some().into(),
-            tag: found.and_then(tag).unwrap_or(0),
-            ..Answer::default()
-        };
+        let mod_revision = found.is_some().into();
+        let answer = Answer { mod_revision, tag: found.and_then(tag).unwrap_or(0), ..Answer::default() };
         let next = match (action, found) {
             (Action::ReadModifyWrite, _) => next(1, Request::Write),
             (Action::Stm, Some(from)) => next(token.calls + 1, Request::Cas(from)),
@@ -153,12 +149,10 @@ impl LinKv {
 
 fn tag(value: &str) -> Option<u64> {
     match value.strip_prefix('"') {
-        Some(text) => text
-            .as_bytes()
-            .iter()
-            .take(21)
-            .position(|byte| *byte == b'-')
-            .and_then(|end| text[..end].parse().ok()),
+        Some(text) => {
+            let end = text.bytes().take(21).position(|byte| byte == b'-')?;
+            text[..end].parse().ok()
+        }
         None => value.parse().ok(),
     }
 }

@@ -104,9 +104,7 @@ impl Failure {
             Failure::NotSent => "not-sent".to_owned(),
         }
     }
-}
 
-impl Failure {
     /// Whether the call definitely had no effect, and never will.
     pub fn is_without_effect(self) -> bool {
         match self {
@@ -132,8 +130,7 @@ impl Answer {
     /// message gives the fields that were found.
     pub(crate) fn read(message: &[u8]) -> Answer {
         let mut answer = Answer { bytes: message.len(), ..Answer::default() };
-        let mut rest = message;
-        while let Some((field, value)) = next(&mut rest) {
+        for (field, value) in fields(message) {
             match (field, value) {
                 (1, Value::Bytes(header)) => answer.revision = field_3(header),
                 (2, Value::Number(number)) => answer.number = number,
@@ -153,8 +150,7 @@ impl Answer {
 
     /// Reads a key-value pair: field 3 is the mod revision, field 5 the value.
     fn read_pair(&mut self, kv: &[u8]) {
-        let mut rest = kv;
-        while let Some((field, value)) = next(&mut rest) {
+        for (field, value) in fields(kv) {
             match (field, value) {
                 (3, Value::Number(number)) => self.mod_revision = number.cast_signed(),
                 (5, Value::Bytes(value)) => self.tag = Stamp::read(value).map_or(0, |stamp| stamp.tag),
@@ -172,8 +168,7 @@ enum Value<'a> {
 
 /// The number in field 3: the revision of a header, or the mod revision of a key.
 fn field_3(message: &[u8]) -> i64 {
-    let mut rest = message;
-    while let Some((field, value)) = next(&mut rest) {
+    for (field, value) in fields(message) {
         if let (3, Value::Number(number)) = (field, value) {
             return number.cast_signed();
         }
@@ -183,15 +178,14 @@ fn field_3(message: &[u8]) -> i64 {
 
 /// The first bytes field with this number.
 fn first(message: &[u8], wanted: u64) -> Option<&[u8]> {
-    let mut rest = message;
-    while let Some((field, value)) = next(&mut rest) {
-        if let Value::Bytes(octets) = value
-            && field == wanted
-        {
-            return Some(octets);
-        }
-    }
-    None
+    fields(message).find_map(|(field, value)| match value {
+        Value::Bytes(octets) if field == wanted => Some(octets),
+        _ => None,
+    })
+}
+
+fn fields(mut message: &[u8]) -> impl Iterator<Item = (u64, Value<'_>)> {
+    std::iter::from_fn(move || next(&mut message))
 }
 
 /// Reads the next field; `None` at the end, and if the message is malformed.

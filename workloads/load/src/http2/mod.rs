@@ -24,11 +24,8 @@ pub fn fuzz(bytes: &[u8]) {
     let (&cut, rest) = rest.split_first().unwrap_or((&0, &[]));
     let mut connection = Connection::new(&Peer::plain("localhost:2379"));
     for token in 0..u32::from(requests % 8) {
-        connection.send(
-            token,
-            Method::ALL[token as usize % Method::ALL.len()],
-            &[0; 20_000][..usize::from(cut) * 70],
-        );
+        let method = Method::ALL[token as usize % Method::ALL.len()];
+        connection.send(token, method, &[0; 20_000][..usize::from(cut) * 70]);
     }
     let mut answered = 0;
     for piece in rest.chunks(usize::from(cut).max(1)) {

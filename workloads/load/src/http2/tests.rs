@@ -115,6 +115,7 @@ fn second_request_has_six_bytes_of_headers() {
 
 #[test]
 fn statuses_and_malformed_responses_are_distinguished() {
+    use Failure::{Http, Malformed, Reset, Status, Unprocessed};
     let end = flag::END_HEADERS | flag::END_STREAM;
     let mut dialogue = Dialogue::new(&[]);
     (0..8).for_each(|token| dialogue.put(token, b""));
@@ -135,16 +136,7 @@ fn statuses_and_malformed_responses_are_distinguished() {
     dialogue.frame(kind::RST_STREAM, 0, 13, &[0, 0, 0, 2]).unwrap();
     dialogue.connection.fail_all(|token| assert_eq!(token, 7));
     let failures: Vec<Failure> = dialogue.outcomes.iter().map(|(_, outcome)| outcome.unwrap_err()).collect();
-    let want = [
-        Failure::Status(14),
-        Failure::Http(502),
-        Failure::Malformed,
-        Failure::Malformed,
-        Failure::Malformed,
-        Failure::Unprocessed,
-        Failure::Reset(2),
-    ];
-    assert_eq!(failures, want);
+    assert_eq!(failures, [Status(14), Http(502), Malformed, Malformed, Malformed, Unprocessed, Reset(2)]);
 }
 
 #[test]
@@ -174,11 +166,8 @@ fn connection_acknowledges_pings_and_reopens_windows() {
 fn large_message_does_not_starve_small_ones() {
     let mut dialogue = Dialogue::new(&[(setting::INITIAL_WINDOW_SIZE, 1000)]);
     let data = |frames: &[(Head, Vec<u8>)], stream| -> usize {
-        frames
-            .iter()
-            .filter(|(head, _)| head.kind == kind::DATA && head.stream == stream)
-            .map(|(head, _)| head.length)
-            .sum()
+        let of_stream = frames.iter().filter(|(head, _)| head.kind == kind::DATA && head.stream == stream);
+        of_stream.map(|(head, _)| head.length).sum()
     };
     dialogue.put(0, &[7; 40_000]);
     dialogue.put(1, &[8; 100]);
@@ -273,10 +262,8 @@ fn protocol_violation_ends_the_connection() {
     for (kind, flags, stream, payload) in cases {
         let mut dialogue = Dialogue::new(&[]);
         dialogue.put(0, b"");
-        assert!(
-            dialogue.frame(kind, flags, stream, payload).is_err(),
-            "{kind} {flags} {stream} {payload:x?}"
-        );
+        let outcome = dialogue.frame(kind, flags, stream, payload);
+        assert!(outcome.is_err(), "{kind} {flags} {stream} {payload:x?}");
         dialogue.connection.fail_all(|token| assert_eq!(token, 0));
     }
     let mut connection: Connection<u32> = Connection::new(&Peer::plain("h:1"));

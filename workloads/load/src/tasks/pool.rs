@@ -22,7 +22,6 @@ impl<S> Pool<S> {
         self.1
     }
 
-    /// Applies `of` to each free resource.
     pub(super) fn map<T>(&self, of: impl Fn(&S) -> T) -> Vec<T> {
         self.0.borrow().iter().map(of).collect()
     }

@@ -51,7 +51,6 @@ struct Past {
 }
 
 impl Replay {
-    /// Writes a key `events` times.
     pub(super) async fn prepare(plan: &Plan, events: u64) -> Result<Replay, String> {
         let clients = clients(plan, STREAMS)?;
         let (endpoint, channel) = &clients[0];
@@ -80,11 +79,8 @@ impl Replay {
 impl Stream {
     /// Creates a watch, and waits until it has received all past events. The watch stays open.
     async fn replay(&mut self, past: &Past) -> Result<i64, Status> {
-        let create = WatchCreateRequest {
-            key: past.key.clone(),
-            start_revision: past.from,
-            ..WatchCreateRequest::default()
-        };
+        let key = past.key.clone();
+        let create = WatchCreateRequest { key, start_revision: past.from, ..WatchCreateRequest::default() };
         let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
         let mut open = match self.open.take() {
             Some(open) => {

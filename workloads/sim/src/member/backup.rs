@@ -20,11 +20,8 @@ pub(super) struct Backup {
 impl Backup {
     pub(super) fn begin(api: &MemberApi, time: &SimTime) -> Backup {
         let port = SimPort::new(api.clone(), time.clone(), Duration::MAX);
-        let blobs = port.read_stream(
-            "/etcdserverpb.Maintenance/Snapshot",
-            &SnapshotRequest {},
-            &[("token", &api.last_token())],
-        );
+        let path = "/etcdserverpb.Maintenance/Snapshot";
+        let blobs = port.read_stream(path, &SnapshotRequest {}, &[("token", &api.last_token())]);
         Backup { blobs, may_fail: false }
     }
 

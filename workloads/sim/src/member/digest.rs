@@ -55,14 +55,12 @@ impl StateDigest {
         digest(self.0)
     }
 
-    /// Returns the first part that differs.
     pub(crate) fn difference(&self, other: &StateDigest) -> Option<&'static str> {
         let parts = StateDigest::PARTS.into_iter().zip(self.0.iter().zip(other.0));
         parts.filter(|(_, (one, other))| *one != other).map(|(name, _)| name).next()
     }
 }
 
-/// The digests of users and roles, and of the ages of passwords.
 fn digest_auth(auth: &AuthStore) -> [u64; 2] {
     let users = || auth.users().filter_map(|name| Some((name, auth.user(name)?)));
     let lasting =

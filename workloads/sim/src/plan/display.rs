@@ -7,34 +7,20 @@ use std::fmt;
 
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(
-            f,
-            "seed {}: {} members, {} with {} clients at {} op/s for {} s, then healing",
-            self.seed,
-            self.nodes,
-            self.workload,
-            self.clients,
-            self.rate,
-            self.safety_us / SECOND
-        )?;
+        let Plan { seed, nodes, workload, clients, rate, .. } = self;
+        write!(f, "seed {seed}: {nodes} members, {workload} with {clients} clients at {rate} op/s ")?;
+        writeln!(f, "for {} s, then healing", self.safety_us / SECOND)?;
         writeln!(f, "  clients wait {} ms for an answer", self.deadline_us / 1000)?;
+        let Plan {
+            delay_us, loss_percent, duplicate_percent, late_percent, flush_us, snapshot_count, ..
+        } = self;
+        let Plan { entries_kept, log_window_bytes, segment_bytes, chunk_bytes, scrub, parked_max, .. } = self;
         writeln!(
             f,
-            "  messages take {} us, {}% lost, {}% twice, {}% late; flushes take {} us; image every {} entries, {} \
-             kept; log window of {} bytes, segments of {}, image chunks of {}; {} versions freed at once; at most {} \
-             requests wait for a leader; crashes {}",
-            self.delay_us,
-            self.loss_percent,
-            self.duplicate_percent,
-            self.late_percent,
-            self.flush_us,
-            self.snapshot_count,
-            self.entries_kept,
-            self.log_window_bytes,
-            self.segment_bytes,
-            self.chunk_bytes,
-            self.scrub,
-            self.parked_max,
+            "  messages take {delay_us} us, {loss_percent}% lost, {duplicate_percent}% twice, {late_percent}% late; \
+             flushes take {flush_us} us; image every {snapshot_count} entries, {entries_kept} kept; \
+             log window of {log_window_bytes} bytes, segments of {segment_bytes}, image chunks of {chunk_bytes}; \
+             {scrub} versions freed at once; at most {parked_max} requests wait for a leader; crashes {}",
             if self.torn { "tear writes" } else { "lose what was not flushed" }
         )?;
         let raft::Config { election_ticks, heartbeat_ticks, pre_vote, check_quorum, .. } = self.core;
@@ -95,15 +81,8 @@ impl fmt::Display for Plan {
             writeln!(f, "  members move to other peer URLs")?;
         }
         if self.watches != Limits::default() {
-            let Limits {
-                retained_bytes,
-                inbox_bytes,
-                queued_items,
-                queued_bytes,
-                merged_bytes,
-                history_bytes,
-                fragment_bytes,
-            } = self.watches;
+            let Limits { retained_bytes, inbox_bytes, queued_items, queued_bytes, .. } = self.watches;
+            let Limits { merged_bytes, history_bytes, fragment_bytes, .. } = self.watches;
             writeln!(
                 f,
                 "  for watches at most {retained_bytes} bytes are held, {inbox_bytes} of them undistributed; a stream \

@@ -34,7 +34,6 @@ impl Streams {
         values[self.get(number).random_range(0..N)]
     }
 
-    /// True in one run of `runs`.
     fn one_in(&mut self, number: u64, runs: u32) -> bool {
         self.get(number).random_ratio(1, runs)
     }

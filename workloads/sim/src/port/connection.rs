@@ -43,7 +43,6 @@ struct State {
     streams: BTreeMap<u32, Stream>,
     next_stream: u32,
     windows: Windows,
-    /// The windows with which a stream begins.
     first_windows: Windows,
 }
 
@@ -57,7 +56,6 @@ struct Windows {
 struct Stream {
     /// Whether the messages are lines of JSON, and not those of gRPC.
     is_json: bool,
-    /// The HTTP status of the response.
     status: u16,
     windows: Windows,
     unsent: BytesMut,
@@ -109,12 +107,9 @@ impl Connection {
         let state = &mut *self.0.lock();
         let id = state.next_stream;
         state.next_stream += 2;
-        let usual = [
-            (":method", "POST"),
-            (":scheme", "http"),
-            (":path", path),
-            ("content-type", if is_json { "application/json" } else { "application/grpc" }),
-        ];
+        let content_type = if is_json { "application/json" } else { "application/grpc" };
+        let usual =
+            [(":method", "POST"), (":scheme", "http"), (":path", path), ("content-type", content_type)];
         let mut block = Vec::with_capacity(16);
         state.encoder.encode(&mut block, &[&usual, headers].concat());
         if is_unusual(id) {
@@ -166,7 +161,6 @@ impl Call {
         state.write();
     }
 
-    /// The HTTP status, once a message has arrived.
     pub(super) fn status(&self) -> u16 {
         self.connection.0.lock().stream(self.id).status
     }
@@ -281,11 +275,8 @@ impl State {
             kind::HEADERS => {
                 assert!(head.has(flag::END_HEADERS), "the headers of a response fit into one frame");
                 let (status, outcome) = read_status(&mut self.decoder, payload);
-                assert_eq!(
-                    outcome.is_some(),
-                    head.has(flag::END_STREAM),
-                    "a status, and only it, ends a response"
-                );
+                let is_last = head.has(flag::END_STREAM);
+                assert_eq!(outcome.is_some(), is_last, "a status, and only it, ends a response");
                 if let Some(stream) = stream {
                     stream.status = status.unwrap_or(stream.status);
                     assert!(

@@ -17,7 +17,6 @@ use std::collections::BTreeMap;
 use tonic::{Code, Status};
 use workload::driver::DriverError;
 
-/// The HTTP status of each gRPC code.
 const HTTP_STATUS: [u16; 17] =
     [200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401];
 /// A field that no message has, with every kind of JSON value.

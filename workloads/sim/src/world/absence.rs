@@ -7,7 +7,6 @@ use raft::{Body, Message, Role, StepError, Term};
 use rand::RngExt as _;
 use server::{node::stepped::Packet, replica::PeerMessage};
 
-/// Number of messages of elections and transfers that are kept.
 const CAMPAIGN_MESSAGES_MAX: usize = 64;
 
 impl World {
@@ -55,7 +54,6 @@ impl World {
         }
     }
 
-    /// The term of a member, if it is up.
     pub(crate) fn term(&self, at: usize) -> Option<Term> {
         self.members[at].raft().map(raft::Raft::term)
     }
@@ -102,7 +100,6 @@ impl World {
         matches!(proposed, Err(StepError::Transferring { .. }))
     }
 
-    /// Blocks the messages from one member to another.
     pub(crate) fn block(&mut self, from: usize, to: usize) {
         self.log(|| format!("nothing passes from n{} to n{}", from + 1, to + 1));
         self.blocked_links.insert((from, to));

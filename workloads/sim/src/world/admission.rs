@@ -5,7 +5,6 @@ use raft::NodeId;
 use server::cluster::Roster;
 
 impl World {
-    /// Opens the connections that a member lacks.
     pub(super) fn connect_peers(&mut self, at: usize) {
         let Some(running) = &mut self.members[at].running else { return };
         let peers = running.node.peers();

@@ -8,7 +8,6 @@ use std::time::Duration;
 use workload::{Completion, Operation};
 
 impl World {
-    /// Starts the next due operation.
     pub(super) fn start_next_operation(&mut self) {
         if self.healed {
             return;
@@ -39,7 +38,6 @@ impl World {
         self.poll(at);
     }
 
-    /// Polls the operation of a client.
     pub(super) fn poll(&mut self, at: usize) {
         let completion = self.processes[at].poll();
         self.schedule_tasks(self.processes[at].member);

@@ -17,7 +17,6 @@ use server::{
 };
 use std::{cmp::Reverse, collections::BTreeSet};
 
-/// Maximum downtime of a flapping member.
 const FLAP_DOWN_US: Micros = 200_000;
 /// Maximum time until it loses power again.
 const FLAP_LIFE_US: Micros = 1_200_000;
@@ -55,10 +54,8 @@ impl World {
                 }
                 let member_id = self.members[at].id.0;
                 let peer_urls = vec![peer_url(self.members[at].id)];
-                self.change_roster(
-                    at,
-                    Request::MemberAdd(MemberAdd { member_id, peer_urls, is_learner: learner }),
-                );
+                let add = MemberAdd { member_id, peer_urls, is_learner: learner };
+                self.change_roster(at, Request::MemberAdd(add));
             }
             FaultKind::Promote(at) => {
                 let member_id = self.members[at].id.0;
@@ -137,9 +134,8 @@ impl World {
                 // A minority of the initial members may stay connected to it.
                 let nodes = self.plan.nodes as usize;
                 let with = if nodes < 5 { 0 } else { self.rng.random_range(0..nodes.div_ceil(2) - 1) };
-                self.cut_off_with_learners(
-                    (0..=with).map(|offset| (at + offset) % self.members.len()).collect(),
-                );
+                let side = (0..=with).map(|offset| (at + offset) % self.members.len()).collect();
+                self.cut_off_with_learners(side);
                 self.propose_blanks(at, self.plan.isolated_entries);
             }
             LeaderFault::Pause => {
@@ -152,7 +148,6 @@ impl World {
         self.queue_in(for_us, Event::Recover(at, leader_fault));
     }
 
-    /// Ends a leader fault.
     pub(super) fn recover(&mut self, at: usize, leader_fault: LeaderFault) {
         match leader_fault {
             LeaderFault::PowerLoss => self.start(at),
@@ -221,7 +216,6 @@ impl World {
         }
     }
 
-    /// A member loses power for a short time.
     pub(super) fn lose_power(&mut self, at: usize, incarnation: u64, down_us: Micros) {
         if !self.healed && self.members[at].incarnation == incarnation && self.members[at].is_up() {
             self.hash_event(10, at);

@@ -30,11 +30,8 @@ impl World {
 
     pub(super) fn has_applied(&self, at: usize, update: &MemberUpdate) -> bool {
         let Some(state) = self.members[at].state() else { return false };
-        state
-            .roster()
-            .members
-            .get(&NodeId(update.member_id))
-            .is_some_and(|moved| moved.peer_urls == update.peer_urls)
+        let moved = state.roster().members.get(&NodeId(update.member_id));
+        moved.is_some_and(|moved| moved.peer_urls == update.peer_urls)
     }
 
     pub(super) fn restart_moved(&mut self, update: &MemberUpdate) {

@@ -36,7 +36,6 @@ impl World {
         }
     }
 
-    /// Tells the sender of an image whether it was stored.
     pub(super) fn report_image(&mut self, from: usize, to: usize, ok: bool) {
         let (after, incarnation) = (self.delay(), self.members[from].incarnation);
         self.queue_in(after, Event::Report { of: from, to, incarnation, ok });

@@ -19,7 +19,6 @@ use server::proto::{
 };
 use workload::WorkloadName;
 
-/// Number of requests in an administration.
 const ADMINISTRATION_REQUESTS: usize = 12;
 /// Ticks between two probing reads of a member.
 const READ_TICKS: u64 = 4;
@@ -112,11 +111,8 @@ impl World {
             13 => Change::RoleRevoke(AuthRoleRange { role, key: text.into(), ..AuthRoleRange::default() }),
             14 => {
                 let member_id = self.rng.random_range(1..=self.plan.nodes);
-                return Request::MemberAttributes(MemberAttributes {
-                    member_id,
-                    name,
-                    client_urls: vec![text],
-                });
+                let client_urls = vec![text];
+                return Request::MemberAttributes(MemberAttributes { member_id, name, client_urls });
             }
             _ => {
                 let action =

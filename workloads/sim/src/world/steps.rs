@@ -115,7 +115,6 @@ impl World {
         raft.map_or(Ok(()), |raft| self.observer.saw(&raft.view())).map_err(|broken| broken.to_string())
     }
 
-    /// Handles a member that has stopped by itself.
     fn on_stop(&mut self, at: usize, why: &str) {
         self.log(|| format!("n{} stops: {why}", at + 1));
         if why == REMOVED {

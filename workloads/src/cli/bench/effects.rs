@@ -23,11 +23,8 @@ impl BenchArgs {
                 .then_some(("workload", "--workload list only prints the names")),
         };
         if let Some((flags, why)) = only {
-            return self
-                .given
-                .names()
-                .find(|flag| !has(flags, flag))
-                .map_or(Ok(()), |flag| refuse(flag, why));
+            let other = self.given.names().find(|flag| !has(flags, flag));
+            return other.map_or(Ok(()), |flag| refuse(flag, why));
         }
         let rules = [self.rules_of_store()?, self.rules_of_load(&self.workload()?)].concat();
         for (_, flags, why) in rules.iter().filter(|(holds, ..)| *holds) {
@@ -53,15 +50,14 @@ impl BenchArgs {
         let is_remote = self.remote.is_named(self.cluster);
         let takes_cluster =
             any(ProgramArgs::has_system_file) || !started.is_empty() && self.cluster != ClusterArg::Compose;
+        let lacks_faults = self.faults.as_deref().is_none_or(|names| names == "none");
+        let has_no_subject = self.of_program.subject().is_none();
+        let ignores_client = systems.is_empty() || adapters && self.client == ClientArg::Tonic;
         Ok(vec![
             (true, "level", "a benchmark checks no transactions"),
             (true, "etcd-client", "it belongs to --suite generator"),
             (self.vs.is_none(), "rounds fail-on-regression fail-on-undecided", "it belongs to --vs"),
-            (
-                self.faults.as_deref().is_none_or(|names| names == "none"),
-                "fault-time",
-                "it belongs to --faults",
-            ),
+            (lacks_faults, "fault-time", "it belongs to --faults"),
             (!std::io::stderr().is_terminal(), "tui", "standard error is not a terminal"),
             (!systems.iter().any(|text| text == "etcd"), "etcd-bin", "it belongs to --store etcd; add that"),
             (running.is_empty(), "user keep-keys", "it belongs to --endpoints"),
@@ -93,22 +89,14 @@ impl BenchArgs {
             (!in_pods, "storage-class", "it belongs to --cluster kubernetes"),
             (!has_compose, "nodes-from targets adapter data-folder", "it belongs to --compose-file"),
             (has_compose, "nodes", "--nodes-from names the nodes"),
-            (
-                self.of_program.subject().is_none(),
-                "env",
-                "it belongs to --program, --system-file or a ready store",
-            ),
+            (has_no_subject, "env", "it belongs to --program, --system-file or a ready store"),
             (!any(|flags| flags.program.is_some()), "loss duplication", "it belongs to --program"),
             (self.nodes == Some(1) && !adapters, "latency", "a single node has no links; raise --nodes"),
             (adapters, "target-leader txn-ops", "it needs etcd's API"),
             (adapters, "prefix key-size", "the keys of adapters are integers"),
             (systems.is_empty(), "watch compact-every", "it needs etcd's API"),
             (systems.is_empty(), "connections", "an adapter has one pipe"),
-            (
-                systems.is_empty() || adapters && self.client == ClientArg::Tonic,
-                "client",
-                "an adapter has one pipe",
-            ),
+            (ignores_client, "client", "an adapter has one pipe"),
             (adapters && self.threads > 1, "threads", "an adapter has one pipe"),
             (
                 self.own_workload().is_some() && !systems.is_empty(),
@@ -129,18 +117,15 @@ impl BenchArgs {
         let is_unchecked = |action| {
             !matches!(action, Action::Put | Action::Get | Action::GetSerializable | Action::ReadModifyWrite)
         };
+        let ignores_model =
+            self.check.is_none() && self.own_workload().is_none_or(|own| own.built_in().is_some());
+        let has_no_keys = workload.kind == Kind::KeepAlive && !workload.preload;
+        let has_integers = self.has_adapters() && workload.values.max() <= Adapters::INTEGER_BYTES;
+        let is_closed = self.clients.is_some();
         vec![
-            (
-                self.clients.is_some(),
-                "arrivals in-flight",
-                "it belongs to --rate, and --clients is a closed loop",
-            ),
+            (is_closed, "arrivals in-flight", "it belongs to --rate, and --clients is a closed loop"),
             (self.connections < self.threads, "connections", "each of --threads needs one; raise it"),
-            (
-                self.check.is_none() && self.own_workload().is_none_or(|own| own.built_in().is_some()),
-                "model",
-                "it belongs to --check",
-            ),
+            (ignores_model, "model", "it belongs to --check"),
             (
                 !is_own,
                 "workload-file generator",
@@ -163,18 +148,10 @@ impl BenchArgs {
             (has_streams, "client", "streams always use tonic"),
             (has_streams || !draws_keys, "key-distribution", "this workload draws no keys"),
             (has_streams && !workload.preload, "keys compressible", "this workload draws no keys or values"),
-            (
-                workload.kind == Kind::KeepAlive && !workload.preload,
-                "key-size prefix value-size",
-                "this workload has no keys",
-            ),
+            (has_no_keys, "key-size prefix value-size", "this workload has no keys"),
             (!has_values, "value-size compressible", "this workload writes no values"),
             (!any(|action| action == Action::TxnPut), "txn-ops", "this workload has no txn-put"),
-            (
-                self.has_adapters() && workload.values.max() <= Adapters::INTEGER_BYTES,
-                "compressible",
-                "the values are integers; raise --value-size",
-            ),
+            (has_integers, "compressible", "the values are integers; raise --value-size"),
         ]
     }
 }

@@ -26,7 +26,6 @@ const INTERVAL: Duration = Duration::from_millis(250);
 /// Interval between checks whether the load has started.
 const BEGUN_POLL: Duration = Duration::from_millis(5);
 
-/// How requests reach the store.
 #[derive(Clone)]
 pub(super) enum Route {
     /// Through the endpoints of the plan.
@@ -82,10 +81,8 @@ impl Generator {
         let doubts = self.adapters().map(|adapters| adapters.doubts(figures));
         figures.invalid.splice(..0, doubts.unwrap_or_default());
         figures.invalid.extend_from_slice(&self.base.invalid);
-        figures.invalid.splice(
-            ..0,
-            self.requests.as_ref().and_then(|requests| Some(requests.lock().failure()?.to_owned())),
-        );
+        let failure = self.requests.as_ref().and_then(|requests| Some(requests.lock().failure()?.to_owned()));
+        figures.invalid.splice(..0, failure);
     }
 }
 
@@ -136,17 +133,9 @@ impl BenchJob {
         if let (Route::Direct, Some(trace)) = (&generator.route, &generator.bench.plan.trace) {
             runtime.wait_for(trace.write_initial_values(&generator.bench.plan)).map_err(Failure::Unknown)?;
         }
-        Ok(BenchJob {
-            generator,
-            recorder,
-            origin,
-            figures: OnceLock::new(),
-            dir,
-            nodes,
-            has_faults,
-            recorded,
-            stop: started.flag().child_token(),
-        })
+        let stop = started.flag().child_token();
+        let figures = OnceLock::new();
+        Ok(BenchJob { generator, recorder, origin, figures, dir, nodes, has_faults, recorded, stop })
     }
 
     fn read_back(&self, limit: Duration) -> io::Result<Vec<Gap>> {
@@ -218,12 +207,8 @@ impl Job for BenchJob {
 
     async fn finish(self: Arc<Self>, limit: Duration) -> io::Result<Vec<Gap>> {
         if let Some(requests) = &self.recorded {
-            let settings = Settings::new(
-                self.nodes.clone(),
-                Arc::clone(&self.recorder),
-                Arc::new(|_| {}),
-                self.stop.clone(),
-            );
+            let recorder = Arc::clone(&self.recorder);
+            let settings = Settings::new(self.nodes.clone(), recorder, Arc::new(|_| {}), self.stop.clone());
             let job = requests.store.job_after(&mut requests.lock(), settings);
             return job.finish(limit).await;
         }

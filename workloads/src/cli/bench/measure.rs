@@ -39,12 +39,8 @@ impl Session<'_> {
         started: &Started,
         evidence: &mut Evidence,
     ) -> Result<BenchResults, Failure> {
-        let job = Arc::new(BenchJob::new(
-            self.generator(setup, started)?,
-            started,
-            self.checked_keys,
-            &self.runtime,
-        )?);
+        let generator = self.generator(setup, started)?;
+        let job = Arc::new(BenchJob::new(generator, started, self.checked_keys, &self.runtime)?);
         self.runtime.wait_for(started.run(Arc::clone(&job) as _));
         let mut figures =
             job.figures.get().cloned().ok_or_else(|| Failure::Unknown("the load failed".into()))?;

@@ -52,12 +52,8 @@ impl Session<'_> {
         let found = search(slo, start, RATE_MAX, |rate, longer| match probe(rate, longer) {
             Ok(probe) => {
                 let kept = if slo.is_kept(&probe) { "kept" } else { "broken" };
-                let _ = writeln!(
-                    std::io::stderr(),
-                    "{rate:>10.0}/s  {:>9.0}/s done  p99 {:>8.2} ms  {kept}",
-                    probe.per_s,
-                    probe.response.p99_ms
-                );
+                let figures = format!("{:>9.0}/s done  p99 {:>8.2} ms", probe.per_s, probe.response.p99_ms);
+                let _ = writeln!(std::io::stderr(), "{rate:>10.0}/s  {figures}  {kept}");
                 Some(probe)
             }
             Err(error) => {
@@ -67,10 +63,8 @@ impl Session<'_> {
         });
         self.remove_keys(&self.first);
         let results = self.runtime.wait_for(started.end(Evidence::default()));
-        std::fs::write(
-            self.dir.join("slo.json"),
-            serde_json::to_vec_pretty(&found).map_err(std::io::Error::from)?,
-        )?;
+        let json = serde_json::to_vec_pretty(&found).map_err(std::io::Error::from)?;
+        std::fs::write(self.dir.join("slo.json"), json)?;
         if let Some(error) = failure {
             return Err(error);
         }
@@ -111,10 +105,7 @@ fn told(found: &Found, slo: &Slo, command: &str, dir: &Path) -> String {
         text.push_str(&line);
         text.push('\n');
     };
-    line(format!(
-        "{:>10}{:>12}{:>10}{:>10}{:>10}  objective",
-        "rate/s", "done/s", "p50 ms", "p99 ms", "errors"
-    ));
+    line("    rate/s      done/s    p50 ms    p99 ms    errors  objective".to_owned());
     let mut probes = found.probes.clone();
     probes.shared_sort_by(|a, b| a.rate.total_cmp(&b.rate));
     for Probe { rate, per_s, errors, response, kept, invalid } in &probes {
@@ -142,25 +133,20 @@ mod tests {
     #[test]
     fn a_search_tells_its_bracket_its_curve_and_its_doubts() {
         let probe = |rate, kept| Probe { rate, per_s: rate, kept, ..Probe::default() };
-        let mut found = Found {
-            rate: Some(900.0),
-            broken_at: Some(1000.0),
-            probes: vec![probe(1000.0, false), probe(900.0, true)],
-        };
+        let probes = vec![probe(1000.0, false), probe(900.0, true)];
+        let mut found = Found { rate: Some(900.0), broken_at: Some(1000.0), probes };
         let slo: Slo = "p99<10ms".parse().unwrap_or_else(|_| panic!("an objective"));
         let text = told(&found, &slo, "assay bench --slo X", Path::new("out"));
         assert!(text.starts_with("900/s keeps p99<10ms; 1000/s breaks it\n"), "{text}");
-        assert!(
-            text.find("kept") < text.find("broken") && text.ends_with("again      assay bench --slo X\n"),
-            "{text}"
-        );
+        assert!(text.find("kept") < text.find("broken"), "{text}");
+        assert!(text.ends_with("again      assay bench --slo X\n"), "{text}");
         found.rate = None;
         found.probes[0].invalid.push("the generator was late".into());
         let text = told(&found, &slo, "again", Path::new("out"));
         assert!(
-            text.starts_with("no rate is known to keep p99<10ms; 1000/s could not be measured\n")
-                && text.contains("at 1000/s: the generator was late"),
+            text.starts_with("no rate is known to keep p99<10ms; 1000/s could not be measured\n"),
             "{text}"
         );
+        assert!(text.contains("at 1000/s: the generator was late"), "{text}");
     }
 }

@@ -104,14 +104,8 @@ impl<'a> Session<'a> {
         let as_guest = setup.guest.as_ref().map(|(_, prefix)| self.args.as_guest(&self.workload, prefix));
         let bench = self.args.bench(as_guest.unwrap_or_else(|| self.workload.clone()), self.load.clone());
         let stop = Arc::clone(&self.is_stopped);
-        let mut generator = Generator {
-            bench,
-            route: Route::Direct,
-            requests: None,
-            base,
-            stop,
-            show: Box::new(self.show()),
-        };
+        let show = Box::new(self.show());
+        let mut generator = Generator { bench, route: Route::Direct, requests: None, base, stop, show };
         match started.running.behind_protocol() {
             Some(store) => self.through_adapters(&mut generator, setup, started, store)?,
             None => self.through_grpc(&mut generator, setup, started)?,

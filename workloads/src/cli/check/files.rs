@@ -90,19 +90,11 @@ mod tests {
 
     #[test]
     fn endings_tell_histories() {
-        for (name, is) in [
-            ("history.jsonl", true),
-            ("HISTORY.EDN", true),
-            ("history.edn.gz", true),
-            ("etcd_000.log", true),
-            ("h.json.zst", true),
-            ("results.json", false),
-            ("results.edn", false),
-            ("h.verdict.edn", false),
-            ("report.html", false),
-            ("LICENSE", false),
-        ] {
-            assert_eq!(is_history(Path::new(name), &Mapping::default()), is, "{name}");
+        for name in ["history.jsonl", "HISTORY.EDN", "history.edn.gz", "etcd_000.log", "h.json.zst"] {
+            assert!(is_history(Path::new(name), &Mapping::default()), "{name}");
+        }
+        for name in ["results.json", "results.edn", "h.verdict.edn", "report.html", "LICENSE"] {
+            assert!(!is_history(Path::new(name), &Mapping::default()), "{name}");
         }
     }
 
@@ -142,14 +134,9 @@ mod tests {
     #[test]
     fn a_folder_without_a_history_is_refused() {
         let dir = tempfile::tempdir().unwrap();
-        assert!(
-            histories(&[dir.path().to_owned()], &Mapping::default())
-                .is_err_and(|why| why.contains("no file there ends in .csv"))
-        );
+        let error = || histories(&[dir.path().to_owned()], &Mapping::default()).unwrap_err();
+        assert!(error().contains("no file there ends in .csv"));
         fs::write(dir.path().join("test.jepsen"), "JEPSEN").unwrap();
-        assert!(
-            histories(&[dir.path().to_owned()], &Mapping::default())
-                .is_err_and(|why| why.contains("test.jepsen is binary"))
-        );
+        assert!(error().contains("test.jepsen is binary"));
     }
 }

@@ -66,14 +66,11 @@ pub fn curve_html(search: &Search<'_>) -> String {
 }
 
 fn verdict(search: &Search<'_>) -> String {
-    let rate = |rate: Option<f64>| {
-        rate.map_or_else(|| "nothing that was tried".to_owned(), |rate| format!("{rate:.0}/s"))
-    };
+    let broken =
+        search.found.broken_at.map_or("nothing that was tried".to_owned(), |rate| format!("{rate:.0}/s"));
     match search.found.rate {
-        Some(_) => {
-            format!("{} keeps it, {} breaks it", rate(search.found.rate), rate(search.found.broken_at))
-        }
-        None => format!("No rate keeps it; {} breaks it", rate(search.found.broken_at)),
+        Some(rate) => format!("{rate:.0}/s keeps it, {broken} breaks it"),
+        None => format!("No rate keeps it; {broken} breaks it"),
     }
 }
 
@@ -106,26 +103,13 @@ mod tests {
 
     #[test]
     fn the_page_shows_every_probe_and_the_bracket() {
-        let probe = |rate, kept| Probe {
-            rate,
-            per_s: rate,
-            kept,
-            response: Quantiles { count: 1, p50_ms: 1.0, p99_ms: 5.0, ..Quantiles::default() },
-            ..Probe::default()
-        };
-        let found = Found {
-            rate: Some(2000.0),
-            broken_at: Some(2040.0),
-            probes: vec![probe(2000.0, true), probe(2040.0, false)],
-        };
-        let machine = Machine::default();
-        let search = Search {
-            target: "a <store>",
-            slo: "p99<10ms",
-            command: "assay bench",
-            machine: &machine,
-            found: &found,
-        };
+        let response = Quantiles { count: 1, p50_ms: 1.0, p99_ms: 5.0, ..Quantiles::default() };
+        let probe = |rate, kept| Probe { rate, per_s: rate, kept, response, ..Probe::default() };
+        let probes = vec![probe(2000.0, true), probe(2040.0, false)];
+        let found = Found { rate: Some(2000.0), broken_at: Some(2040.0), probes };
+        let machine = &Machine::default();
+        let search =
+            Search { target: "a <store>", slo: "p99<10ms", command: "assay bench", machine, found: &found };
         let page = curve_html(&search);
         assert!(page.contains("2000/s keeps it, 2040/s breaks it") && page.contains("a &lt;store&gt;"));
         assert_eq!(page.matches("<svg").count(), 2);

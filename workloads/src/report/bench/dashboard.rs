@@ -8,7 +8,6 @@ const WIDTH: usize = 60;
 const BARS: [char; 9] =
     [' ', '\u{2581}', '\u{2582}', '\u{2583}', '\u{2584}', '\u{2585}', '\u{2586}', '\u{2587}', '\u{2588}'];
 
-/// Selects the value of an interval to draw.
 type Value = fn(&Row) -> f64;
 
 /// State of the live view.
@@ -60,14 +59,9 @@ impl Dashboard {
             writeln!(out, "{name:<13}{:>11} {unit:<3}{}", number(value(row)), bars(&values))?;
         }
         for (name, op) in &row.ops {
-            writeln!(
-                out,
-                "  {name:<20}{:>10}/s  p50 {:>9} p99 {:>9} max {:>9} ms",
-                number(op.ok as f64 / row.length_s),
-                number(op.response.p50_ms),
-                number(op.response.p99_ms),
-                number(op.response.max_ms)
-            )?;
+            let per_s = number(op.ok as f64 / row.length_s);
+            let [p50, p99, max] = [op.response.p50_ms, op.response.p99_ms, op.response.max_ms].map(number);
+            writeln!(out, "  {name:<20}{per_s:>10}/s  p50 {p50:>9} p99 {p99:>9} max {max:>9} ms")?;
         }
         Ok(())
     }

@@ -104,19 +104,14 @@ fn answer(mut stream: TcpStream, shared: &Shared) -> io::Result<()> {
             length => head.extend_from_slice(&octets[..length]),
         }
     }
-    let page = page(&shared.sums.lock().unwrap_or_else(PoisonError::into_inner));
+    let mut page = String::new();
+    // Writing to a string cannot fail.
+    let _ = write_page(&mut page, &shared.sums.lock().unwrap_or_else(PoisonError::into_inner));
     write!(
         stream,
         "HTTP/1.1 200 OK\r\nContent-Type: text/plain; version=0.0.4\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{page}",
         page.len()
     )
-}
-
-fn page(sums: &Sums) -> String {
-    let mut out = String::new();
-    // Writing to a string cannot fail.
-    let _ = write_page(&mut out, sums);
-    out
 }
 
 fn write_page(out: &mut String, sums: &Sums) -> std::fmt::Result {
@@ -147,14 +142,11 @@ fn write_page(out: &mut String, sums: &Sums) -> std::fmt::Result {
             }
         }
     }
+    let lag_s = row.lag_p99_ms / 1000.0;
     for (name, what, value) in [
         ("backlog", "Operations that were due and not sent, at most.", row.backlog_max as f64),
         ("in_flight", "Calls under way, at most.", row.in_flight_max as f64),
-        (
-            "generator_lag_seconds",
-            "How late the generator was, at the 99th percentile.",
-            row.lag_p99_ms / 1000.0,
-        ),
+        ("generator_lag_seconds", "How late the generator was, at the 99th percentile.", lag_s),
         ("interval_start_seconds", "When the newest interval began.", row.t_s),
     ] {
         writeln!(out, "# HELP assay_bench_{name} {what}\n# TYPE assay_bench_{name} gauge")?;

@@ -37,8 +37,7 @@ fn write(
     )?;
     writeln!(
         out,
-        "\n{:<26}{:>10}{:>9}{:>9}{:>9}{:>9}{:>9}{:>9}",
-        "ms", "count", "mean", "p50", "p90", "p99", "p99.9", "max"
+        "\nms                             count     mean      p50      p90      p99    p99.9      max"
     )?;
     for (name, op) in &results.ops {
         write_op(out, name, op)?;
@@ -103,13 +102,9 @@ fn write(
     }
     write_faults(out, &results.faults)?;
     if let Some(check) = &results.check {
-        writeln!(
-            out,
-            "\ncheck      {bold}{}{plain}  {} operations on {} keys",
-            check.verdict,
-            check.operations,
-            if check.keys > 0 { check.keys.to_string() } else { "all".to_owned() }
-        )?;
+        let keys = if check.keys > 0 { check.keys.to_string() } else { "all".to_owned() };
+        let verdict = &check.verdict;
+        writeln!(out, "\ncheck      {bold}{verdict}{plain}  {} operations on {keys} keys", check.operations)?;
         for reason in &check.reasons {
             writeln!(out, "  {red}{reason}{plain}")?;
         }
@@ -138,21 +133,13 @@ fn write_faults(out: &mut String, faults: &[Outage]) -> Result<(), std::fmt::Err
     if faults.is_empty() {
         return Ok(());
     }
-    writeln!(
-        out,
-        "\n{:<26}{:>9}{:>9}{:>12}{:>12}{:>14}",
-        "fault", "from s", "to s", "silent s", "lost ops", "recovery s"
-    )?;
+    writeln!(out, "\nfault                        from s     to s    silent s    lost ops    recovery s")?;
     let seconds = |time: Option<f64>| time.map_or_else(|| "-".to_owned(), |time| format!("{time:.2}"));
     for fault in faults {
         let Outage { fault: name, number, what, start_s, end_s, lost, silence_s, recovery_s } = fault;
-        writeln!(
-            out,
-            "{:<26}{start_s:>9.2}{:>9}{silence_s:>12.2}{lost:>12.0}{:>14}  {what}",
-            format!("{number} {name}"),
-            seconds(*end_s),
-            seconds(*recovery_s)
-        )?;
+        let name = format!("{number} {name}");
+        let [end, recovery] = [*end_s, *recovery_s].map(seconds);
+        writeln!(out, "{name:<26}{start_s:>9.2}{end:>9}{silence_s:>12.2}{lost:>12.0}{recovery:>14}  {what}")?;
     }
     Ok(())
 }

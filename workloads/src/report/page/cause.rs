@@ -220,11 +220,8 @@ fn of_cluster([from, to]: [f64; 2], results: &Results, roles: &Roles) -> Vec<Eve
         let name = describe(&fault.f, &fault.value);
         events.push(Event { at: fault.start_s, what: What::Fault, text: format!("fault begins: {name}") });
         let end = fault.end_s.filter(|end| *end <= to);
-        events.extend(end.map(|at| Event {
-            at,
-            what: What::Fault,
-            text: format!("fault is healed: {name}"),
-        }));
+        let text = format!("fault is healed: {name}");
+        events.extend(end.map(|at| Event { at, what: What::Fault, text }));
     }
     let elections = elections(roles);
     let leader = elections.iter().rfind(|(at, ..)| *at < from - BEFORE_S);
@@ -262,11 +259,8 @@ impl Focus<'_> {
         let mentions =
             || line.split(|c: char| !c.is_alphanumeric() && c != '-').any(|word| self.written.contains(word));
         if let Some(rank) = self.rank(at, self.is_on(node), mentions).filter(|_| !line.trim().is_empty()) {
-            self.lines.offer(rank, || Event {
-                at,
-                what: What::Line { node: node.to_owned() },
-                text: shown(line),
-            });
+            let event = || Event { at, what: What::Line { node: node.to_owned() }, text: shown(line) };
+            self.lines.offer(rank, event);
         }
     }
 
@@ -306,10 +300,9 @@ impl Focus<'_> {
         let Focus { operation, from, to, lines, .. } = self;
         let event = |at, text| Event { at, what: What::Operation, text };
         let (from, to) = (from - SKEW_S, to + SKEW_S);
-        let begins = event(
-            from,
-            format!("{} begins: {}, {}", operation.id, render::invocation(operation), render::who(operation)),
-        );
+        let text =
+            format!("{} begins: {}, {}", operation.id, render::invocation(operation), render::who(operation));
+        let begins = event(from, text);
         let ends = event(to, format!("{} ends: {}", operation.id, render::answer(operation)));
         [begins, ends].into_iter().chain(lines.events.into_iter().map(|(_, event)| event))
     }
@@ -332,10 +325,7 @@ fn is_bookkeeping(field: &str) -> bool {
 fn message_text(body: &Value) -> String {
     let Value::Object(fields) = body else { return cut(&plain(body), MESSAGE_CHARS) };
     let others = fields.iter().filter(|(name, _)| *name != "type" && !is_bookkeeping(name));
-    let words = fields
-        .get("type")
-        .map(plain)
-        .into_iter()
-        .chain(others.map(|(name, value)| format!("{name}={value}")));
+    let others = others.map(|(name, value)| format!("{name}={value}"));
+    let words = fields.get("type").map(plain).into_iter().chain(others);
     cut(&words.collect::<Vec<_>>().join(" "), MESSAGE_CHARS)
 }

@@ -72,13 +72,8 @@ impl Data {
             kind: anomaly.kind.clone(),
             operations: anomaly.operations.clone(),
         });
-        Data {
-            end_s,
-            workloads,
-            faults: faults.collect(),
-            witnesses: witnesses.collect(),
-            logs: logs(results, dir, &moments(results, roles)),
-        }
+        let logs = logs(results, dir, &moments(results, roles));
+        Data { end_s, workloads, faults: faults.collect(), witnesses: witnesses.collect(), logs }
     }
 
     /// JSON that is safe inside a script element: it cannot end the element.

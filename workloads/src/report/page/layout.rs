@@ -150,13 +150,8 @@ mod tests {
     /// Results in which every text contains markup that must be escaped.
     fn nasty() -> Results {
         let text = || NASTY.to_string();
-        let anomaly = Anomaly {
-            kind: text(),
-            sentence: text(),
-            text: text(),
-            drawing: Some("drawing.svg".into()),
-            ..Anomaly::default()
-        };
+        let drawing = Some("drawing.svg".into());
+        let anomaly = Anomaly { kind: text(), sentence: text(), text: text(), drawing, ..Anomaly::default() };
         let check = Check {
             name: text(),
             verdict: Conclusion::Anomaly,
@@ -242,13 +237,8 @@ mod tests {
         let text = |n: u64| json!(format!("{n}{}", "<\"".repeat(20)));
         let events = (0..130_000u64).flat_map(|n| {
             let (p, f, key) = (n % 9, "write".to_string(), Some(format!("key{n}")));
-            let invoke = What::Invoke {
-                p,
-                node: Some("n1".into()),
-                f: f.clone(),
-                key: key.clone(),
-                value: text(n).into(),
-            };
+            let node = Some("n1".into());
+            let invoke = What::Invoke { p, node, f: f.clone(), key: key.clone(), value: text(n).into() };
             [invoke, What::Ok { p, f, key, value: text(n).into(), rev: Some(1) }]
         });
         let events = events.zip(0..).map(|(what, i)| Event { i, t: i * 1_000_003, what });

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 const NEAR_S: f64 = 2.0;
 
 /// The operations of one workload. Every `Vec` except `texts`, `nodes` and `labels` has one entry per shown operation.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 pub(super) struct Operations {
     pub name: String,
     /// Number of operations in the history.
@@ -68,21 +68,9 @@ impl Operations {
         let chosen = choose(all, focus, max);
         let (lanes, labels) = lanes(all);
         let end_ns = all.iter().filter_map(Operation::ended).map(|at| at.t).max().unwrap_or(0);
-        let mut out = Operations {
-            name: name.to_string(),
-            total: all.len(),
-            nodes: Vec::new(),
-            labels,
-            texts: Vec::new(),
-            id: (chosen.len() < all.len()).then(Vec::new),
-            process: Vec::new(),
-            lane: Vec::new(),
-            node: Vec::new(),
-            start: Vec::new(),
-            length: Vec::new(),
-            outcome: Vec::new(),
-            text: Vec::new(),
-        };
+        let id = (chosen.len() < all.len()).then(Vec::new);
+        let mut out =
+            Operations { name: name.to_string(), total: all.len(), labels, id, ..Operations::default() };
         let mut texts = Texts { known: HashMap::new(), bytes };
         let mut before_us = 0;
         for operation in chosen.into_iter().map(|index| &all[index]) {

@@ -91,11 +91,8 @@ fn step(Event { at, what, text }: &Event, columns: &[&str]) -> Markup {
             };
             let class =
                 if matches!(fate, Fate::Delivered | Fate::Held) { "message" } else { "message dropped" };
-            (
-                class,
-                html! { i.arrow.back[end < start] style=(style) {} },
-                format!("{} → {}{outcome}", party(from), party(to)),
-            )
+            let arrow = html! { i.arrow.back[end < start] style=(style) {} };
+            (class, arrow, format!("{} → {}{outcome}", party(from), party(to)))
         }
     };
     html! { div class=(format!("step {class}")) {

@@ -117,11 +117,8 @@ impl<T> Connection<T> {
             stream.malformed = true;
             self.finish(at, each);
         } else if stream.unacknowledged_bytes > STREAM_WINDOW_BYTES / REOPEN_AT {
-            frame::write_window_update(
-                &mut self.output,
-                head.stream,
-                std::mem::take(&mut stream.unacknowledged_bytes),
-            );
+            let used_bytes = std::mem::take(&mut stream.unacknowledged_bytes);
+            frame::write_window_update(&mut self.output, head.stream, used_bytes);
         }
         Ok(())
     }
@@ -205,11 +202,8 @@ impl<T> Connection<T> {
             self.last_error = text;
         } else if self.decoder.changes() == before {
             self.cached_headers.truncate(CACHED_HEADERS_MAX - 1);
-            self.cached_headers.push_front(CachedHeaders {
-                block: block.to_vec(),
-                changes: before,
-                fields: headers,
-            });
+            let entry = CachedHeaders { block: block.to_vec(), changes: before, fields: headers };
+            self.cached_headers.push_front(entry);
         }
         Ok(headers)
     }

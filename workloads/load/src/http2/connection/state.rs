@@ -16,7 +16,6 @@ pub(super) const CONNECTION_WINDOW_BYTES: u32 = 1 << 30;
 /// Payload of the reset of a cancelled call. Source: section 7.
 pub(super) const CANCEL: [u8; 4] = [0, 0, 0, 8];
 
-/// A message that waits for space in a flow-control window.
 #[derive(Debug)]
 pub(super) struct PendingData {
     pub(super) stream: u32,

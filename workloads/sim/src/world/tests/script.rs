@@ -13,7 +13,6 @@ use server::proto::internal::{MemberRemove, command::Request};
 /// The member that leads at the start of a script.
 pub(super) const LEADER: usize = 0;
 pub(super) const FOLLOWER: usize = 1;
-/// Time limit of a step.
 const STEP_US: Micros = 30 * SECOND;
 
 /// A plan in which members write an image after each entry, and keep no entries for slow followers.
