@@ -75,7 +75,17 @@ impl Action {
 
     /// Whether the operation changes the store.
     pub fn writes(self) -> bool {
-        !matches!(self, Action::Get | Action::GetSerializable | Action::Scan | Action::List | Action::Count)
+        match self {
+            Action::Get | Action::GetSerializable | Action::Scan | Action::List | Action::Count => false,
+            Action::Put
+            | Action::Insert
+            | Action::ReadModifyWrite
+            | Action::Delete
+            | Action::TxnPut
+            | Action::Stm
+            | Action::Update
+            | Action::Event => true,
+        }
     }
 }
 

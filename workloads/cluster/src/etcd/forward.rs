@@ -39,7 +39,9 @@ type Done<T = ()> = Result<T, ClusterError>;
 
 impl Cluster {
     forward! {
+        /// All nodes, by index.
         fn nodes() -> &[Node];
+        /// The node with this index.
         fn node(index: NodeIndex) -> &Node;
         /// Counters of the packets on disturbed links since the start.
         fn disturbed() -> BTreeMap<Link, Disturbed>;
@@ -87,7 +89,9 @@ impl Cluster {
         async fn expected_end(index: NodeIndex) -> Option<Ended>;
         /// Stops a node's process with SIGSTOP, and waits for the effect.
         async fn pause(index: NodeIndex) -> Done<ProcessState>;
+        /// Lets a paused process continue.
         async fn resume(index: NodeIndex) -> Done<ProcessState>;
+        /// The current state of a node's process.
         async fn state(index: NodeIndex) -> ProcessState;
         /// What the kernel or docker says about a process in this state.
         async fn evidence(index: NodeIndex, state: &ProcessState) -> serde_json::Value;
@@ -101,9 +105,11 @@ impl Cluster {
         async fn hinder(fault: u64, hindrance: Hindrance) -> Done;
         /// Removes the hindrance of one fault.
         async fn mend(fault: u64) -> Done;
+        /// Removes the hindrances of all faults.
         async fn mend_all() -> Done;
         /// The links that are blocked, by all faults together.
         async fn blocked() -> BTreeMap<Link, Block>;
+        /// The nodes that clients cannot reach.
         async fn unreachable() -> BTreeSet<NodeIndex>;
         /// Sends a few bytes over a link, without help from the system under test.
         async fn probe(link: Link) -> Done<Probe>;
@@ -125,6 +131,7 @@ impl Cluster {
         async fn time_slow_disk(index: NodeIndex, writes: u32) -> Done<Duration>;
         /// Limits a node's process to its current memory.
         async fn limit_memory(index: NodeIndex) -> Done<MemoryLimit>;
+        /// Removes the memory limit of a node's process.
         async fn unlimit_memory(index: NodeIndex) -> Done;
     }
 
