@@ -9,6 +9,8 @@ use checker::{History, history::Operation, sort::SharedSort};
 
 /// This number of undisturbed requests shows that a fault has missed.
 const UNDISTURBED_MIN: usize = 5;
+/// A fault holds up the first requests. After so many others, a slow one is due to a busy machine.
+const UNDISTURBED_ENOUGH: usize = 20;
 /// A request that takes this long, in s, or half of the fault's time, may have been held up by the fault.
 const DELAY_MIN_S: f64 = 0.5;
 /// Workloads that a store should serve without any message between its nodes.
@@ -65,7 +67,7 @@ fn missed_clients(fault: &FaultResult, operations: &[Operation], members: &[&str
             continue;
         }
         let took_s = seconds(operation.ended()?.t.saturating_sub(operation.invoked.t));
-        if lack_of_service(operation).is_some() || took_s >= delay_s {
+        if lack_of_service(operation).is_some() || took_s >= delay_s && undisturbed < UNDISTURBED_ENOUGH {
             return None;
         }
         // The end of a fault is recorded after its proof, so late requests may have found the server again.
@@ -74,7 +76,7 @@ fn missed_clients(fault: &FaultResult, operations: &[Operation], members: &[&str
     }
     (undisturbed >= UNDISTURBED_MIN).then(|| {
         Reach::Missed(format!(
-            "every request to {} was served at once while {state}; {remedy}",
+            "{undisturbed} requests to {} were served at once while {state}; {remedy}",
             hit.join(", ")
         ))
     })
@@ -234,6 +236,18 @@ mod tests {
         assert!(!is_missed("pause-one", &["n1"], Some("deadline")));
         assert!(!is_missed("pause-one", &["n1", "n2"], None), "the client may use n2");
         assert!(!is_missed("cpu-one", &["n1"], None));
+    }
+
+    #[test]
+    fn late_slow_request_does_not_hide_a_miss() {
+        let is_missed = |slow: usize| {
+            let value = json!({"fault": "pause-one", "nodes": ["n1"]});
+            let fault = FaultResult { value, end_s: Some(10.0), ..FaultResult::default() };
+            let mut operations = Vec::from_iter((0..100).map(|at| request(at * 100, "n1", "add", None)));
+            operations[slow].outcome = operations[slow + 10].outcome.clone();
+            missed_clients(&fault, &operations, &["n1"]).is_some()
+        };
+        assert!(is_missed(30) && !is_missed(3));
     }
 
     #[test]
