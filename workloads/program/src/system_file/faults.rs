@@ -1,0 +1,77 @@
+//! The faults that a system file chooses, defines or makes possible.
+
+use super::SystemFile;
+use crate::system_keys::{OwnFault, OwnTarget};
+use cluster::{
+    Ability, Lack,
+    faults::{CustomName, Fault, Target},
+    testbed::Need,
+};
+use serde::Deserialize;
+use std::{collections::BTreeMap, time::Duration};
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct OwnScripts {
+    target: Option<OwnTarget>,
+    pub(crate) start: String,
+    pub(crate) prove: String,
+    pub(crate) end: String,
+}
+
+impl OwnScripts {
+    pub(crate) fn target(&self) -> Target {
+        self.target.as_ref().map_or(Target::One, |target| target.0)
+    }
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Upgrade {
+    pub(crate) image: Option<String>,
+    #[serde(default)]
+    pub(crate) environment: BTreeMap<String, String>,
+    pub(crate) version: Option<String>,
+}
+
+impl SystemFile {
+    /// The faults of a run that names none, as a value of `--faults`.
+    pub fn default_faults(&self) -> Option<String> {
+        let names: Vec<&str> = self.faults.iter().map(|name| &*name.0).collect();
+        (!names.is_empty()).then(|| names.join(","))
+    }
+
+    /// The duration of each fault in a run that names none.
+    pub fn default_fault_time(&self) -> Option<Duration> {
+        self.fault_time
+    }
+
+    pub(crate) fn own_faults(&self) -> Vec<Fault> {
+        self.custom_faults.keys().map(|name| Fault::Custom(name.0)).collect()
+    }
+
+    /// The key that the file needs for a fault, if it lacks one.
+    pub(crate) fn lack(&self, need: Need) -> Option<Lack> {
+        let add = |has: bool, what: &str| {
+            if has { None } else { Lack::always(format!("add {what} to the system file")) }
+        };
+        match need {
+            Need::Leader => add(self.leader.is_some(), "`leader`"),
+            Need::Members => add(self.leave.is_some(), "`join` and `leave`"),
+            Need::Upgrade => add(self.upgrade.is_some(), "[upgrade]"),
+            Need::Hosts(Ability::TimeOfDay) => {
+                add(self.clock.is_some() || cluster::virtual_time::is_chosen(), "`clock`")
+            }
+            Need::Custom(name) => {
+                match CustomName::new(name).and_then(|own| self.custom_faults.get(&OwnFault(own))) {
+                    Some(own) if matches!(own.target(), Target::Leader | Target::Follower) => {
+                        self.lack(Need::Leader)
+                    }
+                    own => add(own.is_some(), &format!("[custom-faults.{name}]")),
+                }
+            }
+            Need::Admin => Lack::always("only etcd's API has the requests for that"),
+            _ => None,
+        }
+    }
+}

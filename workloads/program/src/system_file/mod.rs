@@ -1,0 +1,246 @@
+//! The system file: how the servers of a store start, and which adapter answers the workloads' requests with them.
+
+mod faults;
+mod read;
+mod roles;
+#[cfg(test)]
+mod tests;
+mod variables;
+
+pub(crate) use faults::OwnScripts;
+pub(crate) use roles::Role;
+pub(crate) use variables::set;
+
+use crate::{
+    endpoints::{EndpointScripts, Endpoints},
+    requirements::Requirement,
+    server_choice::ServerChoice,
+    system_keys::{
+        FaultName, Folder, Glob, GroupName, Level, OwnFault, Pattern, Size, duration, environment, list, vary,
+    },
+    toml_file::SystemError,
+    workload::{Tables, WorkloadName, Workloads},
+};
+use faults::Upgrade;
+use roles::Group;
+use serde::Deserialize;
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+/// A store of servers, as described in a TOML file. Its commands are scripts for `sh`; they run in the folder of the file.
+/// `docs/system-file.md` explains the keys.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct SystemFile {
+    /// The absolute path of the file.
+    #[serde(skip)]
+    pub(crate) path: PathBuf,
+    /// Name and text of each file of a store that is built in. They are written into the folder of each run.
+    #[serde(skip)]
+    pub(crate) built_in: &'static [(&'static str, &'static str)],
+    /// Default number of nodes.
+    #[serde(default = "three")]
+    pub nodes: usize,
+    /// Whether the file has no key `nodes`.
+    #[serde(skip)]
+    pub(crate) is_size_open: bool,
+    pub(crate) port: u16,
+    pub(crate) ready: Option<String>,
+    pub(crate) user: Option<String>,
+    /// The container image of the nodes.
+    pub image: Option<String>,
+    pub(crate) prepare: Option<String>,
+    pub(crate) start: String,
+    pub(crate) adapter: String,
+    #[serde(default)]
+    pub(crate) start_in_turn: bool,
+    pub(crate) setup: Option<String>,
+    pub(crate) leader: Option<String>,
+    pub(crate) recovered: Option<String>,
+    pub(crate) join: Option<String>,
+    pub(crate) leave: Option<String>,
+    pub(crate) repair: Option<String>,
+    pub(crate) clock: Option<String>,
+    #[serde(default, deserialize_with = "list")]
+    pub(crate) log_files: Vec<Glob>,
+    #[serde(default, deserialize_with = "list")]
+    pub(crate) data_files: Vec<Glob>,
+    #[serde(default, deserialize_with = "list")]
+    pub(crate) crash_patterns: Vec<Pattern>,
+    #[serde(default)]
+    pub(crate) crash: Crash,
+    #[serde(default)]
+    pub(crate) time_limits: TimeLimits,
+    #[serde(default, deserialize_with = "environment")]
+    pub(crate) environment: BTreeMap<String, String>,
+    #[serde(default, deserialize_with = "vary")]
+    pub(crate) vary: BTreeMap<String, Vec<String>>,
+    /// The consistency level that the store promises, by workload.
+    #[serde(default)]
+    pub promises: BTreeMap<WorkloadName, Level>,
+    #[serde(default, deserialize_with = "list")]
+    pub(crate) faults: Vec<FaultName>,
+    #[serde(default, deserialize_with = "duration")]
+    pub(crate) fault_time: Option<Duration>,
+    /// The workloads of a run that names none, and their settings.
+    #[serde(default)]
+    pub workloads: Workloads,
+    #[serde(skip)]
+    pub(crate) tables: Tables,
+    #[serde(default)]
+    pub(crate) groups: BTreeMap<GroupName, Group>,
+    #[serde(default)]
+    pub(crate) custom_faults: BTreeMap<OwnFault, OwnScripts>,
+    pub(crate) upgrade: Option<Upgrade>,
+    /// One line that describes the store.
+    #[serde(default)]
+    pub about: String,
+    /// The guarantee under test, with its source.
+    #[doc(hidden)]
+    pub claim: Option<String>,
+    #[serde(default, rename = "path", deserialize_with = "list")]
+    pub(crate) search_path: Vec<Folder>,
+    pub(crate) version: Option<String>,
+    /// The need of one node.
+    pub(crate) memory: Option<Size>,
+    #[serde(default)]
+    pub(crate) requires: Vec<Requirement>,
+    pub(crate) client: Option<String>,
+    pub(crate) server: Option<ServerChoice>,
+    #[serde(rename = "endpoints")]
+    pub(crate) endpoint_scripts: Option<EndpointScripts>,
+    /// Set if the cluster is already up.
+    #[serde(skip)]
+    pub(crate) running: Option<Endpoints>,
+}
+
+pub(crate) fn three() -> usize {
+    3
+}
+
+/// The verdict after a crash of a server.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Crash {
+    #[default]
+    Unknown,
+    Anomaly,
+}
+
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+pub(crate) struct TimeLimits {
+    #[serde(deserialize_with = "duration")]
+    start: Option<Duration>,
+    #[serde(deserialize_with = "duration")]
+    ready: Option<Duration>,
+    #[serde(deserialize_with = "duration")]
+    pub(crate) stop: Option<Duration>,
+    #[serde(deserialize_with = "duration")]
+    pub(crate) final_reads: Option<Duration>,
+    #[serde(deserialize_with = "duration")]
+    pub(crate) recovery: Option<Duration>,
+}
+
+impl SystemFile {
+    /// Makes the adapters clients of a cluster that is already up.
+    ///
+    /// # Errors
+    /// If the adapter does not keep to keys of its own, or cannot use so many servers.
+    #[doc(hidden)]
+    pub fn connect_to(&mut self, endpoints: Endpoints) -> Result<(), SystemError> {
+        if self.endpoint_scripts.is_none() {
+            let why = "the adapter might change your data; make it use $NAMESPACE, and add [endpoints] to the system file";
+            return Err(SystemError(why.to_owned()));
+        }
+        if self.nodes == 1 && endpoints.addresses.len() > 1 {
+            return Err(SystemError("this store is a single server; name only its primary".to_owned()));
+        }
+        self.nodes = endpoints.addresses.len();
+        self.running = Some(endpoints);
+        self.is_size_open = false;
+        (self.user, self.image, self.memory, self.fault_time) = Default::default();
+        (self.faults, self.groups, self.vary, self.recovered) = Default::default();
+        self.requires.retain(|requirement| !requirement.server_only);
+        Ok(())
+    }
+
+    /// `[server]`, if the run starts the servers.
+    pub(crate) fn own_server(&self) -> Option<&ServerChoice> {
+        self.server.as_ref().filter(|_| self.running.is_none())
+    }
+
+    /// [`SystemFile::workloads`] with those of models.
+    #[doc(hidden)]
+    pub fn tables(&self) -> Tables {
+        Tables {
+            built_in: self.workloads.clone(),
+            folder: self.path.with_file_name(""),
+            ..self.tables.clone()
+        }
+    }
+
+    /// Whether the file names a workload with the same requests, or lists none.
+    #[doc(hidden)]
+    pub fn serves(&self, workload: WorkloadName) -> bool {
+        let mut named = self.workloads.0.keys().chain(self.promises.keys());
+        self.workloads.0.is_empty() || named.any(|other| other.shares_requests(workload))
+    }
+
+    /// The memory that one node needs, if the file says so.
+    #[doc(hidden)]
+    pub fn node_memory_bytes(&self) -> Option<u64> {
+        self.memory.as_ref().map(|size| size.0)
+    }
+
+    /// Whether a search may choose the number of nodes.
+    #[doc(hidden)]
+    pub fn leaves_size_open(&self) -> bool {
+        self.is_size_open
+    }
+
+    /// Everything that can name a file on the host of a server.
+    pub(crate) fn texts_for_hosts(&self) -> Vec<&str> {
+        let roles = self.roles(1).flat_map(|role| [Some(role.start), role.prepare, role.ready]);
+        let others = [
+            &self.setup,
+            &self.leader,
+            &self.recovered,
+            &self.join,
+            &self.leave,
+            &self.repair,
+            &self.clock,
+            &self.version,
+        ];
+        let faults = self.custom_faults.values().flat_map(|own| [&own.start, &own.prove, &own.end]);
+        let upgrade =
+            self.upgrade.iter().flat_map(|upgrade| upgrade.environment.values().chain(&upgrade.version));
+        let texts =
+            others.into_iter().flatten().chain(faults).chain(upgrade).chain(self.environment.values());
+        let folders = self.search_path.iter().map(|folder| &*folder.0);
+        roles.flatten().chain(texts.map(String::as_str)).chain(folders).collect()
+    }
+
+    /// Whether the file tells data from settings.
+    pub(crate) fn names_files(&self) -> bool {
+        !self.data_files.is_empty() || !self.log_files.is_empty()
+    }
+
+    /// Time limit until a server is ready, and of each script that changes something.
+    pub(crate) fn start_limit(&self) -> Duration {
+        self.time_limits.start.unwrap_or(Duration::from_secs(60))
+    }
+
+    /// Time limit of each script that only asks.
+    pub(crate) fn ready_limit(&self) -> Duration {
+        self.time_limits.ready.unwrap_or(Duration::from_secs(5))
+    }
+
+    /// The folder in which its commands run.
+    pub(crate) fn folder(&self) -> &Path {
+        self.path.parent().unwrap_or(Path::new("."))
+    }
+}

@@ -1,0 +1,119 @@
+//! The environment of a system file's scripts.
+
+use super::{Role, SystemFile};
+use crate::{
+    requirements::packages,
+    server_choice::{CONFIG, OWN_PATH, PROGRAMS},
+    system_keys::GroupName,
+    toml_file::{SystemError, suggestion, unknown},
+};
+use cluster::NodeIndex;
+use std::{collections::BTreeMap, path::Path};
+
+impl SystemFile {
+    /// Replaces a variable of the file's `environment`.
+    ///
+    /// # Errors
+    /// If the file has no such variable.
+    pub fn set(&mut self, name: &str, value: &str) -> Result<(), SystemError> {
+        set(&mut self.environment, &self.path, name, value)?;
+        if self.running.is_some() && !self.is_in_force(name) {
+            return Err(SystemError(format!(
+                "{name}: a running store keeps its settings; change them there"
+            )));
+        }
+        let Some(server) = &mut self.server else { return Ok(()) };
+        server
+            .update(&mut self.environment, name, Path::new(""))
+            .map_err(|why| SystemError(format!("{name}: {why}")))
+    }
+
+    /// The variables of `[vary]`, each with the values from which a search draws. No list is empty.
+    #[doc(hidden)]
+    pub fn varied(&self) -> &BTreeMap<String, Vec<String>> {
+        &self.vary
+    }
+
+    /// Whether a variable describes the store under test.
+    pub(crate) fn is_in_force(&self, name: &str) -> bool {
+        if let Some(scripts) = self.endpoint_scripts.as_ref().filter(|_| self.running.is_some()) {
+            return scripts.variables.iter().any(|variable| variable == name);
+        }
+        self.server
+            .as_ref()
+            .is_none_or(|server| ![PROGRAMS, CONFIG].contains(&name) && !server.replaces(name))
+    }
+
+    /// The variables that are the same on all nodes.
+    pub(crate) fn common_variables(&self) -> BTreeMap<String, String> {
+        let mut variables = BTreeMap::from([("PACKAGES".to_owned(), packages().display().to_string())]);
+        variables.extend(self.environment.clone());
+        variables
+            .extend(self.server.iter().map(|server| ("CONFIG_TEXT".to_owned(), server.config.text.clone())));
+        variables
+    }
+
+    /// A script that searches the folders of `path` first. Its lines keep their numbers.
+    pub(crate) fn with_path(&self, script: &str) -> String {
+        let own = self.server.as_ref().map(|_| OWN_PATH.to_owned());
+        let folders: String =
+            own.into_iter().chain(self.search_path.iter().map(|folder| format!("{}:", folder.0))).collect();
+        if folders.is_empty() {
+            script.to_owned()
+        } else {
+            format!("export PATH=\"{folders}$PATH\"; {script}")
+        }
+    }
+
+    /// The variables of a node's scripts, besides `DATA` and `ASSAY`. `addresses` are those of all nodes.
+    pub(crate) fn variables(
+        &self,
+        node: NodeIndex,
+        members: usize,
+        addresses: &[String],
+    ) -> BTreeMap<String, String> {
+        let Role { name, number, .. } = self.role(node, members);
+        let own = [
+            ("NODE", name),
+            ("NUMBER", number.to_string()),
+            ("IP", addresses[node.0].clone()),
+            ("IPS", addresses[..members].join(" ")),
+            ("PORT", self.port.to_string()),
+        ];
+        let mut variables = BTreeMap::from([("JOINS".to_owned(), "no".to_owned())]);
+        if self.endpoint_scripts.is_some() {
+            let ports = vec![self.port.to_string(); members].join(" ");
+            let defaults = [("PORTS", &*ports), ("NAMESPACE", "assay"), ("LOGIN", ""), ("PASSWORD", "")];
+            variables.extend(defaults.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        }
+        variables.extend(self.common_variables());
+        let own =
+            own.into_iter().chain(self.running.iter().flat_map(|endpoints| endpoints.variables(node.0)));
+        variables.extend(own.map(|(name, value)| (name.to_owned(), value)));
+        let mut rest = &addresses[members..];
+        for (GroupName(name), group) in &self.groups {
+            let (of_group, name) = (rest.split_off(..usize::from(group.nodes)), name.to_uppercase());
+            variables.insert(format!("{name}_IPS"), of_group.unwrap_or_default().join(" "));
+            variables.extend(group.port.map(|port| (format!("{name}_PORT"), port.to_string())));
+        }
+        variables
+    }
+}
+
+/// Replaces a variable of the file at `path`.
+pub(crate) fn set(
+    all: &mut BTreeMap<String, String>,
+    path: &Path,
+    name: &str,
+    value: &str,
+) -> Result<(), SystemError> {
+    let Some(variable) = all.get_mut(name) else {
+        let text = match all.is_empty() {
+            true => format!("`{name}`: {} has no [environment]", path.display()),
+            false => unknown("variable", name, all.keys().map(String::as_str)),
+        };
+        return Err(SystemError(format!("{text}{}", suggestion(&text))));
+    };
+    value.clone_into(variable);
+    Ok(())
+}
