@@ -6,11 +6,12 @@ use crate::{
     report::{Conclusion, Doubt, DoubtKind, FaultResult, NodeResult, Results},
 };
 use checker::{History, history::Operation, sort::SharedSort};
+use std::ops::Range;
 
 /// This number of undisturbed requests shows that a fault has missed.
 const UNDISTURBED_MIN: usize = 5;
-/// A fault holds up the first requests. After so many others, a slow one is due to a busy machine.
-const UNDISTURBED_ENOUGH: usize = 20;
+/// With so many undisturbed requests for each slow one, a busy machine explains the slow ones.
+const UNDISTURBED_PER_SLOW: usize = 5;
 /// A request that takes this long, in s, or half of the fault's time, may have been held up by the fault.
 const DELAY_MIN_S: f64 = 0.5;
 /// Workloads that a store should serve without any message between its nodes.
@@ -25,22 +26,27 @@ pub(super) fn add_reach(
 ) {
     let members = Vec::from_iter(members.iter().map(|node| &*node.name));
     for fault in faults.iter_mut().filter(|fault| fault.proof.is_object()) {
-        let reach = missed_clients(fault, history.operations(), &members)
+        let Some(in_force) = summary.in_force.get(&fault.number) else { continue };
+        let undo_s = fault.start_s + in_force.as_secs_f64();
+        let reach = missed_clients(fault, undo_s, history.operations(), &members)
             .or_else(|| summary.reaches.get(&fault.number).cloned())
-            .or_else(|| {
-                let record = summary.outcomes.iter().find(|record| record.planned.number == fault.number)?;
-                missed_memory(fault, record.planned.duration_ms as f64 / 1e3, history.operations())
-            });
+            .or_else(|| missed_memory(fault, undo_s, history.operations()));
         if let Some(reach) = reach {
             reach.add_to(&mut fault.proof);
         }
     }
 }
 
-/// A miss if clients were served as usual although the fault left them no way to a server.
-fn missed_clients(fault: &FaultResult, operations: &[Operation], members: &[&str]) -> Option<Reach> {
+/// A miss if clients were served as usual although the fault left them no way to a server until `undo_s`.
+fn missed_clients(
+    fault: &FaultResult,
+    undo_s: f64,
+    operations: &[Operation],
+    members: &[&str],
+) -> Option<Reach> {
     let hit: Vec<&str> = fault.value["nodes"].as_array()?.iter().filter_map(|node| node.as_str()).collect();
-    let (state, remedy) = match fault.value["fault"].as_str()?.parse().ok()? {
+    let kind = fault.value["fault"].as_str()?.parse().ok()?;
+    let (state, remedy) = match kind {
         Fault::Client(_) => {
             ("its port was blocked", "make the adapter connect to its own node, at $IP and $PORT")
         }
@@ -58,53 +64,75 @@ fn missed_clients(fault: &FaultResult, operations: &[Operation], members: &[&str
         }
         _ => return None,
     };
-    let span = fault.start_s..fault.end_s?;
-    let delay_s = DELAY_MIN_S.min((span.end - span.start) / 2.0);
-    let position = |at_s: f64| operations.partition_point(|operation| seconds(operation.invoked.t) < at_s);
-    let mut undisturbed = 0;
-    for operation in &operations[position(fault.act_s())..position(span.end)] {
-        if !operation.node.as_deref().is_some_and(|node| hit.contains(&node)) {
-            continue;
+    // A client may turn to another node, and a deleted pod returns by itself. Otherwise even a slow answer shows a miss.
+    let may_recover = matches!(kind, Fault::Client(_) | Fault::Delete(_));
+    let delay_s = DELAY_MIN_S.min((undo_s - fault.start_s) / 2.0);
+    let mut served = Vec::new();
+    let mut disturbed = Vec::new();
+    let mut slow = 0;
+    for (request, span) in requests(operations, &hit, fault.act_s()..undo_s) {
+        let is_held = span.end - span.start >= delay_s && (may_recover || span.end >= undo_s);
+        if is_held || lack_of_service(request).is_some() {
+            disturbed.push(request);
+            // With a slow adapter, the last requests outlast any fault.
+            slow +=
+                usize::from(may_recover || span.end < undo_s || span.start < fault.start_s.midpoint(undo_s));
+        } else if span.start >= fault.start_s && span.end < undo_s {
+            served.push(request);
         }
-        let took_s = seconds(operation.ended()?.t.saturating_sub(operation.invoked.t));
-        if lack_of_service(operation).is_some() || took_s >= delay_s && undisturbed < UNDISTURBED_ENOUGH {
-            return None;
-        }
-        // The end of a fault is recorded after its proof, so late requests may have found the server again.
-        undisturbed +=
-            usize::from((span.start..span.start.midpoint(span.end)).contains(&seconds(operation.invoked.t)));
     }
-    (undisturbed >= UNDISTURBED_MIN).then(|| {
-        Reach::Missed(format!(
-            "{undisturbed} requests to {} were served at once while {state}; {remedy}",
-            hit.join(", ")
-        ))
+    // An adapter may answer some functions without a server, so only the same function shows that the way was open.
+    let is_chance = |request: &&Operation| {
+        let first =
+            served.iter().find(|other| other.f == request.f && (!may_recover || other.node == request.node));
+        first.is_some_and(|first| {
+            !may_recover || first.invoked.t < request.invoked.t && lack_of_service(request).is_none()
+        })
+    };
+    let count = served.len();
+    (is_usual(count, slow) && disturbed.iter().all(is_chance)).then(|| {
+        Reach::Missed(format!("{count} requests to {} were served while {state}; {remedy}", hit.join(", ")))
     })
 }
 
 /// A miss if a server that survived a memory limit also served as usual. The kernel does not count failed allocations.
-/// The kill that ends the fault after `limited_s` is no effect of the limit.
-fn missed_memory(fault: &FaultResult, limited_s: f64, operations: &[Operation]) -> Option<Reach> {
+/// The kill that ends the fault at `undo_s` is no effect of the limit.
+fn missed_memory(fault: &FaultResult, undo_s: f64, operations: &[Operation]) -> Option<Reach> {
     let Fault::Memory(_) = fault.value["fault"].as_str()?.parse().ok()? else { return None };
     let hit: Vec<&str> = fault.value["nodes"].as_array()?.iter().filter_map(|node| node.as_str()).collect();
-    let end_s = fault.end_s?.min(fault.start_s + limited_s);
-    let position = |at_s: f64| operations.partition_point(|operation| seconds(operation.invoked.t) < at_s);
-    let is_disturbed = |operation: &Operation| {
-        let ended_s = operation.ended().map_or(end_s, |at| seconds(at.t).min(end_s));
-        ended_s < end_s && lack_of_service(operation).is_some()
-            || ended_s - seconds(operation.invoked.t) >= DELAY_MIN_S
-    };
-    let requests = Vec::from_iter(
-        operations[position(fault.act_s())..position(end_s)]
-            .iter()
-            .filter(|operation| operation.node.as_deref().is_some_and(|node| hit.contains(&node))),
-    );
-    (requests.len() >= UNDISTURBED_MIN && !requests.into_iter().any(is_disturbed)).then(|| {
+    let [mut fast, mut slow] = [0; 2];
+    for (request, span) in requests(operations, &hit, fault.act_s()..undo_s) {
+        let is_slow = span.end.min(undo_s) - span.start >= DELAY_MIN_S;
+        let is_unserved = if span.end < undo_s { lack_of_service(request).is_some() } else { is_slow };
+        if is_unserved {
+            return None;
+        }
+        slow += usize::from(is_slow);
+        fast += usize::from(!is_slow);
+    }
+    is_usual(fast, slow).then(|| {
         Reach::Missed(format!(
             "{} served every request with the memory that it had; raise --rate or --fault-time",
             hit.join(", ")
         ))
     })
+}
+
+fn is_usual(undisturbed: usize, slow: usize) -> bool {
+    undisturbed >= UNDISTURBED_MIN.max(slow * UNDISTURBED_PER_SLOW)
+}
+
+/// The requests to `nodes` that began in `span`, each with its own span in s.
+fn requests<'a>(
+    operations: &'a [Operation],
+    nodes: &[&str],
+    span: Range<f64>,
+) -> impl Iterator<Item = (&'a Operation, Range<f64>)> {
+    let position = |at_s: f64| operations.partition_point(|operation| seconds(operation.invoked.t) < at_s);
+    operations[position(span.start)..position(span.end)]
+        .iter()
+        .filter(|one| one.node.as_deref().is_some_and(|node| nodes.contains(&node)))
+        .map(|one| (one, seconds(one.invoked.t)..one.ended().map_or(f64::INFINITY, |at| seconds(at.t))))
 }
 
 fn seconds(ns: u64) -> f64 {
@@ -223,44 +251,60 @@ mod tests {
     use super::{super::cause::tests::request, *};
     use serde_json::json;
 
-    #[test]
-    fn service_without_a_server_is_a_miss() {
-        let is_missed = |name: &str, members: &[&str], error: Option<&str>| {
-            let value = json!({"fault": name, "nodes": ["n1"]});
-            let fault = FaultResult { value, start_s: 1.0, end_s: Some(3.0), ..FaultResult::default() };
-            let operations = (0..40).map(|at| request(at * 100, "n1", "add", error.filter(|_| at == 11)));
-            missed_clients(&fault, &Vec::from_iter(operations), members).is_some()
-        };
-        assert!(is_missed("pause-one", &["n1"], None));
-        assert!(is_missed("client-one", &["n1", "n2"], Some("precondition_failed")));
-        assert!(!is_missed("pause-one", &["n1"], Some("deadline")));
-        assert!(!is_missed("pause-one", &["n1", "n2"], None), "the client may use n2");
-        assert!(!is_missed("cpu-one", &["n1"], None));
+    /// Request `i` of 40 begins after `i` tenths of a second. The fault is in force for the requests 10 to 29.
+    fn is_missed(
+        name: &str,
+        members: &[&str],
+        odd: Range<u64>,
+        f: &str,
+        took_ms: u64,
+        error: Option<&str>,
+    ) -> bool {
+        let value = json!({"fault": name, "nodes": ["n1"]});
+        let fault = FaultResult { value, start_s: 1.0, ..FaultResult::default() };
+        let mut all = Vec::from_iter((0..40).map(|at| request(at * 100, "n1", "add", None)));
+        for at in odd {
+            let invoked = all[at as usize].invoked;
+            all[at as usize] = Operation { invoked, ..request(at * 100 + took_ms, "n1", f, error) };
+        }
+        missed_clients(&fault, 3.0, &all, members).or(missed_memory(&fault, 3.0, &all)).is_some()
     }
 
     #[test]
-    fn late_slow_request_does_not_hide_a_miss() {
-        let is_missed = |slow: usize| {
-            let value = json!({"fault": "pause-one", "nodes": ["n1"]});
-            let fault = FaultResult { value, end_s: Some(10.0), ..FaultResult::default() };
-            let mut operations = Vec::from_iter((0..100).map(|at| request(at * 100, "n1", "add", None)));
-            operations[slow].outcome = operations[slow + 10].outcome.clone();
-            missed_clients(&fault, &operations, &["n1"]).is_some()
-        };
-        assert!(is_missed(30) && !is_missed(3));
+    fn one_slow_request_does_not_hide_a_miss() {
+        for at in 10..40 {
+            let is_missed =
+                |name, took_ms, error| is_missed(name, &["n1"], at..at + 1, "add", took_ms, error);
+            assert!(
+                is_missed("pause-one", 600, None) && is_missed("pause-one", 5000, Some("deadline")),
+                "{at}"
+            );
+            assert_eq!(
+                is_missed("client-one", 600, None),
+                at != 10,
+                "only the first can be a failover: {at}"
+            );
+        }
     }
 
     #[test]
-    fn usual_service_under_a_memory_limit_is_a_miss() {
-        let is_missed = |name: &str, error_at: u64| {
-            let value = json!({"fault": name, "nodes": ["n1"]});
-            let fault = FaultResult { value, start_s: 1.0, end_s: Some(3.0), ..FaultResult::default() };
-            let operations =
-                (0..40).map(|at| request(at * 100, "n1", "add", (at == error_at).then_some("crash")));
-            missed_memory(&fault, 1.0, &Vec::from_iter(operations)).is_some()
-        };
-        assert!(is_missed("memory-one", 21), "the kill caused this error");
-        assert!(!is_missed("memory-one", 19));
-        assert!(!is_missed("cpu-one", 21));
+    fn only_usual_service_is_a_miss() {
+        for (name, odd, f, took_ms, error, expected, why) in [
+            ("pause-one", 10..30, "add", 600, None, true, "slow answers without a server"),
+            ("pause-one", 10..30, "add", 2000, None, false, "answers after the pause"),
+            ("kill-one", 15..16, "send", 0, Some("crash"), false, "only `send` needs a server"),
+            ("kill-one", 15..20, "add", 0, Some("crash"), false, "a cache serves the others"),
+            ("client-one", 11..12, "add", 0, Some("precondition_failed"), true, "an answer"),
+            ("client-one", 15..16, "add", 900, Some("deadline"), false, "one key is on the node"),
+            ("client-one", 15..20, "add", 600, None, false, "many retries on another node"),
+            ("memory-one", 30..31, "add", 0, Some("crash"), true, "the kill caused the error"),
+            ("memory-one", 29..30, "add", 0, Some("crash"), false, "the limit caused it"),
+            ("memory-one", 11..12, "add", 600, None, true, "one slow request"),
+            ("memory-one", 11..12, "add", 2000, None, false, "a request hangs"),
+            ("cpu-one", 0..0, "add", 0, None, false, "the server still runs"),
+        ] {
+            assert_eq!(is_missed(name, &["n1"], odd, f, took_ms, error), expected, "{why}");
+        }
+        assert!(!is_missed("pause-one", &["n1", "n2"], 0..0, "add", 0, None), "the client may use n2");
     }
 }

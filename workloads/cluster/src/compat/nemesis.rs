@@ -351,6 +351,7 @@ impl Summary {
             heal_errors,
             crashes,
             reaches: BTreeMap::new(),
+            in_force: BTreeMap::new(),
         }
     }
 }

@@ -38,6 +38,7 @@ struct Shared {
     held: Arc<Held>,
     data: DataFolders,
     reaches: Mutex<BTreeMap<u64, Reach>>,
+    in_force: Mutex<BTreeMap<u64, Duration>>,
     is_rough: bool,
     /// In a rough plan, faults that began late end at this time.
     end_ms: u64,
@@ -98,6 +99,7 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
         held: Arc::default(),
         data,
         reaches: Mutex::default(),
+        in_force: Mutex::default(),
         last: plan.faults.last().map(|planned| planned.number),
         active: Arc::default(),
         last_end: Mutex::default(),
@@ -150,6 +152,7 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
     }
     summary.outcomes.shared_sort_by_key(|outcome| outcome.planned.number);
     summary.reaches.append(&mut lock(&shared.reaches));
+    summary.in_force.append(&mut lock(&shared.in_force));
     let cuts = plan.faults.iter().any(|planned| planned.fault.needs().contains(&Need::Links));
     let errors = heal(&shared.testbed, cuts).await;
     summary.heal_errors.extend(errors.iter().map(|error| rename::text(shared.testbed.nodes(), error)));
@@ -261,11 +264,13 @@ impl Shared {
                 let [value, proof] =
                     [&injected.value, &injected.proof].map(|found| rename::value(nodes, found.clone()));
                 (self.sink)(What::NemesisStart { f: f.clone(), fault, value, proof });
+                let proved_at = Instant::now();
                 let duration_ms = planned.duration_ms.min(self.end_ms.saturating_sub(start_ms));
                 tokio::select! {
                     () = sleep(Duration::from_millis(duration_ms)) => {}
                     _ = stopped.wait_for(|&stopped| stopped) => {}
                 }
+                lock(&self.in_force).insert(fault, proved_at.elapsed());
                 let undone = begin::undo(&mut injected).await;
                 self.data.skip_changes(&self.testbed, &hit).await;
                 match undone {

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::Crash;
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 /// The result of one fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -77,6 +77,10 @@ pub struct Summary {
     #[doc(hidden)]
     #[serde(skip)]
     pub reaches: BTreeMap<u64, Reach>,
+    /// By the number of the fault, the time from its proof until its undoing began.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub in_force: BTreeMap<u64, Duration>,
 }
 
 impl Summary {
