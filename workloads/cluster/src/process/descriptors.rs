@@ -1,6 +1,7 @@
 //! The files and sockets that processes have open. Source: proc(5).
 
 use std::{
+    collections::BTreeMap,
     fs, io,
     net::{IpAddr, SocketAddr},
     os::unix::fs::{MetadataExt, PermissionsExt},
@@ -9,6 +10,8 @@ use std::{
 
 /// The state of a listening socket in `/proc/net/tcp`.
 const LISTEN: &str = "0A";
+/// The state of a socket in `/proc/net/udp` that takes datagrams from any sender.
+const UNCONNECTED: &str = "07";
 
 /// The links in `/proc/PID/fd`; `None` if those of a living process cannot be read.
 fn descriptors(pids: &[u32]) -> Option<Vec<PathBuf>> {
@@ -38,14 +41,14 @@ pub(crate) fn written_files(pids: &[u32]) -> Vec<(PathBuf, fs::Metadata)> {
 
 /// Whether one of these processes listens on an address. `None` if no process does, or the kernel does not tell which.
 pub(crate) fn owns_listener(pids: &[u32], address: SocketAddr) -> Option<bool> {
-    let first = pids.first()?;
-    let tables = ["tcp", "tcp6"]
-        .map(|name| fs::read_to_string(format!("/proc/{first}/net/{name}")).unwrap_or_default());
-    let sockets: Vec<PathBuf> =
-        tables.iter().flat_map(|table| table.lines()).filter_map(|line| listener(line, address)).collect();
+    let accepts = |bound: &SocketAddr| {
+        bound.port() == address.port() && (bound.ip().is_unspecified() || bound.ip() == address.ip())
+    };
+    let mut sockets = sockets(*pids.first()?, "tcp", LISTEN);
+    sockets.retain(|_, bound| accepts(bound));
     for link in descriptors(pids)? {
         match fs::read_link(link) {
-            Ok(target) if sockets.contains(&target) => return Some(true),
+            Ok(target) if sockets.contains_key(&target) => return Some(true),
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => return None,
             Ok(_) | Err(_) => {}
         }
@@ -53,18 +56,28 @@ pub(crate) fn owns_listener(pids: &[u32], address: SocketAddr) -> Option<bool> {
     (!sockets.is_empty()).then_some(false)
 }
 
-/// The name of the socket in a line of the kernel's table, if it accepts connections to `address`.
-fn listener(line: &str, address: SocketAddr) -> Option<PathBuf> {
+/// The addresses at which these processes take datagrams from any sender.
+pub(crate) fn udp_listeners(pids: &[u32]) -> impl Iterator<Item = SocketAddr> {
+    let sockets = sockets(std::process::id(), "udp", UNCONNECTED);
+    let links = pids.iter().filter_map(|&pid| descriptors(&[pid])).flatten();
+    links.filter_map(move |link| sockets.get(&fs::read_link(link).ok()?).copied())
+}
+
+/// The local addresses of the sockets in a process's network, by their names in `/proc/PID/fd`.
+fn sockets(pid: u32, protocol: &str, state: &str) -> BTreeMap<PathBuf, SocketAddr> {
+    let tables = ["", "6"].map(|family| fs::read_to_string(format!("/proc/{pid}/net/{protocol}{family}")));
+    tables.iter().flatten().flat_map(|table| table.lines()).filter_map(|line| socket(line, state)).collect()
+}
+
+fn socket(line: &str, state: &str) -> Option<(PathBuf, SocketAddr)> {
     let columns: Vec<&str> = line.split_whitespace().collect();
     let (words, port) = columns.get(1)?.split_once(':')?;
-    if *columns.get(3)? != LISTEN || u16::from_str_radix(port, 16).ok()? != address.port() {
-        return None;
-    }
+    let port = u16::from_str_radix(port, 16).ok().filter(|_| columns.get(3) == Some(&state))?;
     // Words of 32 bits, in the machine's byte order.
     let word = |at: usize| Some(u32::from_str_radix(words.get(at * 8..at * 8 + 8)?, 16).ok()?.to_ne_bytes());
     let bytes: Vec<u8> = (0..4).filter_map(word).flatten().collect();
     let ip = <[u8; 16]>::try_from(bytes).map_or(IpAddr::from(word(0)?), IpAddr::from).to_canonical();
-    (ip.is_unspecified() || ip == address.ip()).then_some(format!("socket:[{}]", columns.get(9)?).into())
+    Some((format!("socket:[{}]", columns.get(9)?).into(), SocketAddr::new(ip, port)))
 }
 
 #[cfg(test)]

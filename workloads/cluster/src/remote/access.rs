@@ -83,9 +83,9 @@ impl Access<'_> {
         };
         match agent.call::<bool>(&Request::Fence(fence)).await {
             Ok(is_whole) if is_whole || !end.peer_ports.is_empty() => None,
-            Ok(_) => {
-                gap("only its `port` is closed, since iptables cannot match the groups of processes there")
-            }
+            Ok(_) => gap(
+                "ports besides its `port` may be open, since iptables cannot match groups or replies there",
+            ),
             Err(error) => gap(&error.cause),
         }
     }

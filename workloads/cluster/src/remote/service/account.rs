@@ -28,6 +28,13 @@ pub(super) fn tag(mark_prefix: &str) -> Gid {
     Gid::from_raw(0x7000_0000 + (presence::number(mark_prefix) >> 5))
 }
 
+pub(super) fn has_tag(pid: u32, tag: Gid) -> bool {
+    let status = fs::read(format!("/proc/{pid}/status")).unwrap_or_default();
+    let status = String::from_utf8_lossy(&status);
+    let groups = status.lines().find_map(|line| line.strip_prefix("Groups:")).unwrap_or_default();
+    groups.split_whitespace().any(|group| group.parse() == Ok(tag.as_raw()))
+}
+
 impl Account {
     /// `None` without a name, or if the agent is not root and keeps its own user.
     pub(super) fn find(name: Option<String>) -> Result<Option<Account>, ClusterError> {

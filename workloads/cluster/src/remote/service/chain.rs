@@ -17,6 +17,7 @@ pub(super) const CUTS: Purpose = Purpose { table: "filter", hook: "INPUT", suffi
 /// A packet that returns from a queue skips the rest of its table, which must not be that of the host's firewall.
 pub(super) const QUEUE: Purpose = Purpose { table: "mangle", hook: "INPUT", suffix: "-QUEUE" };
 pub(super) const FENCE: Purpose = Purpose { table: "mangle", hook: "OUTPUT", suffix: "-FENCE" };
+pub(super) const UDP_FENCE: Purpose = Purpose { table: "mangle", hook: "INPUT", suffix: "-UDP" };
 
 /// The programs for IPv4 and IPv6. An image's default variant may be one that the kernel lacks.
 pub(super) async fn tools() -> [&'static str; 2] {
@@ -54,7 +55,7 @@ pub(super) async fn supports(rule: &str) -> bool {
 pub(super) async fn leftovers() -> Vec<Leftover> {
     let mut found = Vec::new();
     for tool in tools().await {
-        for purpose in [CUTS, QUEUE, FENCE] {
+        for purpose in [CUTS, QUEUE, FENCE, UDP_FENCE] {
             // A user who cannot list the rules has made none.
             let listed = list(tool, purpose.table, None).await.unwrap_or_default();
             let names = listed.lines().filter_map(|line| line.strip_prefix("-N "));

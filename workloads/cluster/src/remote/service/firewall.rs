@@ -2,7 +2,9 @@
 
 use super::{
     super::protocol::{Fence, PROBE_PORT, Powers, Rule},
-    chain::{self, CUTS, Chain, FENCE, Purpose, QUEUE},
+    account::has_tag,
+    chain::{self, CUTS, Chain, FENCE, Purpose, QUEUE, UDP_FENCE},
+    freezer::processes,
     presence,
 };
 use crate::{
@@ -10,13 +12,17 @@ use crate::{
     iptables::{self, DISCOVERY, PAYLOAD, PROBE_PORTS},
     netns::Shaper,
     preflight::on_path,
-    process::mark_prefix,
+    process::{mark_prefix, udp_listeners},
 };
 use nix::unistd::{Gid, geteuid};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::{IpAddr, Ipv4Addr, TcpListener},
+    net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener},
 };
+
+/// By default, Linux picks ports from this one on for sockets that name none.
+const EPHEMERAL_PORT_MIN: u16 = 32768;
+const REPLY: &str = "-m conntrack --ctstate ESTABLISHED --ctdir REPLY";
 
 #[derive(Debug, Default)]
 pub(super) struct Firewall {
@@ -26,6 +32,8 @@ pub(super) struct Firewall {
     dropped: BTreeMap<IpAddr, u64>,
     /// Its lanes are the senders' addresses.
     shaper: Option<Shaper<IpAddr>>,
+    /// The UDP ports that have been found, and the group whose processes are searched for more.
+    udp: Option<(Fence, Gid)>,
 }
 
 impl Firewall {
@@ -110,17 +118,25 @@ impl Firewall {
             ]
         };
         if group.is_some() && self.set(FENCE, rules(group)).await.is_ok() {
-            return Ok(true);
+            self.udp = group.map(|group| (Fence { ports: Vec::new(), ..fence.clone() }, group));
+            return Ok(chain::supports(REPLY).await);
         }
         self.set(FENCE, rules(None)).await.map(|()| false)
     }
 
-    /// Sets up the fence again after a firewall's manager has removed it.
+    /// Sets up the fence again after a firewall's manager has removed it, and closes the server's new UDP ports.
     pub(super) async fn repair_fence(&mut self) -> Result<(), ClusterError> {
-        for (_, chain) in self.chains.iter_mut().filter(|((purpose, _), _)| *purpose == FENCE) {
+        for (_, chain) in self.chains.iter_mut().filter(|(key, _)| [FENCE, UDP_FENCE].contains(&key.0)) {
             chain.repair().await?;
         }
-        Ok(())
+        let Some((fence, group)) = &mut self.udp else { return Ok(()) };
+        let pids = Vec::from_iter(processes(|_| true).into_iter().filter(|&pid| has_tag(pid, *group)));
+        // Fixed ports stay closed, so that a restart opens no gap.
+        let fixed = fence.ports.iter().copied().filter(|bound| bound.port() < EPHEMERAL_PORT_MIN);
+        fence.ports = Vec::from_iter(BTreeSet::from_iter(fixed.chain(udp_listeners(&pids))));
+        let [ipv4, ipv6] = [true, false].map(|is_v4| udp_rules(fence, is_v4));
+        let has_ipv6 = self.chains.contains_key(&(FENCE, chain::tools().await[1]));
+        self.set(UDP_FENCE, [ipv4, if has_ipv6 { ipv6 } else { Vec::new() }]).await
     }
 
     pub(super) async fn dropped(&self) -> Result<BTreeMap<IpAddr, u64>, ClusterError> {
@@ -143,6 +159,7 @@ impl Firewall {
             outcome = outcome.and(removed.map(|()| drop(self.chains.remove(&key))));
         }
         self.shaper = None;
+        self.udp = None;
         outcome
     }
 }
@@ -188,6 +205,23 @@ fn fence_rules(fence: &Fence, group: Option<Gid>, is_v4: bool) -> Vec<String> {
     let owned = group.map(|group| format!("-m owner --gid-owner {group} --suppl-groups"));
     let returns = passing.into_iter().chain(admitted).map(|rule| rule + " -j RETURN");
     returns.chain(closed.chain(owned).map(|rule| rule + " -j DROP")).collect()
+}
+
+/// A datagram needs no handshake, so it is dropped on arrival, by its port. Replies to the server, as from DNS, pass.
+fn udp_rules(fence: &Fence, is_v4: bool) -> Vec<String> {
+    let close = |bound: &SocketAddr| {
+        let to = if bound.ip().is_unspecified() { String::new() } else { format!("-d {} ", bound.ip()) };
+        // A socket on `::` also takes IPv4.
+        (bound.is_ipv4() == is_v4 || is_v4 && to.is_empty())
+            .then(|| format!("{to}-p udp --dport {} -j DROP", bound.port()))
+    };
+    let drops = Vec::from_iter(fence.ports.iter().filter_map(close));
+    if drops.is_empty() {
+        return drops;
+    }
+    let passing = ["! -p udp", "-i lo", REPLY].map(str::to_owned);
+    let admitted = fence.admitted.iter().filter(|ip| ip.is_ipv4() == is_v4).map(|ip| format!("-s {ip}"));
+    passing.into_iter().chain(admitted).map(|rule| rule + " -j RETURN").chain(drops).collect()
 }
 
 /// Reads a line such as `-A ASSAY-1 -s 10.0.0.1/32 -p udp -c 41 2460 -j DROP`, if it is of this agent's cuts.

@@ -6,7 +6,7 @@ use super::{
         stream::{self, Stream},
     },
     account::Account,
-    chain::{CUTS, FENCE, QUEUE},
+    chain::{CUTS, FENCE, QUEUE, UDP_FENCE},
     firewall::Firewall,
     freezer::{Freezer, await_release, of_container},
     node::OwnNode,
@@ -31,7 +31,7 @@ use tokio::{
     time::sleep,
 };
 
-/// Time between two looks whether the fence still stands.
+/// Time between two looks whether the fence still stands, and covers all UDP ports.
 const FENCE_POLL: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default)]
@@ -73,7 +73,7 @@ impl Service {
         if let Some(node) = self.node.get() {
             healed = healed.and(node.remove().await);
         }
-        healed.and(firewall.remove(&[FENCE]).await)
+        healed.and(firewall.remove(&[FENCE, UDP_FENCE]).await)
     }
 
     /// Answers the request on a stream, or returns the stream if it asks for the end.

@@ -67,9 +67,7 @@ fn process_of(mark: &str, pid: u32) -> Option<Leftover> {
     let read = |name| {
         String::from_utf8_lossy(&fs::read(format!("/proc/{pid}/{name}")).unwrap_or_default()).into_owned()
     };
-    let status = read("status");
-    let mut groups = status.lines().find_map(|line| line.strip_prefix("Groups:"))?.split_whitespace();
-    let is_marked = groups.any(|group| group.parse() == Ok(account::tag(mark).as_raw()))
+    let is_marked = account::has_tag(pid, account::tag(mark))
         || read("environ").contains(&format!("ASSAY_PROCESS={mark}"));
     let command = format!("kill -s KILL {pid} || test ! -e /proc/{pid}");
     is_marked.then(|| {
