@@ -419,6 +419,34 @@ fn killed_run_of_a_users_file_leaves_no_disk() {
     wait_for(Duration::from_secs(60), "everything's end", || parts_of(pid).is_empty());
 }
 
+#[tokio::test]
+async fn sweep_removes_only_the_parts_of_a_dead_run() {
+    let Some(project) = UsersProject::new(4) else { return };
+    let mut run = project.run("--faults disk-power-loss --time-limit 60s");
+    wait_for(Duration::from_secs(90), "the load", || project.read("lin-kv/history.jsonl").contains("invoke"));
+    let pid = run.0.id();
+    let name = parts_of(pid).pop().expect("the project's folder");
+    let sweep = async |removes| {
+        let found = workloads::cluster::compose::sweep(removes).await.unwrap();
+        found.iter().any(|leftover| leftover.what.contains(&name))
+    };
+    assert!(!sweep(true).await, "the run is alive");
+    // A container as for a script of the run, and one of the user that keeps the run's volume in use.
+    let users = format!("users-{pid}");
+    let script = format!(
+        "docker create --name {name}-script --label assay.project={name} $0 none &&
+        docker create --name {users} --volume {name}_data:/data $0 none &&
+        kill -KILL $(pgrep -P {pid} -f compose-watchdog) {pid}"
+    );
+    assert!(Command::new("sh").args(["-c", &script, &project.image]).status().unwrap().success());
+    run.0.wait().unwrap();
+    assert!(sweep(true).await);
+    assert!(sweep(false).await, "the volume is still known");
+    assert!(docker(&["rm", &users]).status.success(), "the user's container has stayed");
+    sweep(true).await;
+    assert_eq!(parts_of(pid), Vec::<String>::new());
+}
+
 #[test]
 fn image_that_exists_is_built_again_and_named() {
     let Some(project) = UsersProject::new(3) else { return };

@@ -1,6 +1,7 @@
 //! The owner (a process) of containers, networks and volumes.
 
 use crate::ClusterError;
+use nix::{errno::Errno, sys::signal::kill, unistd::Pid};
 use std::{fs, io};
 
 /// A process that created containers, identified by the machine's boot id, the pid namespace, the process id and the
@@ -47,8 +48,10 @@ impl Owner {
     /// Whether the process has definitely ended. The daemon and its containers are on this machine, so another boot id
     /// means an earlier boot. Nothing is certain for a pid namespace that is not visible here.
     pub(super) fn is_gone(&self, own: &Owner) -> bool {
-        self.boot != own.boot
-            || self.namespace == own.namespace && start_ticks(self.pid) != Some(self.start_ticks)
+        // With `hidepid`, /proc lacks the processes of other users.
+        let is_hidden = kill(Pid::from_raw(self.pid as i32), None) == Err(Errno::EPERM);
+        let has_ended = start_ticks(self.pid).map_or(!is_hidden, |ticks| ticks != self.start_ticks);
+        self.boot != own.boot || self.namespace == own.namespace && has_ended
     }
 }
 

@@ -145,7 +145,8 @@ impl Project {
         let servers = self.remove_servers().await;
         let labelled = self.remove_labelled().await;
         let images = self.remove_images().await;
-        servers.and(labelled).and(images).and(self.remove_disks())
+        // Without the claim, which ends with the folder, `assay clean` would not find the remaining parts.
+        servers.and(labelled).and(images).and(self.remove_disks()).inspect_err(|_| drop(self.claim()))
     }
 
     /// Removes what has compose's label of this project. Volumes and networks that existed before have another one.
