@@ -2,7 +2,8 @@
 # Runs a class of the ZooKeeper whose zkServer.sh comes first on the path: Debian's, or an unpacked release of Apache.
 home=$(dirname "$(dirname "$(realpath "$(command -v zkServer.sh)")")")
 case $home in
-    /usr/share/zookeeper) classes=/usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar ;;
+    # The manifest of zookeeper.jar names the installed zookeeper-jute.jar, which may have another version.
+    */usr/share/zookeeper) classes=$home/../java/zookeeper-jute.jar:$home/../java/zookeeper.jar:/usr/share/java/slf4j-simple.jar ;;
     *) classes="$home/*:$home/lib/*:$home/conf" ;;
 esac
 # The simple compiler and collector shorten the start. Without performance data, Java writes nothing outside of $DATA.
