@@ -1,6 +1,6 @@
 //! The Maintenance service: this member's status, alarms, hashes, leadership transfer, downgrades and snapshots.
 
-use super::{Api, CLUSTER_VERSION, ETCD_VERSION};
+use super::{Api, CLUSTER_VERSION, ETCD_VERSION, account::Account};
 use crate::{
     auth::Needs,
     backend::Backend,
@@ -20,22 +20,15 @@ use crate::{
     state_machine::{Export, Response},
 };
 use raft::types::{NodeId, Role};
-use std::{
-    io, thread,
-    time::{Duration, Instant},
-};
-use tokio::sync::mpsc::{self, error::TrySendError};
+use std::{io, sync::Arc};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
 /// Number of records that a snapshot reads under one lock. This blocks writers for about 0.1 ms.
 const SNAPSHOT_RECORDS: usize = 64;
-/// Maximum number of concurrent snapshots. While a snapshot is sent, the store keeps data that was compacted since.
-pub(super) const SNAPSHOTS_MAX: usize = 8;
-/// Number of blobs of a snapshot, 256 KiB each, that wait for the client.
+/// Number of blobs of a snapshot that wait for the client, and their memory.
 const SNAPSHOT_BLOBS_AHEAD: usize = 4;
-/// Timeout for a client that takes no blob.
-const SNAPSHOT_STALL_MAX: Duration = Duration::from_secs(60);
+const SNAPSHOT_BYTES_AHEAD: usize = SNAPSHOT_BLOBS_AHEAD * (256 << 10);
 
 type Snapshot = ReceiverStream<Result<SnapshotResponse, Status>>;
 
@@ -179,20 +172,22 @@ impl<B: Backend> Api<B> {
     /// Streams a snapshot of the current state in etcd's format: see [`backup`](crate::backup).
     ///
     /// # Errors
-    /// Why the caller is not permitted; [`ApiError::TooManyRequests`] while [`SNAPSHOTS_MAX`] others are in progress;
+    /// Why the caller is not permitted; [`ApiError::TooManyRequests`] while too many others are in progress;
     /// [`ApiError::SnapshotFailed`], also within the stream, if this member's state is replaced before the end.
     pub(crate) async fn snapshot_stream(&self) -> Result<Snapshot, ApiError> {
         self.authorize(Needs::Root)?;
-        let permit = self.snapshots.clone().try_acquire_owned().map_err(|_| ApiError::TooManyRequests)?;
+        let slot = self.snapshots.acquire().await?;
+        // The blobs of a stalled client outlast its slot.
+        let memory = Arc::new(Account::current(&self.pool).keep(SNAPSHOT_BYTES_AHEAD)?);
         let backend = self.backend.clone();
         let measured = runtime::blocking(move || {
             let origin = Origin { term: backend.status().term, cluster_version: CLUSTER_VERSION };
             let export = backend.state().begin_export();
             let measured = Backup::measure(origin, export, |export| next_writes(&backend, export));
-            // The permit is held until the measurement ends, even if the client has gone.
-            measured.map(|snapshot| (snapshot, permit))
+            // The slot is held until the measurement ends, even if the client has gone.
+            measured.map(|snapshot| (snapshot, slot))
         });
-        let (snapshot, permit) = match measured.await {
+        let (snapshot, slot) = match measured.await {
             Some(Ok(measured)) => measured,
             Some(Err(error)) => {
                 tracing::error!(%error, "cannot begin a snapshot");
@@ -204,42 +199,23 @@ impl<B: Backend> Api<B> {
         runtime::preempt().await;
         let backend = self.backend.clone();
         // Encoding a gigabyte would delay the other tasks of an async thread.
-        let receiver = runtime::produce(SNAPSHOT_BLOBS_AHEAD, move |sender| {
+        let receiver = runtime::produce(SNAPSHOT_BLOBS_AHEAD + 1, move |sender| {
+            // Without it, an incomplete snapshot would end like a complete one.
+            let Ok(room_for_error) = sender.try_reserve() else { return };
             let send = |remaining_bytes, blob| {
                 let version = ETCD_VERSION.into();
-                send_message(&sender, Ok(SnapshotResponse { header, remaining_bytes, blob, version }))
+                let blob = store::pool::attach(Arc::clone(&memory), blob);
+                slot.send(&sender, Ok(SnapshotResponse { header, remaining_bytes, blob, version }))
             };
             let sent = snapshot.send(|export| next_writes(&backend, export), send);
             if let Err(error) = sent
                 && error.kind() != io::ErrorKind::BrokenPipe
             {
                 tracing::error!(%error, "cannot send a snapshot to its end");
-                // If the client has stopped reading, this fails too.
-                let _ = send_message(&sender, Err(ApiError::SnapshotFailed.into()));
+                room_for_error.send(Err(ApiError::SnapshotFailed.into()));
             }
-            drop(permit);
         });
         Ok(ReceiverStream::new(receiver))
-    }
-}
-
-/// Waits until the channel has room for a message, for at most a minute.
-fn send_message(
-    sender: &mpsc::Sender<Result<SnapshotResponse, Status>>,
-    mut message: Result<SnapshotResponse, Status>,
-) -> io::Result<()> {
-    let since = Instant::now();
-    loop {
-        message = match sender.try_send(message) {
-            Ok(()) => return Ok(()),
-            Err(TrySendError::Closed(_)) => return Err(io::ErrorKind::BrokenPipe.into()),
-            Err(TrySendError::Full(_)) if since.elapsed() > SNAPSHOT_STALL_MAX => {
-                return Err(io::Error::new(io::ErrorKind::TimedOut, "the receiver takes nothing"));
-            }
-            Err(TrySendError::Full(message)) => message,
-        };
-        // The queued blobs keep the client busy for longer than this.
-        thread::sleep(Duration::from_millis(1));
     }
 }
 

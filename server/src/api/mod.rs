@@ -8,7 +8,7 @@ use crate::{backend::Backend, error::ApiError};
 use std::{sync::Arc, time::Duration};
 use store::pool::Pool;
 use tokens::Tokens;
-use tokio::sync::{Semaphore, watch as watch_channel};
+use tokio::sync::watch as watch_channel;
 
 pub(crate) mod account;
 mod auth;
@@ -27,6 +27,7 @@ pub(crate) mod lease;
 pub(crate) mod lock;
 pub(crate) mod maintenance;
 pub(crate) mod memory;
+mod snapshot_slots;
 
 mod methods;
 pub(crate) mod operations;
@@ -139,8 +140,7 @@ pub struct Api<B> {
     limits: Limits,
     tokens: Arc<Tokens>,
     closing: watch_channel::Sender<bool>,
-    /// Holds one permit for each snapshot that may run concurrently.
-    snapshots: Arc<Semaphore>,
+    snapshots: snapshot_slots::Slots,
     /// The memory of in-flight requests and responses, shared with the store.
     pub(crate) pool: Pool,
 }
@@ -153,7 +153,7 @@ impl<B: Backend> Api<B> {
 
     /// Creates the operations on `backend`.
     pub fn with_tokens(backend: B, limits: Limits, tokens: Arc<Tokens>) -> Api<B> {
-        let snapshots = Arc::new(Semaphore::new(maintenance::SNAPSHOTS_MAX));
+        let snapshots = snapshot_slots::Slots::new();
         let pool = backend.state().kv().pool().clone();
         Api { backend, limits, tokens, closing: watch_channel::Sender::new(false), snapshots, pool }
     }

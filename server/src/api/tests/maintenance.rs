@@ -279,7 +279,7 @@ async fn snapshot_fails_if_the_state_is_replaced() {
 }
 
 #[tokio::test]
-async fn number_of_unread_snapshots_is_limited() {
+async fn stalled_snapshots_give_way_and_end_with_an_error() {
     let server = Server::start().await;
     let channel = server.channel().await;
     let mut kv = KvClient::new(channel.clone());
@@ -288,19 +288,16 @@ async fn number_of_unread_snapshots_is_limited() {
         let put = PutRequest { key: key.into(), value: vec![7; 1 << 20].into(), ..PutRequest::default() };
         kv.put(put).await.expect("a put");
     }
-    let mut maintenance = MaintenanceClient::new(channel);
     let mut unread = Vec::new();
-    let refused = loop {
-        assert!(unread.len() < 100, "all of them are begun");
-        match maintenance.snapshot(SnapshotRequest {}).await {
-            Ok(stream) => unread.push(stream),
-            Err(status) => break status,
-        }
-    };
-    assert_eq!((unread.len(), refused.code()), (8, Code::ResourceExhausted));
-    drop(unread);
-    let begun = async { while maintenance.snapshot(SnapshotRequest {}).await.is_err() {} };
-    tokio::time::timeout(Duration::from_secs(60), begun).await.expect("they are let go of");
+    for _ in 0..9 {
+        let mut maintenance = MaintenanceClient::new(server.channel().await);
+        unread.push(maintenance.snapshot(SnapshotRequest {}).await.expect("a slot").into_inner());
+    }
+    let mut complete = Vec::new();
+    for stream in unread {
+        complete.push(tokio_stream::StreamExt::collect::<Result<Vec<_>, _>>(stream).await.is_ok());
+    }
+    assert!(complete[8] && complete.contains(&false), "{complete:?}");
 }
 
 #[tokio::test]
