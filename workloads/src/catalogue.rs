@@ -1,5 +1,6 @@
 //! The ready stores: the folders of `examples/` that have a system file, built into the program.
 
+use crate::words::quote;
 use program::SystemFile;
 
 /// A ready store.
@@ -50,7 +51,10 @@ impl Entry {
     }
 
     pub(crate) fn system_file(&self) -> SystemFile {
-        SystemFile::built_in(self.files).expect("a test reads every system file")
+        let mut file = SystemFile::built_in(self.files).expect("a test reads every system file");
+        let assay = std::env::current_exe().map_or("assay".into(), |path| quote(&path.to_string_lossy()));
+        file.set_export(&format!("{assay} init --store {} store.toml >/dev/null", self.name));
+        file
     }
 }
 

@@ -25,11 +25,37 @@ pub(crate) struct Requirement {
     install: String,
     #[serde(default, rename = "server-only")]
     pub(crate) server_only: bool,
+    /// The store's files that `check` and `install` read.
+    #[serde(default)]
+    files: Vec<String>,
+    /// For a store that is built in: the command that writes its files into the current folder.
+    #[serde(skip)]
+    export: Option<String>,
 }
 
 impl Requirement {
     pub(crate) fn remedy(&self, place: &str, variables: &BTreeMap<String, String>) -> String {
-        format!("{place} lacks {}; install with `{}`", self.name, expanded(&self.install, variables))
+        let beside = if self.files.is_empty() {
+            String::new()
+        } else {
+            format!(" beside a copy of {}", self.files.join(", "))
+        };
+        format!("{place} lacks {}; install with `{}`{beside}", self.name, expanded(&self.install, variables))
+    }
+
+    /// The install command for a shell in any folder. The system file is in `folder`.
+    fn command(&self, folder: &Path, variables: &BTreeMap<String, String>) -> String {
+        let install = expanded(&self.install, variables);
+        if self.files.is_empty() {
+            return install;
+        }
+        let copy = self.export.clone().unwrap_or_else(|| {
+            let paths = self.files.iter().map(|name| quoted(&folder.join(name).to_string_lossy()));
+            format!("cp {} .", paths.collect::<Vec<_>>().join(" "))
+        });
+        format!(
+            r#"(set -e; sources=$(mktemp -d); trap 'rm -rf "$sources"' EXIT; cd "$sources"; {copy}; {install})"#
+        )
     }
 }
 
@@ -64,9 +90,26 @@ impl SystemFile {
         let server =
             self.own_server().and_then(|server| Some((&*server.program, server.install(&variables)?)));
         let server = server.filter(|_| self.wrong_server().is_some());
-        let unmet = self.requires.iter().filter(|requirement| self.failure(&requirement.check).is_some());
-        let all = unmet.map(|requirement| (&*requirement.name, &*requirement.install)).chain(server);
-        all.map(|(name, install)| (name, expanded(install, &variables))).collect()
+        let unmet = self.requires.iter().filter(|requirement| !self.meets(requirement));
+        let own =
+            unmet.map(|requirement| (&*requirement.name, requirement.command(self.folder(), &variables)));
+        own.chain(server.map(|(name, install)| (name, expanded(install, &variables)))).collect()
+    }
+
+    /// Names the command that writes the files of this built-in store into the current folder.
+    #[doc(hidden)]
+    pub fn set_export(&mut self, command: &str) {
+        self.requires.iter_mut().for_each(|requirement| requirement.export = Some(command.to_owned()));
+    }
+
+    fn meets(&self, requirement: &Requirement) -> bool {
+        if self.built_in.is_empty() || requirement.files.is_empty() {
+            return self.failure(&requirement.check).is_none();
+        }
+        let mut copy = self.clone();
+        tempfile::tempdir().is_ok_and(|folder| {
+            copy.unpack(folder.path()).is_ok() && copy.failure(&requirement.check).is_none()
+        })
     }
 
     fn wrong_server(&self) -> Option<String> {
@@ -149,12 +192,16 @@ pub(crate) fn expanded(command: &str, variables: &BTreeMap<String, String>) -> S
         let is_whole = found.get(1).or(found.get(3)).is_some();
         match variables.get(name) {
             Some(value) if is_whole && is_plain(value) => return value.clone(),
-            Some(value) => drop(assignments.insert(format!("{name}='{}'; ", value.replace('\'', r"'\''")))),
+            Some(value) => drop(assignments.insert(format!("{name}={}; ", quoted(value)))),
             None => {}
         }
         found[0].to_owned()
     });
     assignments.into_iter().chain([command.into_owned()]).collect()
+}
+
+fn quoted(word: &str) -> String {
+    format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 #[cfg(test)]
@@ -180,6 +227,18 @@ mod tests {
         file.set("VERSION", "3").unwrap();
         let error = file.check_machine(3).unwrap_err().to_string();
         assert_eq!(error, "not installed: the server. Install with:\n  get my-server=3");
+    }
+
+    #[test]
+    fn server_is_installed_from_the_files_of_the_store() {
+        let folder = tempfile::Builder::new().prefix("it's $HOME").tempdir().unwrap();
+        let text = "environment.TO = ''\n[[requires]]\nname = 'it'\nfiles = ['source']\n\
+                    check = 'cmp source \"$TO\"'\ninstall = 'mv source \"$TO\"'";
+        let mut file = file(folder.path(), text);
+        file.set("TO", folder.path().join("installed").to_str().unwrap()).unwrap();
+        fs::write(folder.path().join("source"), "1").unwrap();
+        std::process::Command::new("sh").args(["-c", &file.missing()[0].1]).status().unwrap();
+        assert_eq!(file.missing(), []);
     }
 
     #[test]

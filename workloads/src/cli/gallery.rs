@@ -71,7 +71,7 @@ pub(super) fn gallery(args: &GalleryArgs) -> Result<u8, Failure> {
         for variant in &case.affected {
             add(case.search(variant, effort, &out));
         }
-        if args.controls > 0 {
+        if args.controls > 0 && case.has_control() {
             add(case.control(effort, &out));
         }
     }

@@ -1,11 +1,11 @@
-//! A published bug, and the anomalies that count as finding it.
+//! A known bug, and the anomalies that count as finding it.
 
 use super::sign::Sign;
 use crate::report::{Anomaly, Results};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
-/// A published bug, and the runs that show it.
+/// A known bug, and the runs that show it.
 #[derive(Debug)]
 pub(crate) struct Case {
     /// `#ISSUE` for etcd, else `STORE/FINDING`.
@@ -13,6 +13,8 @@ pub(crate) struct Case {
     pub(super) what: String,
     pub(super) kind: Kind,
     pub(super) source: String,
+    /// The file of the store that shows the bug without Assay.
+    pub(super) script: Option<String>,
     pub(crate) affected: Vec<Variant>,
     pub(crate) control: Variant,
     /// Kinds of anomaly that show this bug. If empty, any anomaly counts.
@@ -41,6 +43,8 @@ pub(super) enum Kind {
     Bug,
     Setting,
     Similar,
+    /// No report of it was found; the source is the code at fault.
+    New,
 }
 
 /// A bug that the controls have too. It is neither a find nor a false alarm.
@@ -63,6 +67,11 @@ impl Variant {
 }
 
 impl Case {
+    /// A bug without a fix or a safe setting has none.
+    pub(crate) fn has_control(&self) -> bool {
+        !self.control.release.is_empty() || !self.control.change.is_empty()
+    }
+
     pub(crate) fn is_named(&self, name: &str) -> bool {
         self.name == name || self.name.rsplit(['#', '/']).next() == Some(name)
     }

@@ -22,6 +22,7 @@ struct Finding {
     what: String,
     source: String,
     kind: Kind,
+    script: Option<String>,
     /// Arguments of `assay run`.
     run: String,
     /// The affected releases, if the arguments do not choose one.
@@ -66,6 +67,7 @@ fn read(text: &str, name_prefix: &str, select: &dyn Fn(&str) -> Vec<String>) -> 
             what: finding.what,
             kind: finding.kind,
             source: finding.source,
+            script: finding.script,
             affected: releases.into_iter().map(|release| variant(release, String::new())).collect(),
             control: variant(finding.control_release, finding.control),
             shown_by: finding.shown_by,
@@ -116,7 +118,12 @@ mod tests {
         for store in STORES {
             let mut file = store.system_file();
             for case in of_store(store) {
-                assert_ne!(case.affected[0].words, case.control.words, "{}", case.name);
+                let has_script = store.files.iter().any(|(name, _)| Some(*name) == case.script.as_deref());
+                assert!(
+                    has_script || case.has_control() && case.kind != Kind::New,
+                    "{} is not confirmed",
+                    case.name
+                );
                 assert!(!case.shown_by.is_empty() && case.source.starts_with("https://"), "{}", case.name);
                 for (name, value) in case.control.variables() {
                     assert_eq!(file.set(name, value), Ok(()), "{}", case.name);

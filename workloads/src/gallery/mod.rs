@@ -1,4 +1,4 @@
-//! Finds published bugs again.
+//! Finds known bugs again.
 //!
 //! Each bug is found by an ordinary run with general workloads and faults. Only their selection uses knowledge of the
 //! bug. As a control, the same run with the fixed version or the safe setting must be valid.

@@ -12,6 +12,8 @@ pub(crate) struct Row {
     pub(super) what: String,
     pub(super) kind: Kind,
     pub(super) source: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) script: Option<String>,
     pub(super) release: String,
     pub(super) control: bool,
     pub(super) workload: String,

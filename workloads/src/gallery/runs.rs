@@ -63,6 +63,7 @@ impl Case {
             what: self.what.clone(),
             kind: self.kind,
             source: self.source.clone(),
+            script: self.script.clone(),
             release: variant.label(&variant.release),
             control,
             workload: value("--workload"),
