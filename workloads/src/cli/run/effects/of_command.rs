@@ -1,10 +1,6 @@
 //! The rules that follow from the command line alone. They are checked before any host is contacted.
 
-use super::rule::{
-    Rule,
-    Severity::{Harmless, Impossible, Misleading},
-    check,
-};
+use super::rule::check;
 use crate::{
     cli::{
         ClusterArg, Failure, Format,
@@ -14,6 +10,8 @@ use crate::{
     workers::On,
 };
 use checker::isolation::levels::STRONGEST;
+
+type Rule = super::rule::Rule<RunArgs>;
 
 /// Returns the notes on the flags of `run` or `test`.
 pub(in crate::cli::run) fn check_command(args: &RunArgs) -> Result<Vec<String>, Failure> {
@@ -43,323 +41,181 @@ fn uses_kubernetes(args: &RunArgs) -> bool {
         || matches!(args.of_workers.on, Some(On::Kubernetes(_)))
 }
 
-const STORE: &[Rule<RunArgs>] = &[
-    Rule {
-        flags: "--system",
-        severity: Impossible,
-        when: |args| speaks_protocol(args) && args.server() != SystemArg::Assay,
-        text: "another flag names the store; leave out one of them",
-    },
-    Rule {
-        flags: "--store",
-        severity: Misleading,
-        when: |args| args.server_of_store().is_some_and(|named| named != args.server()),
-        text: "--system names another store; leave out one of them",
-    },
-    Rule {
-        flags: "--env --consistency-models --nemesis-interval --topology --key-count \
-                --max-txn-length --max-writes-per-key",
-        severity: Impossible,
-        when: |args| !speaks_protocol(args),
-        text: "it is for programs and stores behind adapters; leave it out",
-    },
-    Rule {
-        flags: "--endpoints",
-        severity: Impossible,
-        when: |args| !chooses_hosts(args) || args.server_of_store().is_some(),
-        text: "it goes with a ready --store or a --system-file, or alone for etcd's API",
-    },
-    Rule {
-        flags: "--cacert --cert --key --insecure-skip-tls-verify --allow-compaction",
-        severity: Impossible,
-        when: |args| speaks_protocol(args) && !args.endpoints.is_empty(),
-        text: "only etcd's API has compaction, and TLS by --cacert, --cert and --key; leave it out",
-    },
-    Rule {
-        flags: "--etcd-bin",
-        severity: Impossible,
-        when: speaks_protocol,
-        text: "another flag names the store; leave out one of them",
-    },
-    Rule {
-        flags: "--txn-revisions --txn-rewrites --value-padding --auth",
-        severity: Impossible,
-        when: speaks_protocol,
-        text: "it is for stores with etcd's API; leave it out",
-    },
-    Rule {
-        flags: "--profile",
-        severity: Impossible,
-        when: |args| speaks_protocol(args) && args.profile == Some(Profile::Regression),
-        text: "`regression` is for stores with etcd's API; use `smoke` or `soak`",
-    },
-    Rule {
-        flags: "--settings",
-        severity: Impossible,
-        when: |args| speaks_protocol(args) && args.settings != Settings::Default,
-        text: "it is for etcd and Assay's server; set the variables of other stores with --env",
-    },
-    Rule {
-        flags: "--settings",
-        severity: Misleading,
-        when: |args| !args.endpoints.is_empty() && matches!(args.settings, Settings::Named(..)),
-        text: "a running store keeps its settings; change them there",
-    },
-    Rule {
-        flags: "--settings",
-        severity: Harmless,
-        when: |args| !args.endpoints.is_empty() && args.settings == Settings::Swarm,
-        text: "a running store keeps its settings, so only the load is drawn",
-    },
-    Rule {
-        flags: "--settings",
-        severity: Misleading,
-        when: |args| args.server() == SystemArg::Assay && args.settings.needs_etcd(),
-        text: "only etcd has batch sizes, batch-interval and pre-vote=false; use --store etcd",
-    },
-    Rule {
-        flags: "--upgrade-from",
-        severity: Impossible,
-        when: speaks_protocol,
-        text: "it is for etcd and Assay's server; use [upgrade] in a system file",
-    },
-    Rule {
-        flags: "--trace --plant",
-        severity: Impossible,
-        when: |args| speaks_protocol(args) || args.server() != SystemArg::Assay,
-        text: "it is for Assay's own server; leave it out",
-    },
-    Rule {
-        flags: "--trace",
-        severity: Harmless,
-        when: |args| !args.endpoints.is_empty(),
-        text: "the run does not start the servers; give the flag to each of them",
-    },
-    Rule {
-        flags: "--level",
-        severity: Misleading,
-        when: |args| !speaks_protocol(args) && args.of_program.level != Some(STRONGEST),
-        text: "etcd's API promises strict serializability; use `assay check --level` on the history",
-    },
-    Rule {
-        flags: "--level",
-        severity: Harmless,
-        when: |args| !speaks_protocol(args) && args.of_program.level == Some(STRONGEST),
-        text: "etcd's API is always checked against that level",
-    },
-    Rule {
-        flags: "--arg",
-        severity: Misleading,
-        when: |args| args.of_program.program.is_none(),
-        text: "only a --program takes arguments; put them into the command that starts the store",
-    },
-    Rule {
-        flags: "--log-net-send --log-net-recv --log-stderr",
-        severity: Harmless,
-        when: |args| args.of_program.program.is_none(),
-        text: "it is for a --program; the logs of servers are in nodes/ of the run's folder",
-    },
-    Rule {
-        flags: "--nodes-from --targets --data-folder",
-        severity: Misleading,
-        when: |args| args.of_program.compose_file.is_empty(),
-        text: "it is for the services of a --compose-file; leave it out",
-    },
-    Rule {
-        flags: "--adapter",
-        severity: Misleading,
-        when: |args| !brings_hosts(args),
-        text: "it is for a --compose-file or a --statefulset; a system file has the key `adapter`",
-    },
-    Rule {
-        flags: "--namespace --container --ports --dry-run",
-        severity: Impossible,
-        when: |args| args.pods.statefulset.is_none(),
-        text: "it is for a --statefulset; leave it out",
-    },
-    Rule {
-        flags: "--user --cacert --cert --key --insecure-skip-tls-verify --keep-keys --allow-compaction",
-        severity: Harmless,
-        when: |args| args.endpoints.is_empty(),
-        text: "it is only for --endpoints",
-    },
-    Rule {
-        flags: "--cacert --cert --key --insecure-skip-tls-verify",
-        severity: Harmless,
-        when: |args| {
+const STORE: &[Rule] = &[
+    Rule::impossible("--system")
+        .when(|args| speaks_protocol(args) && args.server() != SystemArg::Assay)
+        .because("another flag names the store; leave out one of them"),
+    Rule::misleading("--store")
+        .when(|args| args.server_of_store().is_some_and(|named| named != args.server()))
+        .because("--system names another store; leave out one of them"),
+    Rule::impossible(
+        "--env --consistency-models --nemesis-interval --topology --key-count \
+         --max-txn-length --max-writes-per-key",
+    )
+    .when(|args| !speaks_protocol(args))
+    .because("it is for programs and stores behind adapters; leave it out"),
+    Rule::impossible("--endpoints")
+        .when(|args| !chooses_hosts(args) || args.server_of_store().is_some())
+        .because("it goes with a ready --store or a --system-file, or alone for etcd's API"),
+    Rule::impossible("--cacert --cert --key --insecure-skip-tls-verify --allow-compaction")
+        .when(|args| speaks_protocol(args) && !args.endpoints.is_empty())
+        .because("only etcd's API has compaction, and TLS by --cacert, --cert and --key; leave it out"),
+    Rule::impossible("--etcd-bin")
+        .when(speaks_protocol)
+        .because("another flag names the store; leave out one of them"),
+    Rule::impossible("--txn-revisions --txn-rewrites --value-padding --auth")
+        .when(speaks_protocol)
+        .because("it is for stores with etcd's API; leave it out"),
+    Rule::impossible("--profile")
+        .when(|args| speaks_protocol(args) && args.profile == Some(Profile::Regression))
+        .because("`regression` is for stores with etcd's API; use `smoke` or `soak`"),
+    Rule::impossible("--settings")
+        .when(|args| speaks_protocol(args) && args.settings != Settings::Default)
+        .because("it is for etcd and Assay's server; set the variables of other stores with --env"),
+    Rule::misleading("--settings")
+        .when(|args| !args.endpoints.is_empty() && matches!(args.settings, Settings::Named(..)))
+        .because("a running store keeps its settings; change them there"),
+    Rule::harmless("--settings")
+        .when(|args| !args.endpoints.is_empty() && args.settings == Settings::Swarm)
+        .because("a running store keeps its settings, so only the load is drawn"),
+    Rule::misleading("--settings")
+        .when(|args| args.server() == SystemArg::Assay && args.settings.needs_etcd())
+        .because("only etcd has batch sizes, batch-interval and pre-vote=false; use --store etcd"),
+    Rule::impossible("--upgrade-from")
+        .when(speaks_protocol)
+        .because("it is for etcd and Assay's server; use [upgrade] in a system file"),
+    Rule::impossible("--trace --plant")
+        .when(|args| speaks_protocol(args) || args.server() != SystemArg::Assay)
+        .because("it is for Assay's own server; leave it out"),
+    Rule::harmless("--trace")
+        .when(|args| !args.endpoints.is_empty())
+        .because("the run does not start the servers; give the flag to each of them"),
+    Rule::misleading("--level")
+        .when(|args| !speaks_protocol(args) && args.of_program.level != Some(STRONGEST))
+        .because("etcd's API promises strict serializability; use `assay check --level` on the history"),
+    Rule::harmless("--level")
+        .when(|args| !speaks_protocol(args) && args.of_program.level == Some(STRONGEST))
+        .because("etcd's API is always checked against that level"),
+    Rule::misleading("--arg")
+        .when(|args| args.of_program.program.is_none())
+        .because("only a --program takes arguments; put them into the command that starts the store"),
+    Rule::harmless("--log-net-send --log-net-recv --log-stderr")
+        .when(|args| args.of_program.program.is_none())
+        .because("it is for a --program; the logs of servers are in nodes/ of the run's folder"),
+    Rule::misleading("--nodes-from --targets --data-folder")
+        .when(|args| args.of_program.compose_file.is_empty())
+        .because("it is for the services of a --compose-file; leave it out"),
+    Rule::misleading("--adapter")
+        .when(|args| !brings_hosts(args))
+        .because("it is for a --compose-file or a --statefulset; a system file has the key `adapter`"),
+    Rule::impossible("--namespace --container --ports --dry-run")
+        .when(|args| args.pods.statefulset.is_none())
+        .because("it is for a --statefulset; leave it out"),
+    Rule::harmless("--user --cacert --cert --key --insecure-skip-tls-verify --keep-keys --allow-compaction")
+        .when(|args| args.endpoints.is_empty())
+        .because("it is only for --endpoints"),
+    Rule::harmless("--cacert --cert --key --insecure-skip-tls-verify")
+        .when(|args| {
             !args.endpoints.is_empty() && !args.endpoints.iter().any(|url| url.starts_with("https://"))
-        },
-        text: "no endpoint uses TLS; write https:// in --endpoints",
-    },
+        })
+        .because("no endpoint uses TLS; write https:// in --endpoints"),
 ];
 
-const HOSTS: &[Rule<RunArgs>] = &[
-    Rule {
-        flags: "--virtual-time",
-        severity: Impossible,
-        when: |args| {
+const HOSTS: &[Rule] = &[
+    Rule::impossible("--virtual-time")
+        .when(|args| {
             brings_hosts(args)
                 || args.cluster == ClusterArg::Compose
                 || args.remote.is_named(args.cluster)
                 || !args.endpoints.is_empty()
-        },
-        text: "it needs processes that the run starts on this machine, not containers or other hosts",
-    },
-    Rule {
-        flags: "--virtual-time",
-        severity: Impossible,
-        when: |_| !cfg!(target_arch = "x86_64"),
-        text: "it needs an x86-64 processor; leave it out",
-    },
-    Rule {
-        flags: "--cluster",
-        severity: Impossible,
-        when: |args| !chooses_hosts(args) && args.cluster != ClusterArg::Auto,
-        text: "Assay cannot place these nodes; leave it out, or describe the store in a system file",
-    },
-    Rule {
-        flags: "--hosts",
-        severity: Impossible,
-        when: |args| !chooses_hosts(args),
-        text: "Assay cannot place these nodes; leave it out, or describe the store in a system file",
-    },
-    Rule {
-        flags: "--nodes --node-count",
-        severity: Impossible,
-        when: brings_hosts,
-        text: "each container is a node; change --nodes-from, or the number of replicas",
-    },
-    Rule {
-        flags: "--node --nodes-file",
-        severity: Impossible,
-        when: |args| args.of_program.program.is_none(),
-        text: "only the nodes of a --program take names; give --nodes a number",
-    },
-    Rule {
-        flags: "--node --nodes-file",
-        severity: Harmless,
-        when: |args| args.maelstrom.node_count.is_some(),
-        text: "--node-count names the nodes",
-    },
-    Rule {
-        flags: "--ssh-config",
-        severity: Misleading,
-        when: |args| args.remote.hosts.is_empty() && !matches!(args.of_workers.on, Some(On::Ssh(_))),
-        text: "the run uses no SSH host; name some with --hosts, or leave it out",
-    },
-    Rule {
-        flags: "--context",
-        severity: Misleading,
-        when: |args| !uses_kubernetes(args),
-        text: "the run has no pods; add --cluster kubernetes, or leave it out",
-    },
-    Rule {
-        flags: "--image",
-        severity: Misleading,
-        when: |args| !uses_kubernetes(args),
-        text: "the run has no pods; add --cluster kubernetes, or set `image` in a system file",
-    },
-    Rule {
-        flags: "--storage-class",
-        severity: Misleading,
-        when: |args| args.cluster != ClusterArg::Kubernetes,
-        text: "only --cluster kubernetes creates volumes; leave it out",
-    },
-    Rule {
-        flags: "--trace",
-        severity: Impossible,
-        when: |args| args.cluster == ClusterArg::Compose || args.remote.is_named(args.cluster),
-        text: "only processes of this machine write traces; use --cluster netns or local",
-    },
-    Rule {
-        flags: "--upgrade-from",
-        severity: Impossible,
-        when: |args| args.cluster == ClusterArg::Compose,
-        text: "containers keep their image; use --cluster netns or local",
-    },
-    Rule {
-        flags: "--username --no-ssh",
-        severity: Harmless,
-        when: |_| true,
-        text: "as in Maelstrom, Jepsen's flags for hosts and logs are only accepted",
-    },
+        })
+        .because("it needs processes that the run starts on this machine, not containers or other hosts"),
+    Rule::impossible("--virtual-time")
+        .when(|_| !cfg!(target_arch = "x86_64"))
+        .because("it needs an x86-64 processor; leave it out"),
+    Rule::impossible("--cluster")
+        .when(|args| !chooses_hosts(args) && args.cluster != ClusterArg::Auto)
+        .because("Assay cannot place these nodes; leave it out, or describe the store in a system file"),
+    Rule::impossible("--hosts")
+        .when(|args| !chooses_hosts(args))
+        .because("Assay cannot place these nodes; leave it out, or describe the store in a system file"),
+    Rule::impossible("--nodes --node-count")
+        .when(brings_hosts)
+        .because("each container is a node; change --nodes-from, or the number of replicas"),
+    Rule::impossible("--node --nodes-file")
+        .when(|args| args.of_program.program.is_none())
+        .because("only the nodes of a --program take names; give --nodes a number"),
+    Rule::harmless("--node --nodes-file")
+        .when(|args| args.maelstrom.node_count.is_some())
+        .because("--node-count names the nodes"),
+    Rule::misleading("--ssh-config")
+        .when(|args| args.remote.hosts.is_empty() && !matches!(args.of_workers.on, Some(On::Ssh(_))))
+        .because("the run uses no SSH host; name some with --hosts, or leave it out"),
+    Rule::misleading("--context")
+        .when(|args| !uses_kubernetes(args))
+        .because("the run has no pods; add --cluster kubernetes, or leave it out"),
+    Rule::misleading("--image")
+        .when(|args| !uses_kubernetes(args))
+        .because("the run has no pods; add --cluster kubernetes, or set `image` in a system file"),
+    Rule::misleading("--storage-class")
+        .when(|args| args.cluster != ClusterArg::Kubernetes)
+        .because("only --cluster kubernetes creates volumes; leave it out"),
+    Rule::impossible("--trace")
+        .when(|args| args.cluster == ClusterArg::Compose || args.remote.is_named(args.cluster))
+        .because("only processes of this machine write traces; use --cluster netns or local"),
+    Rule::impossible("--upgrade-from")
+        .when(|args| args.cluster == ClusterArg::Compose)
+        .because("containers keep their image; use --cluster netns or local"),
+    Rule::harmless("--username --no-ssh")
+        .because("as in Maelstrom, Jepsen's flags for hosts and logs are only accepted"),
 ];
 
-const OTHER_FLAGS: &[Rule<RunArgs>] = &[
-    Rule {
-        flags: "--keep-cluster",
-        severity: Impossible,
-        when: |args| {
+const OTHER_FLAGS: &[Rule] = &[
+    Rule::impossible("--keep-cluster")
+        .when(|args| {
             !chooses_hosts(args)
                 || !args.endpoints.is_empty()
                 || !speaks_protocol(args) && args.cluster == ClusterArg::Compose
-        },
-        text: "it is for servers that the run starts from a system file, and for etcd and Assay's server outside of compose",
-    },
-    Rule {
-        flags: "--keep-cluster",
-        severity: Impossible,
-        when: |args| args.virtual_time || matches!(args.profile, Some(Profile::Soak | Profile::Regression)),
-        text: "it is for a single run; add it to the --replay of a finding, or --stop-at on virtual time",
-    },
-    Rule {
-        flags: "--schedule --stop-at",
-        severity: Impossible,
-        when: |args| !args.virtual_time,
-        text: "it is for a run with --virtual-time",
-    },
-    Rule {
-        flags: "--baseline",
-        severity: Impossible,
-        when: |args| args.virtual_time,
-        text: "virtual time has no latencies to compare; leave out one of them",
-    },
-    Rule {
-        flags: "--workload",
-        severity: Misleading,
-        when: |args| args.profile == Some(Profile::Regression) && args.workload != "all",
-        text: "--profile regression runs every scenario as it is; leave out one of them",
-    },
-    Rule {
-        flags: "--faults --scenario",
-        severity: Misleading,
-        when: |args| args.profile == Some(Profile::Regression),
-        text: "--profile regression runs every scenario as it is; leave out one of them",
-    },
-    Rule {
-        flags: "--latency-dist",
-        severity: Harmless,
-        when: |args| args.of_program.latency.is_zero(),
-        text: "there is no delay; set one with --latency",
-    },
-    Rule {
-        flags: "--verbose",
-        severity: Harmless,
-        when: |args| {
+        })
+        .because(
+            "it is for servers that the run starts from a system file, and for etcd and \
+             Assay's server outside of compose",
+        ),
+    Rule::impossible("--keep-cluster")
+        .when(|args| args.virtual_time || matches!(args.profile, Some(Profile::Soak | Profile::Regression)))
+        .because("it is for a single run; add it to the --replay of a finding, or --stop-at on virtual time"),
+    Rule::impossible("--schedule --stop-at")
+        .when(|args| !args.virtual_time)
+        .because("it is for a run with --virtual-time"),
+    Rule::impossible("--baseline")
+        .when(|args| args.virtual_time)
+        .because("virtual time has no latencies to compare; leave out one of them"),
+    Rule::misleading("--workload")
+        .when(|args| args.profile == Some(Profile::Regression) && args.workload != "all")
+        .because("--profile regression runs every scenario as it is; leave out one of them"),
+    Rule::misleading("--faults --scenario")
+        .when(|args| args.profile == Some(Profile::Regression))
+        .because("--profile regression runs every scenario as it is; leave out one of them"),
+    Rule::harmless("--latency-dist")
+        .when(|args| args.of_program.latency.is_zero())
+        .because("there is no delay; set one with --latency"),
+    Rule::harmless("--verbose")
+        .when(|args| {
             args.format != Format::Text || matches!(args.profile, Some(Profile::Soak | Profile::Regression))
-        },
-        text: "it changes only the text of a single run",
-    },
+        })
+        .because("it changes only the text of a single run"),
 ];
 
-const SEARCH: &[Rule<RunArgs>] = &[
-    Rule {
-        flags: "--profile --scenario --replay --baseline --availability --nemesis-interval --test-count --keep-cluster",
-        severity: Impossible,
-        when: |_| true,
-        text: "a search plans and judges its own rounds; leave it out, or use `assay run`",
-    },
-    Rule {
-        flags: "--verbose --dry-run --log-net-send --log-net-recv --log-stderr",
-        severity: Impossible,
-        when: |_| true,
-        text: "a search does not print its rounds; leave it out, or use `assay run`",
-    },
-    Rule { flags: "--must-recover", severity: Harmless, when: |_| true, text: "every round has it" },
-    Rule {
-        flags: "--no-online",
-        severity: Harmless,
-        when: |args| speaks_protocol(args) && args.faults.as_deref() != Some("none"),
-        text: "rounds with faults are checked only after the load",
-    },
+const SEARCH: &[Rule] = &[
+    Rule::impossible(
+        "--profile --scenario --replay --baseline --availability --nemesis-interval \
+         --test-count --keep-cluster",
+    )
+    .because("a search plans and judges its own rounds; leave it out, or use `assay run`"),
+    Rule::impossible("--verbose --dry-run --log-net-send --log-net-recv --log-stderr")
+        .because("a search does not print its rounds; leave it out, or use `assay run`"),
+    Rule::harmless("--must-recover").because("every round has it"),
+    Rule::harmless("--no-online")
+        .when(|args| speaks_protocol(args) && args.faults.as_deref() != Some("none"))
+        .because("rounds with faults are checked only after the load"),
 ];

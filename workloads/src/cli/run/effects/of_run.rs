@@ -1,10 +1,6 @@
 //! The rules that depend on the nodes, the workloads and the faults of a run.
 
-use super::rule::{
-    Rule,
-    Severity::{Harmless, Impossible, Misleading},
-    check,
-};
+use super::rule::{Severity::Misleading, check};
 use crate::{
     cli::{
         Failure,
@@ -19,6 +15,8 @@ use crate::{
 };
 use checker::Options;
 use program::{Chosen, Tables, WorkloadName};
+
+type Rule = super::rule::Rule<Resolved>;
 
 /// The facts that flags, files and defaults give a command.
 pub(in crate::cli::run) struct Resolved {
@@ -101,153 +99,90 @@ impl Resolved {
     }
 }
 
-const RULES: &[Rule<Resolved>] = &[
-    Rule {
-        flags: "--latency",
-        severity: Misleading,
+const RULES: &[Rule] = &[
+    Rule::misleading("--latency")
         // Maelstrom also delays the messages to its services.
-        when: |run| {
+        .when(|run| {
             run.scope.nodes == 1 && !run.args.of_program.latency.is_zero() && !run.args.maelstrom.is_strict
-        },
-        text: "it delays messages between nodes, and there is one node; use more, or leave it out",
-    },
-    Rule {
-        flags: "--loss",
-        severity: Misleading,
-        when: |run| run.scope.nodes == 1 && run.args.of_program.loss > 0,
-        text: "it drops messages between nodes, and there is one node; use more, or leave it out",
-    },
-    Rule {
-        flags: "--duplication",
-        severity: Misleading,
-        when: |run| run.scope.nodes == 1 && run.args.of_program.duplication > 0,
-        text: "it repeats messages between nodes, and there is one node; use more, or leave it out",
-    },
-    Rule {
-        flags: "--rough --fault-at",
-        severity: Misleading,
-        when: |run| run.faults.is_empty(),
-        text: "the run has no faults; name some with --faults",
-    },
-    Rule {
-        flags: "--fault-time --nemesis-interval",
-        severity: Harmless,
-        when: |run| run.faults.is_empty(),
-        text: "the run has no faults; name some with --faults",
-    },
-    Rule {
-        flags: "--overlap",
-        severity: Harmless,
-        when: |run| run.args.overlap > 1 && run.faults.families().len() < if run.is_rough { 1 } else { 2 },
-        text: "only faults of different families overlap; name more with --faults",
-    },
-    Rule {
-        flags: "--data-folder",
-        severity: Harmless,
-        when: |run| {
+        })
+        .because("it delays messages between nodes, and there is one node; use more, or leave it out"),
+    Rule::misleading("--loss")
+        .when(|run| run.scope.nodes == 1 && run.args.of_program.loss > 0)
+        .because("it drops messages between nodes, and there is one node; use more, or leave it out"),
+    Rule::misleading("--duplication")
+        .when(|run| run.scope.nodes == 1 && run.args.of_program.duplication > 0)
+        .because("it repeats messages between nodes, and there is one node; use more, or leave it out"),
+    Rule::misleading("--rough --fault-at")
+        .when(|run| run.faults.is_empty())
+        .because("the run has no faults; name some with --faults"),
+    Rule::harmless("--fault-time --nemesis-interval")
+        .when(|run| run.faults.is_empty())
+        .because("the run has no faults; name some with --faults"),
+    Rule::harmless("--overlap")
+        .when(|run| run.args.overlap > 1 && run.faults.families().len() < if run.is_rough { 1 } else { 2 })
+        .because("only faults of different families overlap; name more with --faults"),
+    Rule::harmless("--data-folder")
+        .when(|run| {
             !run.faults.iter().any(|fault| fault.needs_disks() || fault.needs().contains(&Need::DataFiles))
-        },
-        text: "the run has no faults of disks or files; name some with --faults",
-    },
-    Rule {
-        flags: "--impatient",
-        severity: Harmless,
-        when: |run| run.processes < 3,
-        text: "it is for every third client process; use --concurrency 3 or more",
-    },
-    Rule {
-        flags: "--txn-revisions --txn-rewrites",
-        severity: Harmless,
-        when: |run| !run.scope.of_etcd.contains(&EtcdWorkload::Kv),
-        text: "it is for the workload `kv`",
-    },
-    Rule {
-        flags: "--value-padding",
-        severity: Harmless,
-        when: |run| run.scope.of_etcd == [EtcdWorkload::Api].into(),
-        text: "the workload `api` chooses its own sizes",
-    },
-    Rule {
-        flags: "--allow-compaction",
-        severity: Harmless,
-        when: |run| {
+        })
+        .because("the run has no faults of disks or files; name some with --faults"),
+    Rule::harmless("--impatient")
+        .when(|run| run.processes < 3)
+        .because("it is for every third client process; use --concurrency 3 or more"),
+    Rule::harmless("--txn-revisions --txn-rewrites")
+        .when(|run| !run.scope.of_etcd.contains(&EtcdWorkload::Kv))
+        .because("it is for the workload `kv`"),
+    Rule::harmless("--value-padding")
+        .when(|run| run.scope.of_etcd == [EtcdWorkload::Api].into())
+        .because("the workload `api` chooses its own sizes"),
+    Rule::harmless("--allow-compaction")
+        .when(|run| {
             !run.args.endpoints.is_empty()
                 && run.scope.of_etcd.is_disjoint(&[EtcdWorkload::Watch, EtcdWorkload::Api].into())
-        },
-        text: "only the workloads `watch` and `api` compact",
-    },
-    Rule {
-        flags: "--model",
-        severity: Impossible,
-        when: |run| run.scope.of_etcd.len() + run.scope.of_protocol.len() > 1,
-        text: "a model judges one workload; name it with --workload. A model's own requests need a program or an adapter",
-    },
-    Rule {
-        flags: "--generator",
-        severity: Impossible,
-        when: |run| !run.lacks(|_| true),
-        text: "a built-in workload has its own requests",
-    },
-    Rule {
-        flags: "--level --load",
-        severity: Misleading,
-        when: |run| run.lacks(|_| true),
-        text: "a model has its own guarantee, and takes `settings` from its table",
-    },
-    Rule {
-        flags: "--no-online",
-        severity: Harmless,
-        when: |run| !run.has_online_check(),
-        text: "these workloads are checked only after the load",
-    },
-    Rule {
-        flags: "--level",
-        severity: Misleading,
-        when: |run| run.lacks(|name| name != WorkloadName::TotalQueue),
-        text: "these workloads are checked only for their eventual state; leave it out, or use `lin-kv`",
-    },
-    Rule {
-        flags: "--level",
-        severity: Harmless,
-        when: |run| run.lacks(WorkloadName::takes_level),
-        text: "it is for transactions, sets, counters and `bank`",
-    },
-    Rule {
-        flags: "--consistency-models --max-txn-length",
-        severity: Harmless,
-        when: |run| run.lacks(WorkloadName::has_levels),
-        text: "it is for the workloads `txn-list-append` and `txn-rw-register`",
-    },
-    Rule {
-        flags: "--key-count --max-writes-per-key",
-        severity: Harmless,
-        when: |run| run.lacks(|name| name.has_levels() || name == WorkloadName::Kafka),
-        text: "it is for transactions and `kafka`; other workloads take --load",
-    },
-    Rule {
-        flags: "--topology",
-        severity: Harmless,
-        when: |run| run.lacks(|name| name == WorkloadName::Broadcast),
-        text: "it is for the workload `broadcast`",
-    },
-    Rule {
-        flags: "--load",
-        severity: Harmless,
-        when: |run| {
+        })
+        .because("only the workloads `watch` and `api` compact"),
+    Rule::impossible("--model")
+        .when(|run| run.scope.of_etcd.len() + run.scope.of_protocol.len() > 1)
+        .because(
+            "a model judges one workload; name it with --workload. A model's own requests need \
+             a program or an adapter",
+        ),
+    Rule::impossible("--generator")
+        .when(|run| !run.lacks(|_| true))
+        .because("a built-in workload has its own requests"),
+    Rule::misleading("--level --load")
+        .when(|run| run.lacks(|_| true))
+        .because("a model has its own guarantee, and takes `settings` from its table"),
+    Rule::harmless("--no-online")
+        .when(|run| !run.has_online_check())
+        .because("these workloads are checked only after the load"),
+    Rule::misleading("--level")
+        .when(|run| run.lacks(|name| name != WorkloadName::TotalQueue))
+        .because("these workloads are checked only for their eventual state; leave it out, or use `lin-kv`"),
+    Rule::harmless("--level")
+        .when(|run| run.lacks(WorkloadName::takes_level))
+        .because("it is for transactions, sets, counters and `bank`"),
+    Rule::harmless("--consistency-models --max-txn-length")
+        .when(|run| run.lacks(WorkloadName::has_levels))
+        .because("it is for the workloads `txn-list-append` and `txn-rw-register`"),
+    Rule::harmless("--key-count --max-writes-per-key")
+        .when(|run| run.lacks(|name| name.has_levels() || name == WorkloadName::Kafka))
+        .because("it is for transactions and `kafka`; other workloads take --load"),
+    Rule::harmless("--topology")
+        .when(|run| run.lacks(|name| name == WorkloadName::Broadcast))
+        .because("it is for the workload `broadcast`"),
+    Rule::harmless("--load")
+        .when(|run| {
             let is_unused = |setting| !run.configurable().any(|name| name.settings().contains(&setting));
             !run.scope.of_etcd.is_empty() && run.args.maelstrom.overrides().names().any(is_unused)
-        },
-        text: "it has a setting that the chosen workloads lack; only the others apply",
-    },
-    Rule {
-        flags: "--workload-file",
-        severity: Harmless,
-        when: |run| {
+        })
+        .because("it has a setting that the chosen workloads lack; only the others apply"),
+    Rule::harmless("--workload-file")
+        .when(|run| {
             let names = run.configurable().map(WorkloadName::name);
             !names
                 .chain(run.scope.of_protocol.iter().map(Chosen::name))
                 .any(|name| run.tables.names().contains(&name))
-        },
-        text: "the file has no table for the chosen workloads, so they have their defaults",
-    },
+        })
+        .because("the file has no table for the chosen workloads, so they have their defaults"),
 ];

@@ -24,7 +24,36 @@ pub(super) struct Rule<Facts> {
     pub(super) text: &'static str,
 }
 
+/// A rule that still lacks its text. It always applies unless it gets a condition.
+pub(super) struct Case<Facts> {
+    flags: &'static str,
+    severity: Severity,
+    when: fn(&Facts) -> bool,
+}
+
+impl<Facts> Case<Facts> {
+    pub(super) const fn when(self, when: fn(&Facts) -> bool) -> Case<Facts> {
+        Case { when, ..self }
+    }
+
+    pub(super) const fn because(self, text: &'static str) -> Rule<Facts> {
+        Rule { flags: self.flags, severity: self.severity, when: self.when, text }
+    }
+}
+
 impl<Facts> Rule<Facts> {
+    pub(super) const fn impossible(flags: &'static str) -> Case<Facts> {
+        Case { flags, severity: Severity::Impossible, when: |_| true }
+    }
+
+    pub(super) const fn misleading(flags: &'static str) -> Case<Facts> {
+        Case { flags, severity: Severity::Misleading, when: |_| true }
+    }
+
+    pub(super) const fn harmless(flags: &'static str) -> Case<Facts> {
+        Case { flags, severity: Severity::Harmless, when: |_| true }
+    }
+
     pub(super) fn given(&self, args: &RunArgs) -> impl Iterator<Item = &'static str> {
         self.flags.split(' ').filter(|flag| args.given.has(flag))
     }
