@@ -23,9 +23,6 @@ fn any_order<S: SequentialSpec>(spec: &S, state: &S::State, left: &[&Call<S::Op>
         }
         let rest: Vec<&Call<S::Op>> =
             left.iter().enumerate().filter(|(other, _)| *other != index).map(|(_, call)| *call).collect();
-        match spec.step(state, &first.op) {
-            Some(next) => any_order(spec, &next, &rest),
-            None => false,
-        }
+        spec.step(state, &first.op).is_some_and(|next| any_order(spec, &next, &rest))
     })
 }

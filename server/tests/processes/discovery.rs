@@ -32,15 +32,18 @@ async fn until(resolver: &Resolver, what: &str, want: &[(&str, &str)]) {
     }
 }
 
+async fn until_out_of_touch(resolver: &Resolver) {
+    let begun = Instant::now();
+    while resolver.instances().is_some() {
+        assert!(begun.elapsed() < TOUCH + SLACK, "out of touch, and does not notice");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn dead_instances_disappear_in_time() {
     let mut fleet = Fleet::of(3);
-    for at in 0..3 {
-        fleet.spawn(at, &[0, 1, 2], &[]);
-    }
-    for at in 0..3 {
-        serves(fleet.channel(at)).await;
-    }
+    fleet.start_cluster(&[0, 1, 2], &[]).await;
     let urls: Vec<String> = (0..3).map(|at| fleet.client_url(at).to_string()).collect();
     let from = |at: usize| [&urls[at..], &urls[..at]].concat();
     let announce = |at: usize, name: &str| {
@@ -76,11 +79,7 @@ async fn dead_instances_disappear_in_time() {
     // Without a majority the resolver is out of contact and returns no instances, and no lease expires.
     fleet.kill(0);
     fleet.kill(1);
-    let begun = Instant::now();
-    while resolver.instances().is_some() {
-        assert!(begun.elapsed() < TOUCH + SLACK, "out of touch, and does not notice");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    until_out_of_touch(&resolver).await;
     for at in [0, 1] {
         fleet.spawn(at, &[0, 1, 2], &[]);
     }
@@ -94,12 +93,7 @@ async fn dead_instances_disappear_in_time() {
 async fn discovery_survives_paused_servers() {
     let all = [0, 1, 2];
     let mut fleet = Fleet::of(3);
-    for at in all {
-        fleet.spawn(at, &all, &[]);
-    }
-    for at in all {
-        serves(fleet.channel(at)).await;
-    }
+    fleet.start_cluster(&all, &[]).await;
     let urls: Vec<String> = all.iter().map(|at| fleet.client_url(*at).to_string()).collect();
     let from = |at: usize| [&urls[at..], &urls[..at]].concat();
     let announce = |at: usize, name: &str| {
@@ -128,11 +122,7 @@ async fn discovery_survives_paused_servers() {
     let others: Vec<usize> = all.into_iter().filter(|at| *at != leader).collect();
     others.iter().for_each(|at| fleet.pause(*at));
     drop(a);
-    let begun = Instant::now();
-    while resolver.instances().is_some() {
-        assert!(begun.elapsed() < TOUCH + SLACK, "out of touch, and does not notice");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    until_out_of_touch(&resolver).await;
     others.iter().for_each(|at| fleet.resume(*at));
     until(&resolver, "in touch again, the dead one gone", &[in_b]).await;
     b.withdraw().await;

@@ -57,11 +57,8 @@ async fn a_backup_of_one_member_makes_a_cluster_of_three() {
     }
     let twice = snapshot(&["restore", &file, &format!("--data-dir={}", fleet.data_dir(1).display())]);
     assert_eq!(twice.status.code(), Some(1), "data is not overwritten: {}", said(&twice));
+    fleet.start_cluster(&members, &["--initial-cluster-token=restored"]).await;
     for at in members {
-        fleet.spawn(at, &members, &["--initial-cluster-token=restored"]);
-    }
-    for at in members {
-        serves(fleet.channel(at)).await;
         let all = RangeRequest { key: "k".into(), range_end: "l".into(), ..RangeRequest::default() };
         let found = KvClient::new(fleet.channel(at)).range(all).await.unwrap().into_inner();
         assert_eq!((found.count, found.header.unwrap().revision), (100, 101), "n{at}");

@@ -128,11 +128,8 @@ async fn authority_can_be_replaced_while_clients_write() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_can_generate_their_certificates() {
     let mut fleet = Fleet::with_encrypted_peers(3);
+    fleet.start_cluster(&[0, 1, 2], &["--peer-auto-tls"]).await;
     for at in 0..3 {
-        fleet.spawn(at, &[0, 1, 2], &["--peer-auto-tls"]);
-    }
-    for at in 0..3 {
-        serves(fleet.channel(at)).await;
         assert!(fleet.data_dir(at).join("fixtures/peer/cert.pem").exists());
     }
 }

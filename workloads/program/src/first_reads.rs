@@ -11,7 +11,7 @@ use crate::{
 };
 use checker::{
     History, Options,
-    history::event::{Event, Header, VERSION, What},
+    history::event::{Event, Header, What},
 };
 use futures_util::future::join_all;
 use serde_json::Value;
@@ -63,15 +63,7 @@ fn refusal(model: &Model, reads: Vec<Request>, responses: Vec<Option<Response>>)
             completion,
         ]
     });
-    let header = Header {
-        v: VERSION,
-        seed: 0,
-        scenario: Model::NAME.to_owned(),
-        faults: Vec::new(),
-        system: String::new(),
-        nodes: 0,
-        clock: "position".to_owned(),
-    };
+    let header = Header { clock: "position".to_owned(), ..Header::new(Model::NAME, "") };
     let history = History::new(header, (0..).zip(events).map(|(i, what)| Event { i, t: 0, what }));
     Some(model.check(&history, &Options::default()).verdict.anomalies().first()?.sentence.clone())
 }

@@ -213,21 +213,9 @@ mod tests {
     use serde_json::{Value, json};
 
     fn history(whats: Vec<What>) -> History {
-        let header = Header {
-            v: 1,
-            seed: 1,
-            scenario: "set".into(),
-            faults: Vec::new(),
-            system: "assay".into(),
-            nodes: 1,
-            clock: "monotonic_ns".into(),
-        };
-        let base = What::Observe {
-            node: "n1".into(),
-            f: "base".into(),
-            value: json!({ "revision": 1, "alone": false }),
-        };
+        let header = Header { seed: 1, nodes: 1, ..Header::new("set", "assay") };
         let observe = |f: &str, value: Value| What::Observe { node: "n1".into(), f: f.into(), value };
+        let base = observe("base", json!({ "revision": 1, "alone": false }));
         let at_the_end = [
             What::Phase { f: "final".into() },
             observe("status", json!({ "revision": 61, "raft_applied_index": 70, "raft_term": 2 })),

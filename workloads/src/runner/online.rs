@@ -136,7 +136,7 @@ impl OnlineOutcome {
 mod tests {
     use super::*;
     use crate::scenario::WorkloadName;
-    use checker::history::event::{Header, VERSION, What};
+    use checker::history::event::{Header, What};
     use serde_json::{Value, json};
 
     fn begin(workload: WorkloadName, recorder: &Arc<Recorder>, stop: Flag) -> io::Result<Option<Online>> {
@@ -145,15 +145,7 @@ mod tests {
     }
 
     fn recorder(dir: &tempfile::TempDir) -> Arc<Recorder> {
-        let header = Header {
-            v: VERSION,
-            seed: 1,
-            scenario: "register".into(),
-            faults: Vec::new(),
-            system: "assay".into(),
-            nodes: 1,
-            clock: "monotonic_ns".into(),
-        };
+        let header = Header { seed: 1, nodes: 1, ..Header::new("register", "assay") };
         Arc::new(Recorder::create(&dir.path().join("history.jsonl"), &header).unwrap())
     }
 

@@ -55,15 +55,7 @@ mod tests {
 
     /// A history with `tried` operations of one function, of which the first `ok` succeed and the others fail.
     fn history(f: &str, value: &Value, tried: u64, ok: u64) -> History {
-        let header = Header {
-            v: 1,
-            seed: 1,
-            scenario: "any".into(),
-            faults: Vec::new(),
-            system: "assay".into(),
-            nodes: 1,
-            clock: "monotonic_ns".into(),
-        };
+        let header = Header { seed: 1, nodes: 1, ..Header::new("any", "assay") };
         let operation = |n: u64| {
             let (p, f) = (0, f.to_owned());
             let invoke = What::Invoke { p, node: None, f: f.clone(), key: None, value: value.clone().into() };

@@ -17,9 +17,14 @@ use tonic::{Code, Status, transport::Channel};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
-async fn grant(channel: &Channel, id: i64) {
-    let request = LeaseGrantRequest { id, ttl: 60 };
-    LeaseClient::new(channel.clone()).lease_grant(request).await.expect("a lease");
+async fn server_with_leases(ids: &[i64]) -> (Server, Channel) {
+    let server = Server::start().await;
+    let channel = server.channel().await;
+    for &id in ids {
+        let request = LeaseGrantRequest { id, ttl: 60 };
+        LeaseClient::new(channel.clone()).lease_grant(request).await.expect("a lease");
+    }
+    (server, channel)
 }
 
 async fn lock(channel: Channel, lease: i64) -> Result<LockResponse, Status> {
@@ -50,11 +55,7 @@ async fn unlock(channel: &Channel, key: Bytes) {
 
 #[tokio::test]
 async fn lock_passes_to_the_next_waiter() {
-    let server = Server::start().await;
-    let channel = server.channel().await;
-    for id in [0xa, 0xb, 0xc] {
-        grant(&channel, id).await;
-    }
+    let (server, channel) = server_with_leases(&[0xa, 0xb, 0xc]).await;
     let first = lock(channel.clone(), 0xa).await.expect("the lock");
     assert_eq!(first.key, "l/a");
     assert_eq!(lock(channel.clone(), 0xa).await.expect("whoever has it has it").key, "l/a");
@@ -76,11 +77,7 @@ async fn lock_passes_to_the_next_waiter() {
 
 #[tokio::test]
 async fn cancelled_lock_request_leaves_the_queue() {
-    let server = Server::start().await;
-    let channel = server.channel().await;
-    for id in [0xa, 0xb] {
-        grant(&channel, id).await;
-    }
+    let (server, channel) = server_with_leases(&[0xa, 0xb]).await;
     lock(channel.clone(), 0xa).await.expect("the lock");
     let second = tokio::spawn(lock(channel.clone(), 0xb));
     until_keys_are(&server, &["l/a", "l/b"]).await;
@@ -107,8 +104,7 @@ async fn cancelled_lock_request_leaves_the_queue_under_authentication() {
 
 #[tokio::test]
 async fn lock_without_lease_gets_one() {
-    let server = Server::start().await;
-    let channel = server.channel().await;
+    let (server, channel) = server_with_leases(&[]).await;
     let locked = lock(channel.clone(), 0).await.expect("the lock");
     assert!(locked.key.starts_with(b"l/"), "{locked:?}");
     let status = lock(channel.clone(), 77).await.expect_err("no such lease");
@@ -120,11 +116,7 @@ async fn lock_without_lease_gets_one() {
 
 #[tokio::test]
 async fn lock_is_refused_if_the_lease_expired_while_waiting() {
-    let server = Server::start().await;
-    let channel = server.channel().await;
-    for id in [0xa, 0xb] {
-        grant(&channel, id).await;
-    }
+    let (server, channel) = server_with_leases(&[0xa, 0xb]).await;
     let first = lock(channel.clone(), 0xa).await.expect("the lock");
     let second = tokio::spawn(lock(channel.clone(), 0xb));
     until_keys_are(&server, &["l/a", "l/b"]).await;

@@ -85,11 +85,7 @@ impl Client {
 }
 
 fn watch(key: &'static str, end: &'static str) -> WatchCreateRequest {
-    WatchCreateRequest {
-        key: Bytes::from_static(key.as_bytes()),
-        range_end: Bytes::from_static(end.as_bytes()),
-        ..WatchCreateRequest::default()
-    }
+    WatchCreateRequest { key: key.into(), range_end: end.into(), ..WatchCreateRequest::default() }
 }
 
 /// Formats a response as `#id rev revision: content`; events as `+key=value@revision` or `-key@revision`, followed by

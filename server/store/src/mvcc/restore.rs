@@ -12,19 +12,21 @@ use super::{
     version::Version,
 };
 use bytes::Bytes;
-use std::{error::Error, fmt};
 
 /// Maximum of counters in an image. No real store reaches it, and larger ones could overflow with the next writes.
 const COUNTER_MAX: i64 = 1 << 62;
 
 /// Why records are not a valid image of a store.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Damage {
     /// A record cannot be read.
+    #[error("a record cannot be read: {0}")]
     Malformed(Malformed),
     /// A record's tag has unknown bits, or the first record has no key.
+    #[error("a record has the unknown tag {0}")]
     Tag(u8),
     /// The two revisions are inconsistent.
+    #[error("no store stands at revision {revision} and is compacted at {compacted}")]
     Revisions {
         /// The newest revision.
         revision: i64,
@@ -32,38 +34,22 @@ pub enum Damage {
         compacted: i64,
     },
     /// A key does not follow the one before it, or is empty.
+    #[error("key {0:?} is out of order")]
     KeyOrder(Bytes),
     /// A version of the key is not possible at this revision after the previous ones.
+    #[error("key {key:?} cannot have been written at revision {}.{}", .modified.main, .modified.sub)]
     Version {
         key: Bytes,
         /// The version's revision.
         modified: Revision,
     },
     /// The write with this revision is missing.
+    #[error("nothing was written at revision {}.{}", .0.main, .0.sub)]
     Gap(Revision),
     /// The records do not match the totals at the image's end.
+    #[error("the records do not add up to what the end says")]
     Totals,
 }
-
-impl fmt::Display for Damage {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Damage::Malformed(malformed) => write!(f, "a record cannot be read: {malformed}"),
-            Damage::Tag(tag) => write!(f, "a record has the unknown tag {tag}"),
-            Damage::Revisions { revision, compacted } => {
-                write!(f, "no store stands at revision {revision} and is compacted at {compacted}")
-            }
-            Damage::KeyOrder(key) => write!(f, "key {key:?} is out of order"),
-            Damage::Version { key, modified: Revision { main, sub } } => {
-                write!(f, "key {key:?} cannot have been written at revision {main}.{sub}")
-            }
-            Damage::Gap(Revision { main, sub }) => write!(f, "nothing was written at revision {main}.{sub}"),
-            Damage::Totals => f.write_str("the records do not add up to what the end says"),
-        }
-    }
-}
-
-impl Error for Damage {}
 
 impl From<Malformed> for Damage {
     fn from(malformed: Malformed) -> Damage {

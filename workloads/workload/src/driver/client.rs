@@ -136,21 +136,15 @@ impl Client {
             .path_and_query("/")
             .build()
             .map_err(|error| format!("`{url}` is not a URL: {error}"))?;
-        Ok(Client {
-            origin,
-            authority,
-            deadline,
-            until: None,
-            connection: None,
-            access,
-            port: None,
-            padding: Padding::default(),
-            streaming: Streaming::Skipped,
-        })
+        Ok(Client { origin, authority, access, ..Client::without_target(deadline) })
     }
 
     /// Creates a client of a member within this process.
     pub fn of_port(port: Box<dyn Port>, deadline: Duration) -> Client {
+        Client { port: Some(port), ..Client::without_target(deadline) }
+    }
+
+    fn without_target(deadline: Duration) -> Client {
         Client {
             origin: Uri::default(),
             authority: String::new(),
@@ -158,7 +152,7 @@ impl Client {
             until: None,
             connection: None,
             access: Access::default(),
-            port: Some(port),
+            port: None,
             padding: Padding::default(),
             streaming: Streaming::Skipped,
         }

@@ -41,7 +41,7 @@ const FIRST_COMPACTION_S: u64 = 8;
 const RESUMED_MAX: usize = 64;
 
 /// Observed data for the generator's choices.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Known {
     /// The latest known revision.
     pub(super) newest: i64,
@@ -58,14 +58,7 @@ pub(super) struct Known {
 
 impl Known {
     pub(super) fn at(revision: i64) -> Known {
-        Known {
-            newest: revision,
-            compacted: revision,
-            deleted: 0,
-            ended: VecDeque::new(),
-            under_way: 0,
-            long: 0,
-        }
+        Known { newest: revision, compacted: revision, ..Known::default() }
     }
 
     /// Adds a watch that continues where another one ended.
