@@ -210,10 +210,8 @@ mod tests {
             let held = std::hint::black_box(vec![1_u8; 512 << 20]);
             assert_eq!(full.go_on(), Err(Stop::Memory));
             // The limit applies to every part and every thread.
-            assert_eq!(
-                (full.go_on(), full.part(Duration::MAX).go_on()),
-                (Err(Stop::Memory), Err(Stop::Memory))
-            );
+            assert_eq!(full.go_on(), Err(Stop::Memory));
+            assert_eq!(full.part(Duration::MAX).go_on(), Err(Stop::Memory));
             let why = full.why(Stop::Memory, Progress { part: String::new(), done: 3, of: 9 });
             assert_eq!(
                 why.to_string(),

@@ -51,11 +51,8 @@ fn prose(text: &str) -> impl Iterator<Item = &str> {
 
 /// Targets of the links `[text](target)` that lead to files or headings.
 fn relative_links(text: &str) -> Vec<&str> {
-    prose(text)
-        .flat_map(|line| line.split("](").skip(1))
-        .filter_map(|rest| rest.split(')').next())
-        .filter(|target| !target.contains("://"))
-        .collect()
+    let links = prose(text).flat_map(|line| line.split("](").skip(1));
+    links.filter_map(|rest| rest.split(')').next()).filter(|target| !target.contains("://")).collect()
 }
 
 /// Anchors of a page's headings, as GitHub forms them.

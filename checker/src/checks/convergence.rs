@@ -39,11 +39,8 @@ pub(super) fn check(context: Context<'_>) -> Option<CheckResult> {
     let mut builder = ResultBuilder::new("convergence");
     let healed = healed_at(context);
     let statuses = statuses(history.observations());
-    let last: ByNode<'_, Status> = statuses
-        .iter()
-        .filter_map(|(node, all)| Some((*node, *all.last()?)))
-        .filter(|(_, status)| status.at.i >= healed)
-        .collect();
+    let newest = statuses.iter().filter_map(|(node, all)| Some((*node, *all.last()?)));
+    let last: ByNode<'_, Status> = newest.filter(|(_, status)| status.at.i >= healed).collect();
     let hashes = hashes(history.observations(), healed);
     builder.count("members", last.len());
     builder.count("observations", history.observations().len());
@@ -117,11 +114,8 @@ fn went_back(context: Context<'_>, statuses: &ByNode<'_, Vec<Status>>) -> Verdic
 /// Checks that every member has reached the newest acknowledged revision at the end.
 fn lost(context: Context<'_>, last: &ByNode<'_, Status>) -> Verdict {
     let Some((operation, rev)) = newest_acknowledged(&context) else { return Verdict::Valid };
-    let behind: Vec<(&str, i64)> = last
-        .iter()
-        .filter(|(_, status)| status.revision < rev)
-        .map(|(node, status)| (*node, status.revision))
-        .collect();
+    let lagging = last.iter().filter(|(_, status)| status.revision < rev);
+    let behind: Vec<(&str, i64)> = lagging.map(|(node, status)| (*node, status.revision)).collect();
     if behind.is_empty() {
         return Verdict::Valid;
     }
@@ -140,10 +134,8 @@ fn lost(context: Context<'_>, last: &ByNode<'_, Status>) -> Verdict {
 fn agree(context: Context<'_>, last: &ByNode<'_, Status>) -> Verdict {
     let nodes = context.history.header().nodes;
     if last.len() < nodes {
-        return not_observed(format!(
-            "the status of {} of {nodes} members after the last fault",
-            nodes - last.len()
-        ));
+        let missing = nodes - last.len();
+        return not_observed(format!("the status of {missing} of {nodes} members after the last fault"));
     }
     let revisions: BTreeSet<i64> = last.values().map(|status| status.revision).collect();
     let applied: BTreeSet<Option<u64>> = last.values().map(|status| status.applied).collect();
@@ -189,10 +181,8 @@ fn same_hash(hashes: &ByNode<'_, Hash>, nodes: usize) -> Verdict {
         return Verdict::of(anomalies);
     }
     if hashes.len() < nodes {
-        return not_observed(format!(
-            "the hash of {} of {nodes} members after the last fault",
-            nodes - hashes.len()
-        ));
+        let missing = nodes - hashes.len();
+        return not_observed(format!("the hash of {missing} of {nodes} members after the last fault"));
     }
     if groups.len() > 1 {
         let revisions: Vec<String> =

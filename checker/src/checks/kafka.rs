@@ -68,12 +68,8 @@ fn forgets_commits(context: Context<'_>, logs: &Logs) -> bool {
 impl Log {
     /// The `send`s of a message that did not fail.
     fn sends(&self, context: Context<'_>, message: &Message) -> impl Iterator<Item = OpId> {
-        self.sent
-            .get(message)
-            .into_iter()
-            .flatten()
-            .copied()
-            .filter(move |id| !context.operation(*id).is_fail())
+        let sends = self.sent.get(message).into_iter().flatten();
+        sends.copied().filter(move |id| !context.operation(*id).is_fail())
     }
 
     /// Offsets with several messages, and messages with more offsets than `send`s.
@@ -185,10 +181,8 @@ impl Log {
                     ),
                     (None, _) if seen.len() > 1 => continue,
                     (None, Some(failed)) => {
-                        let why = format!(
-                            "whose only `{}` definitely failed",
-                            invocation(context.operation(failed[0]))
-                        );
+                        let send = invocation(context.operation(failed[0]));
+                        let why = format!("whose only `{send}` definitely failed");
                         (AnomalyKind::FailedOpObserved, why, Some(failed[0]))
                     }
                     (None, None) => {
@@ -204,11 +198,8 @@ impl Log {
     /// Acknowledged messages that no poll has, and messages that a poll passed over.
     fn missing(&self, context: Context<'_>) -> Vec<NamedAnomaly> {
         let polled: BTreeSet<i64> = self.polled().map(|(_, offset, _)| offset).collect();
-        let furthest = self
-            .polls
-            .iter()
-            .filter_map(|poll| Some((poll.found.last()?.0, poll)))
-            .max_by_key(|(last, _)| *last);
+        let ends = self.polls.iter().filter_map(|poll| Some((poll.found.last()?.0, poll)));
+        let furthest = ends.max_by_key(|(last, _)| *last);
         let mut found = Vec::new();
         let places = |poll: &Poll| BTreeSet::from_iter(poll.found.iter().map(|(offset, _)| *offset));
         let wholes: Vec<_> =

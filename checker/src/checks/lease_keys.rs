@@ -24,10 +24,8 @@ pub(super) fn judge(life: &LeaseLife) -> Option<String> {
         return Some(format!("a lease had the keys {:?}, but the store listed {keys:?}", life.attached));
     }
     (ttl_s > granted_ttl_s || *granted_ttl_s != life.ttl_s).then(|| {
-        format!(
-            "a lease of {} s was granted, but the store reported {ttl_s} s of {granted_ttl_s} s",
-            life.ttl_s
-        )
+        let asked_s = life.ttl_s;
+        format!("a lease of {asked_s} s was granted, but the store reported {ttl_s} s of {granted_ttl_s} s")
     })
 }
 

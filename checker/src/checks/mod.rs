@@ -234,11 +234,8 @@ fn txn_checks(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
 
 fn has_step(operation: &Operation, name: &str) -> bool {
     let steps = operation.value.read();
-    steps
-        .as_array()
-        .into_iter()
-        .flatten()
-        .any(|step| step.get(0).and_then(serde_json::Value::as_str) == Some(name))
+    let mut steps = steps.as_array().into_iter().flatten();
+    steps.any(|step| step.get(0).and_then(serde_json::Value::as_str) == Some(name))
 }
 
 fn set_checks(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {

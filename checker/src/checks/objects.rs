@@ -178,11 +178,9 @@ impl AnomalyNames<Mutex> for LockNames {
             let sentence = format!("release of a free lock: {seen}{at}, and no process held the lock");
             return Some(context.anomaly(Kind::NotLinearizable, sentence, &ids));
         }
-        let holder = shrunk
-            .calls
-            .iter()
-            .rev()
-            .find(|call| call.id != last.id && call.op.action == MutexAction::Acquire)?;
+        let mut newest_first = shrunk.calls.iter().rev();
+        let holder =
+            newest_first.find(|call| call.id != last.id && call.op.action == MutexAction::Acquire)?;
         let holder = who(context.operation(holder.id));
         let sentence = format!("two holders of a lock: {seen}{at}, while {holder} held the lock");
         Some(context.anomaly(Kind::TwoHolders, sentence, &ids))

@@ -199,10 +199,9 @@ mod tests {
         let found: Vec<_> = fields(object).expect("an object").collect();
         assert_eq!(found, [("\"a\"", "[1, 2]"), ("\"b\"", "\"}\"")]);
         assert_eq!((parts("[]").map(Iterator::count), parts("1").map(Iterator::count)), (Some(0), None));
-        assert_eq!(
-            (triple("[1,[2],3]"), triple("[1,2]"), triple("[1,2,3,4]")),
-            (Some(["1", "[2]", "3"]), None, None)
-        );
+        assert_eq!(triple("[1,[2],3]"), Some(["1", "[2]", "3"]));
+        assert_eq!(triple("[1,2]"), None);
+        assert_eq!(triple("[1,2,3,4]"), None);
     }
 
     #[test]

@@ -161,11 +161,8 @@ pub fn register_reason(versions: &registers::Versions, from: Txn, to: Txn, why: 
             _ => false,
         };
         let read = why == WR && version.readers.contains(&to);
-        let next = version
-            .next
-            .iter()
-            .map(|next| &versions.versions[*next as usize])
-            .find(|next| why != WR && next.writer == Some(to));
+        let mut successors = version.next.iter().map(|next| &versions.versions[*next as usize]);
+        let next = successors.find(|next| why != WR && next.writer == Some(to));
         let after = next.map(|next| next.value);
         (first && (read || after.is_some())).then(|| Reason {
             key: version.key,

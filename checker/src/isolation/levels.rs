@@ -278,10 +278,8 @@ mod tests {
         assert_eq!(skew.also_broken, ["serializable", "strong-session-serializable", PER_KEY, STRONGEST]);
         assert_eq!(skew.possible, ["strong-snapshot-isolation"]);
         let stale = levels([GSingleRealtime]);
-        assert_eq!(
-            (stale.broken, stale.also_broken),
-            (vec!["strong-snapshot-isolation"], vec!["strict-serializable"])
-        );
+        assert_eq!(stale.broken, vec!["strong-snapshot-isolation"]);
+        assert_eq!(stale.also_broken, vec!["strict-serializable"]);
         assert_eq!(stale.possible, ["strong-session-serializable", "strong-read-committed", PER_KEY]);
         assert!(rules_out(Internal, "repeatable-read") && rules_out(Internal, "consistent-view"));
         assert_eq!(levels([G0]).possible, Vec::<&str>::new());

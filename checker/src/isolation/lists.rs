@@ -297,12 +297,8 @@ impl Versions {
             let (first, last) = self.reads_of[at];
             pace.steps(1 + (last - first) as usize + table.range(key).len())?;
             let latest = self.reads[first as usize..last as usize].iter().map(|read| read.txn).max();
-            let mut rows: Vec<&Appended> = table
-                .range(key)
-                .filter(|row| !seen[*row])
-                .map(|row| &table.rows[row])
-                .filter(|row| self.happened[row.txn as usize])
-                .collect();
+            let unseen = table.range(key).filter(|row| !seen[*row]).map(|row| &table.rows[row]);
+            let mut rows: Vec<&Appended> = unseen.filter(|row| self.happened[row.txn as usize]).collect();
             rows.sort_unstable_by_key(|row| (row.txn, row.element));
             for row in rows {
                 if self.unseen.len() == self.unseen_of[at] as usize || self.unseen.last() != Some(&row.txn) {

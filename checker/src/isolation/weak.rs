@@ -523,11 +523,8 @@ mod tests {
             }
             let holds = sessions.judge(WeakLevel::Causal, &budget).unwrap().cycle.is_empty();
             let demands = sessions.causal_without_clocks(&budget).unwrap();
-            assert_eq!(
-                sessions.graph(Some(&demands), &budget).unwrap().ranks().is_some(),
-                holds,
-                "seed {seed}"
-            );
+            let is_acyclic = sessions.graph(Some(&demands), &budget).unwrap().ranks().is_some();
+            assert_eq!(is_acyclic, holds, "seed {seed}");
             broken += u32::from(!holds);
         }
         assert!((50..450).contains(&broken), "{broken}");

@@ -79,12 +79,8 @@ impl Intervals {
         let after = self.0.range::<str, _>((Bound::Excluded(start), Bound::Unbounded));
         let inside = after.take_while(|(other, _)| End::Before((*other).clone()) <= *end);
         let reaches = |(_, other_end): &(&String, &End)| **other_end >= End::Before(start.to_owned());
-        before
-            .into_iter()
-            .filter(reaches)
-            .chain(inside)
-            .map(|(key, end)| (key.clone(), end.clone()))
-            .collect()
+        let reaching = before.into_iter().filter(reaches);
+        reaching.chain(inside).map(|(key, end)| (key.clone(), end.clone())).collect()
     }
 }
 
@@ -118,11 +114,8 @@ mod tests {
                     set.remove(third);
                     for name in NAMES {
                         let held = (has(first, name) || has(second, name)) && !has(third, name);
-                        assert_eq!(
-                            set.meets(&range(name, None)),
-                            held,
-                            "{first:?} {second:?} {third:?} {name}"
-                        );
+                        let meets = set.meets(&range(name, None));
+                        assert_eq!(meets, held, "{first:?} {second:?} {third:?} {name}");
                     }
                     let mut again = Intervals::default();
                     again.add_all(&set);

@@ -57,11 +57,8 @@ fn omit_leases(request: &Request, answer: &Answer, right: &mut Answer) {
         (Request::Range(range), Answer::Range { pairs, .. }, Answer::Range { pairs: right, .. })
             if range.keys_only =>
         {
-            pairs
-                .iter()
-                .zip(right)
-                .filter(|(pair, _)| pair.lease == 0)
-                .for_each(|(_, right)| right.lease = 0);
+            let unleased = pairs.iter().zip(right).filter(|(pair, _)| pair.lease == 0);
+            unleased.for_each(|(_, right)| right.lease = 0);
         }
         (Request::Txn(txn), Answer::Txn { answers, .. }, Answer::Txn { succeeded, answers: right }) => {
             let branch = if *succeeded { &txn.success } else { &txn.failure };

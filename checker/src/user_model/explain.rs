@@ -162,11 +162,8 @@ impl Reduction<'_, '_> {
     fn needed_calls(&mut self) -> Result<Calls, Failure> {
         let mut others = self.calls.clone();
         others.retain(|call| call.id != self.culprit.id);
-        let reads = others
-            .iter()
-            .filter(|call| self.steps.is_read_only(call.op))
-            .map(|call| call.id)
-            .collect::<Vec<_>>();
+        let read_only = others.iter().filter(|call| self.steps.is_read_only(call.op));
+        let reads = read_only.map(|call| call.id).collect::<Vec<_>>();
         self.calls = self.without(self.calls.clone(), &reads, false)?;
         let open: Vec<OpId> =
             others.iter().filter(|call| call.returned.is_none()).map(|call| call.id).collect();

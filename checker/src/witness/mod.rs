@@ -109,9 +109,7 @@ mod tests {
             fault(1, "partition", vec![]),
             fault(2, "pause", vec![]),
         ];
-        assert_eq!(
-            [5, 15, 25].map(|t| after(&faults, t)),
-            ["no fault active", "after the partition (fault 1)", "after 2 faults"]
-        );
+        let want = ["no fault active", "after the partition (fault 1)", "after 2 faults"];
+        assert_eq!([5, 15, 25].map(|t| after(&faults, t)), want);
     }
 }

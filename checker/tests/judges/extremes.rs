@@ -103,8 +103,6 @@ fn a_value_is_read_as_of_the_revision_of_its_write() {
     };
     assert!(wrong(5).is_empty() && wrong(0).is_empty());
     let (writer, reader) = (OpId(0), OpId(1));
-    assert_eq!(
-        wrong(7),
-        [VersionAnomaly::OtherRevision { reader, key: 0, value: 1, rev: 7, writer, known: 5 }]
-    );
+    let want = [VersionAnomaly::OtherRevision { reader, key: 0, value: 1, rev: 7, writer, known: 5 }];
+    assert_eq!(wrong(7), want);
 }

@@ -8,10 +8,8 @@ use crate::imported_histories::{Want::*, calls, compare, judge, load};
 fn timed(all: &[(u64, u8, &str, &str, &str, &str)]) -> String {
     let call = |(ms, process, f, asked, answered, more): &(u64, u8, &str, &str, &str, &str)| {
         let event = |kind, ms: u64, value| {
-            format!(
-                "{{:time {} :type :{kind} :process {process} :f :{f} :value {value} {more}}}\n",
-                ms * 1_000_000
-            )
+            let ns = ms * 1_000_000;
+            format!("{{:time {ns} :type :{kind} :process {process} :f :{f} :value {value} {more}}}\n")
         };
         event("invoke", *ms, asked) + &event("ok", ms + 1, answered)
     };

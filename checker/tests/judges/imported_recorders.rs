@@ -206,10 +206,8 @@ fn files_that_cannot_be_judged_are_explained() {
     // A description of the file is no event, and only counted.
     let text = format!("{{\"seed\":1,\"started\":\"today\"}}\n{}", calls(&[("read", "", "")]));
     let history = load(&text).expect("reads");
-    assert_eq!(
-        (history.operations().len(), history.origin().rest().get("description of the file")),
-        (1, Some(&1))
-    );
+    assert_eq!(history.operations().len(), 1);
+    assert_eq!(history.origin().rest().get("description of the file"), Some(&1));
 }
 
 /// Formats whole calls, one after the other: client, function, and further fields.

@@ -31,10 +31,8 @@ fn porcupines_input_and_output_stay_whole() {
     let output = json!({"Value": "", "Err": "ErrMaybe"});
     let text = json!({"ClientId": 0, "Input": input, "Call": 1, "Output": output, "Return": 2}).to_string();
     assert_eq!(operations(&text, ""), json!([["", input, output]]));
-    assert_eq!(
-        operations(&text, "function=Input.Op key=Input.Key outcome=Output.Err"),
-        json!([["7", input, output]])
-    );
+    let found = operations(&text, "function=Input.Op key=Input.Key outcome=Output.Err");
+    assert_eq!(found, json!([["7", input, output]]));
     assert_eq!(operations(&text, "outcome=Output.Err outcome.info=ErrMaybe"), json!([["", input, "info"]]));
     assert_eq!(operations(&text, "outcome=Output.Err outcome.fail=ErrMaybe")[0][2], "fail ErrMaybe");
     assert_eq!(operations(&text.replace(":2", ":null"), ""), json!([["", input, "info"]]));
@@ -63,10 +61,8 @@ fn jepsens_functions_and_values_are_not_converted() {
 #[test]
 fn further_fields_stand_beside_the_value() {
     let edn = "{:process 0 :type :invoke :f :set :value 1 :timeout 5} {:process 0 :type :ok :value 1 :result 2 :swapped false}";
-    assert_eq!(
-        operations(edn, ""),
-        json!([["set", {"value": 1, "timeout": 5}, {"value": 2, "swapped": false}]])
-    );
+    let want = json!([["set", {"value": 1, "timeout": 5}, {"value": 2, "swapped": false}]]);
+    assert_eq!(operations(edn, ""), want);
     let table = "client,op,value,ttl,result,status,start,end\n1,set,a,5,true,ok,1,2\n1,get,,,,timeout,3,4\n";
     assert_eq!(
         operations(table, ""),

@@ -97,10 +97,8 @@ fn writes_that_no_read_orders_need_no_search() {
         Txn { process: at % 30, invoked: 10 * at, returned: 10 * at + 295, acts }
     };
     let history = history(&(0..5_000).map(write).collect::<Vec<Txn>>());
-    assert_eq!(
-        check(&history, &Options { ok_min: 0, states_max: 5_000, ..Options::default() }).verdict,
-        Verdict::Valid
-    );
+    let verdict = check(&history, &Options { ok_min: 0, states_max: 5_000, ..Options::default() }).verdict;
+    assert_eq!(verdict, Verdict::Valid);
 }
 
 #[test]

@@ -114,9 +114,7 @@ fn witness_of_a_stale_read_has_only_the_last_writes() {
     let verdict = judged(&history(&calls));
     let [anomaly] = verdict.anomalies() else { panic!("{verdict:?}") };
     assert!(anomaly.sentence.ends_with("possible only until `set 3` returned"), "{}", anomaly.sentence);
-    assert_eq!(
-        Vec::from_iter(anomaly.witness.operations.iter().map(|one| &*one.f)),
-        ["set 2", "set 3", "get"]
-    );
+    let functions = Vec::from_iter(anomaly.witness.operations.iter().map(|one| &*one.f));
+    assert_eq!(functions, ["set 2", "set 3", "get"]);
     assert_eq!(anomaly.witness.because[0], "the 196 earlier operations leave the state 1");
 }

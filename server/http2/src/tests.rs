@@ -159,11 +159,8 @@ fn data_waits_for_windows_and_streams_take_turns() {
     client.server.send_pending(usize::MAX, |_| parts += 1);
     let frames = client.read_frames();
     assert_eq!(parts, 2, "both bodies went");
-    let ends: Vec<u32> = frames
-        .iter()
-        .filter(|(head, _)| head.has(flag::END_STREAM) && head.kind == kind::HEADERS)
-        .map(|(head, _)| head.stream)
-        .collect();
+    let trailers = frames.iter().filter(|(head, _)| head.has(flag::END_STREAM) && head.kind == kind::HEADERS);
+    let ends: Vec<u32> = trailers.map(|(head, _)| head.stream).collect();
     assert_eq!(ends.len(), 2);
     assert_eq!(client.server.streams(), 0);
 }

@@ -177,12 +177,8 @@ impl Memberships {
 
     /// The membership that applies at `index`, which must not be before the image.
     pub(crate) fn at(&self, index: LogIndex) -> &Membership {
-        let (_, membership) = self
-            .history
-            .iter()
-            .rev()
-            .find(|(from, _)| *from <= index)
-            .unwrap_or_else(|| panic!("the membership at {index} is forgotten"));
+        let latest = self.history.iter().rev().find(|(from, _)| *from <= index);
+        let (_, membership) = latest.unwrap_or_else(|| panic!("the membership at {index} is forgotten"));
         membership
     }
 

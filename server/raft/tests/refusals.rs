@@ -138,21 +138,15 @@ fn damaged_disks_are_refused() {
     };
     let disorder = |index| Err(DurableError::Disorder { index: LogIndex(index) });
     assert_eq!(with(|_| {}), Ok(()));
-    assert_eq!(
-        with(|disk| drop(disk.entries.remove(0))),
-        Err(DurableError::Gap { snapshot: LogIndex(0), first: LogIndex(2) })
-    );
+    let want = Err(DurableError::Gap { snapshot: LogIndex(0), first: LogIndex(2) });
+    assert_eq!(with(|disk| drop(disk.entries.remove(0))), want);
     assert_eq!(with(|disk| drop(disk.entries.remove(1))), disorder(3));
     assert_eq!(with(|disk| disk.entries[2].term = Term(0)), disorder(3));
     assert_eq!(with(|disk| disk.entries[0] = entry(0, 1)), disorder(0));
-    assert_eq!(
-        with(|disk| disk.hard_state.commit = LogIndex(4)),
-        Err(DurableError::CommitLost { commit: LogIndex(4), last: LogIndex(3) })
-    );
-    assert_eq!(
-        with(|disk| disk.hard_state.term = Term(3)),
-        Err(DurableError::TermLost { term: Term(3), last_term: Term(4) })
-    );
+    let want = Err(DurableError::CommitLost { commit: LogIndex(4), last: LogIndex(3) });
+    assert_eq!(with(|disk| disk.hard_state.commit = LogIndex(4)), want);
+    let want = Err(DurableError::TermLost { term: Term(3), last_term: Term(4) });
+    assert_eq!(with(|disk| disk.hard_state.term = Term(3)), want);
 }
 
 /// A crash after an image was stored, but before it replaced the log, leaves both on disk.

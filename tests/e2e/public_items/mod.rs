@@ -48,8 +48,6 @@ fn only_reachable_and_documented_items_count() {
         pub use private::Old as New;";
     let file = tempfile::NamedTempFile::new().expect("a file");
     fs::write(&file, source).expect("writable");
-    assert_eq!(
-        Library::read(file.path()).items("a"),
-        ["a::New: field method", "a::open", "a::open::Kind: One"]
-    );
+    let want = ["a::New: field method", "a::open", "a::open::Kind: One"];
+    assert_eq!(Library::read(file.path()).items("a"), want);
 }

@@ -152,11 +152,8 @@ mod tests {
         };
         cuts.insert(1, links(&[(link(0, 1), Block::Payload)]));
         cuts.insert(2, links(&[(link(0, 1), Block::Packets), (link(1, 2), Block::Packets)]));
-        assert_eq!(
-            cuts.total().links,
-            BTreeMap::from([(link(0, 1), Block::Packets), (link(1, 2), Block::Packets)]),
-            "the stronger of two blocks counts"
-        );
+        let want = BTreeMap::from([(link(0, 1), Block::Packets), (link(1, 2), Block::Packets)]);
+        assert_eq!(cuts.total().links, want, "the stronger of two blocks counts");
         cuts.remove(2);
         assert_eq!(cuts.total().links, BTreeMap::from([(link(0, 1), Block::Payload)]));
         cuts.remove(2);

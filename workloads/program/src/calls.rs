@@ -238,10 +238,8 @@ mod tests {
     fn answers_must_fit_an_open_request_of_the_client() {
         let calls = Calls::default();
         let sent = calls.begin(3, "n1", &body(json!({ "type": "x" })));
-        assert_eq!(
-            String::from_utf8(sent.line).unwrap(),
-            "{\"src\":\"c3\",\"dest\":\"n1\",\"body\":{\"msg_id\":1,\"type\":\"x\"}}\n"
-        );
+        let want = "{\"src\":\"c3\",\"dest\":\"n1\",\"body\":{\"msg_id\":1,\"type\":\"x\"}}\n";
+        assert_eq!(String::from_utf8(sent.line).unwrap(), want);
         assert_eq!(answer(&calls, "c3", 2), Err(ComplaintKind::AnswersNothing));
         assert_eq!(answer(&calls, "c3", 0), Err(ComplaintKind::AnswersNothing));
         assert_eq!(answer(&calls, "c4", 1), Err(ComplaintKind::AnsweredAnother));

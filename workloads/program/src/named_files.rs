@@ -17,11 +17,8 @@ pub(crate) fn find(file: &SystemFile) -> io::Result<Vec<(PathBuf, PathBuf)>> {
     let (folder, texts) = (file.folder(), file.texts_for_hosts().join("\n"));
     let mut pending: Vec<PathBuf> =
         fs::read_dir(folder)?.flatten().map(|entry| entry.file_name().into()).collect();
-    let endings: Vec<_> = pending
-        .iter()
-        .filter(|name| names(&file.adapter, name))
-        .filter_map(|name| Some(name.extension()?.to_owned()))
-        .collect();
+    let named = pending.iter().filter(|name| names(&file.adapter, name));
+    let endings: Vec<_> = named.filter_map(|name| Some(name.extension()?.to_owned())).collect();
     let is_module = |name: &Path| endings.iter().any(|ending| name.extension() == Some(ending));
     pending.retain(|name| {
         !file.built_in.is_empty() || names(&texts, name) || names(&file.adapter, name) || is_module(name)

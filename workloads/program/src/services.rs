@@ -100,10 +100,8 @@ impl Operation {
                 Action::Cas { from: field("from"), to: field("to"), create }
             }
             other => {
-                let text = format!(
-                    "a key-value service answers read, write and cas, not {}",
-                    other.unwrap_or("this")
-                );
+                let asked = other.unwrap_or("this");
+                let text = format!("a key-value service answers read, write and cas, not {asked}");
                 return Err(error(NOT_SUPPORTED, &text));
             }
         };

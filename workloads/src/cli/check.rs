@@ -426,10 +426,8 @@ fn sum(results: &[WorkloadResult], took: Duration) -> String {
     let count = |verdict| results.iter().filter(|result| result.verdict == verdict).count();
     let [valid, anomaly, unknown] = [Conclusion::Valid, Conclusion::Anomaly, Conclusion::Unknown].map(count);
     let took_s = took.as_secs_f64();
-    format!(
-        "{} histories in {took_s:.2} s: {valid} valid, {anomaly} anomaly, {unknown} unknown\n",
-        results.len()
-    )
+    let total = results.len();
+    format!("{total} histories in {took_s:.2} s: {valid} valid, {anomaly} anomaly, {unknown} unknown\n")
 }
 
 #[cfg(test)]

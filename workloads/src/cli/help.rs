@@ -162,10 +162,8 @@ pub(super) fn manual(command: Command) -> Result<u8, Failure> {
     for render in [Man::render_title, Man::render_name_section, Man::render_description_section] {
         page += &section(&command, render)?;
     }
-    page += &format!(
-        ".SH EXAMPLES\n.nf\n{}\n.fi\n",
-        EXAMPLES.trim_start_matches("Examples:\n").replace('-', "\\-")
-    );
+    let examples = EXAMPLES.trim_start_matches("Examples:\n").replace('-', "\\-");
+    page += &format!(".SH EXAMPLES\n.nf\n{examples}\n.fi\n");
     for subcommand in command.get_subcommands().filter(|subcommand| !subcommand.is_hide_set()) {
         page += &format!(".SH \"ASSAY {}\"\n", subcommand.get_name().to_uppercase());
         page += &section(subcommand, Man::render_description_section)?.replace(".SH DESCRIPTION\n", "");
@@ -200,11 +198,8 @@ mod tests {
         for (name, groups) in [("run", RUN), ("bench", BENCH)] {
             let command = definition().find_subcommand(name).unwrap().clone();
             let listed = || groups.iter().flat_map(|(_, flags)| flags.split(' '));
-            let mut flags: Vec<&str> = command
-                .get_arguments()
-                .filter(|arg| !arg.is_hide_set())
-                .filter_map(|arg| arg.get_long())
-                .collect();
+            let shown = command.get_arguments().filter(|arg| !arg.is_hide_set());
+            let mut flags: Vec<&str> = shown.filter_map(|arg| arg.get_long()).collect();
             flags.sort_by_key(|flag| listed().position(|other| other == *flag));
             assert_eq!(flags, Vec::from_iter(listed()), "{name}");
         }

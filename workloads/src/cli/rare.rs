@@ -49,10 +49,8 @@ mod tests {
         counts.add(&RareCounts::of_seed(&others[1..]));
         counts.add(&RareCounts::of_seed(&others[..1]));
         let (all, name, about) = (Situation::ALL.len(), last.name(), last.about());
-        assert_eq!(
-            counts.text(),
-            format!("no seed reached 1 of {all} rare situations:\n  {name}  {about}\n")
-        );
+        let want = format!("no seed reached 1 of {all} rare situations:\n  {name}  {about}\n");
+        assert_eq!(counts.text(), want);
         counts.add(&RareCounts::of_seed(&[*last]));
         assert_eq!(counts.text(), format!("all {all} rare situations were reached\n"));
     }

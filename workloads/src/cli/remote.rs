@@ -86,11 +86,8 @@ impl RemoteArgs {
             visible(&context)
         );
         if let Err(error) = pods.isolate().await {
-            let _ = writeln!(
-                io::stderr(),
-                "note: other pods may reach the servers: {}",
-                visible(&error.to_string())
-            );
+            let reason = error.to_string();
+            let _ = writeln!(io::stderr(), "note: other pods may reach the servers: {}", visible(&reason));
         }
         Ok(pods)
     }

@@ -88,10 +88,8 @@ mod tests {
         };
         report::write(folder.path(), &results).unwrap();
         let args = || plan_file(folder.path()).unwrap().header.args.join("|");
-        assert_eq!(
-            args(),
-            "run|--cluster|local|--etcd-bin|/my etcd|--seed|7|--workload|kv,set|--faults|none"
-        );
+        let want = "run|--cluster|local|--etcd-bin|/my etcd|--seed|7|--workload|kv,set|--faults|none";
+        assert_eq!(args(), want);
         let command = "assay run --program ./store.py --workload lin-kv --faults kill --seed 7";
         let run = Run { command: command.into(), ..Run::default() };
         report::write(folder.path(), &Results { run, ..results }).unwrap();

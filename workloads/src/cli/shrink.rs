@@ -34,10 +34,8 @@ pub(super) fn shrink(args: &ShrinkArgs) -> Result<u8, Failure> {
     let usage = |text: String| Failure::Usage(format!("{}: {text}", args.dir.display()));
     let results = report::read(&args.dir).map_err(|error| usage(error.to_string()))?;
     if results.verdict != Conclusion::Anomaly {
-        return Err(usage(format!(
-            "the verdict of this run is {}; only a failing one can be shrunk",
-            results.verdict
-        )));
+        let verdict = &results.verdict;
+        return Err(usage(format!("the verdict of this run is {verdict}; only a failing one can be shrunk")));
     }
     let folder = args.dir.join("shrink");
     match fs::remove_dir_all(&folder) {

@@ -116,9 +116,7 @@ mod tests {
         let mut check =
             Check { counts: counts.map(|(name, count)| (name.to_owned(), count)).into(), ..Check::default() };
         check.anomalies.push(Default::default());
-        assert_eq!(
-            describe(&check).unwrap(),
-            "lost 2 of 9 acknowledged writes, written from 1.50 s to 2.25 s"
-        );
+        let want = "lost 2 of 9 acknowledged writes, written from 1.50 s to 2.25 s";
+        assert_eq!(describe(&check).unwrap(), want);
     }
 }

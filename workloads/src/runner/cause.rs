@@ -124,11 +124,8 @@ fn failing_requests(operations: &[Operation], deadline: Duration) -> Option<Stri
     let failed =
         |group: &[&Operation]| group.iter().filter_map(|operation| lack_of_service(operation)).count();
     // A node or a function is to blame only if another one works.
-    let working: Vec<_> = groups
-        .iter()
-        .filter(|(_, group)| failed(group) * 4 <= group.len())
-        .map(|((node, f), _)| (node.is_some(), f.is_some()))
-        .collect();
+    let healthy = groups.iter().filter(|(_, group)| failed(group) * 4 <= group.len());
+    let working: Vec<_> = healthy.map(|((node, f), _)| (node.is_some(), f.is_some())).collect();
     groups.retain(|_, group| failed(group) >= FAILED_MIN && failed(group) * 2 >= group.len());
     let part = groups.iter().find(|((node, f), _)| working.contains(&(node.is_some(), f.is_some())));
     let ((node, f), group) = part.or(groups.get_key_value(&(None, None)))?;

@@ -177,14 +177,10 @@ mod tests {
             log_tail: "x\nthread panicked at y\nsplit brain\nz".into(),
         };
         let full = Crash { log_tail: "write: no space left on device".into(), ..crash.clone() };
-        assert_eq!(
-            members_stay_up(std::slice::from_ref(&full), &FaultSet::default()).verdict,
-            Conclusion::Unknown
-        );
-        assert_eq!(
-            members_stay_up(&[full], &["disk-full".parse().unwrap()].into_iter().collect()).verdict,
-            Conclusion::Anomaly
-        );
+        let verdict = members_stay_up(std::slice::from_ref(&full), &FaultSet::default()).verdict;
+        assert_eq!(verdict, Conclusion::Unknown);
+        let verdict = members_stay_up(&[full], &["disk-full".parse().unwrap()].into_iter().collect()).verdict;
+        assert_eq!(verdict, Conclusion::Anomaly);
         let check = members_stay_up(&[crash], &FaultSet::default());
         assert_eq!(check.verdict, Conclusion::Anomaly);
         let sentence = &check.anomalies[0].sentence;

@@ -137,10 +137,8 @@ fn conclusion(verdict: &Verdict) -> Conclusion {
 fn other_levels(result: &checker::CheckResult) -> Option<String> {
     let levels = result.levels.as_ref().filter(|levels| !levels.broken.is_empty())?;
     let possible = if levels.possible.is_empty() { "none".to_owned() } else { levels.possible.join(", ") };
-    Some(format!(
-        "weakest levels that are violated: {}; strongest that are not ruled out: {possible}",
-        levels.broken.join(", ")
-    ))
+    let broken = levels.broken.join(", ");
+    Some(format!("weakest levels that are violated: {broken}; strongest that are not ruled out: {possible}"))
 }
 
 fn checks(report: &CheckReport) -> Vec<Check> {

@@ -26,10 +26,8 @@ pub(super) fn missing(history: &History, may_be_brief: bool) -> Option<String> {
     if tried == 0 || ok >= least.max(tried / OK_SHARE) {
         return None;
     }
-    Some(format!(
-        "{ok} of {tried} writes succeeded; a verdict needs at least {least} and {} %",
-        100 / OK_SHARE
-    ))
+    let percent = 100 / OK_SHARE;
+    Some(format!("{ok} of {tried} writes succeeded; a verdict needs at least {least} and {percent} %"))
 }
 
 /// Whether the operation always writes if it succeeds.

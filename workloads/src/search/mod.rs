@@ -206,12 +206,8 @@ impl Search {
     /// Names the faults and workloads that the store could have got, and did not.
     fn note_gaps(&mut self, outcome: &mut Outcome) {
         let covered = &outcome.coverage;
-        let workloads = self
-            .space
-            .workloads
-            .iter()
-            .flat_map(|workload| workload.name.split([',', '+']))
-            .map(str::to_owned);
+        let names = self.space.workloads.iter().flat_map(|workload| workload.name.split([',', '+']));
+        let workloads = names.map(str::to_owned);
         let mut missed: Vec<String> = workloads.chain(self.space.faults.names()).collect();
         missed.retain(|name| !covered.faults.contains_key(name) && !covered.workloads.contains_key(name));
 

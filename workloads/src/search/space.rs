@@ -94,12 +94,8 @@ impl Space {
         let length =
             (gap * GAPS).clamp(LENGTH[0], LENGTH[1]).max(gap * GAPS_MIN).min(longest) * (2 + ease) / 2;
 
-        let mut words: Vec<String> = self
-            .choices
-            .iter()
-            .filter_map(|(name, values)| Some(flag(name, values.choose(rng)?)))
-            .flatten()
-            .collect();
+        let chosen = self.choices.iter().filter_map(|(name, values)| Some(flag(name, values.choose(rng)?)));
+        let mut words: Vec<String> = chosen.flatten().collect();
         if ease > 0 {
             words.extend(flag("deadline", "5s"));
         }

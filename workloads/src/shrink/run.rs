@@ -99,11 +99,8 @@ fn kinds(results: &Results) -> BTreeSet<String> {
 fn witness(results: &Results, kinds: &BTreeSet<String>) -> Option<usize> {
     let checks = results.workloads.iter().flat_map(|workload| &workload.checks);
     let anomalies = checks.flat_map(|check| &check.anomalies);
-    anomalies
-        .filter(|anomaly| kinds.contains(&anomaly.kind))
-        .map(|anomaly| anomaly.operations.len())
-        .filter(|&count| count > 0)
-        .min()
+    let matching = anomalies.filter(|anomaly| kinds.contains(&anomaly.kind));
+    matching.map(|anomaly| anomaly.operations.len()).filter(|&count| count > 0).min()
 }
 
 /// The run with a single workload, at that workload's rate, with the duration and the faults of its phase.
@@ -432,10 +429,9 @@ mod tests {
             processes: 9,
         };
         let set = alone(&whole, &results, &results.workloads[1]);
-        assert_eq!(
-            (set.workloads, set.rate, set.time),
-            (vec!["set".to_string()], 100, Duration::from_secs(15))
-        );
+        assert_eq!(set.workloads, vec!["set".to_string()]);
+        assert_eq!(set.rate, 100);
+        assert_eq!(set.time, Duration::from_secs(15));
         assert_eq!(set.lines, [line(1, 7), line(1, 9)]);
         assert_eq!(alone(&whole, &results, &results.workloads[0]).lines, [line(1, 5)]);
     }

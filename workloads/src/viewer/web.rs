@@ -39,10 +39,8 @@ pub struct Served {
 /// A text for the user: the folder does not exist, or the address is unavailable.
 pub async fn serve(store: &FilePath, address: SocketAddr) -> Result<Served, String> {
     let opened = RunFolders::open(store).map_err(|error| {
-        format!(
-            "{}: {error}; name the folder that holds runs, which `assay run` makes as ./store",
-            store.display()
-        )
+        let store = store.display();
+        format!("{store}: {error}; name the folder that holds runs, which `assay run` makes as ./store")
     })?;
     let listener = TcpListener::bind(address).await.map_err(|error| {
         format!("--listen {address}: {error}; choose another port, or 0 for any that is free")

@@ -146,10 +146,8 @@ fn commands(record: &Record, results: &Results, out: &Path) -> io::Result<String
     let describe = |process: &supervisor::Stopped| {
         let node = visible(&results.nodes.get(node_at(process.host)?.0)?.name);
         let pid = outer.get(&process.pid)?;
-        Some(format!(
-            "\n{node}: {}\n  debugger   gdb -p {pid}\n  core file  gcore -o {core} {pid}\n",
-            process.name
-        ))
+        let name = &process.name;
+        Some(format!("\n{node}: {name}\n  debugger   gdb -p {pid}\n  core file  gcore -o {core} {pid}\n"))
     };
     Ok(record.outcome.stopped.iter().filter_map(describe).collect())
 }

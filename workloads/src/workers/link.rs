@@ -127,10 +127,8 @@ async fn greet(output: &mut (impl AsyncBufRead + Unpin)) -> Result<(), String> {
         match line.find(GREETING_START).map(|start| &line[start..]) {
             Some(other) if other == greeting() => return Ok(()),
             Some(other) => {
-                return Err(format!(
-                    "it is `{other}`, and the coordinator `{}`; use one version",
-                    greeting()
-                ));
+                let own = greeting();
+                return Err(format!("it is `{other}`, and the coordinator `{own}`; use one version"));
             }
             None => {}
         }

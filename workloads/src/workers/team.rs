@@ -153,10 +153,8 @@ impl Team {
         results.judge_parts(&parts, self.is_one_machine);
         let late = ended.iter().filter(|(_, (_, late))| *late > LATE_MAX).map(|(worker, (_, late))| {
             let name = self.crew.name(*worker);
-            format!(
-                "{name}: began {} ms late; check the load of its machine and its network",
-                late.as_millis()
-            )
+            let late_ms = late.as_millis();
+            format!("{name}: began {late_ms} ms late; check the load of its machine and its network")
         });
         // First, because a search tells only one reason.
         results.invalid.splice(..0, failures.values().map(ToString::to_string).chain(late));

@@ -232,16 +232,11 @@ mod tests {
         observer.sent(&promise(raft::Body::Appended { matched: LogIndex(4) })).unwrap();
         assert_eq!(observer.started(&start(2, None, 4).view()), forgot(Forgotten::Term));
         assert_eq!(observer.started(&start(3, None, 4).view()), forgot(Forgotten::Vote(NodeId(2))));
-        assert_eq!(
-            observer.started(&start(3, Some(NodeId(2)), 3).view()),
-            forgot(Forgotten::Entry(LogIndex(4)))
-        );
+        let want = forgot(Forgotten::Entry(LogIndex(4)));
+        assert_eq!(observer.started(&start(3, Some(NodeId(2)), 3).view()), want);
         assert_eq!(observer.started(&start(3, Some(NodeId(2)), 4).view()), Ok(()));
-        assert_eq!(
-            observer.started(&start(4, None, 0).view()),
-            Ok(()),
-            "a newer leader may have cut the log"
-        );
+        let started = observer.started(&start(4, None, 0).view());
+        assert_eq!(started, Ok(()), "a newer leader may have cut the log");
         let candidates = [NodeId(2), NodeId(3)];
         let two = Violation::TwoVotes { voter: NodeId(1), term: Term(3), candidates };
         assert_eq!(observer.sent(&Message { to: NodeId(3), ..vote }), Err(two));

@@ -366,10 +366,8 @@ mod tests {
             assert_eq!(all(text, notation), Err((line, why.to_owned())), "{text}");
         }
         let deep = "[".repeat(100_000);
-        assert_eq!(
-            all(&deep, Notation::Edn).map_err(|(_, why)| why),
-            Err("values are nested more than 64 deep".into())
-        );
+        let want = Err("values are nested more than 64 deep".into());
+        assert_eq!(all(&deep, Notation::Edn).map_err(|(_, why)| why), want);
     }
 
     proptest! {

@@ -609,10 +609,8 @@ mod tests {
             {:type :fail :process 1 :f :write :value 3 :error [:net \"gone\"] :time 9}");
         let history = history.expect("reads");
         assert_eq!((&*history.faults()[0].f, &*history.observations()[0].f), ("kill", "setup"));
-        assert_eq!(
-            history.origin().rest().iter().collect::<Vec<_>>(),
-            [(&"setup of nemesis".to_owned(), &1)]
-        );
+        let want = [(&"setup of nemesis".to_owned(), &1)];
+        assert_eq!(history.origin().rest().iter().collect::<Vec<_>>(), want);
         assert_eq!(history.problems(), []);
         let Outcome::Fail { error, .. } = &history.operations()[0].outcome else { panic!("failed") };
         assert_eq!((error.kind.as_str(), error.text.as_str()), ("net", "gone"));

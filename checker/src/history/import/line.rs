@@ -376,11 +376,8 @@ impl Fields<'_> {
     /// Explains an element that is no event; `None` if it may describe the whole file.
     fn no_event(&self) -> Result<Option<Parsed>, String> {
         let others = self.others.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-        let lists: Vec<&str> = others
-            .chain(self.named(Field::Value))
-            .filter(|(_, value)| value.starts_with("[{"))
-            .map(|(name, _)| name)
-            .collect();
+        let of_maps = others.chain(self.named(Field::Value)).filter(|(_, value)| value.starts_with("[{"));
+        let lists: Vec<&str> = of_maps.map(|(name, _)| name).collect();
         match lists.as_slice() {
             [] => {}
             [one] => {

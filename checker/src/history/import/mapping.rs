@@ -131,10 +131,8 @@ impl Mapping {
     /// A sentence that says what is wrong with the setting.
     pub fn set(&mut self, setting: &str) -> Result<(), String> {
         let Some((name, value)) = setting.split_once('=') else {
-            return Err(format!(
-                "`{}` is no setting; write NAME=VALUE, as in process=client",
-                setting.trim()
-            ));
+            let setting = setting.trim();
+            return Err(format!("`{setting}` is no setting; write NAME=VALUE, as in process=client"));
         };
         let (name, value) = (name.trim(), value.trim());
         let (group, member) = name.split_once('.').unwrap_or((name, ""));

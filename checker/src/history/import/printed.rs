@@ -217,10 +217,8 @@ mod tests {
         );
         assert_eq!((history.problems(), &*history.header().scenario), (&[][..], "register"));
         let [read, cas] = history.operations() else { panic!("two operations") };
-        assert_eq!(
-            (read.key.as_deref(), read.answer().map(ToString::to_string)),
-            (Some("1"), Some("\"a b\"".into()))
-        );
+        assert_eq!(read.key.as_deref(), Some("1"));
+        assert_eq!(read.answer().map(ToString::to_string), Some("\"a b\"".into()));
         assert!(cas.is_info() && history.faults().len() == 1);
     }
 

@@ -188,11 +188,8 @@ pub(super) fn text(columns: &[Column], mapping: &Mapping) -> Option<String> {
     );
     let unknown = |field, is_known: &dyn Fn(&str) -> bool| {
         let words = proposal.of(field).map(Column::distinct).unwrap_or_default().into_iter();
-        words
-            .filter(|word| !is_known(word))
-            .take(WORDS_MAX)
-            .map(|word| plain(word).into_owned())
-            .collect::<Vec<_>>()
+        let unknown = words.filter(|word| !is_known(word));
+        unknown.take(WORDS_MAX).map(|word| plain(word).into_owned()).collect::<Vec<_>>()
     };
     let is_outcome = |word: &str| {
         is_type(word)
@@ -212,10 +209,8 @@ pub(super) fn text(columns: &[Column], mapping: &Mapping) -> Option<String> {
     ] {
         if let Some(first) = words.first() {
             let example = quoted(&format!("{setting}={first}"));
-            text.push_str(&format!(
-                "\nSay what these words mean, as in --map {example}: {}",
-                words.join(", ")
-            ));
+            let listed = words.join(", ");
+            text.push_str(&format!("\nSay what these words mean, as in --map {example}: {listed}"));
         }
     }
     if !proposal.free.is_empty() {

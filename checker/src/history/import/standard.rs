@@ -199,11 +199,8 @@ mod tests {
             let Some(found) = direct.try_next(event) else { continue };
             let element = general.next_text().expect(&text).expect(&text);
             let want = Parsed::new(element, None, &mut Dialect::default()).expect(&text).expect(&text);
-            assert_eq!(
-                format!("{found:?}"),
-                format!("{:?}", (element.line, want.line)),
-                "seed {seed}: {text}"
-            );
+            let want = format!("{:?}", (element.line, want.line));
+            assert_eq!(format!("{found:?}"), want, "seed {seed}: {text}");
             assert_eq!(direct.line(), general.line(), "seed {seed}: {text}");
             compared += 1;
         }

@@ -88,11 +88,8 @@ impl Versions {
     }
 
     fn of(&self, operation: &Operation) -> impl Iterator<Item = &(Place, String, Value)> {
-        self.fields
-            .get(&operation.id)
-            .into_iter()
-            .flatten()
-            .filter(|(.., value)| !value.is_null() && value != "")
+        let fields = self.fields.get(&operation.id).into_iter().flatten();
+        fields.filter(|(.., value)| !value.is_null() && value != "")
     }
 
     fn expected(&self, operation: &Operation, field: &str) -> Option<&Value> {

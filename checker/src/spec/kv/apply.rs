@@ -403,11 +403,8 @@ mod tests {
             (json!({"key": "a", "end": "\0", "op": ">", "mod_revision": 2}), false),
         ] {
             let reply = asked(json!({"txn": {"compare": [compare.clone()]}})).expect("not refused");
-            assert_eq!(
-                reply.response,
-                Response::Txn { succeeded: holds, responses: Vec::new() },
-                "{compare}"
-            );
+            let want = Response::Txn { succeeded: holds, responses: Vec::new() };
+            assert_eq!(reply.response, want, "{compare}");
         }
     }
 

@@ -84,10 +84,8 @@ async fn messages_beyond_the_limit_are_refused_unread() {
         kv.put(PutRequest { key: "k".into(), value, ..PutRequest::default() }).await
     };
     let status = put(1_572_864).await.expect_err("more than may be proposed");
-    assert_eq!(
-        (status.code(), status.message()),
-        (Code::InvalidArgument, "etcdserver: request is too large")
-    );
+    assert_eq!(status.code(), Code::InvalidArgument);
+    assert_eq!(status.message(), "etcdserver: request is too large");
     let status = put(2_697_180).await.expect_err("more than is read");
     assert_eq!(status.code(), Code::ResourceExhausted);
     assert_eq!(status.message(), "grpc: received message larger than max (2697188 vs. 2097152)");

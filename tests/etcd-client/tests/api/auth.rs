@@ -21,10 +21,9 @@ async fn users_may_do_what_their_roles_allow_and_nothing_else() {
     assert_eq!(client.role_list().await.unwrap().roles(), ["reader", "root", "writer"]);
     assert_eq!(client.user_get("ann").await.unwrap().roles(), ["reader", "writer"]);
     let permissions = client.role_get("reader").await.unwrap().permissions();
-    assert_eq!(
-        (permissions.len(), permissions[0].key(), permissions[0].range_end()),
-        (1, &b"public/"[..], &b"public0"[..])
-    );
+    assert_eq!(permissions.len(), 1);
+    assert_eq!(permissions[0].key(), &b"public/"[..]);
+    assert_eq!(permissions[0].range_end(), &b"public0"[..]);
 
     client.auth_enable().await.unwrap();
     assert_eq!(refusal(client.get("private", None).await), "etcdserver: user name is empty");

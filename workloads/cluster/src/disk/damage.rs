@@ -167,9 +167,7 @@ mod tests {
         fs::write(&file, "old data").unwrap();
         let flips = Flips::make(file.path(), &mut ChaCha8Rng::seed_from_u64(1)).unwrap();
         fs::write(&file, "new data").unwrap();
-        assert_eq!(
-            (flips.take_back().unwrap(), fs::read_to_string(&file).unwrap()),
-            (0, "new data".to_owned())
-        );
+        assert_eq!(flips.take_back().unwrap(), 0);
+        assert_eq!(fs::read_to_string(&file).unwrap(), "new data".to_owned());
     }
 }

@@ -88,10 +88,8 @@ pub(super) async fn prove_end(testbed: &Testbed, node: NodeIndex, end: &Ended) -
             Port::Unknown => {}
             Port::Accepts | Port::Silent if start.elapsed() <= REFUSE_TIMEOUT => continue,
             Port::Accepts | Port::Silent => {
-                return Err(FaultError::NotProved(format!(
-                    "{node}'s port does not refuse, after {}",
-                    end.status
-                )));
+                let status = &end.status;
+                return Err(FaultError::NotProved(format!("{node}'s port does not refuse, after {status}")));
             }
         }
         break;

@@ -207,10 +207,8 @@ pub(super) async fn undo(testbed: &Arc<Testbed>, number: u64, active: &Active) -
 fn reach(testbed: &Testbed, dropped: &BTreeMap<Link, u64>) -> Reach {
     let used = dropped.values().filter(|count| **count > 0).count();
     if used > 0 {
-        return Reach::Touched(format!(
-            "the store's own traffic was stopped on {used} of {} cut links",
-            dropped.len()
-        ));
+        let total = dropped.len();
+        return Reach::Touched(format!("the store's own traffic was stopped on {used} of {total} cut links"));
     }
     let remedy = match testbed.hosts().traffic() {
         Some(traffic) if traffic.types().is_empty() => {

@@ -79,12 +79,8 @@ impl PlanFile {
     pub fn of_phase(&self, phase: usize) -> Vec<Planned> {
         let reached =
             |line: &&PlanLine| line.outcome.get("result").is_none_or(|result| result != "not_reached");
-        self.lines
-            .iter()
-            .filter(|line| line.phase == phase)
-            .filter(reached)
-            .map(|line| line.planned.clone())
-            .collect()
+        let lines = self.lines.iter().filter(|line| line.phase == phase).filter(reached);
+        lines.map(|line| line.planned.clone()).collect()
     }
 
     /// Writes the file to a run's folder.
@@ -113,10 +109,8 @@ impl PlanFile {
     pub fn read(folder: &Path) -> Result<PlanFile, String> {
         let path = folder.join(PlanFile::NAME);
         let text = checker::text_file::read(&path).map_err(|error| {
-            format!(
-                "{}: {error}; name the folder of a run that this version of assay has made",
-                path.display()
-            )
+            let path = path.display();
+            format!("{path}: {error}; name the folder of a run that this version of assay has made")
         })?;
         let mut lines = text.lines().enumerate();
         let fault =

@@ -48,11 +48,8 @@ impl NodeFault for Vanish {
     async fn start(scene: &Scene, nodes: Vec<NodeIndex>) -> Result<Started, FaultError> {
         let others: Vec<NodeIndex> = scene.testbed.indexes().filter(|node| !nodes.contains(node)).collect();
         let both = |&a: &NodeIndex, &b: &NodeIndex| [Link::new(a, b), Link::new(b, a)];
-        let links: BTreeMap<Link, Block> = nodes
-            .iter()
-            .flat_map(|a| others.iter().flat_map(move |b| both(a, b)))
-            .map(|link| (link, Block::Packets))
-            .collect();
+        let both_ways = nodes.iter().flat_map(|a| others.iter().flat_map(move |b| both(a, b)));
+        let links: BTreeMap<Link, Block> = both_ways.map(|link| (link, Block::Packets)).collect();
         let vanished = Vanished { nodes: nodes.clone(), links: links.keys().copied().collect() };
         let testbed = &scene.testbed;
         let proof = async {

@@ -79,10 +79,8 @@ impl Namespace {
     }
 
     fn remedy(&self) -> String {
-        format!(
-            "a namespace may be left; remove it with `{}`",
-            self.line(&["delete", "namespace", &self.name])
-        )
+        let command = self.line(&["delete", "namespace", &self.name]);
+        format!("a namespace may be left; remove it with `{command}`")
     }
 }
 

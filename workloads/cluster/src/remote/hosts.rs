@@ -138,11 +138,8 @@ async fn equip(site: &dyn Site, seat: &Seat, order: &Order, node: usize) -> Resu
         ),
         (agent.loses_tmpdir, "sudo may drop TMPDIR; add it to `env_keep` in sudoers, or allow `env`"),
     ];
-    let remarks = remarks
-        .iter()
-        .filter(|(applies, _)| *applies)
-        .map(|(_, text)| format!("{}: {text}", agent.host()))
-        .collect();
+    let applicable = remarks.iter().filter(|(applies, _)| *applies);
+    let remarks = applicable.map(|(_, text)| format!("{}: {text}", agent.host())).collect();
     for (path, offered) in programs.values_mut().zip(offered.unwrap_or_default()) {
         *path = offered.display().to_string();
     }

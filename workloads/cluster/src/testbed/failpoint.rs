@@ -308,10 +308,8 @@ mod tests {
         let failpoint = |tampering, when| {
             Failpoint { calls: "fdatasync,fsync", tampering, when, on_log: true }.expressions()[1].clone()
         };
-        assert_eq!(
-            failpoint(Tampering::Delay(Duration::from_millis(80)), None),
-            "inject=fdatasync,fsync:delay_enter=80000"
-        );
+        let want = "inject=fdatasync,fsync:delay_enter=80000";
+        assert_eq!(failpoint(Tampering::Delay(Duration::from_millis(80)), None), want);
         assert_eq!(failpoint(Tampering::Error("EIO"), Some(3)), "inject=fdatasync,fsync:error=EIO:when=3");
         assert!(failpoint(Tampering::Kill, Some(1)).ends_with("signal=KILL:when=1"));
     }

@@ -68,12 +68,8 @@ impl Tables {
             let levels = Vec::from_iter((name == "set" || mix.is_linearizable).then_some(STRONGEST));
             return Some(Chosen { model: model(&mix.model), levels, ..Chosen::new(built_in, mix) });
         }
-        let name = self
-            .of_models
-            .keys()
-            .copied()
-            .chain(ready_models().map(|(name, _)| name))
-            .find(|known| *known == name)?;
+        let mut names = self.of_models.keys().copied().chain(ready_models().map(|(name, _)| name));
+        let name = names.find(|known| *known == name)?;
         let mix = self.of_models.get(name).cloned().unwrap_or_default();
         let judge = model(&mix.model).or_else(|| Model::ready(name))?;
         let generator = model(&mix.generator).unwrap_or_else(|| judge.clone());

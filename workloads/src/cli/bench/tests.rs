@@ -212,10 +212,8 @@ fn repeat_command_contains_only_changed_settings() {
     assert!(again.target_leader && again.seed == 7 && again.rate == "ramp:10-20:5s", "{command}");
     assert!(repeated(&["--workers", "2"]).contains("--threads 2"));
     let words = ["--workload", "mix", "--mix", "get=95,put=5", "--clients", "9", "--key-size", "16"];
-    assert_eq!(
-        repeated(&words),
-        "assay bench --clients 9 --endpoints http://127.0.0.1:2379 --mix get=95,put=5 --workload mix"
-    );
+    let want = "assay bench --clients 9 --endpoints http://127.0.0.1:2379 --mix get=95,put=5 --workload mix";
+    assert_eq!(repeated(&words), want);
 }
 
 #[test]

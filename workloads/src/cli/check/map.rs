@@ -52,10 +52,8 @@ mod tests {
             mapping(&[path.display().to_string()])
         };
         let flags = mapping(&["process=who".to_owned(), "decimal=,".to_owned()]).unwrap();
-        assert_eq!(
-            of_file("\u{feff}# Our log\r\n\r\n Process = \"who\" # a name\r\ndecimal = \",\"\r\n"),
-            Ok(flags)
-        );
+        let parsed = of_file("\u{feff}# Our log\r\n\r\n Process = \"who\" # a name\r\ndecimal = \",\"\r\n");
+        assert_eq!(parsed, Ok(flags));
         for (text, why) in [
             ("\nclient=who", "log.map:2: there is no setting `client`; there are process, "),
             ("process who", "log.map:1: `process who` is no setting"),

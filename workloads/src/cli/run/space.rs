@@ -101,11 +101,8 @@ fn add_faults(
     let of_file = tested.properties().file.is_some_and(|file| file.default_faults().is_some());
     let is_named = args.faults.is_some() || of_file;
     let parse = |names: &str| -> FaultSet {
-        names
-            .split(',')
-            .flat_map(|name| tested.parse_faults(name))
-            .flat_map(|set| Vec::from_iter(set.iter()))
-            .collect()
+        let sets = names.split(',').flat_map(|name| tested.parse_faults(name));
+        sets.flat_map(|set| Vec::from_iter(set.iter())).collect()
     };
     let promised = promise::with_special_cases(&if is_named {
         args.faults(tested, &mut Vec::new())?.0
@@ -134,12 +131,8 @@ fn add_faults(
     };
     let lacking =
         lacking.iter().filter(|(fault, _)| !is_foreign(fault)).map(|(fault, lack)| (*fault, &*lack.text));
-    let left_out: Vec<(Fault, &str)> = possible
-        .iter()
-        .filter(|fault| !promised.contains(*fault))
-        .map(|fault| (fault, beyond))
-        .chain(lacking)
-        .collect();
+    let unpromised = possible.iter().filter(|fault| !promised.contains(*fault));
+    let left_out: Vec<(Fault, &str)> = unpromised.map(|fault| (fault, beyond)).chain(lacking).collect();
     let is_whole = |family: Family, why| {
         all.iter()
             .filter(|fault| fault.family() == family && !is_foreign(fault))

@@ -47,10 +47,8 @@ impl Machine {
     fn next_stop(&mut self, running: Pid) -> io::Result<Option<(Pid, i32)>> {
         if let Some(complaint) = self.watchdog.complaint(running, self.clock.now()) {
             let &mut Thread { pid, host, .. } = self.thread(running)?;
-            return Err(io::Error::other(format!(
-                "a thread of `{}` on {host} {complaint}",
-                Tracee(pid).name()
-            )));
+            let name = Tracee(pid).name();
+            return Err(io::Error::other(format!("a thread of `{name}` on {host} {complaint}")));
         }
         let (tid, status) = match sys::wait() {
             Err(error) if error.kind() == io::ErrorKind::Interrupted => return Ok(None),

@@ -73,10 +73,8 @@ impl Watchdog {
             ))
         } else if self.blocked_s >= BLOCKED_S {
             let call = Tracee(tid).proc_file("syscall");
-            Some(format!(
-                "waits in system call {}, which virtual time does not handle",
-                call.split(' ').next()?
-            ))
+            let number = call.split(' ').next()?;
+            Some(format!("waits in system call {number}, which virtual time does not handle"))
         } else {
             (self.standstill_s >= STANDSTILL_S).then(|| {
                 format!("computes so much that the virtual clock has stood still for {STANDSTILL_S} s")

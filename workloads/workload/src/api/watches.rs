@@ -136,11 +136,8 @@ impl Watches {
     fn record(&mut self, response: &WatchResponse, newest: i64) {
         let is_progress = response.events.is_empty() && !response.created && !response.canceled;
         // The refusal of a watch has no id. Requests are answered in order.
-        let refused = self
-            .watches
-            .iter()
-            .find(|watch| watch.state == State::Requested)
-            .filter(|_| response.created && response.canceled);
+        let requested = self.watches.iter().find(|watch| watch.state == State::Requested);
+        let refused = requested.filter(|_| response.created && response.canceled);
         let id = refused.map_or(response.watch_id, |watch| watch.log.watch.id);
         for watch in &mut self.watches {
             let is_addressed = id == watch.log.watch.id;

@@ -273,11 +273,7 @@ impl Call {
 
     pub(super) fn lacks_versions(&self) -> bool {
         let of_txn = self.output.txn.iter().flat_map(|txn| &txn.results);
-        self.output
-            .range
-            .iter()
-            .chain(of_txn)
-            .flat_map(|found| &found.pairs)
-            .any(|pair| pair.version.unwrap_or(0) == 0)
+        let mut pairs = self.output.range.iter().chain(of_txn).flat_map(|found| &found.pairs);
+        pairs.any(|pair| pair.version.unwrap_or(0) == 0)
     }
 }

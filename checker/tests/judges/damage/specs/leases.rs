@@ -176,11 +176,8 @@ impl Guarantee for Lock {
                         && next.revision >= state.revision + i64::from(state.is_newer)
                 }
                 Some(hold) => {
-                    let known = ops
-                        .iter()
-                        .filter(|other| other.precedes(op))
-                        .filter_map(header)
-                        .fold(state.wrote, i64::max);
+                    let earlier = ops.iter().filter(|other| other.precedes(op)).filter_map(header);
+                    let known = earlier.fold(state.wrote, i64::max);
                     next.wrote = int(&hold["wrote"]);
                     next.wrote == next.revision
                         && next.wrote > state.revision
@@ -265,11 +262,8 @@ impl Guarantee for Election {
                     let terms = terms
                         .filter(|seen| seen["leader"] == op.request.value)
                         .map(|seen| int(&seen["term"]));
-                    terms
-                        .filter(|term| *term > office.term)
-                        .take(1)
-                        .map(|term| Office { term, leader: op.request.value.as_i64() })
-                        .collect()
+                    let later = terms.filter(|term| *term > office.term);
+                    later.take(1).map(|term| Office { term, leader: op.request.value.as_i64() }).collect()
                 } else if seen.is_null() {
                     vec![Office { leader: None, ..*office }]
                 } else {

@@ -227,14 +227,8 @@ impl LongFork {
     /// Returns whether each read finds `registers`, which are the result of `done`, or a state after further writes.
     fn explains(&self, registers: &Registers, done: &[&Op], writes: &[&Op], reads: &[&Op]) -> bool {
         let finds = |read: &&Op| {
-            let keys: BTreeSet<&str> = read
-                .request
-                .value
-                .as_array()
-                .into_iter()
-                .flatten()
-                .filter_map(|step| step[1].as_str())
-                .collect();
+            let steps = read.request.value.as_array().into_iter().flatten();
+            let keys: BTreeSet<&str> = steps.filter_map(|step| step[1].as_str()).collect();
             let mut shown =
                 done.iter().filter(|write| keys.iter().any(|key| write.request.value[0][1] == *key));
             shown.all(|write| write.may_affect(read))

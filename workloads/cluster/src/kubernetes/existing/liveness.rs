@@ -86,11 +86,8 @@ mod tests {
             [("db", 8, 0, true), ("db", 4, 0, false), ("db", 30, 20, false), ("web", 8, 0, false)]
         {
             let outages = Outages(vec![(ago(start), Some(ago(end)))]);
-            assert_eq!(
-                outages.may_have_failed_probe(&pod, container),
-                fails,
-                "{container}, {start} to {end} s ago"
-            );
+            let may_fail = outages.may_have_failed_probe(&pod, container);
+            assert_eq!(may_fail, fails, "{container}, {start} to {end} s ago");
         }
     }
 }

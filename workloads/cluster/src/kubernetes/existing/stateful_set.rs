@@ -92,10 +92,8 @@ impl StatefulSet {
             pods[0]["metadata"]["annotations"][DEFAULT_CONTAINER].as_str().or(known.first().copied());
         let container = choice.container.as_deref().or(default).unwrap_or_default();
         if !known.contains(&container) {
-            return Err(format!(
-                "the pods have no container {container}; --container takes {}",
-                known.join(", ")
-            ));
+            let known = known.join(", ");
+            return Err(format!("the pods have no container {container}; --container takes {known}"));
         }
         if let Some(pod) = pods.iter().find(|pod| running_container(pod, container).is_none()) {
             return Err(why_waiting(pod));

@@ -122,10 +122,8 @@ impl Latencies {
             None => lack(),
         };
         if let Some(lack) = (!self.is_zero()).then(lack).flatten() {
-            return Err(refusal(&format!(
-                "the packets between these nodes cannot be delayed: {}",
-                lack.text
-            )));
+            let reason = &lack.text;
+            return Err(refusal(&format!("the packets between these nodes cannot be delayed: {reason}")));
         }
         if let Some(name) =
             self.rules.iter().flat_map(|rule| rule.groups.concat()).find(|name| !nodes.contains(name))

@@ -51,11 +51,8 @@ fn system_keys_have_an_effect_or_a_note() {
             let outcome = bed.resolve(&line).unwrap_or_else(|error| panic!("{hosts}, {key}: {error}"));
             let is_unused = unused.contains(&&*key)
                 || key == "user" && hosts.ends_with("local") && !nix::unistd::geteuid().is_root();
-            assert_eq!(
-                outcome.notes.iter().any(|note| note.starts_with(&format!("`{key}`"))),
-                is_unused,
-                "{hosts}, {key}"
-            );
+            let is_noted = outcome.notes.iter().any(|note| note.starts_with(&format!("`{key}`")));
+            assert_eq!(is_noted, is_unused, "{hosts}, {key}");
             assert!(is_unused || outcome.behaviour != plain.behaviour, "{hosts}, {key}");
         }
     }
