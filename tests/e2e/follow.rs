@@ -1,23 +1,19 @@
 //! Compares watches, leases, locks, elections and the requests of Kubernetes between real etcd and our server, over
 //! gRPC. The responses must be equal.
 
-use crate::{
-    pair::{Pair, assert_alike},
-    transcript::{PATIENCE, Store, Watch, pair, prefix_end, put, revision, text},
+use crate::pair::{Pair, assert_alike};
+use crate::transcript::{PATIENCE, Store, Watch, pair, prefix_end, put, revision, text};
+use server::proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use server::proto::etcdserverpb::{
+    Compare, DeleteRangeRequest, LeaseKeepAliveRequest, LeaseLeasesRequest, LeaseRevokeRequest,
+    LeaseTimeToLiveRequest, PutRequest, RangeRequest, RequestOp, TxnRequest, WatchCancelRequest,
+    WatchCreateRequest, WatchProgressRequest, request_op::Request, watch_create_request::FilterType,
+    watch_request::RequestUnion,
 };
-use server::proto::{
-    etcdserverpb::{
-        Compare, DeleteRangeRequest, LeaseKeepAliveRequest, LeaseLeasesRequest, LeaseRevokeRequest,
-        LeaseTimeToLiveRequest, PutRequest, RangeRequest, RequestOp, TxnRequest, WatchCancelRequest,
-        WatchCreateRequest, WatchProgressRequest,
-        compare::{CompareResult, CompareTarget, TargetUnion},
-        request_op::Request,
-        watch_create_request::FilterType,
-        watch_request::RequestUnion,
-    },
-    v3electionpb::{CampaignRequest, LeaderKey, LeaderRequest, ProclaimRequest, ResignRequest},
-    v3lockpb::{LockRequest, UnlockRequest},
+use server::proto::v3electionpb::{
+    CampaignRequest, LeaderKey, LeaderRequest, ProclaimRequest, ResignRequest,
 };
+use server::proto::v3lockpb::{LockRequest, UnlockRequest};
 use tokio::runtime::Runtime;
 
 /// Runs a script against both servers, and compares the output line by line.

@@ -1,23 +1,18 @@
 //! Records the responses of a store to a script of gRPC calls, one line each, without store-specific values.
 
 use bytes::Bytes;
-use server::proto::{
-    etcdserverpb::{
-        CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, PutRequest, RangeRequest, ResponseHeader,
-        TxnRequest, TxnResponse, WatchRequest, WatchResponse, kv_client::KvClient, lease_client::LeaseClient,
-        response_op::Response, watch_client::WatchClient, watch_request::RequestUnion,
-    },
-    mvccpb::{Event, KeyValue},
-    v3electionpb::election_client::ElectionClient,
-    v3lockpb::lock_client::LockClient,
+use server::proto::etcdserverpb::{
+    CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, PutRequest, RangeRequest, ResponseHeader,
+    TxnRequest, TxnResponse, WatchRequest, WatchResponse, kv_client::KvClient, lease_client::LeaseClient,
+    response_op::Response, watch_client::WatchClient, watch_request::RequestUnion,
 };
+use server::proto::mvccpb::{Event, KeyValue};
+use server::proto::{v3electionpb::election_client::ElectionClient, v3lockpb::lock_client::LockClient};
 use std::time::Duration;
 use tokio::{sync::mpsc, task::JoinHandle};
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{
-    Status, Streaming,
-    transport::{Channel, Endpoint},
-};
+use tonic::transport::{Channel, Endpoint};
+use tonic::{Status, Streaming};
 
 pub const PATIENCE: Duration = Duration::from_secs(30);
 /// Time to wait for a response that must not arrive.

@@ -1,13 +1,11 @@
 //! Tests a server connection against a client that works frame by frame.
 
-use super::{
-    Connection, Event, code,
-    connection::{
-        CONNECTION_WINDOW_BYTES, HEADER_BYTES_MAX, STREAM_WINDOW_BYTES, STREAMS_MAX, WAITING_BYTES_MAX,
-    },
-    frame::{self, HEAD_BYTES, Head, flag, kind, setting},
-    hpack::{Decoder, Encoder},
+use super::connection::{
+    CONNECTION_WINDOW_BYTES, HEADER_BYTES_MAX, STREAM_WINDOW_BYTES, STREAMS_MAX, WAITING_BYTES_MAX,
 };
+use super::frame::{self, HEAD_BYTES, Head, flag, kind, setting};
+use super::hpack::{Decoder, Encoder};
+use super::{Connection, Event, code};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue};
 

@@ -4,26 +4,16 @@ mod leases;
 mod watch;
 
 use super::{Node, Options, Running};
+use crate::disk::{Birth, DataDir, Identity, RealFiles};
+use crate::proto::etcdserverpb::{PutRequest, RangeRequest};
+use crate::proto::internal::command::Request;
 use crate::{
-    backend::Backend,
-    cluster::Roster,
-    disk::{Birth, DataDir, Identity, RealFiles},
-    error::ApiError,
-    held_port::HeldPort,
-    metrics::Metrics,
-    proto::{
-        etcdserverpb::{PutRequest, RangeRequest},
-        internal::command::Request,
-    },
+    backend::Backend, cluster::Roster, error::ApiError, held_port::HeldPort, metrics::Metrics,
     state_machine::Response,
 };
 use raft::types::{LogIndex, NodeId, Role};
-use std::{
-    collections::BTreeMap,
-    net::TcpListener,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
+use std::{collections::BTreeMap, net::TcpListener, sync::Arc};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 

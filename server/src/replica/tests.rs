@@ -1,20 +1,13 @@
 //! Tests replicas without I/O: the test delivers, drops or holds every message.
 
 use super::*;
-use crate::{
-    error::ApiError,
-    proto::{
-        etcdserverpb::{LeaseGrantRequest, PutRequest},
-        internal::{Command, LeaseExpire, command::Request},
-    },
-    state_machine::StateMachine,
-};
+use crate::proto::etcdserverpb::{LeaseGrantRequest, PutRequest};
+use crate::proto::internal::{Command, LeaseExpire, command::Request};
+use crate::{error::ApiError, state_machine::StateMachine};
 use bytes::Bytes;
 use prost::Message as _;
-use raft::{
-    Durable, Raft, Storage, Write,
-    types::{LogIndex, Membership, NodeId, Role},
-};
+use raft::types::{LogIndex, Membership, NodeId, Role};
+use raft::{Durable, Raft, Storage, Write};
 use std::convert::Infallible;
 
 const ELECTION_TICKS: u32 = 10;

@@ -2,15 +2,11 @@
 //!
 //! An alarm stays active until a client disarms it, even if its cause is gone.
 
-use crate::{
-    error::ApiError,
-    proto::{
-        etcdserverpb::{
-            AlarmMember, AlarmRequest, AlarmType, RequestOp, alarm_request::AlarmAction, request_op,
-        },
-        internal::command::Request,
-    },
+use crate::error::ApiError;
+use crate::proto::etcdserverpb::{
+    AlarmMember, AlarmRequest, AlarmType, RequestOp, alarm_request::AlarmAction, request_op,
 };
+use crate::proto::internal::command::Request;
 use std::collections::BTreeSet;
 
 /// Size in bytes that etcd adds to a key and its value.

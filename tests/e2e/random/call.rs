@@ -3,15 +3,12 @@
 use super::wire::Http;
 use prost::{Message, Name};
 use serde_json::Value;
-use server::proto::{
-    etcdserverpb::*,
-    json,
-    v3electionpb::{
-        CampaignRequest, CampaignResponse, LeaderRequest, LeaderResponse, ProclaimRequest, ProclaimResponse,
-        ResignRequest, ResignResponse,
-    },
-    v3lockpb::{LockRequest, LockResponse, UnlockRequest, UnlockResponse},
+use server::proto::v3electionpb::{
+    CampaignRequest, CampaignResponse, LeaderRequest, LeaderResponse, ProclaimRequest, ProclaimResponse,
+    ResignRequest, ResignResponse,
 };
+use server::proto::v3lockpb::{LockRequest, LockResponse, UnlockRequest, UnlockResponse};
+use server::proto::{etcdserverpb::*, json};
 use tonic::{
     Status, client::Grpc, codegen::http::uri::PathAndQuery, metadata::AsciiMetadataValue, transport::Channel,
 };

@@ -3,15 +3,12 @@
 use super::call::Call;
 use bytes::Bytes;
 use rand::{Rng, RngExt as _, seq::IndexedRandom as _};
-use server::proto::{
-    etcdserverpb::{
-        compare::{CompareResult, CompareTarget, TargetUnion},
-        request_op::Request,
-        *,
-    },
-    v3electionpb::{CampaignRequest, LeaderKey, LeaderRequest, ProclaimRequest, ResignRequest},
-    v3lockpb::{LockRequest, UnlockRequest},
+use server::proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use server::proto::etcdserverpb::{request_op::Request, *};
+use server::proto::v3electionpb::{
+    CampaignRequest, LeaderKey, LeaderRequest, ProclaimRequest, ResignRequest,
 };
+use server::proto::v3lockpb::{LockRequest, UnlockRequest};
 use std::collections::BTreeSet;
 
 /// Placeholder for the id of the last added member, which differs between the stores.

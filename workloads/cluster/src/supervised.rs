@@ -1,27 +1,17 @@
 //! Hosts on virtual time. They have the addresses of a `netns` cluster, but the supervisor carries their links, and keeps their
 //! clocks and the unsynced changes of their disks.
 
+use crate::disk;
+use crate::disk::work::{OnDisk, Work, no_disk};
+use crate::subnet::{HUB, address, node_at};
 use crate::{
-    Block, ClusterError, Disturbance, Disturbed, Hindrance, Link, NodeIndex, Probe,
-    disk::{
-        self,
-        work::{OnDisk, Work, no_disk},
-    },
-    place::Place,
-    probe::Responder,
-    subnet::{HUB, address, node_at},
-    testbed::Hosts,
-    virtual_time::ask,
+    Block, ClusterError, Disturbance, Disturbed, Hindrance, Link, NodeIndex, Probe, place::Place,
+    probe::Responder, testbed::Hosts, virtual_time::ask,
 };
 use async_trait::async_trait;
 use serde_json::{Value, json};
-use std::{
-    collections::BTreeMap,
-    fs, io,
-    net::IpAddr,
-    path::{Path, PathBuf},
-    process::Command,
-};
+use std::path::{Path, PathBuf};
+use std::{collections::BTreeMap, fs, io, net::IpAddr, process::Command};
 use supervisor::{Counts, DiskState, Effect, Host, PROBE_PORT, Request, Rule};
 use tokio::{net::TcpSocket, process::Child};
 

@@ -1,18 +1,11 @@
 //! The client processes of one workload, and their history.
 
 use crate::{Completion, Flag, Invocation, Load, is_answer};
-use checker::history::{
-    event::{ProcessId, What},
-    recorder::Recorder,
-};
-use std::{
-    io,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering::Relaxed},
-    },
-    time::Duration,
-};
+use checker::history::event::{ProcessId, What};
+use checker::history::recorder::Recorder;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::{io, time::Duration};
 
 /// Gets events as they are recorded, so that progress can be shown.
 pub type Show = Arc<dyn Fn(&What) + Send + Sync>;

@@ -1,13 +1,9 @@
 //! Phases against a store in memory, on a paused clock.
 
 use crate::{Clients, Completion, Driver, Flag, GapKind, Invocation, Load, Phase, PhaseResult, Settings};
-use checker::{
-    History,
-    history::{
-        event::{Header, OpError, ProcessId, VERSION},
-        recorder::Recorder,
-    },
-};
+use checker::History;
+use checker::history::event::{Header, OpError, ProcessId, VERSION};
+use checker::history::recorder::Recorder;
 use cluster::{faults::Plan, testbed::Testbed};
 use serde_json::Value;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};

@@ -1,30 +1,19 @@
 //! A complete benchmark run: writes the initial keys, drives the store, and records the results.
 
-use super::{
-    adapter::{ADAPTER_SUFFIX, Adapters},
-    compactor::{Compactions, Compactor},
-    drive::{Load, Plan, drive, drive_part},
-    files::{Journal, write_results},
-    interval::{Interval, Tally},
-    mix::{Action, Kind, Workload},
-    outage::Timeline,
-    part::{Part, PartResults},
-    resources::{MachineUse, MonitoredServer, Sampler, Usage},
-    store_drive,
-    summary::{ADAPTER_CLIENT, BenchResults, Collected, Machine, Row},
-    tasks,
-    watchers::Watchers,
-};
-use std::{
-    collections::BTreeMap,
-    fmt, io,
-    path::Path,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::{Duration, Instant, SystemTime},
-};
+use super::adapter::{ADAPTER_SUFFIX, Adapters};
+use super::compactor::{Compactions, Compactor};
+use super::drive::{Load, Plan, drive, drive_part};
+use super::files::{Journal, write_results};
+use super::interval::{Interval, Tally};
+use super::mix::{Action, Kind, Workload};
+use super::part::{Part, PartResults};
+use super::resources::{MachineUse, MonitoredServer, Sampler, Usage};
+use super::summary::{ADAPTER_CLIENT, BenchResults, Collected, Machine, Row};
+use super::{outage::Timeline, store_drive, tasks, watchers::Watchers};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant, SystemTime};
+use std::{collections::BTreeMap, fmt, io, path::Path};
 
 const PRELOAD_CLIENTS: usize = 256;
 

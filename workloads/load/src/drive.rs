@@ -1,29 +1,19 @@
 //! Drives a store with load: starts the workers, and merges their measurements.
 
+use super::mix::{Action, Kind, Mix, Workload};
+use super::schedule::{Arrivals, Schedule, Shape};
+use super::source::{KeySpace, Source};
+use super::transport::{Pace, Transport};
+use super::worker::{Settings, Worker};
 use super::{
-    endpoint::Endpoint,
-    gauge::WorkerGauge,
-    grpc::Grpc,
-    interval::Interval,
-    keys::Distribution,
-    mix::{Action, Kind, Mix, Workload},
-    part::Part,
-    schedule::{Arrivals, Schedule, Shape},
-    source::{KeySpace, Source},
+    endpoint::Endpoint, gauge::WorkerGauge, grpc::Grpc, interval::Interval, keys::Distribution, part::Part,
     trace::Trace,
-    transport::{Pace, Transport},
-    worker::{Settings, Worker},
 };
-use std::{
-    collections::BTreeMap,
-    sync::{
-        Arc, OnceLock,
-        atomic::{AtomicBool, AtomicU64},
-        mpsc::{self, Receiver},
-    },
-    thread,
-    time::{Duration, Instant},
-};
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::mpsc::{self, Receiver};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+use std::{collections::BTreeMap, thread};
 
 /// How operations are generated.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]

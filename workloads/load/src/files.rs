@@ -1,24 +1,14 @@
 //! The output files of a benchmark: histogram logs, percentile tables, CSV and JSON lines.
 
-use super::{
-    interval::{Interval, histogram},
-    summary::{BenchResults, Row, to_ms},
-};
+use super::interval::{Interval, histogram};
+use super::summary::{BenchResults, Row, to_ms};
 use base64::Engine;
-use hdrhistogram::{
-    Histogram,
-    serialization::{
-        Deserializer, Serializer, V2DeflateSerializer,
-        interval_log::{IntervalLogIterator, LogEntry},
-    },
-};
-use std::{
-    collections::BTreeMap,
-    fs::File,
-    io::{self, BufWriter, Write},
-    path::Path,
-    time::{SystemTime, UNIX_EPOCH},
-};
+use hdrhistogram::Histogram;
+use hdrhistogram::serialization::interval_log::{IntervalLogIterator, LogEntry};
+use hdrhistogram::serialization::{Deserializer, Serializer, V2DeflateSerializer};
+use std::io::{self, BufWriter, Write};
+use std::time::{SystemTime, UNIX_EPOCH};
+use std::{collections::BTreeMap, fs::File, path::Path};
 
 /// Content of a histogram log: for each tag its intervals, with their start times in s.
 pub type TaggedHistograms = BTreeMap<String, Vec<(f64, Histogram<u64>)>>;

@@ -4,22 +4,14 @@
 //! model, so the generator's results can be verified.
 
 use ::http2::frame::{self, HEAD_BYTES, Head, flag, kind, setting};
-use nix::{
-    poll::{PollFd, PollFlags, ppoll},
-    sys::time::TimeSpec,
-};
-use std::{
-    collections::VecDeque,
-    io::{self, Read, Write},
-    net::{SocketAddr, TcpListener, TcpStream},
-    os::fd::AsFd,
-    sync::{
-        Arc, Mutex, PoisonError,
-        atomic::{AtomicBool, AtomicU64, Ordering},
-    },
-    thread,
-    time::{Duration, Instant},
-};
+use nix::poll::{PollFd, PollFlags, ppoll};
+use nix::sys::time::TimeSpec;
+use std::io::{self, Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+use std::{collections::VecDeque, os::fd::AsFd, thread};
 
 /// Maximum wait before the server checks whether it must stop.
 const LOOK: Duration = Duration::from_millis(20);

@@ -1,25 +1,15 @@
 //! Generates operations, and encodes them as requests.
 
-use super::{
-    http2::{Answer, Method},
-    keys::Keys,
-    mix::{Action, Workload},
-    part::Part,
-    request::{self, RangeOptions},
-    stamp::Stamp,
-    trace::Act,
-    values::Values,
-};
+use super::http2::{Answer, Method};
+use super::mix::{Action, Workload};
+use super::request::{self, RangeOptions};
+use super::{keys::Keys, part::Part, stamp::Stamp, trace::Act, values::Values};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use rustc_hash::FxHashMap;
-use std::{
-    ops::Range,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
-};
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Maximum number of calls per operation. An operation that conflicts with another write is retried up to this limit.
 pub(super) const CALLS_MAX: u8 = 200;

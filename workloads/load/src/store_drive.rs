@@ -1,24 +1,16 @@
 //! Writes to the server's store within this process, to measure the cost of multi-version storage alone, like etcd's
 //! `benchmark mvcc put`.
 
-use super::{
-    drive::{Load, Plan},
-    http2::Answer,
-    interval::Interval,
-    schedule::Schedule,
-    source::{KeySpace, Source},
-};
+use super::drive::{Load, Plan};
+use super::source::{KeySpace, Source};
+use super::{http2::Answer, interval::Interval, schedule::Schedule};
 use nix::time::{ClockId, clock_gettime};
 use prost::Message;
 use proto::etcdserverpb::PutRequest;
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    thread,
-    time::{Duration, Instant},
-};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
 use store::mvcc::Store;
 
 /// Drives the store from a single thread, with one operation at a time, for any number of clients.

@@ -3,21 +3,14 @@
 //! Every write to such a key has a unique number in its value, so every read shows which write it found. The history
 //! has the format of the workload `register`. Only puts and reads of single keys are recorded.
 
-use super::{
-    http2::{Answer, Failure},
-    part::Part,
-    source::Token,
-};
+use super::http2::{Answer, Failure};
+use super::{part::Part, source::Token};
 use checker::history::event::{OpError, ProcessId, What};
 use checker::history::recorder::Recorder;
 use serde_json::{Value, json};
-use std::{
-    io,
-    sync::{
-        Arc, Mutex, PoisonError,
-        atomic::{AtomicU64, Ordering},
-    },
-};
+use std::io;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// The recorder of a load's history, shared by all workers.
 pub struct Trace {

@@ -5,23 +5,15 @@
 //! at the put's response instead, so its fastest events seem to take no time.
 
 use super::{clock, endpoint::Endpoint, interval::Tally, mix::Workload, stamp::Stamp};
-use proto::{
-    etcdserverpb::{
-        WatchCreateRequest, WatchRequest, WatchResponse, watch_client::WatchClient,
-        watch_request::RequestUnion,
-    },
-    mvccpb::{Event, event::EventType},
+use proto::etcdserverpb::{
+    WatchCreateRequest, WatchRequest, WatchResponse, watch_client::WatchClient, watch_request::RequestUnion,
 };
-use std::{
-    fmt,
-    str::FromStr,
-    sync::{
-        Arc, Mutex, PoisonError,
-        atomic::{AtomicU64, Ordering},
-    },
-    thread::{self, JoinHandle},
-    time::{Duration, Instant},
-};
+use proto::mvccpb::{Event, event::EventType};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+use std::{fmt, str::FromStr};
 use tokio::{sync::watch, task::JoinSet};
 use tokio_stream::StreamExt;
 

@@ -4,21 +4,12 @@
 //! one write per connection. Its own delay in noticing due operations is measured separately: this lag is the
 //! generator's fault, and all other delay is the server's.
 
-use super::{
-    clock,
-    gauge::WorkerGauge,
-    http2::Failure,
-    interval::Interval,
-    transport::{Ledger, Pace, RUN, RunMax, Transport, Turn},
-};
+use super::transport::{Ledger, Pace, RUN, RunMax, Transport, Turn};
+use super::{clock, gauge::WorkerGauge, http2::Failure, interval::Interval};
 use nix::time::{ClockId, clock_gettime};
-use std::{
-    sync::{
-        atomic::{AtomicBool, Ordering},
-        mpsc::Sender,
-    },
-    time::{Duration, Instant},
-};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::Sender;
+use std::time::{Duration, Instant};
 
 /// Operations that are due within this time, in ns, are sent together.
 const TICK_NS: u64 = 50_000;

@@ -1,16 +1,10 @@
 //! Writes messages to the standard input of a node's process.
 
 use nix::libc::{FIONREAD, c_int};
-use std::{
-    collections::VecDeque,
-    fs::File,
-    io::{self, ErrorKind, Write},
-    os::fd::AsRawFd,
-    sync::{
-        Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
-};
+use std::io::{self, ErrorKind, Write};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::{collections::VecDeque, fs::File, os::fd::AsRawFd};
 use tokio::{net::unix::pipe::Sender, sync::Notify};
 
 /// Maximum number of messages that wait for a node, or for their time. Further ones are dropped, as in a real network.

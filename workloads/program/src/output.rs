@@ -1,15 +1,11 @@
 //! Reads the messages that a node prints on standard output.
 
 use crate::{complaint::ComplaintKind, network::Network};
-use std::{
-    fs::File,
-    io::{self, BufRead, ErrorKind, Read},
-    os::fd::{AsFd, BorrowedFd},
-    sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicU64, Ordering::Relaxed},
-    },
-};
+use std::fs::File;
+use std::io::{self, BufRead, ErrorKind, Read};
+use std::os::fd::{AsFd, BorrowedFd};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::{net::unix::pipe::Receiver, sync::Notify, task::coop::consume_budget};
 
 /// Maximum length of a message, in bytes.

@@ -7,28 +7,18 @@ mod steps;
 
 pub(super) use digest::StateDigest;
 
-use super::{
-    disk::SimFiles,
-    plan::Plan,
-    port::MemberApi,
-    time::{Micros, SimTime, TICK_US},
-};
+use super::time::{Micros, SimTime, TICK_US};
+use super::{disk::SimFiles, plan::Plan, port::MemberApi};
 use backup::Backup;
 use bytes::Bytes;
 use digest::Digester;
 use raft::{Entry, LogIndex, Membership, NodeId, Payload, Raft};
+use server::cluster::{Member as Known, Roster};
+use server::disk::{Birth, DataDir, Identity, Images, OpenError, Opened, Wal};
+use server::node::stepped::{Directory, Packet, Setup, Stepped, Tuning};
+use server::node::{Options, StartError, load_image};
 use server::{
-    api::Limits,
-    backend::Backend as _,
-    cluster::{Member as Known, Roster},
-    disk::{Birth, DataDir, Identity, Images, OpenError, Opened, Wal},
-    error::ApiError,
-    node::{
-        Options, StartError, load_image,
-        stepped::{Directory, Packet, Setup, Stepped, Tuning},
-    },
-    proto::internal::command::Request,
-    replica::Input,
+    api::Limits, backend::Backend as _, error::ApiError, proto::internal::command::Request, replica::Input,
     state_machine::StateMachine,
 };
 use std::{collections::BTreeSet, fmt, ops::Deref, path::Path, time::Duration};

@@ -3,11 +3,9 @@
 mod connection;
 mod gateway;
 
-use super::{
-    mailbox::Mailbox,
-    plan::{self, Plan, Shell},
-    time::{Micros, SimTime},
-};
+use super::mailbox::Mailbox;
+use super::plan::{self, Plan, Shell};
+use super::time::{Micros, SimTime};
 use bytes::Bytes;
 use connection::{Call, Connection};
 use parking_lot::Mutex;
@@ -23,16 +21,10 @@ use server::proto::etcdserverpb::{
     LeaseTimeToLiveResponse, PutRequest, PutResponse, RangeRequest, RangeResponse, RangeStreamResponse,
     TxnRequest, TxnResponse, WatchRequest, WatchResponse,
 };
-use std::{
-    future::poll_fn,
-    pin::Pin,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
-    },
-    task::{Context, Poll},
-    time::Duration,
-};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::task::{Context, Poll};
+use std::{future::poll_fn, pin::Pin, time::Duration};
 use tokio::{io::DuplexStream, sync::mpsc};
 use tokio_stream::Stream;
 use workload::driver::{Answer, Clock, DriverError, Port, Responses, Signature};

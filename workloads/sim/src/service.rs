@@ -4,19 +4,14 @@
 
 use super::{plan::Plan, time::TICK_US};
 use serde_json::Value;
-use server::proto::{
-    etcdserverpb::{
-        DeleteRangeRequest, LeaseGrantRequest, LeaseTimeToLiveRequest, PutRequest, RangeRequest, RequestOp,
-        TxnRequest, WatchCreateRequest, WatchResponse, request_op::Request, response_op::Response,
-    },
-    mvccpb::{Event, event::EventType},
+use server::proto::etcdserverpb::{
+    DeleteRangeRequest, LeaseGrantRequest, LeaseTimeToLiveRequest, PutRequest, RangeRequest, RequestOp,
+    TxnRequest, WatchCreateRequest, WatchResponse, request_op::Request, response_op::Response,
 };
+use server::proto::mvccpb::{Event, event::EventType};
 use std::{error::Error, time::Duration};
-use workload::{
-    Completion, Generator, Invocation, Operation, Workload,
-    driver::{Client, Clock, DriverError, WatchStream},
-    operations,
-};
+use workload::driver::{Client, Clock, DriverError, WatchStream};
+use workload::{Completion, Generator, Invocation, Operation, Workload, operations};
 
 /// After the keys of all workloads.
 const KEY: &str = "~service";

@@ -1,13 +1,9 @@
 //! The virtual time of a simulation.
 
 use super::mailbox::Mailbox;
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering::Relaxed},
-    },
-    time::Duration,
-};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
 use workload::driver::VirtualTime;
 
 /// Virtual time, in microseconds.

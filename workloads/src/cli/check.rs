@@ -6,29 +6,17 @@ mod maelstrom;
 mod map;
 
 use super::{Failure, colour, interrupt, level, levels, print, print_json, user_model};
-use crate::{
-    report::{self, Conclusion, Results, WorkloadResult},
-    runner,
-};
-use checker::{
-    Engine, History, Options,
-    budget::Budget,
-    history::{
-        file::{ReadError, ReadErrorKind},
-        import::{Mapping, file::Form},
-    },
-    workloads,
-};
+use crate::report::{self, Conclusion, Results, WorkloadResult};
+use crate::runner;
+use checker::history::file::{ReadError, ReadErrorKind};
+use checker::history::import::{Mapping, file::Form};
+use checker::{Engine, History, Options, budget::Budget, workloads};
 use harness::duration;
 use program::Model;
-use std::{
-    fmt::Write as _,
-    io::{self, IsTerminal, Write as _},
-    path::{Path, PathBuf},
-    sync::mpsc,
-    thread,
-    time::{Duration, Instant},
-};
+use std::io::{self, IsTerminal, Write as _};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+use std::{fmt::Write as _, sync::mpsc, thread};
 
 /// Average memory per search state, in bytes, including everything that refers to it.
 const STATE_BYTES: u64 = 256;

@@ -3,14 +3,10 @@
 use super::UNKNOWN;
 use crate::runner::Stop;
 use cluster::task::WaitFor;
-use std::{
-    io::{self, IsTerminal, Write},
-    sync::{
-        Arc, Mutex, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
-    thread,
-};
+use std::io::{self, IsTerminal, Write};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread;
 
 /// How far the command has got.
 static REACHED: Mutex<String> = Mutex::new(String::new());

@@ -1,24 +1,14 @@
 //! `assay list`: shows the available stores, workloads, faults and clusters.
 
-use super::{
-    ClusterArg, Failure, Format, print,
-    run::{self, Profile, StoreUnderTest},
-    stores,
-};
-use crate::{
-    catalogue::{Entry, STORES},
-    cluster::{
-        Kind,
-        faults::{Family, Fault, FaultSet},
-        netns,
-    },
-    scenario::{Scenario, WorkloadName},
-};
+use super::run::{self, Profile, StoreUnderTest};
+use super::{ClusterArg, Failure, Format, print, stores};
+use crate::catalogue::{Entry, STORES};
+use crate::cluster::faults::{Family, Fault, FaultSet};
+use crate::cluster::{Kind, netns};
+use crate::scenario::{Scenario, WorkloadName};
 use serde_json::{Map, Value, json};
-use std::{
-    collections::BTreeMap,
-    path::{Path, PathBuf},
-};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
 const FAMILIES: &str = "
   In --faults, the name of a family stands for its faults. But except for etcd and Assay's server,

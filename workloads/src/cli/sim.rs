@@ -4,27 +4,15 @@ use super::{
     ANOMALY, Failure, UNKNOWN, interrupt, merge, print, rare::RareCounts, remote::RemoteArgs,
     workers::WorkerArgs,
 };
-use crate::{
-    report::{Conclusion, Progress},
-    scenario::WorkloadName,
-    shrink::simulation::{Change, Less, shrink},
-    sim::{EVENTS_SHOWN, Outcome, Plan, WORKLOADS, run, run_showing},
-    usage::cpu_s,
-    workers::{self, Crew, Ending, Site},
-};
+use crate::report::{Conclusion, Progress};
+use crate::shrink::simulation::{Change, Less, shrink};
+use crate::sim::{EVENTS_SHOWN, Outcome, Plan, WORKLOADS, run, run_showing};
+use crate::workers::{self, Crew, Ending, Site};
+use crate::{scenario::WorkloadName, usage::cpu_s};
 use raft::rare::reached_by;
-use std::{
-    collections::BTreeMap,
-    fmt::Write as _,
-    ops::Range,
-    str::FromStr,
-    sync::{
-        Mutex, PoisonError,
-        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
-    },
-    thread,
-    time::Instant,
-};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{Mutex, PoisonError};
+use std::{collections::BTreeMap, fmt::Write as _, ops::Range, str::FromStr, thread, time::Instant};
 
 /// Maximum number of reported failures, after which the simulation ends.
 const FAILURES_MAX: usize = 5;

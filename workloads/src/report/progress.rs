@@ -1,23 +1,16 @@
 //! Live progress: one line that is redrawn on a terminal, or a new line every few seconds elsewhere.
 
 use super::results::Counts;
-use crate::{
-    recorder::{Record, Recorder},
-    workload::Completion,
-};
+use crate::recorder::{Record, Recorder};
+use crate::workload::Completion;
 use checker::{history::event::What, render::visible};
 use serde_json::Value;
-use std::{
-    collections::VecDeque,
-    io::{self, IsTerminal, Write},
-    sync::{
-        Arc, Mutex, PoisonError,
-        atomic::{AtomicU64, Ordering::Relaxed},
-        mpsc::{self, RecvTimeoutError},
-    },
-    thread::JoinHandle,
-    time::{Duration, Instant},
-};
+use std::io::{self, IsTerminal, Write};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+use std::{collections::VecDeque, thread::JoinHandle};
 
 /// Live counters of a workload's operations.
 #[derive(Debug, Default)]

@@ -1,14 +1,9 @@
 //! Checks whether the members kept running, started again, and served again.
 
 use super::{collected::Collected, spec::RunSpec};
-use crate::{
-    cluster::{
-        Crash, NodeIndex,
-        faults::{self, Family, FaultRecord, FaultSet},
-        is_panic,
-    },
-    report::{Anomaly, Check, Conclusion, Doubt, DoubtKind, cut},
-};
+use crate::cluster::faults::{self, Family, FaultRecord, FaultSet};
+use crate::cluster::{Crash, NodeIndex, is_panic};
+use crate::report::{Anomaly, Check, Conclusion, Doubt, DoubtKind, cut};
 use checker::sort::SharedSort;
 use harness::{Gap, GapKind};
 use std::time::Duration;

@@ -1,31 +1,20 @@
 //! Programs that speak Maelstrom's protocol, and stores behind adapters that do, as the [`Store`] of a run.
 
-use super::{
-    assertions,
-    collected::{SharedCollected, lock},
-    crashes::{first_damage, may_be_refusal, members_stay_up},
-    identity,
-    kept::Kept,
-    spec::{Recorded, RunSpec},
-    store::{Running, Store, Workload, weight},
-};
-use crate::{
-    cluster::{
-        Crash,
-        faults::{Fault, Plan, Planned, Target},
-        testbed::Testbed,
-    },
-    report::{Doubt, DoubtKind, FaultResult, NodeResult, Progress, Results, WorkloadResult, figures},
-};
+use super::collected::{SharedCollected, lock};
+use super::crashes::{first_damage, may_be_refusal, members_stay_up};
+use super::spec::{Recorded, RunSpec};
+use super::store::{Running, Store, Workload, weight};
+use super::{assertions, identity, kept::Kept};
+use crate::cluster::faults::{Fault, Plan, Planned, Target};
+use crate::cluster::{Crash, testbed::Testbed};
+use crate::report::{Doubt, DoubtKind, FaultResult, NodeResult, Progress, Results, WorkloadResult, figures};
 use async_trait::async_trait;
 use checker::{History, Options, history::Outcome as OpOutcome, online::Check, sort::SharedSort};
 use harness::{Driver, Flag, Job, Settings, duration};
 use program::{AssertionFile, Chosen, ComplaintKind, Remarks, Subject};
 use serde_json::{Value, json};
-use std::{
-    sync::{Arc, OnceLock},
-    time::{Duration, SystemTime},
-};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, SystemTime};
 
 /// Maximum length of a quoted error, in characters.
 const CRASH_CHARS_MAX: usize = 240;

@@ -1,30 +1,17 @@
 //! A complete run, from starting the store to writing the report.
 
-use super::{
-    collected::{Collected, SharedCollected, lock},
-    kept::Kept,
-    phase::{Phases, header},
-    spec::RunSpec,
-    stop::Stop,
-    store::{Running, Store},
-    verdict::{judge_all, write_early},
-    yardstick::Yardstick,
-};
-use crate::{
-    cluster::{
-        faults::{Plan, PlanFile, Rough},
-        testbed::{Need, Testbed},
-    },
-    report::{self, Conclusion, Doubt, DoubtKind, Progress, Results, Run},
-};
+use super::collected::{Collected, SharedCollected, lock};
+use super::phase::{Phases, header};
+use super::store::{Running, Store};
+use super::verdict::{judge_all, write_early};
+use super::{kept::Kept, spec::RunSpec, stop::Stop, yardstick::Yardstick};
+use crate::cluster::faults::{Plan, PlanFile, Rough};
+use crate::cluster::testbed::{Need, Testbed};
+use crate::report::{self, Conclusion, Doubt, DoubtKind, Progress, Results, Run};
 use cluster::task::erased;
 use harness::duration;
-use std::{
-    fmt, io,
-    path::Path,
-    sync::Arc,
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
-};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::{fmt, io, path::Path, sync::Arc};
 
 /// Why a run has no results.
 #[derive(Debug)]

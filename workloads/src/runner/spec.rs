@@ -1,13 +1,9 @@
 //! The settings of a run that apply to every store.
 
-use crate::{
-    cluster::{
-        Delays,
-        faults::{Fault, FaultSet, PlanFile, Trigger},
-    },
-    generator::Rate,
-    report::{Results, Tolerance},
-};
+use crate::cluster::Delays;
+use crate::cluster::faults::{Fault, FaultSet, PlanFile, Trigger};
+use crate::generator::Rate;
+use crate::report::{Results, Tolerance};
 use std::{path::PathBuf, time::Duration};
 
 /// The operations that the histories of a run hold.

@@ -1,32 +1,19 @@
 //! A run whose caller brings the load, as a benchmark does. Start, faults and verdict are those of every run.
 
-use super::{
-    collected::{Collected, SharedCollected, lock},
-    effect,
-    judge::{self, conclude},
-    phase::header,
-    run::{fault_names, plans, skeleton, start_store, while_hosts_last},
-    spec::RunSpec,
-    stop::Stop,
-    store::{Running, Store},
-    verdict::judge_all,
-    writes,
-};
-use crate::{
-    cluster::faults::{self, Plan},
-    failure::Failure,
-    report::{
-        self, Availability, Check, Conclusion, Doubt, DoubtKind, FaultResult, Progress, Results,
-        WorkloadResult,
-    },
+use super::collected::{Collected, SharedCollected, lock};
+use super::judge::{self, conclude};
+use super::run::{fault_names, plans, skeleton, start_store, while_hosts_last};
+use super::store::{Running, Store};
+use super::{effect, phase::header, spec::RunSpec, stop::Stop, verdict::judge_all, writes};
+use crate::cluster::faults::{self, Plan};
+use crate::failure::Failure;
+use crate::report::{
+    self, Availability, Check, Conclusion, Doubt, DoubtKind, FaultResult, Progress, Results, WorkloadResult,
 };
 use checker::{History, history::event::Header};
 use harness::{Flag, Job, Phase};
-use std::{
-    path::PathBuf,
-    sync::Arc,
-    time::{Duration, Instant, SystemTime},
-};
+use std::time::{Duration, Instant, SystemTime};
+use std::{path::PathBuf, sync::Arc};
 
 /// Time limit for the check of one history. Those of benchmarks are long.
 const CHECK_LIMIT: Duration = Duration::from_secs(120);

@@ -1,13 +1,9 @@
 //! The interface between a run and a store with its workloads.
 
 use super::{collected::SharedCollected, spec::RunSpec};
-use crate::{
-    cluster::{
-        Cluster,
-        faults::{Fault, FaultSet, Plan, Planned},
-    },
-    report::{FaultResult, Progress, Results, WorkloadResult},
-};
+use crate::cluster::Cluster;
+use crate::cluster::faults::{Fault, FaultSet, Plan, Planned};
+use crate::report::{FaultResult, Progress, Results, WorkloadResult};
 use async_trait::async_trait;
 use checker::{History, Options, online::Check};
 use harness::{Driver, Flag, Job, Settings};

@@ -5,19 +5,14 @@
 //! write to the run's disk. Comparisons of runs use it to tell a slow machine from a slow store.
 
 use checker::sort::SharedSort;
-use std::{
-    fs::{self, File},
-    hint::black_box,
-    io::{self, Read, Write},
-    os::unix::{fs::FileExt, net::UnixStream},
-    path::Path,
-    sync::{
-        Arc, Mutex, PoisonError,
-        mpsc::{self, Receiver, RecvTimeoutError, Sender},
-    },
-    thread::{self, JoinHandle},
-    time::{Duration, Instant},
-};
+use std::fs::{self, File};
+use std::io::{self, Read, Write};
+use std::os::unix::{fs::FileExt, net::UnixStream};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+use std::{hint::black_box, path::Path};
 
 /// Time between two measurements, long enough not to affect the store.
 const PAUSE: Duration = Duration::from_millis(100);

@@ -1,28 +1,17 @@
 //! The suite `large`: a single member of each system with a million keys. It is filled, backed up under load,
 //! and restarted.
 
-use super::{
-    Measured,
-    measure::{Start, closed, cluster_of, end, footprint, measure, stopped, usage},
-};
-use crate::{
-    bench,
-    cluster::{Cluster, NodeIndex, System},
-    failure::Failure,
-    load::{Arrivals, Bench, Client, Distribution, Load, Machine, Quantiles, Shape, Size, Workload},
-};
+use super::Measured;
+use super::measure::{Start, closed, cluster_of, end, footprint, measure, stopped, usage};
+use crate::cluster::{Cluster, NodeIndex, System};
+use crate::load::{Arrivals, Bench, Client, Distribution, Load, Machine, Quantiles, Shape, Size, Workload};
+use crate::{bench, failure::Failure};
 use cluster::task::WaitFor;
 use serde::Serialize;
-use std::{
-    fmt::Write as _,
-    io::Write as _,
-    path::Path,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
-    time::{Duration, Instant},
-};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::{Duration, Instant};
+use std::{fmt::Write as _, io::Write as _, path::Path};
 use tokio::runtime::Runtime;
 
 const KEYS: u64 = 1 << 20;

@@ -1,25 +1,16 @@
 //! `assay run` as a child process.
 
-use crate::{
-    cluster::netns,
-    failure::{Failure, USAGE},
-    report::{self, Results},
-};
-use nix::{
-    sys::{
-        prctl::set_pdeathsig,
-        signal::{Signal, kill},
-    },
-    unistd::Pid,
-};
-use std::{
-    fs::{self, File},
-    io,
-    os::unix::process::CommandExt,
-    path::{Path, PathBuf},
-    process::{self, Command, Stdio},
-    time::{Duration, Instant},
-};
+use crate::cluster::netns;
+use crate::failure::{Failure, USAGE};
+use crate::report::{self, Results};
+use nix::sys::prctl::set_pdeathsig;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::{self, Command, Stdio};
+use std::time::{Duration, Instant};
+use std::{io, os::unix::process::CommandExt};
 
 /// Time in which an interrupted command must heal its faults and end its nodes. Then it is killed.
 pub(crate) const GRACE: Duration = Duration::from_secs(60);

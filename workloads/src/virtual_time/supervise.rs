@@ -1,20 +1,12 @@
 //! `assay supervise`: executes the plan of a run's folder below the supervisor.
 
-use super::{
-    environment::{self, TEMPORARY},
-    record::{FOLDER, MOUNT, Record, TRACE, VERSION},
-};
-use crate::{
-    cluster::{
-        netns,
-        virtual_time::{HUB, node_at},
-    },
-    failure::Failure,
-};
-use nix::{
-    mount::{MsFlags, mount},
-    sys::{prctl::set_pdeathsig, signal::Signal},
-};
+use super::environment::{self, TEMPORARY};
+use super::record::{FOLDER, MOUNT, Record, TRACE, VERSION};
+use crate::cluster::netns;
+use crate::cluster::virtual_time::{HUB, node_at};
+use crate::failure::Failure;
+use nix::mount::{MsFlags, mount};
+use nix::sys::{prctl::set_pdeathsig, signal::Signal};
 use std::{env, fs, io, path::Path, process::Command, time::Duration};
 
 pub(crate) fn supervise(folder: &Path, seed: u64, stop_at_ns: Option<u64>) -> Result<u8, Failure> {

@@ -3,21 +3,14 @@
 use super::protocol::Report;
 pub(super) use crate::trial::GRACE;
 use crate::{failure::Failure, trial::end_with_this_thread};
-use nix::{
-    sys::signal::{Signal, kill},
-    unistd::Pid,
-};
-use std::{
-    io::{BufRead, BufReader},
-    path::Path,
-    process::{Command, Stdio},
-    sync::{
-        atomic::{AtomicBool, Ordering::Relaxed},
-        mpsc,
-    },
-    thread,
-    time::{Duration, Instant},
-};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
+use std::{path::Path, thread};
 
 const POLL: Duration = Duration::from_millis(20);
 /// Maximum wait for the last lines. A process that the command has left behind may keep the pipe open.

@@ -1,28 +1,15 @@
 //! A worker generates its part of a load.
 
-use super::{
-    clock, history,
-    protocol::{Assignment, Order, Report, Store},
-};
-use crate::{
-    bench,
-    failure::Failure,
-    load::{self, Bench, Client, Endpoint, Part, Plan, Security, Trace},
-    recorder::Recorder,
-};
+use super::protocol::{Assignment, Order, Report, Store};
+use super::{clock, history};
+use crate::load::{self, Bench, Client, Endpoint, Part, Plan, Security, Trace};
+use crate::{bench, failure::Failure, recorder::Recorder};
 use checker::history::event::What;
 use cluster::task::WaitFor;
-use std::{
-    fs,
-    path::Path,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering::Relaxed},
-        mpsc::Receiver,
-    },
-    thread,
-    time::{Duration, Instant},
-};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, mpsc::Receiver};
+use std::time::{Duration, Instant};
+use std::{fs, path::Path, thread};
 use tokio::runtime::Runtime;
 
 /// Interval between checks whether the worker must stop.

@@ -2,21 +2,13 @@
 
 use super::protocol::{GREETING_START, HEARTBEAT, Report, SILENCE_MAX, greeting};
 use cluster::{remote::Login, task::erased};
-use std::{
-    process::Stdio,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering::Relaxed},
-    },
-    time::{Duration, Instant},
-};
-use tokio::{
-    io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
-    process::{Child, ChildStderr, ChildStdin, Command},
-    sync::mpsc,
-    task::JoinHandle,
-    time::timeout,
-};
+use std::process::Stdio;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::{Duration, Instant};
+use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::process::{Child, ChildStderr, ChildStdin, Command};
+use tokio::{sync::mpsc, task::JoinHandle, time::timeout};
 
 /// Time limit for the worker's greeting, which includes the login.
 const GREETING_LIMIT: Duration = Duration::from_secs(60);

@@ -1,23 +1,15 @@
 //! `assay worker`: carries out orders until its input ends or falls silent.
 
-use super::{
-    clock, command, files,
-    generate::{self, Job},
-    protocol::{HEARTBEAT, Order, Report, SILENCE_MAX, greeting, send_line},
-};
+use super::generate::{self, Job};
+use super::protocol::{HEARTBEAT, Order, Report, SILENCE_MAX, greeting, send_line};
+use super::{clock, command, files};
 use crate::failure::Failure;
 use cluster::remote::Folder;
-use std::{
-    io,
-    path::Path,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering::Relaxed},
-        mpsc::{self, Receiver, RecvTimeoutError, Sender},
-    },
-    thread,
-    time::{Duration, Instant},
-};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
+use std::time::{Duration, Instant};
+use std::{io, path::Path, thread};
 
 /// Time limit for the coordinator's greeting. A pod waits for it until all other pods run.
 const GREETING_LIMIT: Duration = Duration::from_secs(600);

@@ -1,19 +1,12 @@
 //! Where workers run, and the commands that reach them.
 
-use crate::{
-    cluster::{
-        kubernetes::{Kubectl, Namespace},
-        remote::{RemoteError, Shell},
-    },
-    failure::Failure,
-};
+use crate::cluster::kubernetes::{Kubectl, Namespace};
+use crate::cluster::remote::{RemoteError, Shell};
+use crate::failure::Failure;
 use futures_util::future::try_join_all;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-    path::{Path, PathBuf},
-    str::FromStr,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::{fmt, str::FromStr};
 use tokio::process::Command;
 
 /// The hidden subcommand.

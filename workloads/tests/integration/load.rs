@@ -3,17 +3,12 @@
 use super::store::{own_certificate, store, store_with, tls};
 use checker::history::event::Header;
 use server::{auth::Principal, backend::Backend as _, proto::internal::command::Request};
-use std::{
-    path::Path,
-    sync::{Arc, atomic::AtomicBool},
-    time::Duration,
+use std::sync::{Arc, atomic::AtomicBool};
+use std::{path::Path, time::Duration};
+use workloads::load::{
+    Bench, BenchResults, Client, Endpoint, Interval, Load, Plan, Security, Trace, Watching, Workload,
 };
-use workloads::{
-    load::{
-        Bench, BenchResults, Client, Endpoint, Interval, Load, Plan, Security, Trace, Watching, Workload,
-    },
-    recorder::Recorder,
-};
+use workloads::recorder::Recorder;
 
 fn bench(endpoint: Endpoint, workload: Workload, clients: usize, operations: u64) -> Bench {
     let load = Load::Closed { clients, operations_max: Some(operations) };

@@ -1,20 +1,13 @@
 //! Runs our own server within the test's process.
 
-use server::{
-    api::{self, Limits},
-    backend::Backend,
-    fake::Fake,
-    metrics::Metrics,
-    proto::etcdserverpb::{
-        AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest, auth_client::AuthClient,
-    },
-    tls::{Accept, Own, Tls},
+use server::api::{self, Limits};
+use server::proto::etcdserverpb::{
+    AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest, auth_client::AuthClient,
 };
-use std::{
-    net::SocketAddr,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use server::tls::{Accept, Own, Tls};
+use server::{backend::Backend, fake::Fake, metrics::Metrics};
+use std::path::{Path, PathBuf};
+use std::{net::SocketAddr, sync::Arc};
 use tokio::{net::TcpListener, runtime::Runtime};
 use workloads::load::Endpoint;
 

@@ -10,14 +10,9 @@ use checker::spec::kv_types::{
     Compare, CompareOp, CompareTarget, DeleteRequest, KeyRange, KeyValue, PutRequest, RangeRequest, Request,
     Response, Selection, SortTarget, TxnRequest,
 };
-use proto::{
-    etcdserverpb::{
-        self as pb,
-        compare::{CompareResult, TargetUnion},
-        request_op, response_op,
-    },
-    mvccpb,
-};
+use proto::etcdserverpb::compare::{CompareResult, TargetUnion};
+use proto::etcdserverpb::{self as pb, request_op, response_op};
+use proto::mvccpb;
 
 pub(super) fn range_request(range: &RangeRequest) -> pb::RangeRequest {
     let (key, range_end) = key_range(&range.keys);

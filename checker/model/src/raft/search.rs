@@ -1,24 +1,14 @@
 //! Searches all states within the bounds, breadth first or depth first, visiting each state once.
 
+use super::cluster::{Buffers, ClusterState, Parts, Successor, action};
 use super::{
-    Action, Bounds, Named, PropertyViolation,
-    cache::WorkerCache,
-    cluster::{Buffers, ClusterState, Parts, Successor, action},
-    properties::sometimes,
-    tables::Tables,
+    Action, Bounds, Named, PropertyViolation, cache::WorkerCache, properties::sometimes, tables::Tables,
     visited::Visited,
 };
-use std::{
-    hint::black_box,
-    ops::ControlFlow,
-    sync::{
-        Mutex, PoisonError, RwLock,
-        atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering::Relaxed},
-        mpsc,
-    },
-    thread,
-    time::{Duration, Instant},
-};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering::Relaxed};
+use std::sync::{Mutex, PoisonError, RwLock, mpsc};
+use std::time::{Duration, Instant};
+use std::{hint::black_box, ops::ControlFlow, thread};
 
 /// The settings of a search.
 #[derive(Clone, Debug)]

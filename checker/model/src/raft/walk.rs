@@ -1,20 +1,11 @@
 //! Random walks, which reach states that are too far from the initial state for an exhaustive search.
 
-use super::{
-    Act, Bounds, Counterexample,
-    cache::WorkerCache,
-    cluster::{Buffers, ClusterState, action},
-    properties::sometimes,
-    tables::Tables,
-};
-use std::{
-    sync::{
-        Mutex, PoisonError,
-        atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering::Relaxed},
-    },
-    thread,
-    time::{Duration, Instant},
-};
+use super::cluster::{Buffers, ClusterState, action};
+use super::{Act, Bounds, Counterexample, cache::WorkerCache, properties::sometimes, tables::Tables};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering::Relaxed};
+use std::sync::{Mutex, PoisonError};
+use std::thread;
+use std::time::{Duration, Instant};
 
 /// The settings of random walks.
 #[derive(Clone, Debug)]

@@ -1,16 +1,13 @@
 //! Every call checks its permission, over gRPC and through the gateway.
 
 use super::Server;
-use crate::{
-    api::{Api, Limits, SERVED, tokens::Tokens},
-    backend::Backend,
-    error::ApiError,
-    proto::etcdserverpb::{
-        AuthEnableRequest, AuthRoleAddRequest, AuthRoleGrantPermissionRequest, AuthUserAddRequest,
-        AuthUserGrantRoleRequest, AuthenticateRequest, LeaseGrantRequest, Permission, PutRequest,
-        auth_client::AuthClient, kv_client::KvClient, lease_client::LeaseClient, permission::Type,
-    },
+use crate::api::{Api, Limits, SERVED, tokens::Tokens};
+use crate::proto::etcdserverpb::{
+    AuthEnableRequest, AuthRoleAddRequest, AuthRoleGrantPermissionRequest, AuthUserAddRequest,
+    AuthUserGrantRoleRequest, AuthenticateRequest, LeaseGrantRequest, Permission, PutRequest,
+    auth_client::AuthClient, kv_client::KvClient, lease_client::LeaseClient, permission::Type,
 };
+use crate::{backend::Backend, error::ApiError};
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use prost::Message;

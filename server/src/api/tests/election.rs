@@ -1,15 +1,11 @@
 //! The Election service through the generated client.
 
-use super::{
-    Server,
-    auth::{self, by},
-};
-use crate::proto::{
-    etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, lease_client::LeaseClient},
-    v3electionpb::{
-        CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest,
-        ResignRequest, election_client::ElectionClient,
-    },
+use super::Server;
+use super::auth::{self, by};
+use crate::proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, lease_client::LeaseClient};
+use crate::proto::v3electionpb::{
+    CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest,
+    ResignRequest, election_client::ElectionClient,
 };
 use std::time::Duration;
 use tonic::{Code, Status, Streaming, transport::Channel};

@@ -1,13 +1,11 @@
 //! The Lease service through the generated client.
 
 use super::Server;
-use crate::{
-    api::Limits,
-    proto::etcdserverpb::{
-        DeleteRangeRequest, LeaseGrantRequest, LeaseKeepAliveRequest, LeaseKeepAliveResponse,
-        LeaseLeasesRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest, PutRequest, RangeRequest,
-        kv_client::KvClient, lease_client::LeaseClient,
-    },
+use crate::api::Limits;
+use crate::proto::etcdserverpb::{
+    DeleteRangeRequest, LeaseGrantRequest, LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseLeasesRequest,
+    LeaseRevokeRequest, LeaseTimeToLiveRequest, PutRequest, RangeRequest, kv_client::KvClient,
+    lease_client::LeaseClient,
 };
 use std::time::Duration;
 use tokio::sync::mpsc;

@@ -1,16 +1,12 @@
 //! The Lock service through the generated client.
 
-use super::{
-    Server,
-    auth::{self, by},
+use super::Server;
+use super::auth::{self, by};
+use crate::api::{Api, Caller, Limits};
+use crate::proto::etcdserverpb::{
+    LeaseGrantRequest, LeaseRevokeRequest, RangeRequest, lease_client::LeaseClient,
 };
-use crate::{
-    api::{Api, Caller, Limits},
-    proto::{
-        etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, RangeRequest, lease_client::LeaseClient},
-        v3lockpb::{LockRequest, LockResponse, UnlockRequest, lock_client::LockClient},
-    },
-};
+use crate::proto::v3lockpb::{LockRequest, LockResponse, UnlockRequest, lock_client::LockClient};
 use bytes::Bytes;
 use std::time::Duration;
 use tonic::{Code, Status, transport::Channel};

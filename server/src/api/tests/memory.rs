@@ -1,17 +1,12 @@
 //! Tests the bounds on the memory of requests and responses.
 
 use super::Server;
-use crate::{
-    backend::Backend,
-    error::ApiError,
-    proto::{
-        etcdserverpb::{
-            DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest, WatchCreateRequest,
-            WatchRequest, kv_client::KvClient, watch_client::WatchClient, watch_request::RequestUnion,
-        },
-        internal::command::Request,
-    },
+use crate::proto::etcdserverpb::{
+    DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest, WatchCreateRequest, WatchRequest,
+    kv_client::KvClient, watch_client::WatchClient, watch_request::RequestUnion,
 };
+use crate::proto::internal::command::Request;
+use crate::{backend::Backend, error::ApiError};
 use std::time::Duration;
 use store::pool::{Claim, Pool};
 use tokio::io::AsyncWriteExt as _;

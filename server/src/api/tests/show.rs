@@ -1,14 +1,12 @@
 //! Short texts for calls and their outcomes, so that a test can be a table.
 
 use super::Server;
-use crate::proto::{
-    etcdserverpb::{
-        CompactionRequest, DeleteRangeRequest, HashKvRequest, PutRequest, RangeRequest, RangeResponse,
-        ResponseHeader, TxnRequest, TxnResponse, kv_client::KvClient, maintenance_client::MaintenanceClient,
-        response_op::Response,
-    },
-    mvccpb::KeyValue,
+use crate::proto::etcdserverpb::{
+    CompactionRequest, DeleteRangeRequest, HashKvRequest, PutRequest, RangeRequest, RangeResponse,
+    ResponseHeader, TxnRequest, TxnResponse, kv_client::KvClient, maintenance_client::MaintenanceClient,
+    response_op::Response,
 };
+use crate::proto::mvccpb::KeyValue;
 use tonic::{Status, transport::Channel};
 
 #[derive(Clone, Debug)]

@@ -1,18 +1,13 @@
 //! The Watch service through the generated client.
 
 use super::Server;
-use crate::{
-    api::Limits,
-    proto::{
-        etcdserverpb::{
-            CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, WatchCancelRequest,
-            WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse, kv_client::KvClient,
-            request_op, watch_client::WatchClient, watch_create_request::FilterType,
-            watch_request::RequestUnion,
-        },
-        mvccpb::Event,
-    },
+use crate::api::Limits;
+use crate::proto::etcdserverpb::{
+    CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, WatchCancelRequest,
+    WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse, kv_client::KvClient, request_op,
+    watch_client::WatchClient, watch_create_request::FilterType, watch_request::RequestUnion,
 };
+use crate::proto::mvccpb::Event;
 use bytes::Bytes;
 use std::time::Duration;
 use tokio::sync::mpsc;

@@ -1,14 +1,11 @@
 //! Tests watches in a cluster.
 
 use super::{Cluster, PATIENCE, put_surely, runtime};
-use crate::{
-    api::{Api, Limits, streams::End, watch::Session},
-    backend::Backend as _,
-    node::Node,
-    proto::etcdserverpb::{
-        PutRequest, WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
-    },
+use crate::api::{Api, Limits, streams::End, watch::Session};
+use crate::proto::etcdserverpb::{
+    PutRequest, WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
 };
+use crate::{backend::Backend as _, node::Node};
 use futures_util::{StreamExt as _, stream};
 use std::sync::Arc;
 

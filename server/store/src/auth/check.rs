@@ -1,13 +1,9 @@
 //! Checks permissions.
 
 use super::{AuthStore, ROOT, range};
-use crate::{
-    error::ApiError,
-    proto::{
-        etcdserverpb::{Compare, PutRequest, RangeRequest, RequestOp, TxnRequest, request_op},
-        internal::command::Request,
-    },
-};
+use crate::error::ApiError;
+use crate::proto::etcdserverpb::{Compare, PutRequest, RangeRequest, RequestOp, TxnRequest, request_op};
+use crate::proto::internal::command::Request;
 
 /// The identity on whose behalf a command or read is carried out.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,13 +1,9 @@
 //! Users and roles, and their changes.
 
 use super::range;
-use crate::{
-    error::ApiError,
-    proto::{
-        etcdserverpb::Permission,
-        internal::{AuthChange, AuthState, RoleRecord, UserRecord, auth_change::Change},
-    },
-};
+use crate::error::ApiError;
+use crate::proto::etcdserverpb::Permission;
+use crate::proto::internal::{AuthChange, AuthState, RoleRecord, UserRecord, auth_change::Change};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,19 +1,10 @@
 //! Estimates the response to a write before the write is proposed, while a refusal still has no effect.
 
-use super::{
-    Store,
-    answer::{pair_bytes, pairs_bytes},
-    key_range::KeyRange,
-    range::check_range,
-};
-use crate::{
-    error::ApiError,
-    pool::Claim,
-    proto::{
-        etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest, request_op},
-        internal::command::Request,
-    },
-};
+use super::answer::{pair_bytes, pairs_bytes};
+use super::{Store, key_range::KeyRange, range::check_range};
+use crate::proto::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest, request_op};
+use crate::proto::internal::command::Request;
+use crate::{error::ApiError, pool::Claim};
 use bytes::Bytes;
 use std::borrow::Cow;
 

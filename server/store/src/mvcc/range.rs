@@ -1,20 +1,10 @@
 //! Reads.
 
-use super::{
-    Store,
-    answer::{Answer, Pair},
-    key_range::KeyRange,
-    version::Version,
-    write::header,
-};
-use crate::{
-    error::ApiError,
-    pool::Progress,
-    proto::etcdserverpb::{
-        RangeRequest, RangeResponse,
-        range_request::{SortOrder, SortTarget},
-    },
-};
+use super::answer::{Answer, Pair};
+use super::{Store, key_range::KeyRange, version::Version, write::header};
+use crate::proto::etcdserverpb::range_request::{SortOrder, SortTarget};
+use crate::proto::etcdserverpb::{RangeRequest, RangeResponse};
+use crate::{error::ApiError, pool::Progress};
 
 impl Store {
     /// Reads keys at the newest revision, or at an older one (a negative revision means the newest).

@@ -5,21 +5,14 @@
 //! that could fail is checked. Finally the path is executed; this cannot fail, and each operation sees the writes
 //! before it.
 
-use super::{
-    Store,
-    answer::Answer,
-    key_range::KeyRange,
-    range::{Order, check_range},
-    write::{LeaseExists, Write, check_delete, check_put, header},
+use super::range::{Order, check_range};
+use super::write::{LeaseExists, Write, check_delete, check_put, header};
+use super::{Store, answer::Answer, key_range::KeyRange};
+use crate::proto::etcdserverpb::{
+    DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, ResponseHeader, ResponseOp, TxnRequest,
+    TxnResponse, request_op::Request, response_op::Response,
 };
-use crate::{
-    error::ApiError,
-    pool::Progress,
-    proto::etcdserverpb::{
-        DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, ResponseHeader, ResponseOp, TxnRequest,
-        TxnResponse, request_op::Request, response_op::Response,
-    },
-};
+use crate::{error::ApiError, pool::Progress};
 
 /// Whether the transaction has no write operation in any branch.
 pub fn is_read_only(request: &TxnRequest) -> bool {

@@ -1,23 +1,16 @@
 //! Writes: the creation of a revision, and the requests that create one each.
 
+use super::answer::{Answer, Pair};
+use super::log::{Delta, Keys, Sum};
 use super::{
-    Key, Revision, Store,
-    answer::{Answer, Pair},
-    history::KeyHistory,
-    key_range::KeyRange,
-    log::{Delta, Keys, Sum},
-    range::Order,
-    store::Moved,
+    Key, Revision, Store, history::KeyHistory, key_range::KeyRange, range::Order, store::Moved,
     version::Version,
 };
-use crate::{
-    error::ApiError,
-    pool::Progress,
-    proto::etcdserverpb::{
-        DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
-        ResponseHeader,
-    },
+use crate::proto::etcdserverpb::{
+    DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
+    ResponseHeader,
 };
+use crate::{error::ApiError, pool::Progress};
 
 pub type LeaseExists<'a> = &'a dyn Fn(i64) -> bool;
 

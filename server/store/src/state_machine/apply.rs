@@ -1,26 +1,17 @@
 //! Applies the log's entries one by one, in order.
 
-use crate::{
-    alarm::Alarms,
-    auth::{self, AuthStore, Principal},
-    cluster::Roster,
-    error::ApiError,
-    lease::{Change, Leases},
-    mvcc::{Scrub, Store},
-    proto::{
-        etcdserverpb::{
-            AlarmResponse, CompactionResponse, DeleteRangeResponse, DowngradeRequest, LeaseGrantResponse,
-            LeaseRevokeResponse, PutResponse, ResponseHeader, TxnResponse,
-            downgrade_request::DowngradeAction,
-        },
-        internal::{Command, command::Request},
-        mvccpb::Event,
-    },
+use crate::auth::{self, AuthStore, Principal};
+use crate::lease::{Change, Leases};
+use crate::mvcc::{Scrub, Store};
+use crate::proto::etcdserverpb::{
+    AlarmResponse, CompactionResponse, DeleteRangeResponse, DowngradeRequest, LeaseGrantResponse,
+    LeaseRevokeResponse, PutResponse, ResponseHeader, TxnResponse, downgrade_request::DowngradeAction,
 };
-use raft::{
-    rare,
-    types::{LogIndex, NodeId},
-};
+use crate::proto::internal::{Command, command::Request};
+use crate::proto::mvccpb::Event;
+use crate::{alarm::Alarms, cluster::Roster, error::ApiError};
+use raft::rare;
+use raft::types::{LogIndex, NodeId};
 
 /// The outcome of a command. An error guarantees that nothing was written, except for
 /// [`ApiError::RESPONSE_DROPPED`].

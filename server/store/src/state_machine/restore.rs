@@ -1,20 +1,10 @@
 //! Restores the state from the chunks of an image.
 
-use super::{
-    StateMachine,
-    image::{KIND_END, KIND_HEAD, KIND_RECORDS, MAGIC, VERSION, lacks_pieces},
-};
-use crate::{
-    alarm::Alarms,
-    auth::AuthStore,
-    cluster::Roster,
-    lease::Leases,
-    mvcc::{
-        Builder, Damage, Moved, Store, Totals,
-        codec::{Malformed, Reader},
-    },
-    proto::internal::ClusterState,
-};
+use super::StateMachine;
+use super::image::{KIND_END, KIND_HEAD, KIND_RECORDS, MAGIC, VERSION, lacks_pieces};
+use crate::mvcc::codec::{Malformed, Reader};
+use crate::mvcc::{Builder, Damage, Moved, Store, Totals};
+use crate::{alarm::Alarms, auth::AuthStore, cluster::Roster, lease::Leases, proto::internal::ClusterState};
 use prost::Message as _;
 use raft::types::LogIndex;
 

@@ -6,20 +6,13 @@
 //!
 //! Proof: how often and how long the process was seen stopped. Undone when it runs again.
 
-use super::{
-    Family,
-    injection::{Active, FaultError, NodeFault, Scene, Started, Undoing},
-    repeat::Repeating,
-};
+use super::injection::{Active, FaultError, NodeFault, Scene, Started, Undoing};
+use super::{Family, repeat::Repeating};
 use crate::{ClusterError, NodeIndex, ProcessState, testbed::Testbed};
 use serde_json::json;
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
-    time::{Duration, Instant},
-};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 /// How long the process is stopped and runs in each cycle.

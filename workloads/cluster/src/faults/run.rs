@@ -1,31 +1,20 @@
 //! Executes a plan.
 
+use super::injection::{FaultError, Held};
 use super::{
     Family, Fault, FaultRecord, Plan, Planned, Reach, Result as FaultResult, Summary, begin,
-    data::DataFolders,
-    injection::{FaultError, Held},
-    rename,
+    data::DataFolders, rename,
 };
-use crate::{
-    Link, Probe, ProcessState,
-    task::erased,
-    testbed::{Need, Testbed, lock},
-};
+use crate::testbed::{Need, Testbed, lock};
+use crate::{Link, Probe, ProcessState, task::erased};
 use checker::history::event::What;
 use checker::sort::SharedSort;
-use std::{
-    collections::BTreeMap,
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicUsize, Ordering},
-    },
-    time::Duration,
-};
-use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore, watch},
-    task::JoinSet,
-    time::{Instant, sleep, sleep_until},
-};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::{collections::BTreeMap, time::Duration};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until};
 
 /// Receives the nemesis's events in the order in which they happen, like the recorder's `append`.
 pub type Sink = Arc<dyn Fn(What) + Send + Sync>;

@@ -1,33 +1,21 @@
 //! The proxies of a `local` cluster.
 
 use super::owner::owner;
+use crate::probe::{ACCEPT_RETRY, Responder};
 use crate::{
-    Block, ClusterError, Hindrance, Link, NodeIndex, Probe,
-    address::Address,
-    place::Place,
-    probe::{ACCEPT_RETRY, Responder},
-    task::erased,
+    Block, ClusterError, Hindrance, Link, NodeIndex, Probe, address::Address, place::Place, task::erased,
     testbed::Hosts,
 };
 use async_trait::async_trait;
 use held_port::HeldPort;
-use std::{
-    collections::BTreeMap,
-    io,
-    net::{Ipv4Addr, SocketAddr, SocketAddrV4},
-    process::Command,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::{
-        TcpListener, TcpSocket, TcpStream,
-        tcp::{OwnedReadHalf, OwnedWriteHalf},
-    },
-    process::Child,
-    sync::watch,
-    task::{JoinSet, spawn_blocking},
-};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::{collections::BTreeMap, io, process::Command};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::{process::Child, sync::watch};
 
 const ANY_PORT: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
 

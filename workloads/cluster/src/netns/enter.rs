@@ -8,27 +8,17 @@
 
 use super::Why;
 use crate::disk::Throttle;
-use nix::{
-    errno::Errno,
-    mount::{MsFlags, mount},
-    sched::{CloneFlags, unshare},
-    sys::{
-        prctl::set_pdeathsig,
-        signal::{SigSet, Signal, kill},
-        signalfd::SignalFd,
-        wait::{WaitPidFlag, WaitStatus, waitpid},
-    },
-    unistd::{Pid, getegid, geteuid},
-};
-use std::{
-    env,
-    ffi::OsString,
-    fmt, fs,
-    io::{self, Write},
-    os::unix::process::CommandExt,
-    path::{Path, PathBuf},
-    process::{Child, Command, Stdio, exit},
-};
+use nix::errno::Errno;
+use nix::mount::{MsFlags, mount};
+use nix::sched::{CloneFlags, unshare};
+use nix::sys::signal::{SigSet, Signal, kill};
+use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
+use nix::sys::{prctl::set_pdeathsig, signalfd::SignalFd};
+use nix::unistd::{Pid, getegid, geteuid};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio, exit};
+use std::{env, ffi::OsString, fmt, fs, os::unix::process::CommandExt};
 
 /// Environment variable with the role of a process: `init:PID` for process 1 of a new pid namespace, whose parent is
 /// PID outside; `inside:NETNS` for the harness in network namespace NETNS.

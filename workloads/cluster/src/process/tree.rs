@@ -2,21 +2,13 @@
 //! such as PostgreSQL give each connection a process with a group of its own.
 
 use super::watchdog;
-use nix::{
-    errno::Errno,
-    sys::{
-        signal::{Signal, kill, killpg},
-        wait::{Id, WaitPidFlag, WaitStatus, waitid},
-    },
-    unistd::Pid,
-};
-use std::{
-    collections::BTreeSet,
-    fs, io,
-    process::{Command, ExitStatus},
-    sync::atomic::{AtomicU64, Ordering::Relaxed},
-    time::{Duration, Instant},
-};
+use nix::sys::signal::{Signal, kill, killpg};
+use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
+use nix::{errno::Errno, unistd::Pid};
+use std::process::{Command, ExitStatus};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::{Duration, Instant};
+use std::{collections::BTreeSet, fs, io};
 use tokio::{process::Child, time::sleep};
 
 /// Time limit for a signal to take effect.

@@ -1,26 +1,17 @@
 //! Where the nodes run: their processes, disks and links.
 
 use super::{Launch, Script, Traffic};
+use crate::disk::Disk;
+use crate::disk::work::{OnDisk, Work};
 use crate::{
-    ClusterError, Crash, Disturbed, Ended, Hindrance, Link, MemoryLimit, Node, NodeIndex, Probe,
-    ProcessState,
-    disk::{
-        Disk,
-        work::{OnDisk, Work},
-    },
+    ClusterError, Crash, Disturbed, Ended, Hindrance, Link, MemoryLimit, Node, NodeIndex, Probe, ProcessState,
 };
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::{
-    collections::BTreeMap,
-    fmt::Debug,
-    fs, io,
-    net::{IpAddr, SocketAddr},
-    path::{Path, PathBuf},
-    process::Command,
-    time::Duration,
-};
+use std::net::{IpAddr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::{collections::BTreeMap, fmt::Debug, fs, io, process::Command, time::Duration};
 use tokio::{net::TcpStream, process::Child, time::timeout};
 
 /// Time after which a port that neither accepts nor refuses a connection counts as silent.

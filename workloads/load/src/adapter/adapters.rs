@@ -1,32 +1,21 @@
 //! The adapters of a running store, as the target of one load after the other.
 
-use super::{
-    limit::{self, Waits},
-    lin_kv::{self, LinKv},
-    lines::{Generator, Lines, Ongoing},
-    message::NOT_SUPPORTED,
-    nodes::{ADAPTER_SUFFIX, Nodes, Requests},
-};
+use super::limit::{self, Waits};
+use super::lin_kv::{self, LinKv};
+use super::lines::{Generator, Lines, Ongoing};
+use super::message::NOT_SUPPORTED;
+use super::nodes::{ADAPTER_SUFFIX, Nodes, Requests};
+use crate::drive::{Plan, run_workers};
+use crate::mix::{Action, Workload};
+use crate::source::{KeySpace, Source};
 use crate::{
-    drive::{Plan, run_workers},
-    http2::Failure,
-    interval::Interval,
-    mix::{Action, Workload},
-    part::Part,
-    resources::FindProcess,
-    source::{KeySpace, Source},
-    summary::BenchResults,
+    http2::Failure, interval::Interval, part::Part, resources::FindProcess, summary::BenchResults,
     trace::Tracer,
 };
-use std::{
-    fmt,
-    sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicBool, AtomicU64, Ordering},
-    },
-    thread,
-    time::{Duration, Instant},
-};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+use std::{fmt, thread};
 
 /// Clients for each node that write the initial keys and read the final values. A simple adapter serves few at a time.
 const SWEEP_CLIENTS: usize = 8;

@@ -1,29 +1,19 @@
 //! The transport for adapters: lines of JSON on the pipes of each node.
 
-use super::{
-    calls::{Call, Calls, Stray},
-    limit::Waits,
-    lin_kv::{LinKv, Request},
-    message::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, Reply, push_number},
-    nodes::{Nodes, Pipes, Requests},
-};
-use crate::{
-    http2::{Answer, Failure},
-    source::Token,
-    trace::{Act, Tracer, complete},
-    transport::{Ledger, RunMax, Transport},
-};
-use nix::{
-    poll::{PollFd, PollFlags, ppoll},
-    sys::time::TimeSpec,
-};
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
-    time::Duration,
-};
+use super::calls::{Call, Calls, Stray};
+use super::limit::Waits;
+use super::lin_kv::{LinKv, Request};
+use super::message::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, Reply, push_number};
+use super::nodes::{Nodes, Pipes, Requests};
+use crate::http2::{Answer, Failure};
+use crate::source::Token;
+use crate::trace::{Act, Tracer, complete};
+use crate::transport::{Ledger, RunMax, Transport};
+use nix::poll::{PollFd, PollFlags, ppoll};
+use nix::sys::time::TimeSpec;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 /// A node gets no new operation while this many bytes wait for room in its pipe. Operations wait in the backlog then.
 const BUFFERED_BYTES_MAX: usize = 64 << 10;

@@ -2,22 +2,14 @@
 
 use super::{Adapters, Nodes, Pipes};
 use crate::{Interval, Load, Plan, Size, Trace, Workload};
-use checker::{
-    History, Verdict,
-    history::{event::Header, recorder::Recorder},
-};
+use checker::history::{event::Header, recorder::Recorder};
+use checker::{History, Verdict};
 use serde_json::{Value, json};
-use std::{
-    collections::BTreeMap,
-    io::{BufRead, BufReader, Read, Write},
-    os::{
-        fd::{AsFd, BorrowedFd},
-        unix::net::UnixStream,
-    },
-    sync::{Arc, Mutex, atomic::AtomicBool},
-    thread,
-    time::Duration,
-};
+use std::io::{BufRead, BufReader, Read, Write};
+use std::os::fd::{AsFd, BorrowedFd};
+use std::os::unix::net::UnixStream;
+use std::sync::{Arc, Mutex, atomic::AtomicBool};
+use std::{collections::BTreeMap, thread, time::Duration};
 
 /// Returns the bodies that answer a request; `None` ends the node's process.
 type Handler = dyn FnMut(&Value) -> Option<Vec<Value>> + Send;

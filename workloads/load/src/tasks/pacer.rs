@@ -1,23 +1,13 @@
 //! Starts calls at their due times, and measures them.
 
-use crate::{
-    drive::{Load, Plan},
-    http2::{Answer, Failure},
-    interval::Interval,
-    schedule::Schedule,
-    source::Token,
-};
+use crate::drive::{Load, Plan};
+use crate::http2::{Answer, Failure};
+use crate::{interval::Interval, schedule::Schedule, source::Token};
 use nix::time::{ClockId, clock_gettime};
-use std::{
-    collections::VecDeque,
-    future::Future,
-    pin::Pin,
-    sync::{
-        Arc, OnceLock,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::{Duration, Instant},
-};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+use std::{collections::VecDeque, future::Future, pin::Pin};
 use tokio::task::JoinSet;
 
 /// Interval between checks for due operations.

@@ -1,25 +1,19 @@
 //! The arguments of `assay bench`, and their validation.
 
 use crate::cli::given::Given;
-use crate::{
-    cli::{
-        ClusterArg, Failure, Format, access::AccessArgs, compare::share, remote::RemoteArgs,
-        run::ProgramArgs, stores::StoreArg, workers::WorkerArgs,
-    },
-    load::{
-        Adapters, Arrivals, Bench, Client, Distribution, Kind, Load, Mix, Plan, Shape, Size, Slo, Watching,
-        Workload,
-    },
+use crate::cli::{
+    ClusterArg, Failure, Format, access::AccessArgs, compare::share, remote::RemoteArgs, run::ProgramArgs,
+    stores::StoreArg, workers::WorkerArgs,
 };
-use clap::{
-    ValueEnum,
-    builder::{StringValueParser, TypedValueParser},
+use crate::load::{
+    Adapters, Arrivals, Bench, Client, Distribution, Kind, Load, Mix, Plan, Shape, Size, Slo, Watching,
+    Workload,
 };
+use clap::ValueEnum;
+use clap::builder::{StringValueParser, TypedValueParser};
 use harness::duration;
-use std::{
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 const STORE: &str = "The store: assay (the default), etcd, or a ready store of `assay list`. Other builds are \
                      assay:PROGRAM and etcd:FOLDER";

@@ -1,19 +1,14 @@
 //! One measurement, from the start of the store to its verdict and its files.
 
-use super::{
-    job::{BenchJob, JUDGED_AS, Route},
-    session::Session,
-    setup::Setup,
+use super::job::{BenchJob, JUDGED_AS, Route};
+use super::{session::Session, setup::Setup};
+use crate::cli::Failure;
+use crate::load::{self, BenchResults, Checked, Slo};
+use crate::report::{
+    self, Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, JudgedBench, OBJECTIVE,
+    Results, WorkloadResult,
 };
-use crate::{
-    cli::Failure,
-    load::{self, BenchResults, Checked, Slo},
-    report::{
-        self, Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, JudgedBench, OBJECTIVE,
-        Results, WorkloadResult,
-    },
-    runner::{Evidence, Started},
-};
+use crate::runner::{Evidence, Started};
 use checker::History;
 use cluster::task::WaitFor;
 use std::{fs, io, path::Path, sync::Arc};

@@ -1,29 +1,16 @@
 //! State shared by all measurements of one command, and how their load reaches the store.
 
-use super::{
-    args::BenchArgs,
-    job::{Generator, Route},
-    setup::Setup,
-};
-use crate::{
-    bench,
-    cli::{Failure, out},
-    load::{BenchResults, Endpoint, Load, Machine, Row, Workload},
-    report::{self, BenchMetrics, Dashboard},
-    runner::{Started, Stop},
-    workers::Team,
-};
+use super::job::{Generator, Route};
+use super::{args::BenchArgs, setup::Setup};
+use crate::cli::{Failure, out};
+use crate::load::{BenchResults, Endpoint, Load, Machine, Row, Workload};
+use crate::report::{self, BenchMetrics, Dashboard};
+use crate::runner::{Started, Stop};
+use crate::{bench, workers::Team};
 use cluster::task::WaitFor;
-use std::{
-    collections::BTreeMap,
-    io::Write,
-    path::PathBuf,
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::SystemTime,
-};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::{collections::BTreeMap, io::Write, path::PathBuf, time::SystemTime};
 
 const TUNNEL: &str = "this machine reaches the nodes only through a tunnel, which is in every figure; generate the load near \
                       them with --on";

@@ -1,24 +1,16 @@
 //! Turns the flags of `assay bench` into the stores of runs.
 
 use super::{args::BenchArgs, protocol::has_containers};
-use crate::{
-    bench::access,
-    cli::{
-        ClusterArg, Failure,
-        access::greet,
-        run::{self, EtcdApi, ProgramArgs, SharedFlags, StoreUnderTest},
-    },
-    cluster::{Ability, Kind, System, etcd_dir, faults::Fault, remote::Site, testbed::Need},
-    load::{self, Endpoint},
-    runner::{Deployment, Member, Recorded, RunSpec, Started, Stop, Store},
-};
+use crate::bench::access;
+use crate::cli::run::{self, EtcdApi, ProgramArgs, SharedFlags, StoreUnderTest};
+use crate::cli::{ClusterArg, Failure, access::greet};
+use crate::cluster::{Ability, Kind, System, etcd_dir, faults::Fault, remote::Site, testbed::Need};
+use crate::load::{self, Endpoint};
+use crate::runner::{Deployment, Member, Recorded, RunSpec, Started, Stop, Store};
 use cluster::task::WaitFor;
 use program::{Conditions, Placement, WorkloadName};
-use std::{
-    collections::BTreeMap,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::path::{Path, PathBuf};
+use std::{collections::BTreeMap, sync::Arc};
 
 /// Workloads of etcd's API that share one phase, and allow every fault. A benchmark sends none of their operations.
 const ONE_PHASE: &str = "register,set";

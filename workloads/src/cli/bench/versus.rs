@@ -1,15 +1,9 @@
 //! Compares two systems in alternating runs.
 
 use super::{session::Session, setup::Setup};
-use crate::{
-    cli::{
-        Failure, Format,
-        compare::{self, Compared, Gate},
-        print,
-    },
-    load::statistics::Run,
-    report::Conclusion,
-};
+use crate::cli::compare::{self, Compared, Gate};
+use crate::cli::{Failure, Format, print};
+use crate::{load::statistics::Run, report::Conclusion};
 
 impl Session<'_> {
     fn versus_command(&self, other: &str) -> String {

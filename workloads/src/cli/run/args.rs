@@ -1,33 +1,21 @@
 //! The arguments of `assay run`, and their validation.
 
-use super::{
-    baseline,
-    counts::{self, Concurrency, Nodes},
-    maelstrom::MaelstromArgs,
-    program_args::ProgramArgs,
-    statefulset::StatefulSetArgs,
+use super::counts::{self, Concurrency, Nodes};
+use super::{baseline, maelstrom::MaelstromArgs, program_args::ProgramArgs, statefulset::StatefulSetArgs};
+use crate::cli::{
+    ClusterArg, Failure, Format, access::AccessArgs, remote::RemoteArgs, settings::Settings,
+    workers::WorkerArgs,
 };
+use crate::cluster::{SERVER_ARGV0, Spec, System, compose, etcd_dir};
+use crate::runner::{Deployment, RATE_PER_S};
 use crate::{
-    cli::given::Given,
-    cli::{
-        ClusterArg, Failure, Format, access::AccessArgs, remote::RemoteArgs, settings::Settings,
-        workers::WorkerArgs,
-    },
-    cluster::{SERVER_ARGV0, Spec, System, compose, etcd_dir},
-    generator::Rate,
-    report,
-    runner::{Deployment, RATE_PER_S},
-    scenario::Scenario,
-    virtual_time::StopAt,
+    cli::given::Given, generator::Rate, report, scenario::Scenario, virtual_time::StopAt,
     workload::TxnRevisions,
 };
 use clap::ValueEnum;
 use harness::duration;
-use std::{
-    io::{self, IsTerminal},
-    path::PathBuf,
-    time::Duration,
-};
+use std::io::{self, IsTerminal};
+use std::{path::PathBuf, time::Duration};
 
 /// In bytes. A transaction of 128 padded puts stays below etcd's limit of 1.5 MiB for a request.
 const PADDING_MAX: i64 = 10_000;

@@ -1,23 +1,14 @@
 //! The flags of `assay run` as they apply to stores with etcd's API.
 
-use super::{
-    RunArgs,
-    args::TxnRewritesArg,
-    space::choice,
-    store::{Draft, Properties, Scope, StoreUnderTest},
-};
-use crate::{
-    cli::{Failure, containers, out},
-    cluster::{
-        Ability, Delays, Kind, Lack, System, Tuning, compose, etcd,
-        faults::{Fault, FaultSet, UnknownFault},
-        testbed::Need,
-    },
-    runner::{Deployment, EtcdStore, Store},
-    scenario::{WorkloadName, phases},
-    search::{Space, Workload},
-    workload::TxnRevisions,
-};
+use super::store::{Draft, Properties, Scope, StoreUnderTest};
+use super::{RunArgs, args::TxnRewritesArg, space::choice};
+use crate::cli::{Failure, containers, out};
+use crate::cluster::faults::{Fault, FaultSet, UnknownFault};
+use crate::cluster::{Ability, Delays, Kind, Lack, System, Tuning, compose, etcd, testbed::Need};
+use crate::runner::{Deployment, EtcdStore, Store};
+use crate::scenario::{WorkloadName, phases};
+use crate::search::{Space, Workload};
+use crate::workload::TxnRevisions;
 use std::{path::Path, sync::Arc};
 
 /// The cheapest cost that etcd accepts. Otherwise each change of a password would hold up all writes for tens of

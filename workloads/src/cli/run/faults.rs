@@ -1,14 +1,9 @@
 //! The faults of a run: those that its flags name, as far as the store can have them.
 
 use super::{RunArgs, store::StoreUnderTest};
-use crate::{
-    cli::{ClusterArg, Failure},
-    cluster::{
-        Lack,
-        faults::{Fault, FaultSet, Trigger},
-        testbed::Need,
-    },
-};
+use crate::cli::{ClusterArg, Failure};
+use crate::cluster::faults::{Fault, FaultSet, Trigger};
+use crate::cluster::{Lack, testbed::Need};
 use std::collections::BTreeMap;
 
 impl RunArgs {

@@ -2,14 +2,10 @@
 
 mod latency;
 
-use crate::{
-    catalogue::Entry,
-    cli::{
-        Failure, level,
-        stores::{self, StoreArg},
-        user_model::{self, model, refused},
-    },
-};
+use crate::catalogue::Entry;
+use crate::cli::stores::{self, StoreArg};
+use crate::cli::user_model::{self, model, refused};
+use crate::cli::{Failure, level};
 use latency::Latencies;
 use program::{Chosen, Conditions, Mix, Model, Program, Source, Subject, SystemFile, Tables};
 use std::path::{Path, PathBuf};

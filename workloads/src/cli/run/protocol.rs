@@ -1,22 +1,13 @@
 //! The runs of programs, and of stores behind adapters.
 
-use super::{
-    Profile, RunArgs,
-    space::choice,
-    statefulset,
-    store::{Draft, Properties, Scope, StoreUnderTest},
-};
-use crate::{
-    cli::{Failure, user_model::refused},
-    cluster::{
-        Delays, Kind, Lack,
-        faults::{Fault, FaultSet, UnknownFault},
-        netns,
-    },
-    report::Results,
-    runner::{ProtocolStore, Store},
-    search::{Space, Workload, promise},
-};
+use super::store::{Draft, Properties, Scope, StoreUnderTest};
+use super::{Profile, RunArgs, space::choice, statefulset};
+use crate::cli::{Failure, user_model::refused};
+use crate::cluster::faults::{Fault, FaultSet, UnknownFault};
+use crate::cluster::{Delays, Kind, Lack, netns};
+use crate::report::Results;
+use crate::runner::{ProtocolStore, Store};
+use crate::search::{Space, Workload, promise};
 use harness::duration;
 use program::{Chosen, Mix, Source, Subject, WorkloadName};
 use std::{sync::Arc, time::Duration};

@@ -1,26 +1,13 @@
 //! The profiles `regression` and `soak`: several consecutive runs.
 
-use crate::{
-    cli::{
-        Failure, Format, colour, interrupt, log, out, print, print_json,
-        run::{
-            self, Profile, RunArgs, Setting,
-            open::fresh_number,
-            repeat,
-            typed::{self, OF_COORDINATOR, without},
-        },
-    },
-    report::Conclusion,
-    runner::Stop,
-    scenario::Scenario,
-    series::Series,
-    trial::{Order, Pool},
-    workers::{self, Crew, Site},
-};
-use std::{
-    path::PathBuf,
-    time::{Duration, Instant},
-};
+use crate::cli::run::typed::{self, OF_COORDINATOR, without};
+use crate::cli::run::{self, Profile, RunArgs, Setting, open::fresh_number, repeat};
+use crate::cli::{Failure, Format, colour, interrupt, log, out, print, print_json};
+use crate::trial::{Order, Pool};
+use crate::workers::{self, Crew, Site};
+use crate::{report::Conclusion, runner::Stop, scenario::Scenario, series::Series};
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
 
 /// Duration of one run of a soak: long enough for a dozen faults, and short enough for small histories.
 const ROUND: Duration = Duration::from_secs(120);

@@ -1,18 +1,11 @@
 //! Turns the flags and the store of a search into the choices of its rounds.
 
-use super::{
-    RunArgs,
-    store::{Properties, StoreUnderTest},
-};
-use crate::{
-    cli::Failure,
-    cluster::{
-        faults::{Effect, Family, Fault, FaultSet},
-        testbed::Need,
-    },
-    search::{Space, promise},
-    trial::Width,
-};
+use super::RunArgs;
+use super::store::{Properties, StoreUnderTest};
+use crate::cluster::faults::{Effect, Family, Fault, FaultSet};
+use crate::cluster::testbed::Need;
+use crate::search::{Space, promise};
+use crate::{cli::Failure, trial::Width};
 use harness::duration;
 use std::time::Duration;
 

@@ -1,13 +1,9 @@
 //! The flags of `assay run` for the pods of a StatefulSet that exists.
 
-use crate::{
-    cli::{Failure, print},
-    cluster::{
-        ClusterError,
-        faults::{Fault, FaultSet},
-        kubernetes::{Choice, StatefulSet},
-    },
-};
+use crate::cli::{Failure, print};
+use crate::cluster::ClusterError;
+use crate::cluster::faults::{Fault, FaultSet};
+use crate::cluster::kubernetes::{Choice, StatefulSet};
 use cluster::task::WaitFor;
 use program::{Chosen, Subject};
 use std::path::Path;

@@ -1,17 +1,10 @@
 //! The decisions of a command that depend on the kind of its store.
 
 use super::RunArgs;
-use crate::{
-    cli::Failure,
-    cluster::{
-        Delays, Lack,
-        faults::{Fault, FaultSet, UnknownFault},
-    },
-    report::{Results, Tolerance},
-    runner::Store,
-    scenario::WorkloadName,
-    search::Space,
-};
+use crate::cluster::faults::{Fault, FaultSet, UnknownFault};
+use crate::cluster::{Delays, Lack};
+use crate::report::{Results, Tolerance};
+use crate::{cli::Failure, runner::Store, scenario::WorkloadName, search::Space};
 use program::SystemFile;
 use std::{any::Any, collections::BTreeSet, sync::Arc, time::Duration};
 

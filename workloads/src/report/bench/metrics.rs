@@ -1,18 +1,12 @@
 //! Live metrics of a benchmark in Prometheus' text format.
 
 use crate::load::Row;
-use std::{
-    collections::BTreeMap,
-    fmt::Write as _,
-    io::{self, Read, Write},
-    net::{SocketAddr, TcpListener, TcpStream},
-    sync::{
-        Arc, Mutex, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
-    thread::{self, JoinHandle},
-    time::Duration,
-};
+use std::io::{self, Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::{self, JoinHandle};
+use std::{collections::BTreeMap, fmt::Write as _, time::Duration};
 
 /// Timeout for reading a scraper's request, and for writing the response.
 const SCRAPE_LIMIT: Duration = Duration::from_secs(2);

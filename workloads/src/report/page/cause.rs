@@ -1,15 +1,11 @@
 //! Selects what happened around the operations of a witness: faults, changes of the leader, log lines and messages.
 
-use super::{
-    super::{
-        progress::{describe, plain},
-        results::{Anomaly, Results},
-        time,
-    },
-    budget::cut,
-    logs::{Lines, shown},
-    roles::{Roles, elections},
-};
+use super::super::progress::{describe, plain};
+use super::super::results::{Anomaly, Results};
+use super::super::time;
+use super::budget::cut;
+use super::logs::{Lines, shown};
+use super::roles::{Roles, elections};
 use checker::{History, history::Operation, render, sort::SharedSort};
 use program::{Fate, Journaled};
 use serde_json::Value;

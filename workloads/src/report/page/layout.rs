@@ -1,18 +1,11 @@
 //! Layout of the page: the verdict and its reasons, the evidence, the timeline, and then the details.
 
-use super::{
-    super::{
-        folder, junit,
-        results::{self, Results},
-        series::Series,
-        summary::{self, percent},
-    },
-    data::{Data, Histories},
-    evidence::anomalies,
-    roles::roles,
-    stack::stack,
-    tables::{faults, mark, nodes, workloads},
-};
+use super::super::results::{self, Results};
+use super::super::summary::{self, percent};
+use super::super::{folder, junit, series::Series};
+use super::data::{Data, Histories};
+use super::tables::{faults, mark, nodes, workloads};
+use super::{evidence::anomalies, roles::roles, stack::stack};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use std::path::Path;
 

@@ -1,15 +1,9 @@
 //! Tables of workloads, checks, faults and nodes.
 
-use super::{
-    super::{
-        progress::describe,
-        proof::proof_text,
-        results::{Check, Conclusion, Results, WorkloadResult},
-        summary::percent,
-    },
-    budget::{FAULTS_MAX, cut},
-    logs::tail,
-};
+use super::super::results::{Check, Conclusion, Results, WorkloadResult};
+use super::super::{progress::describe, proof::proof_text, summary::percent};
+use super::budget::{FAULTS_MAX, cut};
+use super::logs::tail;
 use maud::{Markup, html};
 use std::path::Path;
 

@@ -1,42 +1,23 @@
 //! A store with etcd's API while it serves.
 
-use super::{
-    Deployment, EtcdStore, Member,
-    load::EtcdLoad,
-    permissions::{self, Permissions},
-    remove_keys,
-    roles::observe_roles,
-    settle::{newest_revision, settle_with},
-    users::{PASSWORD, ROOT, Users},
-};
-use crate::{
-    cluster::{
-        Cluster, System,
-        faults::{Family, Fault},
-        testbed::Testbed,
-    },
-    recorder::Recorder,
-    report::Progress,
-    runner::{
-        Stop,
-        collected::{SharedCollected, lock},
-        crashes::members_stay_up,
-        kept::Kept,
-        spec::{Recorded, RunSpec},
-        store::{Running, Workload},
-    },
-    scenario::WorkloadName,
-    words::quote,
-    workload::{Scope, Setup, WatchPace},
-};
+use super::permissions::{self, Permissions};
+use super::settle::{newest_revision, settle_with};
+use super::users::{PASSWORD, ROOT, Users};
+use super::{Deployment, EtcdStore, Member, load::EtcdLoad, remove_keys, roles::observe_roles};
+use crate::cluster::faults::{Family, Fault};
+use crate::cluster::{Cluster, System, testbed::Testbed};
+use crate::runner::collected::{SharedCollected, lock};
+use crate::runner::spec::{Recorded, RunSpec};
+use crate::runner::store::{Running, Workload};
+use crate::runner::{Stop, crashes::members_stay_up, kept::Kept};
+use crate::workload::{Scope, Setup, WatchPace};
+use crate::{recorder::Recorder, report::Progress, scenario::WorkloadName, words::quote};
 use async_trait::async_trait;
 use checker::{Options, history::event::What, online::Check};
 use harness::{Clients, Driver, Flag, Job, Settings};
 use serde_json::{Value, json};
-use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 /// Timeout for a healed cluster until all members agree, and for each final read.
 const SETTLE_LIMIT: Duration = Duration::from_secs(30);

@@ -1,31 +1,23 @@
 //! A store with etcd's API before its start: its phases, its fault plans, and its known bugs.
 
 use super::{Deployment, Member, handover, running::RunningEtcd, settle::refusal, users::Users};
-use crate::{
-    cluster::{
-        Cluster, Spec, System, Tuning, etcd,
-        faults::{self, Plan, Planned},
-    },
-    report::{Conclusion, Doubt, DoubtKind, FaultResult, NodeResult, Progress, Results, WorkloadResult},
-    runner::{
-        Stop,
-        collected::{SharedCollected, lock},
-        spec::{Recorded, RunSpec},
-        store::{RATE_PER_S, Running, Store, Workload, weight},
-    },
-    scenario::{WorkloadName, phases},
-    workload::TxnRevisions,
+use crate::cluster::faults::{self, Plan, Planned};
+use crate::cluster::{Cluster, Spec, System, Tuning, etcd};
+use crate::report::{
+    Conclusion, Doubt, DoubtKind, FaultResult, NodeResult, Progress, Results, WorkloadResult,
 };
+use crate::runner::Stop;
+use crate::runner::collected::{SharedCollected, lock};
+use crate::runner::spec::{Recorded, RunSpec};
+use crate::runner::store::{RATE_PER_S, Running, Store, Workload, weight};
+use crate::scenario::{WorkloadName, phases};
+use crate::workload::TxnRevisions;
 use async_trait::async_trait;
 use checker::History;
 use harness::Flag;
 use program::Mix;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    path::Path,
-    sync::Arc,
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::{path::Path, sync::Arc, time::Duration};
 
 #[derive(Clone, Debug)]
 pub(crate) struct EtcdStore {

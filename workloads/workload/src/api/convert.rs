@@ -1,18 +1,11 @@
 //! Sends the requests of sessions, and converts the responses for the history.
 
-use crate::{
-    driver::{Client, DriverError, revision},
-    kv_convert::{compare, delete_request, key_range},
-};
+use crate::driver::{Client, DriverError, revision};
+use crate::kv_convert::{compare, delete_request, key_range};
 use checker::session::{Answer, Pair, Put, Range, Refusal, Request, ValueOrder};
-use proto::{
-    etcdserverpb::{
-        self as pb,
-        range_request::{SortOrder, SortTarget},
-        request_op, response_op,
-    },
-    mvccpb::KeyValue,
-};
+use proto::etcdserverpb::range_request::{SortOrder, SortTarget};
+use proto::etcdserverpb::{self as pb, request_op, response_op};
+use proto::mvccpb::KeyValue;
 
 /// TTL of leases in s. No session lasts that long.
 const TTL_S: i64 = 3_600;

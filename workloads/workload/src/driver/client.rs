@@ -1,27 +1,21 @@
 //! The calls of etcd's API that the workloads use.
 
+use super::padding::{Padding, Values};
 use super::{
-    access::Access,
-    clock::Clock,
-    connection::Connection,
-    error::DriverError,
-    padding::{Padding, Values},
-    range_stream::Streaming,
+    access::Access, clock::Clock, connection::Connection, error::DriverError, range_stream::Streaming,
     watch::Responses,
 };
 use bytes::Bytes;
 use http::{Uri, uri::PathAndQuery};
 use prost::Message;
-use proto::{
-    bytes_codec::BytesCodec,
-    etcdserverpb::{
-        AuthRoleAddRequest, AuthRoleAddResponse, AuthRoleGetRequest, AuthRoleGetResponse,
-        AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse, CompactionRequest,
-        CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, HashKvRequest, HashKvResponse,
-        LeaseGrantRequest, LeaseGrantResponse, LeaseRevokeRequest, LeaseRevokeResponse,
-        LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, PutRequest, PutResponse, RangeRequest,
-        RangeResponse, ResponseHeader, StatusRequest, StatusResponse, TxnRequest, TxnResponse, WatchRequest,
-    },
+use proto::bytes_codec::BytesCodec;
+use proto::etcdserverpb::{
+    AuthRoleAddRequest, AuthRoleAddResponse, AuthRoleGetRequest, AuthRoleGetResponse,
+    AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse, CompactionRequest, CompactionResponse,
+    DeleteRangeRequest, DeleteRangeResponse, HashKvRequest, HashKvResponse, LeaseGrantRequest,
+    LeaseGrantResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseTimeToLiveRequest,
+    LeaseTimeToLiveResponse, PutRequest, PutResponse, RangeRequest, RangeResponse, ResponseHeader,
+    StatusRequest, StatusResponse, TxnRequest, TxnResponse, WatchRequest,
 };
 use std::{future::Future, pin::Pin, time::Duration};
 use tokio::{sync::mpsc, time::Instant};

@@ -2,14 +2,11 @@
 //! many sizes, while workloads and histories keep their short ones.
 
 use hyper::body::Bytes;
-use proto::{
-    etcdserverpb::{
-        DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
-        TxnRequest, TxnResponse, WatchResponse, compare::TargetUnion, request_op::Request,
-        response_op::Response,
-    },
-    mvccpb::KeyValue,
+use proto::etcdserverpb::{
+    DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
+    TxnRequest, TxnResponse, WatchResponse, compare::TargetUnion, request_op::Request, response_op::Response,
 };
+use proto::mvccpb::KeyValue;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};

@@ -3,13 +3,9 @@
 use super::{Client, DriverError};
 use http::uri::PathAndQuery;
 use prost::Message as _;
-use proto::{
-    bytes_codec::BytesCodec,
-    etcdserverpb::{
-        RangeRequest, RangeResponse, RangeStreamResponse,
-        range_request::{SortOrder, SortTarget},
-    },
-};
+use proto::bytes_codec::BytesCodec;
+use proto::etcdserverpb::range_request::{SortOrder, SortTarget};
+use proto::etcdserverpb::{RangeRequest, RangeResponse, RangeStreamResponse};
 use tonic::{Code, Status};
 
 /// How a client sent its last range that `RangeStream` could serve.

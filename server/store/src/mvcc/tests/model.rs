@@ -1,16 +1,12 @@
 //! A minimal store for comparison: a list of all writes, which is searched for every request.
 
-use crate::{
-    error::ApiError,
-    proto::{
-        etcdserverpb::{
-            Compare, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest,
-            RangeResponse, RequestOp, ResponseHeader, ResponseOp, TxnRequest, TxnResponse,
-            compare::TargetUnion, request_op::Request, response_op::Response,
-        },
-        mvccpb::{Event, KeyValue},
-    },
+use crate::error::ApiError;
+use crate::proto::etcdserverpb::{
+    Compare, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
+    RequestOp, ResponseHeader, ResponseOp, TxnRequest, TxnResponse, compare::TargetUnion,
+    request_op::Request, response_op::Response,
 };
+use crate::proto::mvccpb::{Event, KeyValue};
 use bytes::Bytes;
 use std::{cmp::Ordering, collections::BTreeMap};
 

@@ -1,15 +1,11 @@
 //! Every bug planted in the store changes its responses, and only if it is planted.
 
 use super::requests::{Show, bytes, compare, delete, get, no, put, range, txn, yes};
-use crate::{
-    mvcc::{Scrub, Store},
-    plant::{Area, Plant, choose_for_thread},
-    proto::etcdserverpb::{
-        DeleteRangeRequest, PutRequest, RangeRequest,
-        compare::{CompareResult, TargetUnion},
-        range_request::{SortOrder, SortTarget},
-    },
-};
+use crate::mvcc::{Scrub, Store};
+use crate::plant::{Area, Plant, choose_for_thread};
+use crate::proto::etcdserverpb::compare::{CompareResult, TargetUnion};
+use crate::proto::etcdserverpb::range_request::{SortOrder, SortTarget};
+use crate::proto::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest};
 
 /// The responses of a store with this bug to a few requests, and its content afterwards.
 fn answers(plant: Option<Plant>) -> String {

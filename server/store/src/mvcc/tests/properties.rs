@@ -1,16 +1,12 @@
 //! Compares the store with the model after each step.
 
-use super::{
-    model::Model,
-    random::{LEASE, Step, step, steps},
-    requests::{delete, delete_range, get, put, txn, yes},
+use super::model::Model;
+use super::random::{LEASE, Step, step, steps};
+use super::requests::{delete, delete_range, get, put, txn, yes};
+use crate::mvcc::{
+    Import, Revision, Scrub, Store, codec::Reader, is_read_only, restore::Builder, version::VERSION_BYTES,
 };
-use crate::{
-    mvcc::{
-        Import, Revision, Scrub, Store, codec::Reader, is_read_only, restore::Builder, version::VERSION_BYTES,
-    },
-    proto::etcdserverpb::RangeRequest,
-};
+use crate::proto::etcdserverpb::RangeRequest;
 use bytes::Bytes;
 use proptest::{collection::vec, prelude::*, test_runner::RngSeed};
 use std::env;

@@ -1,17 +1,12 @@
 //! Short functions for creating requests and formatting responses.
 
-use crate::{
-    error::ApiError,
-    proto::{
-        etcdserverpb::{
-            Compare, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest,
-            RangeResponse, RequestOp, TxnRequest, TxnResponse,
-            compare::{CompareResult, CompareTarget, TargetUnion},
-            response_op::Response,
-        },
-        mvccpb::KeyValue,
-    },
+use crate::error::ApiError;
+use crate::proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use crate::proto::etcdserverpb::{
+    Compare, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
+    RequestOp, TxnRequest, TxnResponse, response_op::Response,
 };
+use crate::proto::mvccpb::KeyValue;
 use bytes::Bytes;
 
 pub(crate) fn bytes(text: &str) -> Bytes {

@@ -2,13 +2,9 @@
 //! 3.5.16.
 
 use super::requests::{Show, delete, delete_range, get, put, range, txn, yes};
-use crate::{
-    mvcc::Store,
-    proto::etcdserverpb::{
-        DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest,
-        range_request::{SortOrder, SortTarget},
-    },
-};
+use crate::mvcc::Store;
+use crate::proto::etcdserverpb::range_request::{SortOrder, SortTarget};
+use crate::proto::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest};
 
 /// The only lease that exists.
 pub(super) const LEASE: i64 = 7;

@@ -1,18 +1,12 @@
 //! Tests images: complete round trips while entries are applied, and damaged images.
 
 use super::{advance, apply, attributes, chunks, command, state};
-use crate::{
-    mvcc::{
-        Damage, Revision, Scrub,
-        tests::{
-            properties::config,
-            random::{step, steps},
-            requests::{put, range},
-        },
-    },
-    proto::internal::command::Request,
-    state_machine::{Restore, RestoreError, StateMachine},
-};
+use crate::mvcc::tests::properties::config;
+use crate::mvcc::tests::random::{step, steps};
+use crate::mvcc::tests::requests::{put, range};
+use crate::mvcc::{Damage, Revision, Scrub};
+use crate::proto::internal::command::Request;
+use crate::state_machine::{Restore, RestoreError, StateMachine};
 use proptest::{collection::vec, prelude::*};
 
 fn restore(chunks: &[Vec<u8>]) -> Result<StateMachine, RestoreError> {

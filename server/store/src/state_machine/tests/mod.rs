@@ -4,14 +4,10 @@ mod images;
 mod replicas;
 
 use super::{Outcome, StateMachine};
-use crate::{
-    cluster::{Member, Roster},
-    mvcc::tests::random::{LEASE, Step},
-    proto::{
-        etcdserverpb::CompactionRequest,
-        internal::{Command, MemberAttributes, command::Request},
-    },
-};
+use crate::cluster::{Member, Roster};
+use crate::mvcc::tests::random::{LEASE, Step};
+use crate::proto::etcdserverpb::CompactionRequest;
+use crate::proto::internal::{Command, MemberAttributes, command::Request};
 use raft::types::{LogIndex, NodeId};
 
 /// A state with two members and the lease that random requests use.

@@ -1,22 +1,13 @@
 //! Members that apply the same entries have the same state, and every entry is applied once.
 
 use super::{advance, apply, attributes, chunks, command, compaction, state, to_command};
-use crate::{
-    error::ApiError,
-    mvcc::{
-        Scrub,
-        tests::{
-            properties::config,
-            random::steps,
-            requests::{delete, get, put, txn, yes},
-        },
-    },
-    proto::{
-        etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, ResponseHeader},
-        internal::{Command, LeaseExpire, MemberAdd, command::Request},
-    },
-    state_machine::{Response, StateMachine},
-};
+use crate::error::ApiError;
+use crate::mvcc::Scrub;
+use crate::mvcc::tests::requests::{delete, get, put, txn, yes};
+use crate::mvcc::tests::{properties::config, random::steps};
+use crate::proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, ResponseHeader};
+use crate::proto::internal::{Command, LeaseExpire, MemberAdd, command::Request};
+use crate::state_machine::{Response, StateMachine};
 use proptest::prelude::*;
 use prost::Message as _;
 use raft::types::{LogIndex, NodeId};

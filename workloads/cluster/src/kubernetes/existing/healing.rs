@@ -1,17 +1,11 @@
 //! Removes the rules of an agent whose container was killed. They belong to the pod's network, and outlive the container.
 
-use super::{
-    super::{
-        Kubectl,
-        waiting::{check_can_start, items, text},
-    },
-    ephemeral::{COMMAND, CONTAINER_LIMIT, Role},
-    status::{container_status, lasting_uid},
-};
-use crate::{
-    ClusterError,
-    remote::{Agent, RemoteError, Shell},
-};
+use super::super::Kubectl;
+use super::super::waiting::{check_can_start, items, text};
+use super::ephemeral::{COMMAND, CONTAINER_LIMIT, Role};
+use super::status::{container_status, lasting_uid};
+use crate::ClusterError;
+use crate::remote::{Agent, RemoteError, Shell};
 use serde_json::Value;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

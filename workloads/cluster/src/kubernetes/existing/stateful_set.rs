@@ -1,17 +1,10 @@
 //! What a StatefulSet consists of, and which faults it can have.
 
-use super::{
-    super::{
-        Kubectl,
-        waiting::{items, text, why_waiting},
-    },
-    status::{container_status, running_container},
-};
-use crate::{
-    ClusterError, Lack, Spec,
-    faults::{Fault, FaultSet},
-    testbed::Need,
-};
+use super::super::Kubectl;
+use super::super::waiting::{items, text, why_waiting};
+use super::status::{container_status, running_container};
+use crate::faults::{Fault, FaultSet};
+use crate::{ClusterError, Lack, Spec, testbed::Need};
 use serde_json::Value;
 
 /// The annotation with which a pod tells kubectl its main container.

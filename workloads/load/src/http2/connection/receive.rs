@@ -1,12 +1,10 @@
 //! Parses frames from the server, and reports the outcomes of calls.
 
-use super::{
-    ProtocolError,
-    state::{
-        CANCEL, CONNECTION_WINDOW_BYTES, CachedHeaders, Connection, PartialHeaders, STREAM_WINDOW_BYTES,
-    },
-    stream::{ResponseHeaders, Stream},
+use super::ProtocolError;
+use super::state::{
+    CANCEL, CONNECTION_WINDOW_BYTES, CachedHeaders, Connection, PartialHeaders, STREAM_WINDOW_BYTES,
 };
+use super::stream::{ResponseHeaders, Stream};
 use crate::http2::answer::{Answer, Failure};
 use ::http2::frame::{self, HEAD_BYTES, Head, PAYLOAD_BYTES_MAX, flag, kind};
 

@@ -1,14 +1,9 @@
 //! The rules that follow from the command line alone. They are checked before any host is contacted.
 
 use super::rule::check;
-use crate::{
-    cli::{
-        ClusterArg, Failure, Format,
-        run::args::{Profile, RunArgs, SystemArg},
-        settings::Settings,
-    },
-    workers::On,
-};
+use crate::cli::run::args::{Profile, RunArgs, SystemArg};
+use crate::cli::{ClusterArg, Failure, Format, settings::Settings};
+use crate::workers::On;
 use checker::isolation::levels::STRONGEST;
 
 type Rule = super::rule::Rule<RunArgs>;

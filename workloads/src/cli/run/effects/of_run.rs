@@ -1,18 +1,11 @@
 //! The rules that depend on the nodes, the workloads and the faults of a run.
 
 use super::rule::{Severity::Misleading, check};
-use crate::{
-    cli::{
-        Failure,
-        run::{
-            RunArgs,
-            store::{Scope, StoreUnderTest},
-        },
-    },
-    cluster::{faults::FaultSet, testbed::Need},
-    scenario::WorkloadName as EtcdWorkload,
-    search::Space,
-};
+use crate::cli::Failure;
+use crate::cli::run::RunArgs;
+use crate::cli::run::store::{Scope, StoreUnderTest};
+use crate::cluster::{faults::FaultSet, testbed::Need};
+use crate::{scenario::WorkloadName as EtcdWorkload, search::Space};
 use checker::Options;
 use program::{Chosen, Tables, WorkloadName};
 

@@ -1,25 +1,16 @@
 //! Resolves command lines to the behaviour of their runs, and starts nothing.
 
-use crate::{
-    cli::{
-        Cli, ClusterArg, Command, Failure, definition,
-        run::{
-            EtcdApi, Profile, RunArgs, SearchArgs, Setting, StoreUnderTest,
-            effects::{Resolved, check_command, check_search},
-            open::open,
-            space::{space, width},
-            store::Draft,
-        },
-    },
-    cluster::{
-        ClusterError, Kind, Node, NodeIndex,
-        faults::PlanFile,
-        remote::{Powers, Seat, Site},
-    },
-    report::{self, Results},
-    runner::{self, Deployment, Member, RunSpec},
-    scenario::WorkloadName::{Api, Kv, Watch},
+use crate::cli::run::effects::{Resolved, check_command, check_search};
+use crate::cli::run::space::{space, width};
+use crate::cli::run::{
+    EtcdApi, Profile, RunArgs, SearchArgs, Setting, StoreUnderTest, open::open, store::Draft,
 };
+use crate::cli::{Cli, ClusterArg, Command, Failure, definition};
+use crate::cluster::remote::{Powers, Seat, Site};
+use crate::cluster::{ClusterError, Kind, Node, NodeIndex, faults::PlanFile};
+use crate::report::{self, Results};
+use crate::runner::{self, Deployment, Member, RunSpec};
+use crate::scenario::WorkloadName::{Api, Kv, Watch};
 use async_trait::async_trait;
 use clap::FromArgMatches;
 use program::{Generator, Placement, Subject, SystemFile, WorkloadName};
