@@ -12,7 +12,8 @@ const SPECIAL_CASES: [(&str, &str); 7] = [
     ("kill-minority", "kill-one"),
     (
         "kill-one",
-        "kill-leader,kill-loop,syscall-kill-at-write,syscall-kill-at-sync,syscall-kill-at-rename,syscall-kill-at-send",
+        "kill-leader,kill-loop,syscall-kill-at-write,syscall-kill-at-sync,syscall-kill-at-rename,syscall-kill-at-send,\
+         syscall-kill-at-unlink",
     ),
     ("pause-minority", "pause-one"),
     ("pause-one", "pause-leader"),
@@ -20,7 +21,8 @@ const SPECIAL_CASES: [(&str, &str); 7] = [
     ("partition-one", "partition-leader"),
     (
         "disk-power-loss",
-        "disk-power-loss-at-write,disk-power-loss-at-sync,disk-power-loss-at-rename,disk-power-loss-at-send",
+        "disk-power-loss-at-write,disk-power-loss-at-sync,disk-power-loss-at-rename,disk-power-loss-at-send,\
+         disk-power-loss-at-unlink",
     ),
 ];
 

@@ -2,7 +2,7 @@
 
 use crate::{
     Ability, Kind, Lack, Spec, System,
-    faults::{Call, CrashPoint, Fault},
+    faults::{Call, CrashPoint, Fault, KillPoint},
     testbed::Need,
 };
 
@@ -46,12 +46,14 @@ pub fn lack(need: Need, kind: Kind, system: &System, upgrades: bool) -> Option<L
 /// Configures a cluster so that these faults are possible, with adjustable disks and clocks if needed.
 pub fn prepare(spec: &mut Spec, faults: impl IntoIterator<Item = Fault>) {
     for fault in faults {
-        let renames = matches!(
+        let needs_images = matches!(
             fault,
-            Fault::Syscall(Call::FailedRename | Call::KillAtRename) | Fault::PowerLossAt(CrashPoint::Rename)
+            Fault::Syscall(Call::FailedRename | Call::KillAtRename)
+                | Fault::PowerLossAt(CrashPoint::Rename | CrashPoint::Unlink)
+                | Fault::KillAtCall(KillPoint::Unlink)
         );
         // etcd renames a file when it is told to defragment.
-        if renames && matches!(spec.system, System::Assay { .. }) {
+        if needs_images && matches!(spec.system, System::Assay { .. }) {
             spec.tuning.snapshot_count.get_or_insert(SNAPSHOT_COUNT);
         }
         spec.disks |= fault.needs_disks();

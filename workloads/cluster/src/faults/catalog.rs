@@ -1,9 +1,9 @@
 //! All faults and their names.
 
 use super::{
-    Call, Change, ClockTrouble, CrashPoint, CustomName, Damage, DiskTrouble, Effect, Family, Laggard,
-    MessageTrouble, Moment, NetworkCall, PowerLoss, Shape, Target, Task, admin, client, clock, cpu,
-    crash_point, custom, delete, disk, file,
+    Call, Change, ClockTrouble, CrashPoint, CustomName, Damage, DiskTrouble, Effect, Family, KillPoint,
+    Laggard, MessageTrouble, Moment, PowerLoss, Shape, Target, Task, admin, client, clock, cpu, crash_point,
+    custom, delete, disk, file,
     injection::{Definition, FaultError, Injection, Scene},
     kill,
     kinds::Word,
@@ -138,8 +138,8 @@ faults! {
     Delete(target: Target) = delete::Delete,
     /// Disturbs single messages.
     Message(trouble: MessageTrouble) = message::Message,
-    /// Kills a process at a message.
-    NetworkCall(call: NetworkCall) = crash_point::KillAtSend,
+    /// Kills a process at a message, or at the removal of a file.
+    KillAtCall(point: KillPoint) = crash_point::KillAtCall,
     /// Cuts the power of a node at a system call.
     PowerLossAt(point: CrashPoint) = crash_point::PowerLossAt,
 }

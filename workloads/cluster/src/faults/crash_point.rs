@@ -1,4 +1,4 @@
-//! A server is killed, or loses power, instead of making its n-th write, sync, rename or send from now on.
+//! A server is killed, or loses power, instead of making its n-th write, sync, rename, unlink or send from now on.
 //!
 //! Proof: strace's report of the call, and that of a kill or a power loss. If the server does not get so far, the fault is
 //! skipped. Undone when the node answers itself.
@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     Ability, Armed, Failpoint, NodeIndex, Tampering,
-    testbed::{Need, RENAMES, SENDS, SYNCS, Scope, WRITES, last_lines},
+    testbed::{Need, RENAMES, SENDS, SYNCS, Scope, UNLINKS, WRITES, last_lines},
 };
 use rand::RngExt;
 use serde_json::json;
@@ -35,15 +35,19 @@ words! {
         Rename = "power-loss-at-rename",
         /// A message to a node or a client.
         Send = "power-loss-at-send",
+        /// The removal of a file.
+        Unlink = "power-loss-at-unlink",
     }
 }
 
 words! {
-    /// The effect on system calls for the network.
+    /// The points of a kill that the released enum `Call` lacks.
     #[non_exhaustive]
-    NetworkCall {
+    KillPoint {
         /// The process is killed instead of sending a message.
-        KillAtSend = "kill-at-send",
+        Send = "kill-at-send",
+        /// The process is killed instead of removing a file.
+        Unlink = "kill-at-unlink",
     }
 }
 
@@ -67,23 +71,27 @@ impl Definition for PowerLossAt {
     }
 }
 
-pub(super) struct KillAtSend;
+pub(super) struct KillAtCall;
 
-impl Definition for KillAtSend {
-    type Detail = NetworkCall;
-    const DETAILS: &[NetworkCall] = NetworkCall::ALL;
+impl Definition for KillAtCall {
+    type Detail = KillPoint;
+    const DETAILS: &[KillPoint] = KillPoint::ALL;
     const FAMILY: Family = Family::Syscall;
 
-    fn nodes_min(_: NetworkCall) -> usize {
+    fn nodes_min(_: KillPoint) -> usize {
         1
     }
 
-    fn needs(_: NetworkCall) -> Vec<Need> {
+    fn needs(_: KillPoint) -> Vec<Need> {
         vec![Need::Hosts(Ability::Syscalls)]
     }
 
-    async fn inject(scene: &mut Scene, _: NetworkCall) -> Result<Option<Injection>, FaultError> {
-        inject(scene, CrashPoint::Send).await
+    async fn inject(scene: &mut Scene, point: KillPoint) -> Result<Option<Injection>, FaultError> {
+        let point = match point {
+            KillPoint::Send => CrashPoint::Send,
+            KillPoint::Unlink => CrashPoint::Unlink,
+        };
+        inject(scene, point).await
     }
 }
 
@@ -136,6 +144,7 @@ fn draw(scene: &mut Scene, point: CrashPoint) -> (Failpoint, Scope) {
         // A defragmentation renames one file.
         CrashPoint::Rename if scene.admin().is_ok() => (RENAMES, 1, Scope::Any),
         CrashPoint::Rename => (RENAMES, [2, 4][scene.rng.random_range(0..2)], Scope::Any),
+        CrashPoint::Unlink => (UNLINKS, 3, Scope::Any),
         CrashPoint::Send => (SENDS, 16, Scope::Connections),
     };
     let when = Some(scene.rng.random_range(1..=most));

@@ -54,7 +54,7 @@ pub use admin::Task;
 pub use catalog::{Fault, UnknownFault};
 pub use clock::ClockTrouble;
 #[doc(hidden)]
-pub use crash_point::{CrashPoint, NetworkCall};
+pub use crash_point::{CrashPoint, KillPoint};
 pub use custom::CustomName;
 pub use disk::DiskTrouble;
 pub use file::Damage;

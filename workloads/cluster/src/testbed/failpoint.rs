@@ -27,15 +27,16 @@ const STRACE_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) const SYNCS: &str = "fdatasync,fsync";
 pub(crate) const WRITES: &str = "write,pwrite64,writev,pwritev";
-/// Only calls that the architecture has, because strace rejects unknown ones.
-pub(crate) const RENAMES: &str =
-    if cfg!(any(target_arch = "x86_64", target_arch = "x86", target_arch = "arm")) {
-        "rename,renameat,renameat2"
-    } else if cfg!(target_arch = "aarch64") {
-        "renameat,renameat2"
-    } else {
-        "renameat2"
-    };
+/// Whether the architecture has the calls without `at`. strace rejects unknown ones.
+const HAS_OLD_CALLS: bool = cfg!(any(target_arch = "x86_64", target_arch = "x86", target_arch = "arm"));
+pub(crate) const RENAMES: &str = if HAS_OLD_CALLS {
+    "rename,renameat,renameat2"
+} else if cfg!(target_arch = "aarch64") {
+    "renameat,renameat2"
+} else {
+    "renameat2"
+};
+pub(crate) const UNLINKS: &str = if HAS_OLD_CALLS { "unlink,unlinkat" } else { "unlinkat" };
 pub(crate) const SENDS: &str = "write,writev,sendto,sendmsg";
 /// Maximum number of files that strace watches besides the open ones. Those that changed last are taken.
 const CLOSED_FILES_MAX: usize = 200;
