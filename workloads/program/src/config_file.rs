@@ -18,7 +18,8 @@ const FILE_BYTES_MAX: u64 = 4 << 20;
 const INCLUDE_DEPTH_MAX: usize = 10;
 
 /// The name of a setting at the start of a line, or within braces.
-static NAME: LazyLock<Regex> = LazyLock::new(|| pattern(r#"(?:^|[{,;])\s*"?(!?[A-Za-z0-9][\w.-]*)"?"#));
+static NAME: LazyLock<Regex> =
+    LazyLock::new(|| pattern(r#"(?:^|[{,;])\s*(?:export\s+)?"?(!?[A-Za-z0-9][\w.-]*)"?"#));
 static PATH: LazyLock<Regex> = LazyLock::new(|| pattern(r#"[\s='":,\[](\.\.)?/[\w.][^\s'",]*"#));
 
 fn pattern(text: &str) -> Regex {
@@ -182,6 +183,7 @@ mod tests {
             ("net:\n  port: 1\ndisk:\n  peers:\n  - a\n  sync: no", Ok("disk:\n  sync: no")),
             ("peers {\n a: [\n b\n ]\n}\ndisk { sync: no }", Ok("disk { sync: no }")),
             ("disk { sync: no, port: 1 }", Err("a line of its own")),
+            ("export PORT=1\nexport SYNC=no", Ok("export SYNC=no")),
             ("include own", Err("cycle")),
             ("include absent", Err("absent: No such file")),
         ] {
