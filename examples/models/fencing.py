@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 from itertools import count
+from time import monotonic_ns
 
 from assay_model import Anomaly, Model, Op, Request, Unknown
 
@@ -89,9 +90,11 @@ class Fencing(Model):
     reads = ("fenced_read",)
 
     def start(self) -> None:
-        self.numbers, self.keys = count(), range(self.first_key, self.first_key + LEASES)
+        self.numbers, self.keys = count(), range(self.first_key, self.first_key + self.settings.get("leases", LEASES))
         self.unused_keys = count(self.keys.stop)
         self.grants: dict[int, list[Request]] = defaultdict(list)
+        # The earliest time of its drop, for each holder that is late.
+        self.late_ns: dict[int, float] = {}
 
     def take(self, key: int) -> Request:
         return {"type": "take_lease", "key": key, "holder": next(self.numbers), "ttl_ms": self.settings.get("ttl_ms", 300)}
@@ -105,12 +108,15 @@ class Fencing(Model):
             return {"type": "fenced_read", "key": key}
         grant = grants[-1] if self.random.random() < 0.5 else self.random.choice(grants[-3:])
         # Even holders let their lease expire, at any rate of requests.
-        if draw < 0.65 and grant["holder"] % 2:
+        if draw < 0.65 and grant["holder"] % 2 and monotonic_ns() >= self.late_ns.get(grant["holder"], 0):
             return {"type": "drop_lease", **grant}
         return {"type": "fenced_write", **grant, "value": next(self.numbers)}
 
     def learn(self, op: Op) -> None:
         if op.f == "take_lease" and op.outcome == "ok":
+            # These drops race with the expiry, which a store may delay.
+            if op.input["holder"] % 4 == 3:
+                self.late_ns[op.input["holder"]] = monotonic_ns() + op.input["ttl_ms"] * 1e6 * self.random.uniform(0.9, 3)
             key = op.input["key"]
             self.grants[key].append({"key": key, "holder": op.input["holder"], "token": integer(op, "token")})
 
@@ -132,7 +138,7 @@ class Fencing(Model):
         for key, lease in leases.items():
             if not lease[0].final and not any(op.final and self.is_read(op) and answered(op) for op in lease):
                 yield Unknown(f"key {key} could not be read after the load")
-        if "expiry" not in seen:
+        if "expiry" not in seen and self.settings.get("must_expire", True):
             yield Unknown("no lease expired and went to another holder; run for longer, or lower the setting `ttl_ms`")
         if "refusal" not in seen:
             yield Unknown("no write with an overtaken token was refused with error 22; run for longer")
