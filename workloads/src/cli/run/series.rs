@@ -18,7 +18,7 @@ const UNKNOWN_MAX: usize = 3;
 #[cfg(feature = "plant")]
 const MUST_FIND: [(&str, &str); 5] = [
     ("local-read", "lost-leader"),
-    ("ack-before-commit", "power"),
+    ("ack-before-commit", "lost-leader"),
     ("apply-twice-after-restart", "power"),
     ("cas-ignores-compare", "calm"),
     ("stale-range", "calm"),
