@@ -40,6 +40,9 @@ class Run:
         self.model.random, self.model.first_key, self.model.settings = Random(seed), 1000 * seed, {}
         self.model.start()
 
+    def clock(self) -> Any:
+        return patch("fencing.monotonic_ns", lambda: self.now * 1e9)
+
     def sleep(self, seconds: float) -> None:
         end = self.now + seconds
         while self.events and self.events[0][0] <= end:
@@ -72,10 +75,11 @@ class Run:
             heapq.heappush(self.events, (self.now + delay, next(self.ticks), action))
 
     def load(self, requests: int = 800) -> "Run":
-        for _ in range(requests):
-            self.send(self.model.generate(), False)
-            self.sleep(0.005)
-        self.sleep(0.5)
+        with self.clock():
+            for _ in range(requests):
+                self.send(self.model.generate(), False)
+                self.sleep(0.005)
+            self.sleep(0.5)
         return self
 
     def last_requests(self) -> Iterator[Request]:
@@ -87,7 +91,7 @@ class Run:
     def finish(self, faults: float = 0) -> str:
         """The verdict, followed by the findings."""
         self.faults = faults
-        with patch("time.sleep", self.sleep):
+        with patch("time.sleep", self.sleep), self.clock():
             for request in self.last_requests():
                 self.send(request, True)
                 self.sleep(0.03)

@@ -138,7 +138,7 @@ class Fencing(Model):
         for key, lease in leases.items():
             if not lease[0].final and not any(op.final and self.is_read(op) and answered(op) for op in lease):
                 yield Unknown(f"key {key} could not be read after the load")
-        if "expiry" not in seen and self.settings.get("must_expire", True):
+        if "expiry" not in seen:
             yield Unknown("no lease expired and went to another holder; run for longer, or lower the setting `ttl_ms`")
         if "refusal" not in seen:
             yield Unknown("no write with an overtaken token was refused with error 22; run for longer")
