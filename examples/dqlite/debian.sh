@@ -1,0 +1,1 @@
+../hashicorp-raft/debian.sh
