@@ -15,8 +15,9 @@ private_apt source --download-only dqlite
 tar -xf "dqlite_$VERSION.orig.tar.gz" --strip-components 1
 target=$PACKAGES/dqlite-$VERSION
 mkdir -p "$target"
+cp include/dqlite.h "$target"
 gcc -std=c11 -O2 -g1 -fno-strict-aliasing -fvisibility=hidden -fPIC -shared -pthread -D_GNU_SOURCE -DRAFT_API= \
     -DHAVE_LINUX_AIO_ABI_H -DLZ4_AVAILABLE -DLZ4_ENABLED src/*.c src/*/*.c -luv -lsqlite3 -llz4 -o "$target/libdqlite.so"
 
-export CGO_ENABLED=1 CC=gcc CPATH="$PWD/include" LIBRARY_PATH="$target" LD_RUN_PATH="$target" GOFLAGS=-tags=nosqlite3
+export CGO_ENABLED=1 CC=gcc CPATH="$target" LIBRARY_PATH="$target" LD_RUN_PATH="$target" GOFLAGS=-tags=nosqlite3
 build_server "$target"

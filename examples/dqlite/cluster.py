@@ -19,7 +19,7 @@ NETWORK = f"127.{random.randrange(100, 200)}.{random.randrange(256)}"
 FOLDER = tempfile.TemporaryDirectory()
 settings = {
     "IPS": f"{NETWORK}.1 {NETWORK}.2 {NETWORK}.3", "PORT": str(PORT), "LATENCY_MS": "40", "BUSY_MS": "500", "TRANSFER_MS": "0",
-    "SNAPSHOT_THRESHOLD": "128", "SNAPSHOT_TRAILING": "128", "AUTO_RECOVERY": "true",
+    "SNAPSHOT_THRESHOLD": "128", "SNAPSHOT_TRAILING": "128", "AUTO_RECOVERY": "true", "QUERY_TIMEOUT_MS": "0",
 }
 
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
+	"errors"
 	"os"
 	"strings"
 	"time"
@@ -62,14 +63,32 @@ func (server Server) transact(ctx context.Context, request Request, body func(co
 	return answer
 }
 
+// read returns the text of a key, which is empty if the key does not exist.
+func read(ctx context.Context, tx *sql.Tx, key any) (text string, err error) {
+	if limit := setting("QUERY_TIMEOUT_MS"); limit > 0 {
+		ctx, cancel := context.WithTimeout(ctx, time.Duration(limit)*time.Millisecond)
+		defer cancel()
+		err = tx.QueryRowContext(ctx, readSQL, key).Scan(&text)
+		return text, err
+	}
+	// Reading to the end saves the round trip with which the driver interrupts a query.
+	rows, err := tx.Query(readSQL, key)
+	if err != nil {
+		return "", err
+	}
+	for rows.Next() {
+		err = rows.Scan(&text)
+	}
+	return text, errors.Join(err, rows.Err())
+}
+
 func readOrSwap(ctx context.Context, tx *sql.Tx, request Request) (Answer, error) {
 	if os.Getenv("READ") != "local" {
 		if _, err := tx.ExecContext(ctx, touchSQL); err != nil {
 			return nil, err
 		}
 	}
-	var value string
-	switch err := tx.QueryRowContext(ctx, readSQL, request.Key).Scan(&value); {
+	switch value, err := read(ctx, tx, request.Key); {
 	case err != nil:
 		return nil, err
 	case value == "":
@@ -87,7 +106,7 @@ func runSteps(ctx context.Context, tx *sql.Tx, request Request) (_ Answer, err e
 	for i, step := range request.Txn {
 		if string(step[0]) == `"r"` {
 			var elements string
-			err = tx.QueryRowContext(ctx, readSQL, string(step[1])).Scan(&elements)
+			elements, err = read(ctx, tx, string(step[1]))
 			request.Txn[i][2] = json.RawMessage("[" + elements + "]")
 		} else {
 			_, err = tx.ExecContext(ctx, appendSQL, string(step[1]), string(step[2]))
