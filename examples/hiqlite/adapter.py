@@ -1,0 +1,1 @@
+../pysyncobj/adapter.py

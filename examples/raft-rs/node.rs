@@ -1,0 +1,1 @@
+../omnipaxos/node.rs
