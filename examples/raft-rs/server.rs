@@ -220,8 +220,13 @@ fn main() -> Result<()> {
     let node = RawNode::new(&config, storage, &slog::Logger::root(slog::Discard, slog::o!()))?;
     let mut server = Server { node, network, state: State::default(), applied: 0, reads: HashMap::new() };
     server.restore()?;
-    let mut ticks = 0;
+    let (mut ticks, mut events) = (0, 0_u64);
     loop {
+        events += 1;
+        if events.is_multiple_of(env("UNREACHABLE_EVENTS")) {
+            let peers = server.network.members().into_iter().filter(|&id| id != config.id);
+            peers.for_each(|peer| server.node.report_unreachable(peer));
+        }
         let event = server.network.receive()?;
         let flush = matches!(event, Event::Tick) || !env::<bool>("FLUSH_AT_TICK");
         match event {
