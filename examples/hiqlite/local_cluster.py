@@ -8,7 +8,7 @@ import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 PORT = 18640
 IPS = {number: f"127.86.{os.getpid() % 256}.{number}" for number in (1, 2, 3)}
@@ -46,7 +46,7 @@ class Cluster:
         self.folder = tempfile.TemporaryDirectory()
         self.servers: dict[int, subprocess.Popen[bytes]] = {}
 
-    def __enter__(self) -> "Cluster":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
