@@ -1,0 +1,97 @@
+"""Keeps each key as an object in an S3 bucket. All requests go to the server on the same node."""
+
+import json
+import os
+import sys
+from typing import Any
+
+from botocore.config import Config
+from botocore.exceptions import ClientError, EndpointConnectionError
+from botocore.session import Session
+from maelstrom import Json, Node
+
+THREADS = 40
+# S3 allows no underscore in the name of a bucket.
+BUCKET = os.environ["NAMESPACE"].replace("_", "-")
+MIN_BYTES = int(os.environ["MIN_BYTES"])
+
+
+def connect() -> Any:
+    """The client sends each request once. It ignores the machine's AWS settings, metadata service and proxies."""
+    for name in [name for name in os.environ if name.startswith("AWS_")]:
+        del os.environ[name]
+    os.environ.update(AWS_EC2_METADATA_DISABLED="true", AWS_CONFIG_FILE=os.devnull, AWS_SHARED_CREDENTIALS_FILE=os.devnull)
+    config = Config(
+        retries={"total_max_attempts": 1}, proxies={}, connect_timeout=5, read_timeout=5, max_pool_connections=THREADS,
+        s3={"addressing_style": "path"})
+    return Session().create_client(
+        "s3", "us-east-1", endpoint_url=f"http://{os.environ['IP']}:{os.environ['PORT']}", config=config,
+        aws_access_key_id=os.environ["LOGIN"] or "assay", aws_secret_access_key=os.environ["PASSWORD"] or "assay-test")
+
+
+node, s3 = Node(), connect()
+
+
+def path(body: Json) -> str:
+    return f"{body['key']}/{body.get('name', 'value')}"
+
+
+def put(body: Json, value: object, size: int = MIN_BYTES, **condition: str) -> None:
+    s3.put_object(Bucket=BUCKET, Key=path(body), Body=json.dumps(value).ljust(size).encode(), **condition)
+
+
+def get(body: Json) -> tuple[object, str]:
+    """Returns the value and its ETag."""
+    answer = s3.get_object(Bucket=BUCKET, Key=path(body))
+    return json.loads(answer["Body"].read()), answer["ETag"]
+
+
+def list_all(operation: str, field: str, prefix: str = "") -> list[Json]:
+    return [entry for page in s3.get_paginator(operation).paginate(Bucket=BUCKET, Prefix=prefix) for entry in page.get(field, [])]
+
+
+def execute(body: Json) -> Json:
+    match body["type"]:
+        case "read" | "get_object":
+            return {"value": get(body)[0]}
+        case "write":
+            put(body, body["value"])
+        case "cas":
+            value, etag = get(body)
+            if value != body["from"]:
+                return {"type": "error", "code": 22, "text": "the value is another one"}
+            put(body, body["to"], IfMatch=etag)
+        case "put_object":
+            # A listing has no contents, so the size tells the value too.
+            put(body, body["value"], MIN_BYTES + 1 + body["value"])
+        case "delete_object":
+            s3.delete_object(Bucket=BUCKET, Key=path(body))
+        case "list_objects":
+            prefix = f"{body['key']}/"
+            entries = list_all("list_objects_v2", "Contents", prefix)
+            return {"objects": {entry["Key"].removeprefix(prefix): entry["Size"] - MIN_BYTES - 1 for entry in entries}}
+    return {}
+
+
+def serve(request: Json) -> None:
+    body = request["body"]
+    try:
+        node.reply(request, {"type": body["type"] + "_ok", **execute(body)})
+    except EndpointConnectionError as error:
+        node.error(request, 11, str(error))
+    except ClientError as error:
+        node.error(request, {"NoSuchKey": 20, "PreconditionFailed": 30}.get(error.response["Error"]["Code"], 13), str(error))
+
+
+if sys.argv[1:] == ["create"]:
+    print(s3.create_bucket(Bucket=BUCKET)["ResponseMetadata"]["HTTPHeaders"].get("server", ""))
+    if os.environ["VERSIONING"]:
+        s3.put_bucket_versioning(Bucket=BUCKET, VersioningConfiguration={"Status": os.environ["VERSIONING"]})
+elif sys.argv[1:] == ["remove"]:
+    for version in list_all("list_object_versions", "Versions") + list_all("list_object_versions", "DeleteMarkers"):
+        s3.delete_object(Bucket=BUCKET, Key=version["Key"], VersionId=version["VersionId"])
+    s3.delete_bucket(Bucket=BUCKET)
+else:
+    for kind in ("read", "write", "cas", "put_object", "get_object", "delete_object", "list_objects"):
+        node.on(kind)(serve)
+    node.run(threads=THREADS)
