@@ -36,6 +36,8 @@ def start(*numbers: int) -> None:
     environment = {"PATH": os.environ["PATH"], "HOME": data, "MINIO_ROOT_USER": LOGIN, "MINIO_ROOT_PASSWORD": PASSWORD,
                    "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CI_CD": "on"}
     for n in numbers:
+        # In a container, a server does not find itself among loopback addresses.
+        environment["_MINIO_SERVER_LOCAL"] = f"127.0.0.1:{PORTS[n]}"
         command = ["minio", "server", "--address", f"127.0.0.1:{PORTS[n]}", *drives]
         servers[n] = subprocess.Popen(command, env=environment, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     for n in numbers:
