@@ -22,8 +22,8 @@ def connect() -> Any:
         del os.environ[name]
     os.environ.update(AWS_EC2_METADATA_DISABLED="true", AWS_CONFIG_FILE=os.devnull, AWS_SHARED_CREDENTIALS_FILE=os.devnull)
     config = Config(
-        retries={"total_max_attempts": 1}, proxies={}, connect_timeout=5, read_timeout=5, max_pool_connections=THREADS,
-        s3={"addressing_style": "path"})
+        retries={"total_max_attempts": 1}, proxies={}, connect_timeout=5, read_timeout=float(os.environ["TIMEOUT"]),
+        max_pool_connections=THREADS, s3={"addressing_style": "path"})
     return Session().create_client(
         "s3", "us-east-1", endpoint_url=f"http://{os.environ['IP']}:{os.environ['PORT']}", config=config,
         aws_access_key_id=os.environ["LOGIN"] or "assay", aws_secret_access_key=os.environ["PASSWORD"] or "assay-test")

@@ -67,6 +67,9 @@ def lock(body: Json, **times: str) -> Json:
 def acquire(body: Json, ttl: str) -> int:
     """Returns the Raft index of the grant."""
     name = f"locks/{body['key']}"
+    # Nomad would grant a lock again to its holder, which the protocol forbids.
+    if get(name, "default").get("Lock", {}).get("ID") == lock(body)["Lock"]["ID"]:
+        raise Refused(22, "the holder already has the lock")
     grant = put(f"{name}?lock-acquire", lock(body, TTL=ttl, LockDelay=os.environ["LOCK_DELAY"]))
     if os.environ["HOLDER_WRITES"] == "true":
         try:
