@@ -22,7 +22,7 @@ class Refused(Exception):
 def call(method: str, path: str, body: Json | None = None) -> tuple[int, Any]:
     """Returns the status and the answer. The timeout is longer than the 5 s for which a server waits for a leader."""
     with closing(HTTPConnection(os.environ["IP"], int(os.environ["PORT"]), timeout=10)) as connection:
-        connection.request(method, f"/v1/{path}", body and json.dumps(body), {"X-Nomad-Token": os.environ["PASSWORD"]})
+        connection.request(method, f"/v1/{path}", json.dumps(body) if body else None, {"X-Nomad-Token": os.environ["PASSWORD"]})
         response = connection.getresponse()
         text = response.read().decode()
     if response.status in (200, 409):
