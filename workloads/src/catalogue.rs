@@ -32,16 +32,29 @@ macro_rules! files {
 
 stores! {
     "consul";
+    "dqlite": "build.sh" "cluster.py" "confirm_exec_twice.py" "confirm_shifted_answers.go"
+        "confirm_shifted_answers.sh" "confirm_stale_segments.py" "debian.sh" "serve.go" "server.go";
     "galera": "schema.sql" "start.sh";
+    "hashicorp-raft": "build.sh" "confirm_verify_leader.go" "confirm_verify_leader.sh" "debian.sh" "serve.go"
+        "server.go";
+    "hiqlite": "confirm_deleted_wal.py" "confirm_second_cluster.py" "confirm_skipped_write.py"
+        "local_cluster.py" "manifest.toml" "server.rs";
+    "minio": "confirm_objects.py";
     "mongodb": "admin.py";
     "mysql": "my.cnf" "schema.sql";
     "nats": "admin.py";
+    "nomad": "confirm_locks.py";
+    "omnipaxos": "confirm.rs" "manifest.toml" "node.rs" "server.rs";
     "patroni": "can-fail-over.sh" "configure.py" "schema.sql";
     "postgresql": "schema.sql";
+    "pysyncobj": "cluster.py" "confirm_commit_in_snapshot.py" "confirm_journal_cleared.py"
+        "confirm_leader_changed.py" "confirm_truncated_without_conflict.py" "server.py";
     "rabbitmq": "holds.sh";
+    "raft-rs": "confirm.rs" "manifest.toml" "node.rs" "server.rs";
     "redis": "torn-multi.sh";
     "redis-cluster";
     "redis-sentinel";
+    "seaweedfs": "confirm_false_404.py" "start.sh";
     "zookeeper": "java.sh";
 }
 
@@ -88,13 +101,12 @@ mod tests {
             let file = store.system_file();
             assert!(!file.about.is_empty() && !file.workloads.0.is_empty(), "{}", store.name);
             assert!(file.default_faults().is_some(), "{}", store.name);
-            for part in ["[[requires]]", "[server]", "[endpoints]", "CONFIG_TEXT", "\nclient = ", "\nuser = "]
-            {
-                assert!(
-                    store.files.iter().any(|(_, text)| text.contains(part)),
-                    "{} lacks {part}",
-                    store.name
-                );
+            // A library runs behind our own server, so users have no server, configuration or cluster of it.
+            let is_library = store.files.iter().any(|(name, _)| name.starts_with("server."));
+            let of_servers = ["[server]", "[endpoints]", "CONFIG_TEXT"].into_iter().filter(|_| !is_library);
+            for part in of_servers.chain(["[[requires]]", "\nclaim = ", "\nclient = ", "\nuser = "]) {
+                let has_part = store.files.iter().any(|(_, text)| text.contains(part));
+                assert!(has_part, "{} lacks {part}", store.name);
             }
         }
     }
