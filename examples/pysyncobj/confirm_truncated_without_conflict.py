@@ -21,7 +21,7 @@ def follower_lacks_entries() -> bool:
 # A burst needs many messages, so that acknowledgements arrive while later entries are in flight.
 outcomes: list[list[int]] = []
 for _ in range(5):
-    outcomes += [leader.submit(os.urandom(10_000)) for _ in range(2 if "--control" in sys.argv else 200)]
+    outcomes.extend(leader.submit(os.urandom(10_000)) for _ in range(2 if "--control" in sys.argv else 200))
     run([leader, follower], lambda: all(outcomes) or follower_lacks_entries())
     if follower_lacks_entries():
         break
