@@ -1,6 +1,7 @@
 //! The system file: how the servers of a store start, and which adapter answers the workloads' requests with them.
 
 mod faults;
+mod machine;
 mod read;
 mod roles;
 #[cfg(test)]
