@@ -11,7 +11,7 @@ A request is the body of a workload's message, and the answer has the fields of 
 An answer with `code` is an error: 11 if the request will never take effect, 13 if it may, 20 if the key does not exist. Error 11 may
 name an IP address in `leader`. The adapter then sends the request there, once.
 
-Scripts run `adapter.py REQUEST [IP]`, which prints the answer and fails after an error. They use these requests:
+Scripts run `adapter.py REQUEST [IP]`, which prints the answer and fails after an error. These requests manage the cluster:
 
     {"type": "leader"}                                         succeeds if this server leads; the adapter follows no redirect
     {"type": "join", "id": 2, "ip": "10.0.0.2"}                adds a member
