@@ -215,7 +215,8 @@ impl Profile {
     fn time_limit(self) -> Duration {
         match self {
             Profile::Smoke => Duration::from_secs(20),
-            Profile::Regression => Duration::from_secs(10),
+            // In half of this time, a few elections in a row leave too little service for a verdict.
+            Profile::Regression => Duration::from_secs(20),
             Profile::Soak => Duration::from_secs(7200),
         }
     }
