@@ -70,7 +70,10 @@ fn missed_clients(
     let mut served = Vec::new();
     let mut disturbed = Vec::new();
     let mut slow = 0;
-    for (request, span) in requests(operations, &hit, fault.act_s()..undo_s) {
+    // An echo has no data for a server, so an adapter may answer it alone.
+    for (request, span) in
+        requests(operations, &hit, fault.act_s()..undo_s).filter(|(one, _)| one.f != "echo")
+    {
         let is_held = span.end - span.start >= delay_s && (may_recover || span.end >= undo_s);
         if is_held || lack_of_service(request).is_some() {
             disturbed.push(request);
@@ -268,6 +271,12 @@ mod tests {
             all[at as usize] = Operation { invoked, ..request(at * 100 + took_ms, "n1", f, error) };
         }
         missed_clients(&fault, 3.0, &all, members).or(missed_memory(&fault, 3.0, &all)).is_some()
+    }
+
+    #[test]
+    fn echo_needs_no_server() {
+        assert!(is_missed("pause-one", &["n1"], 0..40, "read", 0, None));
+        assert!(!is_missed("pause-one", &["n1"], 0..40, "echo", 0, None));
     }
 
     #[test]
