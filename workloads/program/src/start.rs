@@ -192,7 +192,9 @@ impl Store {
         let (begun, Some(text)) = (Instant::now(), &scripts.file.leader) else { return Ok(()) };
         while self.testbed.database().view().await.is_some_and(|view| view.leader.is_none()) {
             if begun.elapsed() > scripts.file.start_limit() {
-                let why = scripts.look(first, "leader", text).await.err().unwrap_or_default();
+                let failure = scripts.look(first, "leader", text).await.err();
+                let why =
+                    failure.as_deref().unwrap_or("`start` in [time-limits] gives the election more time");
                 return Err(format!("no node leads after {} s; {why}", begun.elapsed().as_secs()));
             }
             sleep(POLL).await;
