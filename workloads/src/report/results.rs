@@ -22,6 +22,8 @@ pub const VERSION: u32 = 1;
 pub const FILE: &str = "results.json";
 /// The start of the notes that name the tested version, image, files and settings.
 pub(crate) const TESTED: &str = "tested ";
+/// The middle of the notes that name a consistency level.
+pub(crate) const AT_LEVEL: &str = " are checked against the level ";
 /// The `cluster` of a run with `--virtual-time`.
 const VIRTUAL: &str = "virtual time";
 

@@ -7,7 +7,9 @@ use super::store::{Running, Store, Workload, weight};
 use super::{assertions, identity, kept::Kept};
 use crate::cluster::faults::{Fault, Plan, Planned, Target};
 use crate::cluster::{Crash, testbed::Testbed};
-use crate::report::{Doubt, DoubtKind, FaultResult, NodeResult, Progress, Results, WorkloadResult, figures};
+use crate::report::{
+    AT_LEVEL, Doubt, DoubtKind, FaultResult, NodeResult, Progress, Results, WorkloadResult, figures,
+};
 use async_trait::async_trait;
 use checker::{History, Options, history::Outcome as OpOutcome, online::Check, sort::SharedSort};
 use harness::{Driver, Flag, Job, Settings, duration};
@@ -146,9 +148,7 @@ impl Store for ProtocolStore {
         let chosen = &self.workloads[at];
         let what =
             if chosen.built_in().is_some_and(|name| name.has_levels()) { "transactions" } else { "reads" };
-        results.notes.extend(
-            chosen.levels.iter().map(|level| format!("{what} are checked against the level {level}")),
-        );
+        results.notes.extend(chosen.levels.iter().map(|level| format!("{what}{AT_LEVEL}{level}")));
         let kills_some = at == 0 && spec.faults.iter().any(|fault| self.fault_name(fault) == "kill");
         if kills_some && !spec.faults.contains(Fault::Kill(Target::All)) && self.subject.members() > 1 {
             let note =

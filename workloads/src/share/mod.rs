@@ -7,7 +7,7 @@ mod secrets;
 use crate::{
     catalogue::Entry,
     cluster::faults::PlanFile,
-    report::{Anomaly, Results},
+    report::{Anomaly, Results, TESTED},
 };
 use program::SystemFile;
 use secrets::Secrets;
@@ -36,7 +36,8 @@ impl Finding<'_> {
     pub(crate) fn write(&self) -> io::Result<[PathBuf; 2]> {
         let text = |word: std::ffi::OsString| word.to_string_lossy().into_owned();
         let variables = std::env::vars_os().map(|(name, value)| (text(name), text(value)));
-        let secrets = Secrets::gather(&self.plan.header.args, variables);
+        let mut secrets = Secrets::gather(&self.plan.header.args, variables);
+        secrets.add_files(self.tested_files().map(PathBuf::from).collect());
         let [page, archive] = [PAGE, ARCHIVE].map(|name| self.run.join(name));
         fs::write(&page, page::render(self, &secrets))?;
         archive::write(self, &secrets, &archive)?;
@@ -51,8 +52,19 @@ impl Finding<'_> {
         Entry::named(self.flag("--store")?)
     }
 
+    /// The system file has its full path here, while the run's flags may be relative to another folder.
+    fn tested_files(&self) -> impl Iterator<Item = &Path> {
+        let lists =
+            self.results.notes.iter().filter_map(|note| note.strip_prefix(TESTED)?.strip_prefix("files: "));
+        lists.flat_map(|list| list.split("), ")).filter_map(|file| Some(Path::new(file.rsplit_once(" (")?.0)))
+    }
+
     fn promise(&self) -> Option<String> {
-        let own = || SystemFile::read(Path::new(self.flag("--system-file")?)).ok();
+        let own = || {
+            let named = Path::new(self.flag("--system-file")?);
+            let tested = self.tested_files().find(|file| file.file_name() == named.file_name());
+            SystemFile::read(tested.unwrap_or(named)).ok()
+        };
         self.ready_store().map(Entry::system_file).or_else(own)?.claim
     }
 }

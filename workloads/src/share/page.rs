@@ -2,7 +2,7 @@
 
 use super::{ARCHIVE, FOLDER, Finding, secrets::Secrets};
 use crate::{
-    report::{self, FaultResult, TESTED, escape_markdown, fenced},
+    report::{self, AT_LEVEL, FaultResult, TESTED, escape_markdown, fenced},
     words::quote,
 };
 use checker::render::visible;
@@ -14,7 +14,7 @@ const LINE_CHARS: usize = 400;
 pub(super) fn render(finding: &Finding<'_>, secrets: &Secrets) -> String {
     let Finding { run, results, workload, anomaly, .. } = *finding;
     // Secrets go first, since an escaped or cut one would not be recognised.
-    let prose = |text: &str| escape_markdown(&visible(&secrets.hide(text)));
+    let prose = |text: &str| with_links(&visible(&secrets.hide(text)));
     let block = |text: &str| {
         let mut lines =
             Vec::from_iter(secrets.hide(text).lines().map(|line| report::cut(&visible(line), LINE_CHARS)));
@@ -29,8 +29,10 @@ pub(super) fn render(finding: &Finding<'_>, secrets: &Secrets) -> String {
         format!("found by: Assay {}", env!("CARGO_PKG_VERSION")),
     ]);
     let words = finding.plan.header.args.iter().map(|word| quote(&visible(&secrets.hide(word))));
+    let folder = finding.flag("--system-file").and_then(|path| Some(&path[..=path.rfind('/')?]));
+    let system = results.run.system.trim_start_matches(folder.unwrap_or_default());
     let mut parts = vec![
-        format!("# {}: {}", prose(&results.run.system), prose(&anomaly.kind)),
+        format!("# {}: {}", prose(system), prose(&anomaly.kind)),
         Vec::from_iter(facts.map(|fact| format!("- {}", prose(&fact)))).join("\n"),
     ];
     parts.extend(finding.promise().map(|promise| format!("## Promise\n\n{}", prose(promise.trim()))));
@@ -52,6 +54,17 @@ pub(super) fn render(finding: &Finding<'_>, secrets: &Secrets) -> String {
         fenced(&format!("assay {}", Vec::from_iter(words).join(" "))),
     ]);
     parts.join("\n\n") + "\n"
+}
+
+/// Escapes the text, except for plain URLs, in which a backslash would break the link.
+fn with_links(text: &str) -> String {
+    let is_url = |word: &str| {
+        word.starts_with("https://")
+            && word.chars().all(|letter| letter.is_ascii_alphanumeric() || ":/.-_#~".contains(letter))
+    };
+    let words =
+        text.split(' ').map(|word| if is_url(word) { word.to_owned() } else { escape_markdown(word) });
+    Vec::from_iter(words).join(" ")
 }
 
 fn steps(Finding { results, anomaly, .. }: &Finding<'_>) -> String {
@@ -76,5 +89,18 @@ fn expected(Finding { results, workload, anomaly, .. }: &Finding<'_>) -> String 
         results.anomalies().find(|(.., other)| other == anomaly).map_or("", |(_, check, _)| &check.name);
     let about = workload.parse().ok().map(program::WorkloadName::about);
     let about = about.map(|about| format!(": {about}")).unwrap_or_default();
-    format!("The check \"{check}\" passes{about}.")
+    let levels =
+        results.notes.iter().filter(|note| note.contains(AT_LEVEL)).map(|note| format!(" The {note}."));
+    format!("The check \"{check}\" passes{about}.{}", String::from_iter(levels))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_plain_urls_stay_unescaped() {
+        assert_eq!(
+            super::with_links("a_b https://h/a_b#c https://h/<b>"),
+            r"a\_b https://h/a_b#c https://h/&lt;b&gt;"
+        );
+    }
 }

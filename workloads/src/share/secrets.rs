@@ -68,7 +68,7 @@ impl Secrets {
         secrets
     }
 
-    fn add_files(&mut self, mut pending: Vec<PathBuf>) {
+    pub(super) fn add_files(&mut self, mut pending: Vec<PathBuf>) {
         let mut seen = BTreeSet::new();
         while let Some(path) = pending.pop().filter(|_| seen.len() < FILES_MAX) {
             if fs::metadata(&path)
