@@ -5,10 +5,15 @@ use crate::program::{example, without_python};
 use serde_json::Value;
 use std::fs;
 
-/// Registers on one node. With `SAVE=unsafe` there is no state between two renames.
+/// Registers on one node. With `SAVE=unsafe` there is no state between two renames; with `unsafe-start` only in recovery.
 const NODE: &str = r#"
-import json, os, sys
+import json, os, sys, time
 path = os.environ["ASSAY_DATA_DIR"] + "/state"
+if os.environ.get("SAVE") == "unsafe-start" and os.path.exists(path):
+    for _ in range(4):
+        time.sleep(0.1)
+        os.rename(path, path + ".old")
+        os.rename(path + ".old", path)
 values = dict(json.load(open(path))) if os.path.exists(path) else {}
 for line in sys.stdin:
     message = json.loads(line)
@@ -39,6 +44,15 @@ fn assay(folder: &Folder, words: &str, program: &[&str]) -> (Option<i32>, Value)
 
 #[test]
 fn search_finds_a_crash_point_behind_a_drawn_setting() {
+    find_crash_point("unsafe");
+}
+
+#[test]
+fn search_finds_a_crash_point_in_recovery() {
+    find_crash_point("unsafe-start");
+}
+
+fn find_crash_point(save: &str) {
     if without_python() {
         return;
     }
@@ -46,7 +60,9 @@ fn search_finds_a_crash_point_behind_a_drawn_setting() {
         return eprintln!("SKIPPED: {}", lack.text);
     }
     let folder = Folder::new();
-    let words = "search -w lin-kv --nodes 1 --faults syscall-kill-at-rename --vary SAVE=unsafe --rate 50 --jobs 1 --shrink-time 0s";
+    let words = &format!(
+        "search -w lin-kv --nodes 1 --faults syscall-kill-at-rename --vary SAVE={save} --rate 50 --jobs 1 --shrink-time 0s"
+    );
     let (status, results) = assay(&folder, words, &["/usr/bin/env", "--", "python3", "-c", NODE]);
     assert_eq!(status, Some(1), "{results}");
     let (finding, out) = (&results["findings"][0], folder.join("out"));

@@ -5,18 +5,18 @@
 
 use super::{
     Family,
-    injection::{Active, Definition, FaultError, Injection, Scene, merged},
-    kill::{Killed, prove_end},
+    injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged},
+    kill::{prove_end, revive_all},
     kinds::words,
     power::Off,
     recovery::note_crash,
 };
 use crate::{
-    Ability, Armed, Failpoint, NodeIndex, Tampering,
+    Ability, Armed, Ended, Failpoint, NodeIndex, Tampering,
     testbed::{Need, RENAMES, SENDS, SYNCS, Scope, UNLINKS, WRITES, last_lines},
 };
 use rand::RngExt;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -101,11 +101,37 @@ pub(super) async fn inject(scene: &mut Scene, point: CrashPoint) -> Result<Optio
     let testbed = Arc::clone(&scene.testbed);
     let (failpoint, scope) = draw(scene, point);
     testbed.expect_end(node).await;
-    let mut armed = testbed.arm_on(node, &failpoint, scope).await?;
+    let armed = testbed.arm_on(node, &failpoint, scope).await?;
     if point == CrashPoint::Rename {
         scene.provoke_rename(node);
     }
     let act_at = wait_for_end(scene, node, &armed).await;
+    let Some((end, seen)) = conclude(scene, node, armed).await? else {
+        testbed.start_node(node).await?;
+        return Ok(None);
+    };
+    let (active, proof): (Box<dyn Active>, _) = if scene.family == Family::Disk {
+        let mut off = Off::new(vec![node]);
+        let proof = off.cut(&testbed).await.map(|mut all| all.remove(&node.to_string()).unwrap_or_default());
+        (Box::new(off), proof)
+    } else {
+        // A server that is starting has no files and connections to select.
+        let is_repeated = scene.is_rough && scope == Scope::Any && scene.rng.random_ratio(1, 3);
+        let again = is_repeated.then(|| draw(scene, point).0);
+        (Box::new(Crashed { node, again }), prove_end(&testbed, node, &end).await)
+    };
+    let detail = json!({"nodes": [node.to_string()], "calls": failpoint.calls, "when": failpoint.when});
+    let proof = proof.map(|proof| json!({node.to_string(): merged(proof, seen)}));
+    Ok(Some(Injection { active, detail, act_at, proof }))
+}
+
+/// Disarms the failpoint. Returns how the server has ended, with the evidence; `None` if it runs.
+async fn conclude(
+    scene: &Scene,
+    node: NodeIndex,
+    mut armed: Armed,
+) -> Result<Option<(Ended, Value)>, FaultError> {
+    let testbed = &scene.testbed;
     if armed.effects().is_empty() {
         // The call may come until strace has gone.
         armed.detach().await?;
@@ -114,25 +140,40 @@ pub(super) async fn inject(scene: &mut Scene, point: CrashPoint) -> Result<Optio
     // strace may have killed only one of several processes.
     let killed = if is_hit { testbed.kill(node).await? } else { None };
     armed.detach().await?;
-    let end = killed.or(testbed.expected_end(node).await);
-    let Some(end) = end else {
-        testbed.start_node(node).await?;
-        return Ok(None);
-    };
+    let Some(end) = killed.or(testbed.expected_end(node).await) else { return Ok(None) };
     let mut seen = json!({"instead_of": armed.last_call()});
     if !is_hit && !end.status.contains("SIGKILL") {
         note_crash(&mut seen, &end.status, &last_lines(&testbed.log_tail(node)));
     }
-    let (active, proof): (Box<dyn Active>, _) = if scene.family == Family::Disk {
-        let mut off = Off::new(vec![node]);
-        let proof = off.cut(&testbed).await.map(|mut all| all.remove(&node.to_string()).unwrap_or_default());
-        (Box::new(off), proof)
-    } else {
-        (Box::new(Killed(vec![node])), prove_end(&testbed, node, &end).await)
-    };
-    let detail = json!({"nodes": [node.to_string()], "calls": failpoint.calls, "when": failpoint.when});
-    let proof = proof.map(|proof| json!({node.to_string(): merged(proof, seen)}));
-    Ok(Some(Injection { active, detail, act_at, proof }))
+    Ok(Some((end, seen)))
+}
+
+#[derive(Debug)]
+struct Crashed {
+    node: NodeIndex,
+    /// Armed at the restart. Other faults wait for a node to recover, so they never meet it while it recovers or catches up.
+    again: Option<Failpoint>,
+}
+
+impl Active for Crashed {
+    fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
+        Box::pin(async move {
+            let (node, mut seen) = (self.node, json!({}));
+            if let Some(failpoint) = self.again.take() {
+                scene.testbed.start_doubtful(node).await?;
+                // A server that has ended already will do so again at its next start.
+                if let Ok(armed) = scene.testbed.arm(node, &failpoint).await {
+                    wait_for_end(scene, node, &armed).await;
+                    if let Some((end, evidence)) = conclude(scene, node, armed).await? {
+                        seen = merged(json!({"ended_again_at_restart": end.status}), evidence);
+                    }
+                }
+            }
+            let (mut proof, name) = (revive_all(scene, &[node]).await?, node.to_string());
+            proof[&name] = merged(proof[&name].take(), seen);
+            Ok(proof)
+        })
+    }
 }
 
 fn draw(scene: &mut Scene, point: CrashPoint) -> (Failpoint, Scope) {
