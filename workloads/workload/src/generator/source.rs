@@ -8,6 +8,8 @@ use rand_chacha::ChaCha8Rng;
 /// Up to this many elements, half of the requests to a single set are reads. Then their share falls with the square of the
 /// size, so that the history does not grow with it.
 const OFTEN_READ_MAX: f64 = 2000.0;
+/// Reads in a final transaction, unless the load has longer ones. A store that fails only far longer ones is not dead.
+const FINAL_STEPS_MAX: usize = 10;
 
 /// An operation on a register.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,10 +113,8 @@ impl Source {
     /// Transactions that together read every key that was used. Stores limit the size of a transaction.
     pub fn final_transactions(&self) -> Vec<Vec<Step>> {
         let steps: Vec<Step> = self.keys.all().map(Step::read).collect();
-        steps
-            .chunks(if self.shape.is_etcd { self.shape.steps } else { self.shape.keys })
-            .map(<[_]>::to_vec)
-            .collect()
+        let most = self.shape.keys.min(self.shape.steps.max(FINAL_STEPS_MAX));
+        steps.chunks(if self.shape.is_etcd { self.shape.steps } else { most }).map(<[_]>::to_vec).collect()
     }
 
     /// Whether to read a set that has no key, and so is never replaced.
@@ -138,6 +138,13 @@ mod tests {
     use super::*;
     use crate::generator::{Purpose, rng};
     use std::collections::BTreeSet;
+
+    #[test]
+    fn final_transactions_stay_short_with_many_keys() {
+        let shape = Shape::of_etcd(Weights::Table(vec![("w", 1)]));
+        let source = Source::new(Shape { keys: 50, steps: 2, is_etcd: false, ..shape });
+        assert_eq!(Vec::from_iter(source.final_transactions().iter().map(Vec::len)), [FINAL_STEPS_MAX; 5]);
+    }
 
     #[test]
     fn transactions_follow_their_shape_and_repeat_no_value() {
