@@ -42,13 +42,14 @@ stores! {
     "minio": "confirm_objects.py";
     "mongodb": "admin.py";
     "mysql": "my.cnf" "schema.sql";
-    "nats": "admin.py";
+    "nats": "admin.py" "confirm_rejected_write.py";
     "nomad": "confirm_locks.py";
     "omnipaxos": "confirm.rs" "manifest.toml" "node.rs" "server.rs";
     "patroni": "can-fail-over.sh" "configure.py" "schema.sql";
     "postgresql": "schema.sql";
     "pysyncobj": "cluster.py" "confirm_commit_in_snapshot.py" "confirm_journal_cleared.py"
-        "confirm_leader_changed.py" "confirm_truncated_without_conflict.py" "server.py";
+        "confirm_leader_changed.py" "confirm_stuck_follower.py" "confirm_truncated_without_conflict.py"
+        "server.py";
     "rabbitmq": "holds.sh";
     "raft-rs": "confirm.rs" "manifest.toml" "node.rs" "server.rs";
     "redis": "torn-multi.sh";
