@@ -3,10 +3,11 @@
 import json
 import os
 import sys
+import time
 from typing import Any
 
 from botocore.config import Config
-from botocore.exceptions import ClientError, EndpointConnectionError
+from botocore.exceptions import ClientError, EndpointConnectionError, ReadTimeoutError
 from botocore.session import Session
 from maelstrom import Json, Node
 
@@ -83,10 +84,27 @@ def serve(request: Json) -> None:
         node.error(request, {"NoSuchKey": 20, "PreconditionFailed": 30}.get(error.response["Error"]["Code"], 13), str(error))
 
 
+def takes_writes() -> bool:
+    """SeaweedFS creates a bucket's volumes at its first put, and not soon after an election."""
+    try:
+        put({"key": "ready"}, None)
+    except ReadTimeoutError:
+        return False
+    except ClientError as error:
+        if error.response["ResponseMetadata"]["HTTPStatusCode"] < 500:
+            raise
+        print(error, file=sys.stderr)
+        return False
+    return True
+
+
 if sys.argv[1:] == ["create"]:
     print(s3.create_bucket(Bucket=BUCKET)["ResponseMetadata"]["HTTPHeaders"].get("server", ""))
     if os.environ["VERSIONING"]:
         s3.put_bucket_versioning(Bucket=BUCKET, VersioningConfiguration={"Status": os.environ["VERSIONING"]})
+    # The time limit of `setup` ends the loop.
+    while not takes_writes():
+        time.sleep(0.5)
 elif sys.argv[1:] == ["remove"]:
     for version in list_all("list_object_versions", "Versions") + list_all("list_object_versions", "DeleteMarkers"):
         s3.delete_object(Bucket=BUCKET, Key=version["Key"], VersionId=version["VersionId"])
