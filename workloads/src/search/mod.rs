@@ -30,7 +30,7 @@ use std::{
     path::PathBuf,
     time::{Duration, Instant},
 };
-use survey::Survey;
+use survey::{Survey, has_doubt};
 
 /// A round without a verdict is run again so often, each time more gently.
 const EASE_MAX: u32 = 3;
@@ -60,6 +60,8 @@ struct Round {
     /// Counted from 1.
     number: u64,
     ease: u32,
+    /// Whether an earlier attempt had no fault at all. The same seed would draw the same futile ones first.
+    met_no_fault: bool,
     longest: Duration,
 }
 
@@ -107,6 +109,7 @@ impl Search {
             (left >= LENGTH_MIN || number == 1).then_some(Round {
                 number,
                 ease: 0,
+                met_no_fault: false,
                 longest: left.max(LENGTH_MIN),
             })
         });
@@ -116,6 +119,9 @@ impl Search {
         while let Some((Order { out, tag: round, .. }, trial)) =
             pool.next(|| Some(self.order(again.pop().or_else(|| new.next())?, outcome.seed)))
         {
+            let met_no_fault = trial.as_ref().is_ok_and(|trial| {
+                trial.results.faults.is_empty() && has_doubt(&trial.results, DoubtKind::FaultWithoutEffect)
+            });
             let judged = match trial {
                 Ok(trial) => {
                     NoVerdict::of(&trial.results, pool.is_overloaded()).map_or(Ok(trial.results), Err)
@@ -137,6 +143,7 @@ impl Search {
                     let is_last = !may_repeat || round.ease == EASE_MAX;
                     again.extend((!is_last).then_some(Round {
                         ease: round.ease + 1,
+                        met_no_fault: round.met_no_fault || met_no_fault,
                         longest: Duration::MAX,
                         ..round
                     }));
@@ -157,8 +164,9 @@ impl Search {
     }
 
     fn order(&self, round: Round, first_seed: u64) -> Order<Round> {
-        let (words, length) =
-            self.space.draw(first_seed.wrapping_add(round.number), round.ease, round.longest);
+        let narrowed = self.space.with_sure_faults().filter(|_| round.met_no_fault);
+        let space = narrowed.as_ref().unwrap_or(&self.space);
+        let (words, length) = space.draw(first_seed.wrapping_add(round.number), round.ease, round.longest);
         let attempt = if round.ease > 0 { format!("-{}", round.ease + 1) } else { String::new() };
         let out = self.out.join(format!("round-{:04}{attempt}", round.number));
         Order { words, out, limit: length + trial::OVERHEAD, tag: round }

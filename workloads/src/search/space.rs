@@ -78,6 +78,13 @@ impl Space {
         }
     }
 
+    /// The same with only the faults that always find their moment, if it has any.
+    pub(super) fn with_sure_faults(&self) -> Option<Space> {
+        let is_sure = |fault: &Fault| fault.needs().is_empty() && fault.nodes_min() == 1;
+        let faults: FaultSet = self.faults.iter().filter(is_sure).collect();
+        (!faults.is_empty()).then(|| Space { faults, ..self.clone() })
+    }
+
     /// The arguments of a round, and the time of its load. With each step of `ease`, faults are rarer and the load is longer.
     pub(super) fn draw(&self, seed: u64, ease: u32, longest: Duration) -> (Vec<String>, Duration) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
@@ -203,6 +210,16 @@ fn weight(family: Family) -> f64 {
 mod tests {
     use super::*;
     use std::collections::BTreeSet;
+
+    #[test]
+    fn crash_points_are_no_sure_faults() {
+        let sure = |names| {
+            let faults = FaultSet::parse(names, &[], |_| None).unwrap();
+            Some(Space { faults, ..Space::default() }.with_sure_faults()?.faults.names().join(","))
+        };
+        assert_eq!(sure("syscall-kill-at-rename,kill-one").as_deref(), Some("kill-one"));
+        assert_eq!(sure("syscall-kill-at-rename"), None);
+    }
 
     #[test]
     fn rounds_stay_within_the_space_and_cover_it() {

@@ -239,7 +239,7 @@ fn is_served(results: &Results, is_guess: bool) -> bool {
     }
 }
 
-fn has_doubt(results: &Results, kind: DoubtKind) -> bool {
+pub(super) fn has_doubt(results: &Results, kind: DoubtKind) -> bool {
     results.doubts.iter().any(|doubt| doubt.kind == kind)
 }
 
