@@ -226,17 +226,23 @@ fn joined(run: &[Chosen]) -> String {
 /// is too short, see [`fit_faults`].
 fn lengthen_faults(args: &mut RunArgs, subject: &Subject) -> Result<(), Failure> {
     let of_file = subject.default_fault_time();
-    if of_file.is_none() || args.fault_time.is_some() || args.replay.is_some() || args.rough.is_some() {
+    let may_grow = args.time_limit.is_none() && args.profile.is_none();
+    let is_default = may_grow && args.fault_names().is_none() && subject.system_file().is_some();
+    let is_timed = args.fault_time.is_some() || args.replay.is_some() || args.rough.is_some();
+    if is_timed || of_file.is_none() && !is_default {
         return Ok(());
     }
     let mut turns = subject.turns();
     (turns.faults, turns.required) = args.faults(subject, &mut Vec::new())?;
     (turns.time_limit, turns.fault_time, turns.overlap) = (args.time_limit(), of_file, args.overlap);
+    // A family without a turn would leave the run without a verdict.
+    while is_default && turns.plan().is_ok_and(|plan| plan.count().len() < turns.faults.families().len()) {
+        turns.time_limit += Duration::from_secs(5);
+        args.time_limit = Some(turns.time_limit);
+    }
     match turns.plan() {
         Ok(_) => args.fault_time = of_file,
-        Err(needed) if args.time_limit.is_none() && args.profile.is_none() => {
-            (args.fault_time, args.time_limit) = (of_file, Some(needed))
-        }
+        Err(needed) if may_grow => (args.fault_time, args.time_limit) = (of_file, Some(needed)),
         Err(_) => {}
     }
     Ok(())
