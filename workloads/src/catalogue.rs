@@ -37,7 +37,8 @@ stores! {
     "galera": "schema.sql" "start.sh";
     "hashicorp-raft": "build.sh" "confirm_verify_leader.go" "confirm_verify_leader.sh" "debian.sh" "serve.go"
         "server.go";
-    "hiqlite": "confirm_deleted_wal.py" "confirm_second_cluster.py" "confirm_skipped_write.py"
+    "hiqlite": "confirm_deleted_wal.py" "confirm_read_at_start.py"
+        "confirm_second_cluster.py" "confirm_skipped_write.py"
         "local_cluster.py" "manifest.toml" "server.rs";
     "minio": "confirm_objects.py";
     "mongodb": "admin.py";
