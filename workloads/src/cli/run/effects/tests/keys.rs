@@ -75,6 +75,18 @@ fn values_without_effect_get_a_note() {
 }
 
 #[test]
+fn default_run_grows_until_each_family_has_a_turn() {
+    let mut bed = Bed::new();
+    // The usual 25 s have room for two faults of this length, and the kills take both.
+    bed.write("s.toml", &format!("{LEAST}faults = ['kill-one', 'kill-all', 'pause-*']\nfault-time = 5"));
+    for (flags, want) in [("", "--time-limit 30s"), ("--time-limit 25s", "--time-limit 25s")] {
+        let line = format!("run --system-file @/s.toml --cluster local -w echo {flags}");
+        let repeat = bed.resolve(&line).unwrap().repeat;
+        assert!(repeat.contains(want), "{repeat}");
+    }
+}
+
+#[test]
 fn workload_keys_have_an_effect_or_are_refused() {
     let mut bed = Bed::new();
     let line = "run --program /bin/sh --workload-file @/w.toml";
