@@ -85,9 +85,10 @@ def serve(request: Json) -> None:
 
 
 def takes_writes() -> bool:
-    """SeaweedFS creates a bucket's volumes at its first put, and not soon after an election."""
+    """SeaweedFS refuses puts for 15 s after an election. Only the very first one passes (its pull request 9092)."""
     try:
-        put({"key": "ready"}, None)
+        for _ in range(2):
+            put({"key": "ready"}, None)
     except ReadTimeoutError:
         return False
     except ClientError as error:
