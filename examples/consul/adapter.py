@@ -7,7 +7,7 @@ import threading
 from contextlib import suppress
 
 from consul import ACLPermissionDenied, Consul
-from maelstrom import Json, Node
+from maelstrom import Json, Node, stored
 
 NAMESPACE = os.environ["NAMESPACE"]
 
@@ -35,7 +35,7 @@ def read(request: Json) -> None:
     _, entry = own.kv.get(key(request))
     if entry is None:
         return node.error(request, 20, "the key does not exist")
-    node.reply(request, {"type": "read_ok", "value": json.loads(entry["Value"])})
+    node.reply(request, {"type": "read_ok", "value": stored(entry["Value"])})
 
 
 @node.on("write")
@@ -52,7 +52,7 @@ def cas(request: Json) -> None:
     _, entry = own.kv.get(key(request), consistency="consistent")
     if entry is None:
         return node.error(request, 20, "the key does not exist")
-    if json.loads(entry["Value"]) != body["from"]:
+    if stored(entry["Value"]) != body["from"]:
         return node.error(request, 22, f"the value is {entry['Value'].decode()}")
     if not own.kv.put(key(request), json.dumps(body["to"]), cas=entry["ModifyIndex"]):
         return node.error(request, 30, "the key has been written since")
@@ -74,14 +74,14 @@ def get_object(request: Json) -> None:
     _, entry = own.kv.get(f"{key(request)}/{request['body']['name']}")
     if entry is None:
         return node.error(request, 20, "the object does not exist")
-    node.reply(request, {"type": "get_object_ok", "value": int(entry["Value"])})
+    node.reply(request, {"type": "get_object_ok", "value": stored(entry["Value"])})
 
 
 @node.on("list_objects")
 def list_objects(request: Json) -> None:
     prefix = f"{key(request)}/"
     _, entries = own.kv.get(prefix, recurse=True)
-    objects = {entry["Key"].removeprefix(prefix): int(entry["Value"]) for entry in entries or []}
+    objects = {entry["Key"].removeprefix(prefix): stored(entry["Value"]) for entry in entries or []}
     node.reply(request, {"type": "list_objects_ok", "objects": objects})
 
 

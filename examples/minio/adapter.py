@@ -9,7 +9,7 @@ from typing import Any
 from botocore.config import Config
 from botocore.exceptions import ClientError, EndpointConnectionError, ReadTimeoutError
 from botocore.session import Session
-from maelstrom import Json, Node
+from maelstrom import Json, Node, stored
 
 THREADS = 40
 # S3 allows no underscore in the name of a bucket.
@@ -44,7 +44,7 @@ def put(body: Json, value: object, size: int = MIN_BYTES, **condition: str) -> N
 def get(body: Json) -> tuple[object, str]:
     """Returns the value and its ETag."""
     answer = s3.get_object(Bucket=BUCKET, Key=path(body))
-    return json.loads(answer["Body"].read()), answer["ETag"]
+    return stored(answer["Body"].read()), answer["ETag"]
 
 
 def list_all(operation: str, field: str, prefix: str = "") -> list[Json]:

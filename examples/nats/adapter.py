@@ -7,7 +7,7 @@ import threading
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from maelstrom import Json, Node
+from maelstrom import Json, Node, stored
 from nats import NATS
 from nats.js import JetStreamContext
 from nats.js.errors import APIError, NoStreamResponseError, NotFoundError
@@ -96,7 +96,7 @@ async def read(stream: JetStreamContext, body: Json) -> Json:
         await replace(stream, subject, sequence, text)
     if not text:
         raise Refused(20, "the key does not exist")
-    return {"value": json.loads(text)}
+    return {"value": stored(text)}
 
 
 @answers
@@ -130,7 +130,7 @@ async def poll(stream: JetStreamContext, body: Json) -> Json:
             sequence, text = await get(stream, f"{STREAM}.log.{key}", READ == "direct", start=max(start, 1))
             if not sequence:
                 break
-            logs[key].append([sequence, json.loads(text)])
+            logs[key].append([sequence, stored(text)])
             start = sequence + 1
     return {"msgs": logs}
 

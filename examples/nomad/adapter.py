@@ -8,7 +8,7 @@ from http.client import HTTPConnection
 from typing import Any
 from uuid import UUID
 
-from maelstrom import Json, Node
+from maelstrom import Json, Node, stored
 
 NAMESPACE = os.environ["NAMESPACE"]
 IMPOSSIBLE_INDEX = 2**62
@@ -56,7 +56,7 @@ def get(name: str, mode: str = "log") -> Json:
 def value_of(variable: Json) -> object:
     if not variable.get("Items"):
         raise Refused(20, "the variable does not exist")
-    return json.loads(variable["Items"]["value"])
+    return stored(variable["Items"]["value"])
 
 
 def lock(body: Json, **times: str) -> Json:

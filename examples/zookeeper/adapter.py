@@ -5,7 +5,7 @@ import sys
 
 from kazoo.client import KazooClient
 from kazoo.exceptions import BadVersionError, NodeExistsError, NoNodeError
-from maelstrom import Node
+from maelstrom import Node, stored
 
 if os.environ["SYNC"] not in ("no", "yes", "write"):
     raise SystemExit(f"SYNC is `{os.environ['SYNC']}`; use `no`, `yes` or `write`")
@@ -48,7 +48,7 @@ def read(request):
         value, _ = reader.get(path(request))
     except NoNodeError:
         return node.error(request, 20, "the key does not exist")
-    node.reply(request, {"type": "read_ok", "value": int(value)})
+    node.reply(request, {"type": "read_ok", "value": stored(value)})
 
 
 @node.on("write")
@@ -70,8 +70,8 @@ def cas(request):
         # An old value would make the errors below untrue.
         catch_up(writer)
         value, stat = writer.get(path(request))
-        if int(value) != request["body"]["from"]:
-            return node.error(request, 22, f"the value is {int(value)}")
+        if stored(value) != request["body"]["from"]:
+            return node.error(request, 22, f"the value is {stored(value)}")
         writer.set(path(request), str(request["body"]["to"]).encode(), version=stat.version)
     except NoNodeError:
         return node.error(request, 20, "the key does not exist")
