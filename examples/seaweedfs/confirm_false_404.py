@@ -1,6 +1,7 @@
 """Shows without Assay that SeaweedFS denies the objects of a versioned bucket while its filer is down.
 
 Needs `weed` on $PATH, and botocore. A bucket without versioning is the control.
+The script ends with a second bug: a put that breaks off before its body empties the object, unless it has a Content-Type.
 """
 
 import json
@@ -11,7 +12,8 @@ import tempfile
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
+from http.client import HTTPConnection
 from pathlib import Path
 
 from botocore.config import Config
@@ -62,6 +64,13 @@ def report(state: str) -> None:
             print(f"filer {state}, {bucket} bucket: {dict(Counter(pool.map(get, [bucket] * len(KEYS), KEYS)))}")
 
 
+def break_off_put(key: str, content_type: str) -> None:
+    url = s3.generate_presigned_url("put_object", {"Bucket": "plain", "Key": key, "ContentType": content_type})
+    with closing(HTTPConnection("127.0.0.1", PORTS["s3"][0])) as connection:
+        connection.request("PUT", url, headers={"Content-Length": "5", "Content-Type": content_type, "Expect": "100-continue"})
+        assert b"100 Continue" in connection.sock.recv(100)
+
+
 with tempfile.TemporaryDirectory() as data, ExitStack() as cleanup:
     identity = {"name": LOGIN, "credentials": [{"accessKey": LOGIN, "secretKey": PASSWORD}], "actions": ["Admin"]}
     Path(data, "s3.json").write_text(json.dumps({"identities": [identity]}))
@@ -80,3 +89,8 @@ with tempfile.TemporaryDirectory() as data, ExitStack() as cleanup:
     start("filer")
     time.sleep(30)
     report("back")
+    for content_type in ("text/plain", ""):
+        for letter in KEYS:
+            break_off_put(letter, content_type)
+        time.sleep(3)
+        print(f"after broken puts with {content_type or 'no type'}: {dict(Counter(get('plain', letter) for letter in KEYS))}")
