@@ -8,8 +8,8 @@ use std::{collections::BTreeSet, fs, path::PathBuf};
 /// Folders whose paths must exist if they are mentioned in the text.
 const SOURCES: [&str; 5] = ["checker/", "server/", "tests/", "workloads/", ".ci/"];
 
-/// Keeps the manual readable in an afternoon. Words are counted as by `wc -w`.
-const WORDS_LIMIT: usize = 48_000;
+/// A longer page has more than one topic. Words are counted as by `wc -w`, outside of code blocks.
+const WORDS_PER_PAGE: usize = 2_600;
 
 struct Page {
     /// Path relative to the workspace.
@@ -218,12 +218,11 @@ fn command_lines_parse() {
 }
 
 #[test]
-fn manual_stays_below_its_word_limit() {
-    let count: usize = pages().iter().map(|page| page.text.split_whitespace().count()).sum();
-    assert!(
-        count < WORDS_LIMIT,
-        "the manual has {count} words; remove repetition to get below {WORDS_LIMIT}"
-    );
+fn pages_stay_below_their_word_limit() {
+    for page in pages() {
+        let count = prose(&page.text).flat_map(str::split_whitespace).count();
+        assert!(count <= WORDS_PER_PAGE, "{} has {count} words; split it by topic", page.path.display());
+    }
 }
 
 #[test]
