@@ -21,7 +21,7 @@ const EXCEPTED: &[(&str, &str)] = &[
 #[test]
 fn every_command_has_a_row() {
     let Some(help) = etcdctl_help() else {
-        eprintln!("SKIPPED every_command_has_a_row: there is no etcdctl");
+        crate::skip("every_command_has_a_row: there is no etcdctl");
         return;
     };
     let rows = [include_str!("etcdctl.rs"), include_str!("held.rs"), include_str!("commands.rs")].concat();

@@ -268,7 +268,7 @@ fn users_and_roles() {
 fn only_root_compacts() {
     let test = "only_root_compacts";
     if Pair::is_3_4() {
-        eprintln!("SKIPPED {test}: etcd 3.4 lets every user compact");
+        crate::skip(&format!("{test}: etcd 3.4 lets every user compact"));
         return;
     }
     compare(test, COMPACTION_BY_USERS);
@@ -373,7 +373,7 @@ const GATEWAY: &[(&str, &str)] = &[
 fn gateway() {
     let Some(pair) = Pair::start("gateway") else { return };
     if pair.etcd_version().starts_with("etcd Version: 3.4.") {
-        eprintln!("SKIPPED gateway: that of etcd 3.4 words errors differently and lacks some paths");
+        crate::skip("gateway: that of etcd 3.4 words errors differently and lacks some paths");
         return;
     }
     let mut differences = Vec::new();

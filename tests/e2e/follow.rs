@@ -164,7 +164,7 @@ async fn tombstone(store: &mut Store) {
 fn a_tombstone_at_the_compacted_revision_is_kept() {
     let test = "a_tombstone_at_the_compacted_revision_is_kept";
     if Pair::is_3_4() {
-        eprintln!("SKIPPED {test}: etcd 3.4 loses it");
+        crate::skip(&format!("{test}: etcd 3.4 loses it"));
         return;
     }
     compare(test, tombstone);
@@ -176,7 +176,7 @@ fn negative_start_revisions_are_refused() {
     let test = "negative_start_revisions_are_refused";
     let Some(pair) = Pair::start(test) else { return };
     if !pair.etcd_version().contains("3.5.30") {
-        eprintln!("SKIPPED {test}: it is about etcd 3.5.30");
+        crate::skip(&format!("{test}: it is about etcd 3.5.30"));
         return;
     }
     let say = |endpoint: &str| {

@@ -14,5 +14,9 @@ mod pair;
 mod public_items;
 mod random;
 mod semantics;
+#[path = "../skip.rs"]
+mod skip;
 mod style;
 mod transcript;
+
+use skip::skip;

@@ -130,7 +130,7 @@ impl Pair {
     /// Like [`Pair::start`], with additional flags for both.
     pub fn start_with(test: &str, more: &[&str]) -> Option<Pair> {
         let Some(bin) = bin() else {
-            eprintln!("SKIPPED {test}: {BIN} does not name a folder with etcd and etcdctl");
+            crate::skip(&format!("{test}: {BIN} does not name a folder with etcd and etcdctl"));
             return None;
         };
         Some(Pair { etcd: Etcd::start(&bin, more), ours: Ours::start(more), bin })
@@ -203,7 +203,10 @@ fn flags(data: &TempDir, ports: &[HeldPort; 2]) -> ([String; 12], String) {
 impl Etcd {
     /// Starts a real etcd alone. Returns it with its version, or `None` if it is not installed.
     pub fn alone() -> Option<(Etcd, String)> {
-        let bin = bin()?;
+        let Some(bin) = bin() else {
+            crate::skip(&format!("{BIN} does not name a folder with etcd and etcdctl"));
+            return None;
+        };
         Some((Etcd::start(&bin, &[]), version(&bin)))
     }
 

@@ -1,15 +1,16 @@
-//! Keeps four habits from spreading. Lower a limit when its count has fallen.
+//! Keeps poor habits from spreading. Lower a limit when its count has fallen.
 
 use std::{collections::BTreeSet, fs};
 
 use crate::layering::{root, sources};
 
 /// The parts that a line with the habit has in this order, the most such lines, and the better way.
-const HABITS: [(&[&str], usize, &str); 4] = [
+const HABITS: [(&[&str], usize, &str); 5] = [
     (&["Result<", ", String>"], 348, "give the error a type"),
     (&["let (", ") = ("], 1112, "write one `let` for each variable"),
     (&["PoisonError::into_inner"], 93, "use the locks of `parking_lot`"),
     (&["  true =>"], 89, "write `if`"),
+    (&["\"SKIPPED"], 0, "call `skip` of tests/skip.rs"),
 ];
 
 #[test]

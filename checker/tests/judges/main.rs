@@ -45,6 +45,8 @@ mod renamed_enums;
 mod revisions;
 mod script;
 mod simulated_store;
+#[path = "../../../tests/skip.rs"]
+mod skip;
 mod soundness;
 mod stores;
 mod synthetic;
@@ -52,3 +54,5 @@ mod transactions;
 mod try_lock;
 mod user_models;
 mod workload_guarantees;
+
+use skip::skip;

@@ -11,7 +11,7 @@ use checker::{AnomalyKind, AnomalyKind::*, CheckResult, Options, check};
 pub fn folder() -> Option<PathBuf> {
     let folder = std::env::var_os("ASSAY_HISTORIES").filter(|name| !name.is_empty()).map(PathBuf::from);
     if folder.is_none() {
-        println!("nothing is judged: ASSAY_HISTORIES names no folder");
+        crate::skip("ASSAY_HISTORIES names no folder with published histories");
     }
     folder
 }

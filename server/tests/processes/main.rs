@@ -9,5 +9,9 @@ mod operations;
 mod peer_tls;
 mod relay;
 mod self_signed;
+#[path = "../../../tests/skip.rs"]
+mod skip;
 mod takeover;
 mod tls;
+
+use skip::skip;

@@ -198,7 +198,7 @@ async fn fill(channel: Channel, keys: usize) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn cluster_of_etcd_moves_with_the_printed_commands() {
     let Some(bin) = env::var_os("ASSAY_ETCD_BIN").map(PathBuf::from) else {
-        eprintln!("SKIPPED cluster_of_etcd_moves: ASSAY_ETCD_BIN does not name a folder with etcd");
+        crate::skip("cluster_of_etcd_moves: ASSAY_ETCD_BIN does not name a folder with etcd");
         return;
     };
     let keys = env::var("ASSAY_MOVED_KEYS").map_or(2000, |keys| keys.parse().unwrap());

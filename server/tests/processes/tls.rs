@@ -175,7 +175,7 @@ async fn server_starts_from_the_manifest_of_kubeadm() {
 /// The common name of the certificate identifies the user, so no password is needed.
 fn etcdctl_is_who_its_certificate_says(address: &str, authority: &Authority) {
     let Some(bin) = env::var_os("ASSAY_ETCD_BIN").map(PathBuf::from) else {
-        eprintln!("SKIPPED etcdctl with TLS: ASSAY_ETCD_BIN does not name a folder with etcdctl");
+        crate::skip("etcdctl with TLS: ASSAY_ETCD_BIN does not name a folder with etcdctl");
         return;
     };
     authority.sign("nobody");

@@ -123,7 +123,9 @@ fn follows(script: &str) {
     if let Some((etcd, version)) = etcd {
         let release = version.lines().next().and_then(|line| line.rsplit(' ').next()).expect("a release");
         if ["gateway", "json"].contains(&script) && release.starts_with("3.4.") {
-            eprintln!("SKIPPED {script} of etcd {release}: it words errors differently and lacks some paths");
+            crate::skip(&format!(
+                "{script} of etcd {release}: it words errors differently and lacks some paths"
+            ));
         } else {
             broken_rules.extend(broken(release, &etcd.endpoint, script, true));
         }

@@ -37,6 +37,9 @@ pub mod relay;
 #[doc(hidden)]
 pub mod remote;
 mod shape;
+#[cfg(test)]
+#[path = "../../../tests/skip.rs"]
+mod skip;
 mod spec;
 mod subnet;
 mod supervised;

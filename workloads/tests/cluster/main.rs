@@ -11,7 +11,10 @@ mod fake;
 mod inside;
 mod outer;
 mod setup;
+#[path = "../../../tests/skip.rs"]
+mod skip;
 
+use skip::skip;
 use std::{
     env,
     io::{self, Write as _},

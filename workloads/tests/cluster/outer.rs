@@ -18,7 +18,7 @@ fn available() -> bool {
     match netns::available() {
         Ok(()) => true,
         Err(why) => {
-            println!("left out: {why}");
+            crate::skip(&format!("no network namespaces: {why}"));
             false
         }
     }
@@ -44,7 +44,7 @@ pub(crate) fn netns_all_faults() {
 
 pub(crate) fn netns_all_faults_as_nobody() {
     if !geteuid().is_root() {
-        println!("left out: only root can become nobody");
+        crate::skip("only root can become nobody");
     } else if available() {
         let bench = Bench::new();
         let mut command = part(&bench, "faults");

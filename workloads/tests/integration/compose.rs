@@ -50,10 +50,10 @@ fn docker_is_there(test: &str) -> bool {
         missing.push("compose");
     }
     if !missing.is_empty() {
-        eprintln!(
-            "SKIPPED: {test} needs {} (.docker/build-images, .docker/build-images etcd)",
+        crate::skip(&format!(
+            "{test} needs {} (.docker/build-images, .docker/build-images etcd)",
             missing.join(", ")
-        );
+        ));
     }
     missing.is_empty()
 }
@@ -132,31 +132,17 @@ fn compose_takes_the_files() {
         }
     }
     if tried == 0 {
-        eprintln!("SKIPPED: neither `docker compose` nor `docker-compose` is there");
+        crate::skip("neither `docker compose` nor `docker-compose` is there");
     }
 }
 
 #[test]
 fn a_daemon_that_does_not_answer_is_named_with_its_remedy() {
     if Command::new("docker").arg("--version").output().is_err() {
-        eprintln!("SKIPPED: a daemon that does not answer needs the docker program");
+        crate::skip("a daemon that does not answer needs the docker program");
         return;
     }
     ends_with(assay(&[]).env("DOCKER_HOST", "unix:///nonexistent.sock"), 3, &["start the docker daemon"]);
-}
-
-#[test]
-fn a_missing_image_is_named_with_what_makes_it() {
-    if !docker_is_there("a missing image") {
-        return;
-    }
-    let dir = tempfile::tempdir().unwrap();
-    let status = docker(&["image", "inspect", "assay-server:dev"]).status.success();
-    if status {
-        eprintln!("SKIPPED: the image assay-server:dev is here, so that it cannot be missed");
-        return;
-    }
-    ends_with(assay(&[]).current_dir(dir.path()), 3, &["assay-server:dev", ".docker/build-images"]);
 }
 
 #[test]
@@ -330,9 +316,7 @@ impl UsersProject {
         let pid = std::process::id();
         let image = format!("assay-test-{pid}:{number}");
         if !Command::new("sh").args(["-c", script, &image]).output().unwrap().status.success() {
-            eprintln!(
-                "SKIPPED: a user's compose file needs root, docker, compose, IPv6, loop devices and Python"
-            );
+            crate::skip("a user's compose file needs root, docker, compose, IPv6, loop devices and Python");
             return None;
         }
         let subnet = format!("fd36:a55a:{:x}:{number}::/64", pid % 0x10000);

@@ -19,6 +19,8 @@ mod ready_stores;
 mod run;
 mod search;
 mod share;
+#[path = "../../../tests/skip.rs"]
+mod skip;
 mod statefulset;
 mod store;
 mod system_file;
@@ -26,3 +28,5 @@ mod user_models;
 mod verdict;
 mod virtual_time;
 mod workers;
+
+use skip::skip;

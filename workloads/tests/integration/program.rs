@@ -11,7 +11,7 @@ pub(crate) fn example(name: &str) -> String {
 pub(crate) fn without_python() -> bool {
     let missing = Command::new("python3").arg("--version").output().is_err();
     if missing {
-        eprintln!("SKIPPED: python3 is missing; on Debian: apt-get install python3");
+        crate::skip("python3 is missing; on Debian: apt-get install python3");
     }
     missing
 }

@@ -57,7 +57,7 @@ fn find_crash_point(save: &str) {
         return;
     }
     if let Some(lack) = workloads::cluster::Ability::Syscalls.lack_of_hosts(workloads::cluster::Kind::Local) {
-        return eprintln!("SKIPPED: {}", lack.text);
+        return crate::skip(&lack.text);
     }
     let folder = Folder::new();
     let words = &format!(

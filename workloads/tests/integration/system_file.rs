@@ -30,7 +30,7 @@ adapter = "exec python3 adapter.py"
 /// Runs `assay` with a system file; `None` if Python is missing.
 fn assay(file: &str, arguments: &str) -> Option<(TempDir, Output)> {
     if Command::new("python3").arg("--version").output().is_err() {
-        eprintln!("SKIPPED: python3 is missing; on Debian: apt-get install python3");
+        crate::skip("python3 is missing; on Debian: apt-get install python3");
         return None;
     }
     let dir = tempfile::tempdir().unwrap();
@@ -194,7 +194,7 @@ fn results(dir: &Path) -> Value {
 #[test]
 fn server_never_sees_its_disk_lose_power() {
     if !nix::unistd::geteuid().is_root() || !Path::new("/dev/loop-control").exists() {
-        return eprintln!("SKIPPED: disks need root and loop devices");
+        return crate::skip("disks need root and loop devices");
     }
     let writes = r#"; echo starts; while echo >> "$DATA/written"; do :; done; echo failed; exec"#;
     let file = SERVER.replace("; exec", writes).replace("port = 7001", "port = 7001\nnodes = 2");

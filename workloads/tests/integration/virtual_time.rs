@@ -53,7 +53,7 @@ struct Folder(TempDir);
 impl Folder {
     fn new() -> Option<Folder> {
         if without_python() || !cfg!(target_arch = "x86_64") || cluster::netns::available().is_err() {
-            eprintln!("SKIPPED: these tests need Python, x86-64 and namespaces");
+            crate::skip("these tests need Python, x86-64 and namespaces");
             return None;
         }
         let folder = tempfile::tempdir().unwrap();

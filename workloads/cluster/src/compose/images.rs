@@ -92,3 +92,15 @@ pub async fn server_image(system: &System) -> Result<String, ClusterError> {
         Engine::mounted().image(&name).await.map_err(|e| e.during(format!("looking at image {name}")))?;
     Ok(format!("{name} ({})", image["Id"].as_str().unwrap_or_default()))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_image_is_named_with_its_build_script() {
+        let text =
+            Image::named("ASSAY_UNSET", "assay-server:dev", "/assay-server", BUILD).missing().to_string();
+        assert!(text.contains("assay-server:dev") && text.contains(".docker/build-images"), "{text}");
+    }
+}

@@ -72,7 +72,7 @@ mod tests {
     #[test]
     fn files_of_root_are_given_to_the_folder_owner() {
         if !nix::unistd::geteuid().is_root() {
-            eprintln!("SKIPPED: only root can give files away");
+            crate::skip::skip("only root can give files away");
             return;
         }
         let store = tempfile::tempdir().unwrap();

@@ -3,3 +3,7 @@
 
 mod nodes;
 mod servers;
+#[path = "../../../../tests/skip.rs"]
+mod skip;
+
+use skip::skip;

@@ -11,7 +11,7 @@ use std::{net::SocketAddr, path::Path};
 fn browser(test: &str) -> Option<Browser> {
     let program = chromium::program();
     if program.is_none() {
-        println!("SKIPPED: {test}: there is no chromium here; ASSAY_CHROMIUM may name one");
+        crate::skip(&format!("{test}: there is no chromium here; ASSAY_CHROMIUM may name one"));
     }
     program.map(|program| Browser::start(&program))
 }
