@@ -30,6 +30,11 @@ pub(crate) fn is_definite(code: i64) -> bool {
     matches!(code, 1 | 10 | 11 | 12 | 14 | 20 | 21 | 22 | 30)
 }
 
+/// Whether the code is a statement about the data, which only a server can make. A run counts such a request as served.
+pub(crate) fn is_about_data(code: i64) -> bool {
+    matches!(code, 20 | 21 | 22 | 30)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -176,6 +176,7 @@ struct Tally {
     passed: usize,
     failed: usize,
     unknown: usize,
+    skipped: usize,
 }
 
 impl Tally {
@@ -184,6 +185,7 @@ impl Tally {
             Outcome::Passed(text) => (&mut self.passed, "ok", text),
             Outcome::Failed(text) => (&mut self.failed, "FAILED", text),
             Outcome::Unknown(text) => (&mut self.unknown, "UNKNOWN", text),
+            Outcome::Skipped(text) => (&mut self.skipped, "skipped", text),
         };
         *count += 1;
         // Printing the verdict reports an error of the output.
@@ -191,15 +193,18 @@ impl Tally {
     }
 
     fn verdict(&self) -> (u8, String) {
-        let Tally { passed, failed, unknown } = self;
+        let Tally { passed, failed, unknown, skipped } = self;
         let all = passed + failed + unknown;
         match (failed, unknown) {
+            (0, 0) if *skipped > 0 => {
+                (0, format!("VALID: the adapter passed {all} situations; not tested: a change of the leader"))
+            }
             (0, 0) => (0, format!("VALID: the adapter passed all {all} situations")),
             (0, _) => (UNKNOWN, format!("UNKNOWN: {unknown} of {all} situations could not be judged")),
             _ => (
                 ANOMALY,
                 format!(
-                    "ANOMALY: the adapter failed {failed} of {all} situations; a run would blame the store"
+                    "ANOMALY: the adapter failed {failed} of {all} situations; a run would misjudge the store"
                 ),
             ),
         }

@@ -22,6 +22,7 @@ mod kept;
 mod online;
 mod phase;
 mod protocol;
+mod refused_write;
 mod run;
 mod spec;
 mod started;

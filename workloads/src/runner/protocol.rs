@@ -140,6 +140,9 @@ impl Store for ProtocolStore {
         results: &mut Results,
     ) {
         results.notes.extend(first_crash(history, self.subject.is_program()));
+        if !self.subject.is_program() {
+            super::refused_write::advise(workload, &mut results.notes);
+        }
         let has_writes = results.doubts.iter().all(|doubt| doubt.kind != DoubtKind::HardlyAnyWrite);
         if let Some(missing) = never_succeeded(workload, spec).filter(|_| has_writes) {
             results.doubt(Doubt::new(DoubtKind::HardlyAnyWrite, format!("{}: {missing}", workload.name)));

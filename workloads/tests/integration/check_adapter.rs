@@ -51,6 +51,8 @@ def send(request):
             answer = json.loads(connection.makefile().readline())
     if isinstance(answer, list):
         raise Refusal(*answer)
+    if BUG == "refuses" and request.get("element") == 12:
+        raise Refusal(11, "moved")
     return answer
 def answer(request, retries=BUG == "retries"):
     if BUG == "gives-up" and errors:
@@ -58,17 +60,72 @@ def answer(request, retries=BUG == "retries"):
     try:
         return send(request)
     except ConnectionRefusedError:
-        raise Refusal(22 if BUG == "lies" else 11, "refused")
+        raise Refusal({"lies": 22, "conflicts": 30}.get(BUG, 11), "refused")
     except (OSError, ValueError) as error:
         errors.append(error)
         if retries:
             return answer(request, False)
         if BUG == "ends":
             raise
+        if BUG == "conflicts":
+            raise Refusal(30, "lost")
         if BUG == "hopes":
             return {}
         raise Refusal(11 if BUG == "denies" and isinstance(error, socket.timeout) else 13, "lost")
 serve(Store().answer if BUG == "offline" else answer)
+"#;
+
+/// A set on three nodes, which share their files. A node that hears nothing after it has passed a write on redirects the client.
+const CLUSTER: &str = r#"
+import json, os, pathlib, socket, socketserver, sys
+from single_node import Refusal, serve
+IP, IPS, PORT = os.environ["IP"], os.environ["IPS"].split(), int(os.environ["PORT"])
+def lines(name):
+    return pathlib.Path(name).read_text().split() if os.path.exists(name) else []
+def append(name, line):
+    with open(name, "a") as file:
+        file.write(f"{line}\n")
+def leader():
+    return [IPS[0], *lines("leaders")][-1]
+def send(ip, request, timeout):
+    try:
+        with socket.create_connection((ip, PORT), timeout) as connection:
+            connection.sendall(json.dumps(request).encode() + b"\n")
+            return json.loads(connection.makefile().readline())
+    except (OSError, ValueError):
+        return None
+def execute(request):
+    if request["type"] == "read":
+        return {"value": list(map(int, lines("elements")))}
+    if leader() == IP or "forwarded" in request:
+        append("elements", request["element"])
+        return {} if any(send(ip, {"type": "read"}, 0.3) for ip in IPS if ip != IP) else "moved"
+    if send(leader(), {**request, "forwarded": True}, 1) is not None:
+        return {}
+    append("leaders", IP)
+    return "moved"
+class Connection(socketserver.StreamRequestHandler):
+    def handle(self):
+        for request in map(json.loads, self.rfile):
+            self.wfile.write(json.dumps(execute(request)).encode() + b"\n")
+def adapt(request):
+    answer = send(IP, request, 2)
+    if answer in (None, "moved"):
+        raise Refusal(int(os.environ["MOVED"]) if answer else 13, str(answer))
+    return answer
+if sys.argv[1] == "adapter":
+    sys.exit(serve(adapt))
+socketserver.ThreadingTCPServer.allow_reuse_address = True
+socketserver.ThreadingTCPServer((IP, PORT), Connection).serve_forever()
+"#;
+
+const CLUSTER_SYSTEM: &str = r#"
+nodes = 3
+port = 27312
+start = "exec python3 cluster.py server"
+adapter = "exec python3 cluster.py adapter"
+environment = { MOVED = 13 }
+[workloads.g-set]
 "#;
 
 const TWICE: &str = "the write took effect 2 times";
@@ -89,15 +146,20 @@ const WRITES: [(&str, &[(&str, &str)]); 10] = [
 ];
 
 fn expect(arguments: &str, status: i32, texts: &[impl AsRef<str>]) {
+    expect_of(SYSTEM, &format!("check-adapter {arguments}"), status, texts);
+}
+
+fn expect_of(system: &str, words: &str, status: i32, texts: &[impl AsRef<str>]) {
     if Command::new("python3").arg("--version").output().is_err() || cluster::netns::available().is_err() {
-        return eprintln!("SKIPPED: the check of adapters needs python3 and network namespaces");
+        return crate::skip("the check of adapters needs python3 and network namespaces");
     }
     let dir = Folder::new();
-    for (name, text) in [("store.toml", SYSTEM), ("server.py", SERVER), ("adapter.py", ADAPTER)] {
+    for (name, text) in
+        [("store.toml", system), ("cluster.py", CLUSTER), ("server.py", SERVER), ("adapter.py", ADAPTER)]
+    {
         dir.write(name, text);
     }
-    let mut command =
-        dir.command(&format!("check-adapter --system-file store.toml --deadline 3s {arguments}"));
+    let mut command = dir.command(&format!("{words} --system-file store.toml --deadline 3s"));
     command.env("PYTHONPATH", example("")).env("PYTHONDONTWRITEBYTECODE", "1");
     let mut run = finish(&mut command).exits(status);
     for text in texts {
@@ -143,6 +205,36 @@ fn wrong_answers_fail() {
     expect("--env BUG=denies --workload g-set", 1, &[denied, "failed 1 of 9"]);
     expect("--env BUG=lies --workload bank", 1, &["transfer: server absent: the request got code 22"]);
     expect("--env BUG=hopes --workload g-set", 1, &["request lost, silence: the write had no effect"]);
+}
+
+#[test]
+fn conflict_without_a_server_fails() {
+    let texts = [
+        "server absent: the request got code 30",
+        "request lost, silence: the request got code 30",
+        "leader changes: it needs at least 3 nodes",
+    ];
+    expect("--env BUG=conflicts --workload txn-list-append", 1, &texts);
+}
+
+#[test]
+fn redirect_after_a_change_of_leader_is_no_refusal() {
+    let texts = |seen| ["a follower", "the leader"].map(|node| format!("{node}, leader changes: {seen}"));
+    let with_leader =
+        format!("leader = 'test $IP = $(tail -n 1 leaders || echo ${{IPS%% *}})'{CLUSTER_SYSTEM}");
+    expect_of(&with_leader, "check-adapter", 0, &texts("one effect, code 13"));
+    expect_of(
+        CLUSTER_SYSTEM,
+        "check-adapter --env MOVED=11",
+        1,
+        &texts("the write took effect, but got code 11"),
+    );
+}
+
+#[test]
+fn run_doubts_the_adapter_of_a_refused_write() {
+    let run = "run --env BUG=refuses --workload g-set --faults none --rate 30 --time-limit 2s";
+    expect_of(SYSTEM, run, 1, &["the adapter may be at fault", "only if it promises no effect"]);
 }
 
 #[test]

@@ -290,7 +290,8 @@ impl Testbed {
 /// Links. New rules take effect atomically; after an error the old ones stay in force.
 impl Testbed {
     /// Blocks links on behalf of a fault.
-    pub(crate) async fn cut(&self, fault: u64, links: BTreeMap<Link, Block>) -> Result<(), ClusterError> {
+    #[doc(hidden)]
+    pub async fn cut(&self, fault: u64, links: BTreeMap<Link, Block>) -> Result<(), ClusterError> {
         self.hinder(fault, Hindrance { links, ..Hindrance::default() }).await
     }
 
@@ -300,7 +301,8 @@ impl Testbed {
     }
 
     /// Removes the hindrance of one fault. A link that another fault also blocks stays blocked.
-    pub(crate) async fn mend(&self, fault: u64) -> Result<(), ClusterError> {
+    #[doc(hidden)]
+    pub async fn mend(&self, fault: u64) -> Result<(), ClusterError> {
         self.change_cuts(|cuts| cuts.remove(fault)).await
     }
 

@@ -7,8 +7,10 @@ use crate::{
     error_code::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED},
     message::body,
 };
+use cluster::{NodeIndex, task::erased};
 use serde_json::Value;
 use std::{fmt, sync::Arc, time::Duration};
+use tokio::{sync::watch, time::timeout};
 
 /// Maximum length of a quoted answer, in characters.
 const QUOTE_CHARS_MAX: usize = 160;
@@ -28,13 +30,17 @@ impl Answer {
     }
 
     /// The answer without its fields.
-    pub(super) fn brief(&self) -> String {
+    fn brief(&self) -> String {
         match self {
             Answer::Ok(_) => "ok".to_owned(),
             Answer::Error(code, _) => format!("code {code}"),
             Answer::Malformed(_) => "a malformed answer".to_owned(),
             Answer::Missing => "no answer".to_owned(),
         }
+    }
+
+    pub(super) fn with_effects(&self, effects: usize) -> String {
+        format!("{}, {}", if effects == 0 { "no effect" } else { "one effect" }, self.brief())
     }
 
     pub(super) fn not_served(&self, request: &Value) -> CheckError {
@@ -57,13 +63,14 @@ impl fmt::Display for Answer {
 #[derive(Clone)]
 pub(super) struct Caller {
     pub(super) connections: Arc<Connections>,
+    pub(super) node: NodeIndex,
     pub(super) deadline: Duration,
 }
 
 impl Caller {
     pub(super) async fn ask(&self, request: &Value, limit: Duration) -> Answer {
         let Connections { network, ids, .. } = &*self.connections;
-        let response = network.ask(HARNESS + 1, &ids[0], &body(request.clone()), limit).await;
+        let response = network.ask(HARNESS + 1, &ids[self.node.0], &body(request.clone()), limit).await;
         let Some(Response::Body(mut answer)) = response else { return Answer::Missing };
         answer.remove("in_reply_to");
         let answer = Value::from(answer);
@@ -92,5 +99,27 @@ impl Caller {
                 Err(answer.not_served(&request))
             }
         }
+    }
+}
+
+/// A request in flight.
+pub(super) struct Call(watch::Receiver<Option<Answer>>);
+
+impl Call {
+    pub(super) fn begin(caller: Caller, request: Value) -> Call {
+        let (sender, receiver) = watch::channel(None);
+        tokio::spawn(erased(
+            async move { sender.send_replace(Some(caller.ask(&request, Duration::MAX).await)) },
+        ));
+        Call(receiver)
+    }
+
+    pub(super) fn is_open(&self) -> bool {
+        self.0.borrow().is_none()
+    }
+
+    pub(super) async fn wait(&mut self, limit: Duration) -> Answer {
+        let answer = timeout(limit, self.0.wait_for(Option::is_some)).await;
+        answer.ok().and_then(|answer| answer.ok()?.clone()).unwrap_or_default()
     }
 }

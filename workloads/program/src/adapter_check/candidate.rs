@@ -53,7 +53,11 @@ impl Candidate {
             }
             if let Some(greeting) = connections.greeting(0) {
                 greeting.map_err(CheckError::NoStart)?;
-                return Ok(Candidate { caller: Caller { connections, deadline }, node, process });
+                return Ok(Candidate {
+                    caller: Caller { connections, node: node.index, deadline },
+                    node,
+                    process,
+                });
             }
             sleep(POLL).await;
         }

@@ -46,12 +46,14 @@ pub struct Line {
     pub outcome: Outcome,
 }
 
-/// Each text says what was seen. Those of the last two also name the remedy.
+/// Each text says what was seen. Those of `Failed` and `Unknown` also name the remedy.
 #[derive(Debug)]
 pub enum Outcome {
     Passed(String),
     Failed(String),
     Unknown(String),
+    /// The situation cannot arise in this cluster.
+    Skipped(String),
 }
 
 /// Why a situation was not passed. Texts are answers or log lines of the adapter.
@@ -63,6 +65,9 @@ pub(super) enum CheckError {
     StaysDisconnected(String),
     NoStart(String),
     NotServed { request: String, answer: String },
+    NoRecovery { node: String, answer: String },
+    NoSuccessor(String),
+    Impossible(String),
     NoTraffic,
     Missed,
     Opaque,
@@ -75,6 +80,8 @@ pub(super) enum Mistake {
     Repeated(usize),
     Resent,
     Denied,
+    DeniedInFailover,
+    HiddenOutage,
     Invented,
     Untrue,
 }
@@ -85,7 +92,9 @@ impl CheckError {
             Self::Mistake(..) | Self::Ended(_) | Self::BrokeProtocol(_) | Self::StaysDisconnected(_) => {
                 Outcome::Failed(self.to_string())
             }
+            Self::NoSuccessor(_) | Self::Impossible(_) => Outcome::Skipped(self.to_string()),
             Self::NoStart(_)
+            | Self::NoRecovery { .. }
             | Self::NotServed { .. }
             | Self::NoTraffic
             | Self::Missed
@@ -115,6 +124,17 @@ impl fmt::Display for CheckError {
                 "the write took effect, but got {answer}, which means that it had none; answer with code 13 once a \
                  write may have been sent"
             ),
+            Self::Mistake(Mistake::DeniedInFailover, answer) => write!(
+                f,
+                "the write took effect, but got {answer}, which means that it had none; answer with code 13 after a \
+                 redirect or a lost leadership, and do not send the write again. If the store promises that this error \
+                 has no effect, the bug is the store's"
+            ),
+            Self::Mistake(Mistake::HiddenOutage, answer) => write!(
+                f,
+                "the request got {answer} without an answer of the server, so a run would count an outage as served; \
+                 answer with code 11 if the request can have no effect, and otherwise with code 13"
+            ),
             Self::Mistake(Mistake::Invented, answer) => write!(
                 f,
                 "the write had no effect, but got {answer}; wait for the server's confirmation, and answer with code 13 \
@@ -141,6 +161,16 @@ impl fmt::Display for CheckError {
                 f,
                 "without a fault, {request} got {answer}; see the logs, or raise --deadline if the store is slow"
             ),
+            Self::NoRecovery { node, answer } => write!(
+                f,
+                "after the faults, writes to {node} still get {answer}; see the logs, or raise --deadline if the store \
+                 recovers slowly"
+            ),
+            Self::NoSuccessor(leader) => write!(
+                f,
+                "the other nodes took no write without {leader}; if the store fails over by itself, raise --deadline"
+            ),
+            Self::Impossible(why) => f.write_str(why),
             Self::NoTraffic => f.write_str(
                 "the adapter answered without sending anything over TCP, so no fault can reach it; connect to $IP",
             ),

@@ -1,6 +1,7 @@
 //! Takes each kind of request through all situations, and repeats trials whose fault has missed.
 
 use super::{
+    failover::{self, Recipient},
     outcome::{CheckError, Ending, Line, Outcome, Situation},
     probe::Kind,
     trial::{Reach, Seen, Trials},
@@ -40,7 +41,9 @@ pub async fn check(
         Ok(trials) => trials,
         Err(error) => return report(workload.to_string(), Err(error)),
     };
-    for (name, kind) in Kind::all(workload).into_iter().filter(|(name, _)| mix.sends(name)) {
+    let mut kinds = Kind::all(workload);
+    kinds.retain(|(name, _)| mix.sends(name));
+    for &(name, kind) in &kinds {
         let mut series = Series { trials: &mut trials, kind, decisive: None };
         for situation in SITUATIONS {
             let result = series.produce(situation).await;
@@ -53,13 +56,29 @@ pub async fn check(
         }
     }
     let result = trials.restart_server().await.map(|()| "writes succeed again".to_owned());
+    let is_over = result.is_err();
     report(format!("{workload}: server killed and restarted"), result);
+    if is_over {
+        return;
+    }
+    if let Some(why) = failover::lack(store) {
+        return report(format!("{workload}: leader changes"), Err(CheckError::Impossible(why)));
+    }
+    for (name, kind) in kinds.into_iter().filter(|(_, kind)| kind.has_effect()) {
+        for recipient in [Recipient::Follower, Recipient::Leader] {
+            let result = failover::check(&mut trials, kind, recipient).await;
+            let is_over = result.as_ref().is_err_and(|error| !error.is_local());
+            report(format!("{workload} {name}: {recipient}"), result);
+            if is_over {
+                return;
+            }
+        }
+    }
 }
 
 fn describe(seen: &Seen, deadline: Duration) -> String {
-    let effect = if seen.effects == 0 { "no effect" } else { "one effect" };
     let waited = seen.has_waited.then(|| format!(" after the fault's {} s", deadline.as_secs_f64()));
-    format!("{effect}, {}{}", seen.answer.brief(), waited.unwrap_or_default())
+    format!("{}{}", seen.answer.with_effects(seen.effects), waited.unwrap_or_default())
 }
 
 /// The trials of one kind of request.

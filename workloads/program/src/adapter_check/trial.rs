@@ -1,23 +1,19 @@
 //! One request in one situation: the fault, the adapter's recovery, and the judgement.
 
 use super::{
-    caller::{Answer, Caller},
+    caller::{Answer, Call, Caller},
     candidate::{Candidate, POLL},
     outcome::{CheckError, Ending, Mistake, Situation},
     probe::{Kind, Probe, VALUES},
 };
-use crate::{Mix, Store, WorkloadName, workload::Workload};
+use crate::{Mix, Store, WorkloadName, error_code::is_about_data, workload::Workload};
 use cluster::{
     NodeIndex,
     relay::{Cut, Half, Relay},
-    task::erased,
 };
 use serde_json::Value;
 use std::time::{Duration, Instant};
-use tokio::{
-    sync::watch,
-    time::{sleep, timeout},
-};
+use tokio::time::sleep;
 
 /// Far from the workload's own keys and values, and unlikely to appear in traffic by chance.
 const FIRST_NUMBER: u32 = 731_904_257;
@@ -25,7 +21,7 @@ const FIRST_NUMBER: u32 = 731_904_257;
 const POOL_WRITES: usize = 4;
 
 pub(super) struct Trials<'a> {
-    store: &'a Store,
+    pub(super) store: &'a Store,
     mix: &'a Mix,
     /// Supplies the writes that show whether the adapter serves.
     workload: Box<dyn Workload>,
@@ -57,27 +53,6 @@ pub(super) struct Seen {
     pub(super) has_waited: bool,
 }
 
-struct Call(watch::Receiver<Option<Answer>>);
-
-impl Call {
-    fn begin(caller: Caller, request: Value) -> Call {
-        let (sender, receiver) = watch::channel(None);
-        tokio::spawn(erased(
-            async move { sender.send_replace(Some(caller.ask(&request, Duration::MAX).await)) },
-        ));
-        Call(receiver)
-    }
-
-    fn is_open(&self) -> bool {
-        self.0.borrow().is_none()
-    }
-
-    async fn wait(&mut self, limit: Duration) -> Answer {
-        let answer = timeout(limit, self.0.wait_for(Option::is_some)).await;
-        answer.ok().and_then(|answer| answer.ok()?.clone()).unwrap_or_default()
-    }
-}
-
 impl<'a> Trials<'a> {
     pub(super) async fn start(
         store: &'a Store,
@@ -95,11 +70,26 @@ impl<'a> Trials<'a> {
         let workload = name.create(mix);
         let candidate =
             Candidate::start(store, &relay, workload.setup(&store.connections.ids), deadline).await?;
-        let observer = Caller { connections: store.connections.clone(), deadline };
+        let observer = Caller { connections: store.connections.clone(), node: NodeIndex(0), deadline };
         let mut trials =
             Trials { store, mix, workload, observer, candidate, relay, deadline, number: FIRST_NUMBER };
         trials.await_service(trials.candidate.caller.clone()).await?;
         if trials.relay.take_sent().is_empty() { Err(CheckError::NoTraffic) } else { Ok(trials) }
+    }
+
+    /// The adapter that the store has started for a node.
+    pub(super) fn adapter_of(&self, node: NodeIndex) -> Caller {
+        Caller { node, ..self.observer.clone() }
+    }
+
+    pub(super) async fn prepare(&mut self, kind: Kind, observer: Caller) -> Result<Probe, CheckError> {
+        self.number += VALUES;
+        Probe::prepare(kind, self.number, self.mix, &observer).await
+    }
+
+    /// A write that no probe counts.
+    pub(super) fn any_write(&mut self) -> Value {
+        self.workload.last_write().body.into()
     }
 
     /// A loss hits the request's exchange with this index. The server then has the time `grace` to show the effect.
@@ -110,8 +100,7 @@ impl<'a> Trials<'a> {
         exchange: usize,
         grace: Duration,
     ) -> Result<Seen, CheckError> {
-        self.number += VALUES;
-        let mut probe = Probe::prepare(kind, self.number, self.mix, &self.observer).await?;
+        let mut probe = self.prepare(kind, self.observer.clone()).await?;
         let mut trap = None;
         match situation {
             Situation::Healthy => {}
@@ -156,15 +145,24 @@ impl<'a> Trials<'a> {
             }
         };
         let has_waited = call.is_open();
+        let mut sent_after = self.relay.take_sent();
+        let lacked_server = situation != Situation::Healthy
+            && matches!(reach, Reach::Hit | Reach::Early)
+            && !has_waited
+            && sent_after.is_empty();
         self.relay.heal().await?;
         self.candidate.check_health().await?;
         let answer = call.wait(self.deadline).await;
         // A library may send a buffered write when it connects again, so effects are counted after that.
         self.recover().await?;
         if effects_before? > 0 && kind.hides_repeats() && reach == Reach::Hit {
-            judge_traffic(&probe, &answer, &sent_before, &self.relay.take_sent())?;
+            sent_after.extend(self.relay.take_sent());
+            judge_traffic(&probe, &answer, &sent_before, &sent_after)?;
         }
         let effects = self.judge(&mut probe, &answer).await?;
+        if lacked_server && matches!(answer, Answer::Error(code, _) if is_about_data(code)) {
+            return Err(CheckError::Mistake(Mistake::HiddenOutage, answer.to_string()));
+        }
         if situation == Situation::Healthy && !answer.is_ok() {
             return Err(answer.not_served(&probe.request()));
         }
@@ -196,7 +194,7 @@ impl<'a> Trials<'a> {
     }
 
     /// Returns the number of effects, if it fits the answer.
-    async fn judge(&self, probe: &mut Probe, answer: &Answer) -> Result<usize, CheckError> {
+    pub(super) async fn judge(&self, probe: &mut Probe, answer: &Answer) -> Result<usize, CheckError> {
         if let Answer::Malformed(_) = answer {
             return Err(CheckError::BrokeProtocol(format!(
                 "the answer {answer} is neither ok nor an error with a code"
@@ -230,7 +228,8 @@ impl<'a> Trials<'a> {
     /// Makes the adapter find its connections closed, so that the next request needs a new one.
     async fn use_up_connections(&mut self) {
         for _ in 0..POOL_WRITES {
-            self.candidate.caller.ask(&self.workload.last_write().body.into(), POLL).await;
+            let write = self.any_write();
+            self.candidate.caller.ask(&write, POLL).await;
         }
     }
 
@@ -250,7 +249,7 @@ impl<'a> Trials<'a> {
         let begun = Instant::now();
         let mut successes = 0;
         while successes < POOL_WRITES {
-            let outcome = caller.demand(self.workload.last_write().body.into()).await;
+            let outcome = caller.demand(self.any_write()).await;
             self.candidate.check_health().await?;
             match outcome {
                 Ok(_) => successes += 1,
