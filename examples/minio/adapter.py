@@ -51,6 +51,12 @@ def list_all(operation: str, field: str, prefix: str = "") -> list[Json]:
     return [entry for page in s3.get_paginator(operation).paginate(Bucket=BUCKET, Prefix=prefix) for entry in page.get(field, [])]
 
 
+def demand_quorum() -> None:
+    """Reading an object needs a quorum in MinIO, which a listing does not."""
+    if os.environ.get("GUARD_LISTINGS") == "true":
+        s3.head_object(Bucket=BUCKET, Key=path({"key": "ready"}))
+
+
 def execute(body: Json) -> Json:
     match body["type"]:
         case "read" | "get_object":
@@ -69,7 +75,9 @@ def execute(body: Json) -> Json:
             s3.delete_object(Bucket=BUCKET, Key=path(body))
         case "list_objects":
             prefix = f"{body['key']}/"
+            demand_quorum()
             entries = list_all("list_objects_v2", "Contents", prefix)
+            demand_quorum()
             return {"objects": {entry["Key"].removeprefix(prefix): entry["Size"] - MIN_BYTES - 1 for entry in entries}}
     return {}
 

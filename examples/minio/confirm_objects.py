@@ -1,16 +1,19 @@
-"""Shows bugs of MinIO without Assay, on four servers. Needs `minio` on $PATH, and botocore. The drives are below $TMPDIR.
+"""Shows bugs of MinIO without Assay, on four servers. Needs `minio` on $PATH, botocore, mkfs.xfs, ip, iptables and root.
+
+MinIO promises consistency on XFS, so the drives are on an image with that file system. The script moves into mount and network
+namespaces of its own, so the machine's mounts and firewall stay as they are.
 
 Usage: confirm_objects.py aborted-put|stale-listing|false-404
 """
 
+import ctypes
 import os
 import random
-import socket
 import subprocess
 import sys
 import tempfile
 import time
-from contextlib import ExitStack, closing, suppress
+from contextlib import closing, suppress
 from http.client import HTTPConnection
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -20,8 +23,9 @@ from botocore.exceptions import ClientError
 from botocore.session import Session
 
 os.environ.update(AWS_EC2_METADATA_DISABLED="true", AWS_CONFIG_FILE=os.devnull)
-with ExitStack() as listeners:
-    PORTS = [listeners.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(4)]
+CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
+# Each server also has its port as its group ID, by which the firewall knows its packets.
+PORTS = [19100, 19101, 19102, 19103]
 LOGIN, PASSWORD = "confirm", os.urandom(16).hex()
 clients = [
     Session().create_client(
@@ -29,6 +33,10 @@ clients = [
         config=Config(retries={"total_max_attempts": 1}, proxies={}, signature_version="s3v4"))
     for port in PORTS]
 servers: dict[int, subprocess.Popen[bytes]] = {}
+
+
+def run(command: str, *paths: str) -> None:
+    subprocess.run([*command.split(), *paths], check=True)
 
 
 def start(*numbers: int) -> None:
@@ -39,7 +47,7 @@ def start(*numbers: int) -> None:
         # In a container, a server does not find itself among loopback addresses.
         environment["_MINIO_SERVER_LOCAL"] = f"127.0.0.1:{PORTS[n]}"
         command = ["minio", "server", "--address", f"127.0.0.1:{PORTS[n]}", *drives]
-        servers[n] = subprocess.Popen(command, env=environment, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        servers[n] = subprocess.Popen(command, env=environment, group=PORTS[n], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     for n in numbers:
         while not is_healthy(n):
             assert servers[n].poll() is None, "a server did not start"
@@ -88,7 +96,28 @@ def aborted_put() -> None:
         print(f"{key}: {get(key)}, on {len(list(Path(data).glob(f'*/test/{key}/xl.meta')))} of 4 drives")
 
 
-def miss_writes() -> list[str]:
+def count_missing(keys: list[str], n: int) -> int:
+    return len(set(keys) - {entry["Key"] for entry in clients[n].list_objects_v2(Bucket="test").get("Contents", [])})
+
+
+def stale_listing() -> None:
+    """All servers stay up, and one is cut off. The other three are a quorum for writes, so the cluster stays within its tolerance."""
+    before, after = ([f"{name}-{n}" for n in range(20)] for name in ("before", "after"))
+    for key in before:
+        put(key, "old")
+    print(f"control: before the partition, the last server's listing lacks {count_missing(before, 3)} of 20 objects")
+    for port in PORTS[:3]:
+        for sender, receiver in (port, PORTS[3]), (PORTS[3], port):
+            run(f"iptables -A OUTPUT -p tcp -m owner --gid-owner {sender} --dport {receiver} -j REJECT --reject-with tcp-reset")
+    while is_healthy(3):
+        time.sleep(0.5)
+    for key in after:
+        put(key, "new")
+    print(f"control: a connected server's listing lacks {count_missing(after, 1)} of 20 objects")
+    print(f"the server that is cut off answers a listing with success, and lacks {count_missing(after, 3)} of 20 objects")
+
+
+def false_404() -> None:
     """The last server is down during 20 puts, and returns. The first one, which would repair it, goes down before."""
     keys = [str(n) for n in range(20)]
     kill(3)
@@ -96,20 +125,6 @@ def miss_writes() -> list[str]:
         put(key, "new")
     kill(0)
     start(3)
-    return keys
-
-
-def stale_listing() -> None:
-    put("before", "old")
-    keys = miss_writes()
-    kill(1, 2)
-    time.sleep(3)
-    listed = {entry["Key"] for entry in clients[3].list_objects_v2(Bucket="test").get("Contents", [])}
-    print(f"a successful listing without a quorum lacks {len(set(keys) - listed)} of {len(keys)} objects")
-
-
-def false_404() -> None:
-    keys = miss_writes()
     kill(1)
     time.sleep(3)
     print(f"two servers answer NoSuchKey for {sum(get(key, 3) == 'NoSuchKey' for key in keys)} of {len(keys)} objects")
@@ -120,7 +135,14 @@ def false_404() -> None:
 case = {"aborted-put": aborted_put, "stale-listing": stale_listing, "false-404": false_404}.get("".join(sys.argv[1:]))
 if not case:
     sys.exit(__doc__)
-with tempfile.TemporaryDirectory() as data:
+if ctypes.CDLL(None).unshare(CLONE_NEWNS | CLONE_NEWNET) != 0:
+    sys.exit("the namespaces cannot be created; run this script as root")
+run("mount --make-rprivate /")
+run("ip link set lo up")
+with tempfile.TemporaryDirectory() as data, tempfile.NamedTemporaryFile() as image:
+    image.truncate(4 << 30)
+    run("mkfs.xfs -q", image.name)
+    run("mount -o loop", image.name, data)
     try:
         start(0, 1, 2, 3)
         # A server is healthy with three drives, and looks for the fourth every 15 s.
@@ -129,3 +151,4 @@ with tempfile.TemporaryDirectory() as data:
         case()
     finally:
         kill(*servers)
+        run("umount", data)

@@ -5,7 +5,7 @@ use super::{
     sign::Sign,
 };
 use crate::{catalogue::Entry, words::unquote};
-use serde::Deserialize;
+use serde::{Deserialize, de::IgnoredAny};
 use std::path::Path;
 
 #[derive(Default, Deserialize)]
@@ -35,6 +35,9 @@ struct Finding {
     #[serde(default)]
     shown_by: Vec<String>,
     sign: Option<Sign>,
+    /// For `examples/recognise.py`.
+    #[serde(rename = "with-defaults")]
+    _with_defaults: Option<IgnoredAny>,
 }
 
 pub(crate) fn of_store(store: &Entry) -> Vec<Case> {
