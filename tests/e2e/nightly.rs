@@ -110,3 +110,21 @@ fn skip_fails_only_on_request() {
 fn unknown_part_runs_nothing() {
     assert_eq!(nightly(&["soak", "sook"], &[]), (2, String::new()));
 }
+
+#[test]
+fn every_confirming_script_is_run() {
+    let runner = read("examples/confirm");
+    for store in fs::read_dir(Path::new(ROOT).join("examples")).unwrap().flatten() {
+        for file in store.path().read_dir().into_iter().flatten().flatten() {
+            // A shell script of the same name starts a program in Go.
+            let name = file.file_name().into_string().unwrap().replace(".go", ".sh");
+            let is_run = runner.contains(&name)
+                && runner.contains(&format!("confirm_{}()", store.file_name().display()));
+            assert!(
+                is_run || !name.starts_with("confirm"),
+                "add {} to examples/confirm",
+                file.path().display()
+            );
+        }
+    }
+}
