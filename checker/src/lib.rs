@@ -59,6 +59,8 @@ pub mod isolation;
 pub mod linearizability;
 pub mod online;
 mod options;
+#[doc(hidden)]
+pub mod quorum_levels;
 pub mod render;
 pub mod revision;
 pub mod session;

@@ -30,7 +30,7 @@ pub struct Options {
     /// Whether other processes also wrote to the store, to other keys. Revisions that no operation of the history
     /// explains are then attributed to them. A history that records this itself does not need the option.
     pub shared_store: bool,
-    /// The consistency level that transactions must have, one of [`levels::named`]; `None` for the one in the history's
+    /// The consistency level of transactions, registers or sets, one of [`levels::named`]; `None` for the one in the history's
     /// header, or else the strongest one that the history can show.
     pub model: Option<&'static str>,
     /// Stops all checks soon after it is set.

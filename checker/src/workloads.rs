@@ -62,6 +62,10 @@ impl Spec {
         matches!(self, Spec::Append | Spec::Txn | Spec::RwRegister)
     }
 
+    pub(crate) fn has_quorum_levels(self) -> bool {
+        matches!(self, Spec::Register | Spec::Set | Spec::GSet)
+    }
+
     pub(crate) fn is_counter(self) -> bool {
         matches!(self, Spec::Counter | Spec::LinearizableCounter | Spec::GCounter)
     }

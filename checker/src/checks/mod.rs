@@ -13,6 +13,7 @@ mod eventual;
 mod g2;
 mod isolation;
 mod kafka;
+mod later_writes;
 mod lease;
 mod lease_keys;
 mod linearizable;
@@ -24,6 +25,7 @@ mod objects;
 mod order;
 mod provenance;
 mod queue;
+mod quorum;
 mod refusals;
 mod register;
 mod replayed;
@@ -47,6 +49,7 @@ use crate::history::{Json, OpId, Operation};
 use crate::isolation::levels;
 use crate::isolation::registers::Registers;
 use crate::options::Engine;
+use crate::quorum_levels::QuorumLevel;
 use crate::revision::{self, Stamp, Step};
 use crate::spec::append::{ListTxn, Lists};
 use crate::spec::kv::{Kv, KvOp};
@@ -62,12 +65,23 @@ const KV_SEARCH_MAX: usize = 2_000;
 
 /// Runs all checks of the history's workload. Returns problems if the history cannot be judged.
 pub(crate) fn all(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
-    let history = context.history;
     if let Some(what) = cannot(context) {
         return Ok(vec![
             ResultBuilder::new("isolation").end("nothing", Verdict::unknown(Why::EngineCannot { what })),
         ]);
     }
+    let mut results = match context.options.model.and_then(QuorumLevel::named) {
+        Some(level) => vec![quorum::check(context, level)?],
+        None => of_spec(context)?,
+    };
+    later_writes::acquit(context, &mut results);
+    uncompared::count(context, &mut results);
+    results.extend(of_members(context));
+    Ok(results)
+}
+
+fn of_spec(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
+    let history = context.history;
     let mut results = match history.spec() {
         Spec::Register => register(context)?,
         Spec::Kv => kv(context)?,
@@ -107,9 +121,9 @@ pub(crate) fn all(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>
             return Err(vec![Problem { line: history.header_line(), kind }]);
         }
     };
-    losses::count(context, &mut results);
-    uncompared::count(context, &mut results);
-    results.extend(of_members(context));
+    if history.header().clock != CLOCK_SESSIONS {
+        losses::count(context, &mut results);
+    }
     Ok(results)
 }
 
@@ -126,9 +140,9 @@ fn cannot(context: Context<'_>) -> Option<String> {
     let header = context.history.header();
     let scenario = header.scenario.as_str();
     let spec = context.history.spec();
-    if header.clock == CLOCK_SESSIONS && !matches!(spec, Spec::Txn | Spec::RwRegister) {
+    if header.clock == CLOCK_SESSIONS && !spec.has_levels() {
         return Some(format!(
-            "the history knows no real time, only what each session did; that suits rw-register, not {scenario}"
+            "the history knows no real time, only what each session did; that suits append and rw-register, not {scenario}"
         ));
     }
     if let Some(level) = context.history.level().filter(|_| context.options.model.is_none()) {
@@ -144,11 +158,21 @@ fn cannot(context: Context<'_>) -> Option<String> {
             "an initial value is for registers and counters, not for {scenario}; leave it out"
         ));
     }
+    if let Some(level) = context.options.model.and_then(QuorumLevel::named) {
+        return match spec {
+            _ if spec.has_quorum_levels() => None,
+            Spec::Strings => {
+                Some(format!("the level {} is for registers and sets; add --spec register", level.name))
+            }
+            _ => Some(level.refusal(scenario)),
+        };
+    }
     let levels = spec.has_levels() || spec == Spec::Bank && context.options.model == Some(bank::SERIALIZABLE);
     // For single operations, strict serializability is linearizability.
     let model = context.options.model.filter(|model| !levels && *model != levels::STRONGEST)?;
     Some(format!(
-        "a level such as {model} is asked of transactions (append, rw-register, txn), not of {scenario}; leave out the level"
+        "a level such as {model} is asked of transactions (append, rw-register, txn), not of {scenario}; leave out the level. \
+         Registers and sets have read-after-write and session-guarantees"
     ))
 }
 
@@ -218,7 +242,7 @@ fn kv(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
 fn append_checks(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
     let result = isolation::lists(context, &decode::lists(context.history)?);
     let mut strict = Vec::new();
-    if context.options.engine == Engine::Stateright {
+    if context.options.engine == Engine::Stateright && context.history.header().clock != CLOCK_SESSIONS {
         let decoded: Decoded<ListTxn> = sound(decode::append(context.history))?;
         strict.push(linearizable::exact(context, &Lists, decoded.calls, ResultBuilder::new("linearizable")));
     }

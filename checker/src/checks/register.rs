@@ -31,7 +31,7 @@ pub(super) fn exact(
 ) -> CheckResult {
     let spec = Register { versions };
     let Decoded { calls, failed, .. } = decoded;
-    let names = Registers { spec, start, failed: &failed };
+    let names = Registers { spec, start, failed: &failed, is_start_known: context.history.is_start_known() };
     match start {
         None => exact_named(context, &spec, calls, builder, &names),
         Some(value) => exact_named(context, &beginning(spec, value), calls, builder, &names),
@@ -84,25 +84,51 @@ struct Registers<'a> {
     spec: Register,
     start: Option<i64>,
     failed: &'a [Call<RegisterOp>],
+    is_start_known: bool,
+}
+
+impl Registers<'_> {
+    /// Returns the values that a register may have had at the start, unless that is known. If a failed write explains
+    /// the reads of a value, it is more likely that the write took effect.
+    fn starts(&self, part: &Part<RegisterOp>) -> Vec<i64> {
+        if self.is_start_known {
+            return Vec::new();
+        }
+        let values = first_values(&part.calls, self.start).into_iter();
+        values.filter(|value| is_found_before(*value, part, self.failed)).take(STARTS_MAX).collect()
+    }
+
+    /// Returns an anomaly that remains if the register began with a value that no write explains.
+    fn despite_start(&self, context: Context<'_>, part: &Part<RegisterOp>) -> Option<Anomaly> {
+        let value = self.starts(part).into_iter().find(|value| is_found_before(*value, part, &part.calls))?;
+        let names = Registers { start: Some(value), is_start_known: true, ..*self };
+        let builder = ResultBuilder::new("linearizable");
+        let result = exact_named(context, &beginning(self.spec, value), part.calls.clone(), builder, &names);
+        let mut anomaly = result.verdict.anomalies().first()?.clone();
+        anomaly
+            .witness
+            .because
+            .push(format!("{value} counts as the initial value, since it was read before any write of it"));
+        Some(anomaly)
+    }
+}
+
+/// Returns whether a call had found a value before any of the `writes` of that value began.
+fn is_found_before(value: i64, part: &Part<RegisterOp>, writes: &[Call<RegisterOp>]) -> bool {
+    let reads = part.calls.iter().filter(|call| found(call) == Some(Some(value)));
+    let first = reads.filter_map(|read| read.returned).min();
+    let mut earlier = writes.iter().filter(|call| Some(call.invoked) <= first);
+    !earlier.any(|call| part.name.as_deref() == Some(&*call.op.key) && written(&call.op) == Some(value))
 }
 
 impl<S: SequentialSpec<Op = RegisterOp>> AnomalyNames<S> for Registers<'_> {
     fn doubt(&self, context: Context<'_>, part: &Part<RegisterOp>) -> Option<Why> {
-        let history = context.history;
-        if history.is_start_known() {
-            return None;
-        }
         let legal = |value: &i64| {
             let spec = beginning(self.spec, *value);
             decide_part(&spec, &part.calls, context.budget).decision == Decision::Legal
         };
         let name = part.name.as_deref().unwrap_or_default();
-        // If a failed operation wrote the value, it is more likely that the operation did take effect.
-        let failed = |value: &i64| {
-            self.failed.iter().any(|call| &*call.op.key == name && written(&call.op) == Some(*value))
-        };
-        let values = first_values(&part.calls, self.start).into_iter().filter(|value| !failed(value));
-        let value = values.take(STARTS_MAX).find(legal)?;
+        let value = self.starts(part).into_iter().find(legal)?;
         Some(not_observed_why(format!(
             "the initial value of register {name}: every answer is right if it was {value}, and some are wrong if the \
              register was absent; set it with --initial {}",
@@ -111,6 +137,9 @@ impl<S: SequentialSpec<Op = RegisterOp>> AnomalyNames<S> for Registers<'_> {
     }
 
     fn broken(&self, context: Context<'_>, part: &Part<RegisterOp>, shrunk: &Shrunk<S>) -> Option<Anomaly> {
+        if let Some(anomaly) = self.despite_start(context, part) {
+            return Some(anomaly);
+        }
         let by = |calls: &[Call<RegisterOp>], value: i64| -> Vec<OpId> {
             calls.iter().filter(|call| written(&call.op) == Some(value)).map(|call| call.id).collect()
         };
@@ -150,6 +179,16 @@ pub(super) fn written(op: &RegisterOp) -> Option<i64> {
     }
 }
 
+/// Returns the state that an answered call found, if it tells one.
+pub(super) fn found(call: &Call<RegisterOp>) -> Option<Option<i64>> {
+    call.returned?;
+    match call.op.action {
+        Action::Read(found) => Some(found.map(|found| found.value)),
+        Action::Cas { old, swapped: Some(true), .. } => Some(old),
+        Action::Cas { .. } | Action::Write { .. } => None,
+    }
+}
+
 /// Returns possible initial values of a register: the values found before the first write had certainly returned.
 /// Returns none if the register was found absent and cannot become absent again; otherwise `absent` stands for that.
 fn first_values(calls: &[Call<RegisterOp>], absent: Option<i64>) -> BTreeSet<i64> {
@@ -158,12 +197,8 @@ fn first_values(calls: &[Call<RegisterOp>], absent: Option<i64>) -> BTreeSet<i64
     };
     let first = calls.iter().filter(wrote).filter_map(|call| call.returned).min().unwrap_or(u64::MAX);
     let mut values = BTreeSet::new();
-    for call in calls.iter().filter(|call| call.returned.is_some()) {
-        let found = match call.op.action {
-            Action::Read(found) => found.map(|found| found.value),
-            Action::Cas { old, swapped: Some(true), .. } => old,
-            Action::Write { .. } | Action::Cas { .. } => continue,
-        };
+    for call in calls {
+        let Some(found) = found(call) else { continue };
         match found {
             None => return BTreeSet::new(),
             Some(value) if call.invoked <= first && Some(value) != absent => {

@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::{Decoded, Typed, decode_each, decode_into, unknown, wrong};
 use crate::history::codes::Codes;
+use crate::history::event::CLOCK_SESSIONS;
 use crate::history::lint::{Problem, ProblemKind};
 use crate::history::text::{natural_numbers, parts as parts_of, string, triple};
 use crate::history::{History, Json, Operation};
@@ -27,6 +28,7 @@ pub fn append(history: &History) -> Decoded<ListTxn> {
 /// The values that do not fit the workload.
 pub(crate) fn lists(history: &History) -> Result<Lists, Vec<Problem>> {
     let mut lists = Lists::default();
+    lists.sessions_only = history.header().clock == CLOCK_SESSIONS;
     let add = |call: Call<ListTxn>| lists.add(&call, history.operation(call.id).process);
     let Decoded { failed, problems, .. } = decode_into(history, typed_txn(history), add);
     if !problems.is_empty() {

@@ -20,6 +20,7 @@ use super::json::Json;
 use super::lint::{Problem, ProblemKind};
 use super::operation::{Fault, Moment, OpId, Operation, Outcome};
 use super::origin::Origin;
+use crate::quorum_levels::QuorumLevel;
 use crate::workloads::Spec;
 
 /// The state that a member reported to the runner.
@@ -113,9 +114,12 @@ impl History {
         self.initial.as_ref()
     }
 
-    /// Returns the consistency level that the header names for the history's transactions.
+    /// Returns the consistency level that the header names, if the workload has a choice of levels.
     pub fn level(&self) -> Option<&str> {
-        self.level.as_deref().filter(|_| self.spec().has_levels())
+        let spec = self.spec();
+        self.level.as_deref().filter(|level| {
+            spec.has_levels() || spec.has_quorum_levels() && QuorumLevel::named(level).is_some()
+        })
     }
 
     pub(crate) fn spec(&self) -> Spec {

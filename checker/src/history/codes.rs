@@ -9,7 +9,7 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::Json;
-use super::integers::is_integer;
+use super::numbers::is_integer;
 
 /// The first code. [`i64::MIN`] is reserved for the specs.
 const FIRST: i64 = i64::MIN + 1;
@@ -34,6 +34,10 @@ impl Codes {
     pub(crate) fn number(&self, value: &Value) -> i64 {
         if let Some(number) = whole(value).filter(|number| *number > LAST) {
             return number;
+        }
+        // `1e21` is the same number as its digits.
+        if let Some(float) = value.as_f64().filter(|float| value.is_f64() && float.fract() == 0.0) {
+            return self.number(&float.to_string().into());
         }
         let text =
             value.as_str().filter(|text| is_integer(text)).map_or_else(|| value.to_string(), str::to_owned);

@@ -20,6 +20,8 @@ pub(crate) struct Conventions {
     pub(crate) may_start_at_zero: bool,
     /// Whether the revision of a compaction is that of its answer, and not only an upper bound.
     pub(crate) compaction_revisions: bool,
+    /// Whether a history without real time lacks the transactions that wrote the initial values, as those of AWDIT do.
+    pub(crate) omits_first_writes: bool,
     pub(crate) totals: Totals,
 }
 
@@ -31,6 +33,7 @@ impl Conventions {
         records_faults: true,
         may_start_at_zero: false,
         compaction_revisions: true,
+        omits_first_writes: true,
         totals: Totals::OfSpec,
     };
     /// Those of Jepsen's events.
@@ -40,6 +43,7 @@ impl Conventions {
         records_faults: false,
         may_start_at_zero: false,
         compaction_revisions: false,
+        omits_first_writes: true,
         totals: Totals::Unknown,
     };
 }

@@ -9,11 +9,11 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::integers::{self, quote_huge};
+use super::numbers::{self, quote_inexact};
 use super::text::{self, NULL, Parts};
 
-/// A JSON value of a history. When it is deserialized, integers beyond 64 bits become strings of digits, so that they stay
-/// distinct.
+/// A JSON value of a history. When it is deserialized, integers beyond 64 bits and long fractions become strings, so that
+/// they stay distinct.
 #[derive(Clone, Debug)]
 pub struct Json(Kept);
 
@@ -245,13 +245,13 @@ impl<'de> Deserialize<'de> for Json {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Json, D::Error> {
         let text = Box::<RawValue>::deserialize(deserializer)?;
         Ok(Json(match text.get().as_bytes().first() {
-            Some(b'[' | b'{') => match quote_huge(text.get()) {
+            Some(b'[' | b'{') => match quote_inexact(text.get()) {
                 Cow::Borrowed(_) => Kept::Parts(text.into()),
                 Cow::Owned(quoted) => Kept::Parts(quoted.into()),
             },
             _plain => Kept::Plain(match text.get().parse::<u64>() {
                 Ok(number) => number.into(),
-                Err(_) => integers::parse(text.get()).map_err(D::Error::custom)?,
+                Err(_) => numbers::parse(text.get()).map_err(D::Error::custom)?,
             }),
         }))
     }
@@ -264,7 +264,7 @@ fn plain(text: &str) -> Value {
     }
     match text.parse::<i64>() {
         Ok(number) => number.into(),
-        Err(_) => integers::parse(text).unwrap_or_default(),
+        Err(_) => numbers::parse(text).unwrap_or_default(),
     }
 }
 

@@ -37,7 +37,9 @@ pub fn check(history: &History, shared: bool) -> Vec<Problem> {
             Some(_) | None => content(&operation.answer()?.read())?,
         };
         // A read of a failed write's value is reported by the workload's own check.
-        let failed = operations.iter().filter(|other| other.is_fail()).filter(writes);
+        let returned = operation.returned()?.i;
+        let begun = operations.iter().take_while(|other| other.invoked.i <= returned);
+        let failed = begun.filter(|other| other.is_fail()).filter(writes);
         if failed.map(would_write).any(|value| Some(&value) == operation.answer()) {
             return None;
         }

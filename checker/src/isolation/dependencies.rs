@@ -30,7 +30,11 @@ pub fn of_lists(lists: &Lists, versions: &lists::Versions, budget: &Budget) -> R
         list(&one, &mut builder);
     }
     versions.other_orders.iter().for_each(|(before, after)| builder.edge(*before, *after, WW));
-    builder.time(&lists.txns, &versions.happened, budget)?;
+    if lists.sessions_only {
+        builder.sessions(&lists.txns, &versions.happened, budget)?;
+    } else {
+        builder.time(&lists.txns, &versions.happened, budget)?;
+    }
     builder.build(budget)
 }
 

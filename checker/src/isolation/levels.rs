@@ -14,6 +14,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use crate::anomaly_kind::AnomalyKind;
+use crate::quorum_levels;
 use crate::verdict::AnomalyKind::*;
 
 struct Level {
@@ -151,10 +152,7 @@ const UNCHECKED: [(&[&str], &str); 4] = [
     (&["monotonic-view", "PL-2L"], "consistent-view"),
     (&["forward-consistent-view", "PL-FCV", "monotonic-snapshot-read", "PL-MSR"], "snapshot-isolation"),
     (&["update-serializable", "PL-3U"], "serializable"),
-    (
-        &["PRAM", "monotonic-reads", "monotonic-writes", "read-your-writes", "writes-follow-reads"],
-        "strong-session-causal",
-    ),
+    (&["PRAM"], "strong-session-causal"),
 ];
 
 /// The consistency levels that hold or do not hold.
@@ -168,14 +166,20 @@ pub struct Levels {
     pub possible: Vec<&'static str>,
 }
 
-/// Returns the names of all levels, from weak to strong.
+/// Returns the names of all levels of transactions, from weak to strong.
 pub fn names() -> impl Iterator<Item = &'static str> {
     LEVELS.iter().map(|level| level.name)
 }
 
+/// Returns [`names`], and the levels that only registers and sets have.
+#[doc(hidden)]
+pub fn all_names() -> impl Iterator<Item = &'static str> {
+    names().chain(quorum_levels::ALL.iter().map(|level| level.name))
+}
+
 /// Returns the level with this name or alias. For example, `linearizable` is strict serializability.
 pub fn named(name: &str) -> Option<&'static str> {
-    let mut all = names().map(|level| (level, level)).chain(ALIASES);
+    let mut all = all_names().map(|level| (level, level)).chain(ALIASES);
     all.find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, level)| level)
 }
 
@@ -192,7 +196,9 @@ pub fn parse(name: &str) -> Result<&'static str, String> {
                     "no check decides the level {name}; use {stronger}, which implies it, or a weaker level"
                 )
             }
-            None => format!("there is no such level; there are {}", names().collect::<Vec<_>>().join(", ")),
+            None => {
+                format!("there is no such level; there are {}", all_names().collect::<Vec<_>>().join(", "))
+            }
         }
     })
 }

@@ -306,6 +306,7 @@ impl Versions {
                 }
                 let writer = lists.txns.span(row.txn);
                 if let Some(reader) = latest
+                    && !lists.sessions_only
                     && lists.txns.span(reader).invoked > writer.returned
                 {
                     let (writer, reader) = (writer.id, lists.txns.id(reader));

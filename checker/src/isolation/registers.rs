@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 
 use super::components::{Components, WalkRule};
 use super::graph::{Builder, WW};
@@ -75,12 +75,21 @@ impl Registers {
     }
 
     /// Infers initial values. A value is taken as a register's initial value if a read that began before the first
-    /// write returned found it, no transaction wrote it, and it is the only such value of the register. Reads of it are
-    /// changed to reads of the initial version. Returns the registers and their values.
-    pub(crate) fn assume_first(&mut self) -> Vec<(Key, i64)> {
-        let written: FxHashSet<(Key, i64)> = self.steps().filter_map(|(_, step)| step.written()).collect();
-        let aborted: FxHashSet<(Key, i64)> =
-            self.aborted.iter().map(|(key, value, _)| (*key, *value)).collect();
+    /// write returned found it, no write of it had begun, and it is the only such value of the register. Reads of it are
+    /// changed to reads of the initial version, or left out if a later write explains them too. `invoked` gives the
+    /// position at which an operation began. Returns the registers and their values.
+    pub(crate) fn assume_first(&mut self, invoked: impl Fn(OpId) -> u64) -> Vec<(Key, i64)> {
+        let committed =
+            self.steps().filter_map(|(txn, step)| Some((step.written()?, self.txns.span(txn).invoked)));
+        let aborted = self.aborted.iter().map(|(key, value, id)| ((*key, *value), invoked(*id)));
+        let mut begins: FxHashMap<(Key, i64), u64> = FxHashMap::default();
+        for (write, at) in committed.chain(aborted) {
+            begins.entry(write).and_modify(|first| *first = at.min(*first)).or_insert(at);
+        }
+        let has_real_time = !self.sessions_only;
+        let is_written = |key, value, reader: &Span| {
+            begins.get(&(key, value)).is_some_and(|at| !has_real_time || *at <= reader.returned)
+        };
         let mut first_write: FxHashMap<Key, u64> = FxHashMap::default();
         for (txn, step) in self.steps() {
             if let Some((key, _)) = step.written() {
@@ -89,15 +98,22 @@ impl Registers {
                 *first = returned.min(*first);
             }
         }
+        // A transaction's own write begins after its earlier reads.
+        let precedes_own_write = |key, value, txn| {
+            begins.get(&(key, value)) == Some(&self.txns.span(txn).invoked)
+                && self.reads_before_writing(txn, key, value)
+        };
         // `None` if the register cannot have had an initial value.
         let mut first: BTreeMap<Key, Option<i64>> = BTreeMap::new();
         for (txn, step) in self.steps() {
             let RegisterAccess::Read { key, found, .. } = *step else { continue };
             match found {
-                Some(value) if written.contains(&(key, value)) => {}
-                Some(value) if !aborted.contains(&(key, value)) && found != self.first => {
-                    let early =
-                        self.txns.span(txn).invoked <= first_write.get(&key).copied().unwrap_or(u64::MAX);
+                Some(value)
+                    if is_written(key, value, self.txns.span(txn))
+                        && !precedes_own_write(key, value, txn) => {}
+                Some(value) if found != self.first => {
+                    let early = !has_real_time
+                        || self.txns.span(txn).invoked <= first_write.get(&key).copied().unwrap_or(u64::MAX);
                     let known = first.entry(key).or_insert(early.then_some(value));
                     *known = known.filter(|known| *known == value);
                 }
@@ -106,6 +122,12 @@ impl Registers {
                 }
             }
         }
+        self.txns.retain_steps(|reader, step| match *step {
+            RegisterAccess::Read { key, found: Some(value), .. } if first.get(&key) == Some(&Some(value)) => {
+                !is_written(key, value, reader)
+            }
+            RegisterAccess::Read { .. } | RegisterAccess::Write { .. } => true,
+        });
         for step in self.txns.all_steps_mut() {
             if let RegisterAccess::Read { key, found: found @ Some(_), .. } = step
                 && first.get(key) == Some(found)
@@ -114,6 +136,13 @@ impl Registers {
             }
         }
         first.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()
+    }
+
+    fn reads_before_writing(&self, txn: Txn, key: Key, value: i64) -> bool {
+        let is_read = |step: &RegisterAccess| matches!(*step, RegisterAccess::Read { key: read, found, .. } if read == key && found == Some(value));
+        let steps = self.txns.steps(txn);
+        let write = steps.iter().position(|step| step.written() == Some((key, value)));
+        write.is_some_and(|at| steps[..at].iter().any(is_read))
     }
 
     fn steps(&self) -> impl Iterator<Item = (Txn, &RegisterAccess)> {

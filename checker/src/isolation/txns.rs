@@ -121,6 +121,16 @@ impl<S> Txns<S> {
     pub(crate) fn all_steps_mut(&mut self) -> &mut [S] {
         &mut self.steps
     }
+
+    pub(crate) fn retain_steps(&mut self, keep: impl Fn(&Span, &S) -> bool) {
+        let mut steps = std::mem::take(&mut self.steps).into_iter();
+        let starts = std::mem::replace(&mut self.starts, vec![0]);
+        for (span, range) in self.spans.iter().zip(starts.windows(2)) {
+            let own = steps.by_ref().take((range[1] - range[0]) as usize);
+            self.steps.extend(own.filter(|step| keep(span, step)));
+            self.starts.push(number(self.steps.len()));
+        }
+    }
 }
 
 /// A step on a list.
@@ -151,6 +161,8 @@ pub struct Lists {
     pub txns: Txns<ListAccess>,
     /// The appends of transactions that certainly failed.
     pub aborted: Vec<(Key, i64, OpId)>,
+    /// Whether real time is unknown.
+    pub(crate) sessions_only: bool,
     elements: Vec<i64>,
     /// For each key, the newest version in `elements`. Reads of its prefixes share it, so memory grows with the appends
     /// and not with their square.

@@ -8,6 +8,8 @@ use checker::{History, Options, check, render};
 
 fn judge(text: &str, level: &str) -> (String, String) {
     let history: History = jepsen::read(text.as_bytes(), Path::new("example"), Notation::Edn).expect("reads");
+    // Otherwise a read before the only write may show an initial value.
+    let history = if text.contains("[:w ") { history.with_initial(serde_json::Value::Null) } else { history };
     let report = check(&history, &Options { model: levels::named(level), ..Options::default() });
     (report.verdict.name().to_owned(), render::report(&report))
 }

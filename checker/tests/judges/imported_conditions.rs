@@ -167,3 +167,33 @@ fn metadata_and_data_are_no_conditions() {
         );
     }
 }
+
+#[test]
+fn mapped_arguments_are_judged_or_named() {
+    for rows in [
+        "write,1,@, read,,,1",
+        "write,1,, read,,@,1",
+        "write,1,, read,,,1 delete,,@,",
+        "append,a,@,0 read,0,,a",
+        "enqueue,1,@, dequeue,,,1",
+        "push,1,, pop,,@,1",
+        "acquire,,@, release,,,",
+        "generate,,@,1 generate,,,2",
+    ] {
+        for value in ["0", "-1", "false", "all", "7"] {
+            let text = table("value,at_node,result", &rows.replace('@', value));
+            for setting in
+                ["expected=at_node", "from=at_node", "to=at_node", "amount=at_node", "version=absent"]
+            {
+                judge(&text, setting, Unknown(setting));
+            }
+        }
+    }
+    judge(&table("value,was", "write,1,0 cas,2,1 read,2,0"), "expected=was", Valid);
+    judge(&table("value,was", "write,1,0 cas,2,1 read,2,"), "expected=was", Unknown("in `write`"));
+    let log = table("value,was,result", "append,a,0,0 append,b,0,1 read,1,,b");
+    judge(&log, "version=was", Broken(NotLinearizable));
+    let txns = table("value,db", r#"txn,"[['w','x',1]]",a txn,"[['r','x',1]]",b"#);
+    judge(&txns, "key=db", Unknown("key=db"));
+    judge(&table("step,result", "increment,0.5, read,,1"), "amount=step", Unknown("0.5"));
+}

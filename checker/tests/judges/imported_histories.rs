@@ -326,3 +326,22 @@ fn an_addition_without_a_result_returns_no_total() {
         compare(&text, &load(&text).expect("reads").with_scenario("linearizable-counter"), want);
     }
 }
+
+#[test]
+fn numbers_are_compared_as_written() {
+    for [written, same, other] in [
+        ["0.1000000000000000000001", "1.0000000000000000000010e-1", "0.1000000000000000000002"],
+        ["1700000000.123456789", "1700000000.1234567890", "1700000000.123456788"],
+        ["9007199254740993", "9007199254740993.0", "9007199254740992.0"],
+        ["100000000000000000000000000000000000000", "1e38", "100000000000000000000000000000000000001"],
+        ["0.1", "0.10000000000000001", "0.10000000000000002"],
+    ] {
+        let register = |found| calls(&[("0", "write", written, written), ("1", "read", "nil", found)]);
+        judge(&register(same), Valid);
+        judge(&register(other), Broken(Kind::PhantomValue));
+        let set =
+            |found| calls(&[("0", "add", written, written), ("1", "read", "nil", &format!("[{found}]"))]);
+        judge(&set(same), Valid);
+        judge(&set(other), Broken(Kind::PhantomElement));
+    }
+}

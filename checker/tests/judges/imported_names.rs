@@ -186,7 +186,7 @@ fn workloads_of_jepsens_library_are_known() {
     let one = insert("0", "[1 [nil 1]]");
     judge(&(calls(&[one]) + &calls(&[insert("1", "[1 [2 nil]]")]).replace(":ok", ":fail")), Valid);
     // jepsen.tests.causal
-    for (last, want) in [("[0 1]", Unknown("set it with --initial 0")), ("[0 0]", Broken(PhantomValue))] {
+    for (last, want) in [("[0 1]", Unknown("set it with --initial 0")), ("[0 0]", Broken(NotLinearizable))] {
         let first = ("0", "read-init", "[0 nil]", "[0 0]");
         judge(&calls(&[first, ("0", "write", "[0 1]", "[0 1]"), ("0", "read", "[0 nil]", last)]), want);
     }

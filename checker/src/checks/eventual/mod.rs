@@ -9,11 +9,22 @@ use super::context::{Context, not_observed};
 use crate::history::lint::Problem;
 use crate::history::{History, OpId, Operation};
 use crate::verdict::CheckResult;
+use set::Due;
 
 type Checked = Result<CheckResult, Vec<Problem>>;
 
 pub(super) fn set(context: Context<'_>) -> Checked {
-    with_final_reads(context, set::check)
+    with_final_reads(context, |context, finals| set::check(context, finals, Due::Shown))
+}
+
+/// The part of the check of sets that stores with quorums must pass. It needs no final reads.
+pub(super) fn acknowledged_elements(context: Context<'_>) -> Checked {
+    set::check(context, &marked_reads(context.history), Due::Acknowledged)
+}
+
+fn marked_reads(history: &History) -> BTreeSet<OpId> {
+    let reads = history.operations().iter().filter(|operation| operation.f == "read");
+    reads.filter(|read| history.is_final(read)).map(|read| read.id).collect()
 }
 
 pub(super) fn counter(context: Context<'_>) -> Checked {
@@ -24,12 +35,7 @@ pub(super) fn counter(context: Context<'_>) -> Checked {
 /// processes may have been meant as final too, so they leave a doubt.
 fn with_final_reads(context: Context<'_>, check: fn(Context<'_>, &BTreeSet<OpId>) -> Checked) -> Checked {
     let history = context.history;
-    let marked: BTreeSet<OpId> = history
-        .operations()
-        .iter()
-        .filter(|operation| operation.f == "read" && history.is_final(operation))
-        .map(|read| read.id)
-        .collect();
+    let marked = marked_reads(history);
     if !marked.is_empty() || !history.phases().is_empty() {
         return check(context, &marked);
     }

@@ -21,6 +21,15 @@ use crate::witness::{aside, witness};
 const QUANTILES: [(&str, usize); 4] =
     [("stable_median_ms", 50), ("stable_p95_ms", 95), ("stable_p99_ms", 99), ("stable_max_ms", 100)];
 
+/// The elements that a final read must have.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Due {
+    /// An addition without an answer may have reached too few replicas for every quorum to find it.
+    Acknowledged,
+    /// Also those that reads have shown.
+    Shown,
+}
+
 #[derive(Default)]
 struct Set<'a> {
     elements: FxHashMap<i64, Element<'a>>,
@@ -51,7 +60,7 @@ struct Findings<'a> {
     anomalies: Vec<Anomaly>,
 }
 
-pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>) -> Checked {
+pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>, due: Due) -> Checked {
     let mut builder = ResultBuilder::new("set");
     let decoded = sound(decode::set(context.history))?;
     let mut sets: BTreeMap<&str, Set<'_>> = BTreeMap::new();
@@ -74,7 +83,7 @@ pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>) -> Checked {
         let last_final = set.reads.iter().rfind(|(read, _)| finals.contains(&read.id));
         is_unread |=
             acknowledged().min().is_some_and(|(at, _)| last_final.is_none_or(|(read, _)| read.invoked < at));
-        set.lost(finals, &mut findings, &mut losses);
+        set.lost(finals, due, &mut findings, &mut losses);
         latencies.extend(set.stable_latencies());
     }
     builder.count("sets", sets.len());
@@ -85,6 +94,7 @@ pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>) -> Checked {
         let at = (latencies.len() * percent / 100).min(latencies.len() - 1);
         builder.count(name, (latencies[at] / 1_000_000) as usize);
     }
+    is_unread &= due == Due::Shown || !finals.is_empty();
     let verdict = if is_unread { not_observed("a final read of each set") } else { Verdict::Valid };
     Ok(losses.add_to(context, builder.end("final reads", verdict.merge(Verdict::of(findings.anomalies)))))
 }
@@ -152,14 +162,18 @@ impl<'a> Set<'a> {
     }
 
     /// Finds the elements that a final read lacks. Counts those that were acknowledged.
-    fn lost(&self, finals: &BTreeSet<OpId>, findings: &mut Findings<'_>, losses: &mut Losses) {
+    fn lost(&self, finals: &BTreeSet<OpId>, due: Due, findings: &mut Findings<'_>, losses: &mut Losses) {
         // A node may show an element that it has not yet acknowledged or passed on, and lose it in a crash.
         let may_crash = findings.context.history.faults().iter().any(|fault| !fault.f.contains("partition"));
-        let is_due =
-            |element: &Element<'_>| element.acknowledged.is_some() || element.is_in_final_read || !may_crash;
-        let due = self.elements.iter().filter(|(_, element)| is_due(element));
-        let mut due: Vec<_> =
-            due.filter_map(|(value, element)| Some((element.known()?, *value, element))).collect();
+        let due_since = |element: &Element<'_>| {
+            let stays = element.acknowledged.is_some() || element.is_in_final_read || !may_crash;
+            if due == Due::Shown && stays { element.known() } else { element.acknowledged }
+        };
+        let mut due: Vec<_> = self
+            .elements
+            .iter()
+            .filter_map(|(value, element)| Some((due_since(element)?, *value, element)))
+            .collect();
         due.shared_sort_by_key(|(known, value, _)| (*known, *value));
         let mut lost = BTreeSet::new();
         for (read, found) in self.reads.iter().filter(|(read, _)| finals.contains(&read.id)) {

@@ -24,7 +24,7 @@ impl Transactions for Lists {
     }
 
     fn has_real_time(&self) -> bool {
-        true
+        !self.sessions_only
     }
 
     fn examine(&self, context: Context<'_>, findings: &mut Findings) -> Result<Option<Unordered>, Stop> {

@@ -19,13 +19,14 @@ use crate::verdict::CheckResult;
 
 pub(in crate::checks) fn registers(context: Context<'_>, mut registers: Registers) -> CheckResult {
     let history = context.history;
-    let open = !history.is_start_known() && !registers.sessions_only;
-    let first = if open { registers.assume_first() } else { Vec::new() };
+    let is_omitted = registers.sessions_only && history.conventions().omits_first_writes;
+    let open = !history.is_start_known() && !is_omitted;
+    let first = if open { registers.assume_first(|id| context.operation(id).invoked.i) } else { Vec::new() };
     let mut result = super::check(context, &registers);
     if let Some((key, value)) = first.first().filter(|_| result.verdict.is_valid()) {
         let key = &registers.txns.keys[*key as usize];
         result.verdict = not_observed(format!(
-            "the initial value of {key}: {value} was read, and no transaction wrote it; if {key} held it at the beginning, set \
+            "the initial value of {key}: {value} was read, and no transaction had written it; if {key} held it at the beginning, set \
              it with --initial {}",
             argument(*value)
         ));
@@ -54,8 +55,7 @@ impl Transactions for Registers {
             }
             return Ok(None);
         }
-        // In the text formats by session, the transactions that wrote the initial values are missing.
-        if self.sessions_only {
+        if self.sessions_only && context.history.conventions().omits_first_writes {
             let known = versions.wrong.len();
             versions.wrong.retain(|wrong| !matches!(wrong, VersionAnomaly::Unwritten { failed: None, .. }));
             findings.builder.count("reads_of_unknown_writes", known - versions.wrong.len());

@@ -32,9 +32,13 @@ pub(crate) fn doubts(history: &History, findings: &Findings) -> Vec<Doubt> {
     conditions.iter().filter_map(|condition| doubt(history, condition, findings)).take(DOUBTS_MAX).collect()
 }
 
+fn takes_versions(history: &History) -> bool {
+    matches!(history.spec(), Spec::Register | Spec::Strings | Spec::Log | Spec::Append)
+        && history.origin().is_foreign()
+}
+
 fn remedy(history: &History, field: &str) -> String {
-    let takes_versions = matches!(history.spec(), Spec::Register | Spec::Strings | Spec::Log | Spec::Append);
-    let version = match noun(field).filter(|_| takes_versions && history.origin().is_foreign()) {
+    let version = match noun(field).filter(|_| takes_versions(history)) {
         Some(noun) => format!("--map version={field} if it is the {noun} that a write expects, or "),
         None => String::new(),
     };
@@ -61,6 +65,20 @@ fn doubt(history: &History, condition: &Condition, findings: &Findings) -> Optio
             ),
             true,
         ),
+        Condition::Unused { setting, field, f } => {
+            let calls = f.as_ref().map_or("these calls".to_owned(), |f| format!("`{f}`"));
+            let version = if *setting == "expected" && takes_versions(history) {
+                format!("--map version={field} if it is a version or position, or ")
+            } else {
+                String::new()
+            };
+            let what = format!(
+                "whether calls kept to `{field}`: the spec {} has no use for --map {setting}={field} in {calls}. Judge it with \
+                 --model, or replace the setting by {version}--map ignore={field} if it decides nothing",
+                history.header().scenario
+            );
+            (what, !findings.phantom)
+        }
         Condition::Licence(field) if findings.any => (
             format!(
                 "whether `{field}` allows the answers, which would otherwise be wrong: {}",

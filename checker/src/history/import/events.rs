@@ -154,19 +154,21 @@ impl<'a, R: Read> EventReader<'a, R> {
             answer.iter_mut().for_each(|answer| answer.client.clone_from(&self.client));
         }
         let mut line = match parsed {
-            Some(Parsed { line, answer: None }) => line,
-            Some(Parsed { mut line, answer: Some(mut answer) }) => {
+            Some(Parsed { line, answer: None }) if !line.source.is_whole => line,
+            Some(Parsed { mut line, mut answer }) => {
                 // A client may stand for several threads. Then a call gets a process of its own.
                 let last = self.ends.get(&line.client).copied();
                 if last.is_some() && line.time < last {
                     line.client = Client::Unnamed;
                     line.call = Some(format!("line {number}"));
-                    answer.client = Client::Unnamed;
-                    answer.call.clone_from(&line.call);
-                } else if let Some(end) = answer.time {
+                    if let Some(answer) = &mut answer {
+                        answer.client = Client::Unnamed;
+                        answer.call.clone_from(&line.call);
+                    }
+                } else if let Some(end) = answer.as_ref().map_or(line.time, |answer| answer.time) {
                     self.ends.insert(line.client.clone(), end);
                 }
-                self.answer = Some((number, Line { list, ..*answer }));
+                self.answer = answer.map(|answer| (number, Line { list, ..*answer }));
                 line
             }
             None => Line::description(),

@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::super::Json;
 use super::super::text::NULL;
 use super::duration::{Duration, unit_in_name, unit_ns};
+use super::endless;
 use super::time::Time;
 use super::words::{is_no_error, is_status, is_type, tokens};
 
@@ -436,6 +437,10 @@ pub(super) fn fits(field: Field, place: usize, value: &str) -> bool {
         // Some recorders write an empty error for every call.
         Field::Error if place < ERROR_NAMES => !is_no_error(value),
         Field::Error => value == "true",
+        Field::End | Field::Duration if endless::is_infinite(value) => true,
+        // Under a name such as `returned` or `response`, such a word may be the answer.
+        Field::End if endless::is_missing(value) && !NAMES[field as usize][place].starts_with("re") => true,
+        Field::Duration if place != RESPONSE_TIME && endless::is_missing(value) => true,
         // `returned` may hold the answer or the time of a call's end.
         Field::Start | Field::End if place > 0 => value == NULL || is_time(value),
         Field::Duration if place == RESPONSE_TIME => is_time(value),

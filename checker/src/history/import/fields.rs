@@ -10,11 +10,11 @@ use super::elements::Element;
 use super::field_names::{
     Field, Meaning, NAMES, RESPONSE_TIME, VAGUE_NAMES, VALUE_NAMES, field, fits, is_same, is_time,
 };
-use super::function;
 use super::mapping::{Mapping, Stated, below, meaning};
 use super::picked::Picked;
 use super::time::Time;
 use super::words::{Kind, READS, is_no_error, is_type};
+use super::{endless, function};
 
 /// The fields of an event as JSON text, still without a type.
 #[derive(Default)]
@@ -169,6 +169,7 @@ impl<'a> Fields<'a> {
                 inner.iter().for_each(|(name, value)| found.add(name, value, dialect));
             }
         }
+        found.clear_endless();
         found.read_response_time();
         if found.is_named(Field::Function) {
             return found;
@@ -304,6 +305,22 @@ impl<'a> Fields<'a> {
         let is_stated =
             || self.mapping.is_some_and(|mapping| meaning(&mapping.outcomes, &plain(value)).is_some());
         self.is_verbatim && matches!(field, Field::Status | Field::Success) && !is_type(value) && !is_stated()
+    }
+
+    /// Replaces the end and the duration of a whole call that never ended by null.
+    fn clear_endless(&mut self) {
+        if self.get(Field::Start).is_none_or(endless::is_infinite) {
+            return;
+        }
+        let fields = [Field::End, Field::Duration];
+        let is_infinite = fields.iter().any(|field| self.get(*field).is_some_and(endless::is_infinite));
+        for field in fields {
+            if let Some((_, time)) = &mut self.known[field as usize]
+                && (is_infinite || endless::is_missing(time))
+            {
+                *time = NULL;
+            }
+        }
     }
 
     /// Finds out whether a `response_time` is the time of the end or the duration.

@@ -15,7 +15,7 @@ use super::line::Line;
 use super::mapping::Mapping;
 use super::sessions::{self, Style};
 use super::table::{self, json_rows};
-use super::{arguments, etcd, jepsen, log, porcupine, printed, proposal, verbatim};
+use super::{arguments, etcd, jepsen, log, porcupine, printed, proposal, unused, verbatim};
 use crate::budget::{Budget, Stop};
 use crate::text_file::plain_text;
 
@@ -100,7 +100,7 @@ impl Mapping {
     pub fn read(&self, path: &Path, budget: &Budget) -> Result<(Form, History), ReadError> {
         let file = path.metadata();
         if file.as_ref().is_ok_and(Metadata::is_dir) && is_etcd_report(path) {
-            return Ok((Form::Json, etcd::read(path, |file| open(file, budget))?));
+            return Ok((Form::Json, without_mapping(etcd::read(path, |file| open(file, budget))?, self)));
         }
         if path == Path::new(STDIN) || file.as_ref().is_ok_and(|file| !file.is_file() && !file.is_dir()) {
             // A pipe can be read only once.
@@ -349,6 +349,7 @@ fn read_text(
                     .iter_mut()
                     .for_each(|operation| arguments::strip(&mut operation.value, mapping));
             }
+            unused::note_version(&mut history, mapping);
             Some(history)
         }
         Form::Edn | Form::Json => {
@@ -362,13 +363,24 @@ fn read_text(
                 .transpose()?
         }
         Form::JepsenLog if is_of_2014(&mut input, path)? => {
-            let history = porcupine::read(input, path)?;
+            let history = without_mapping(porcupine::read(input, path)?, mapping);
             Some(if mapping.is_verbatim { verbatim::restore_log(history) } else { history })
         }
         Form::JepsenLog => Some(printed::read(input, path, mapping)?),
-        Form::Sessions(style) => Some(sessions::read(input, path, style)?),
+        Form::Sessions(style) => Some(without_mapping(sessions::read(input, path, style)?, mapping)),
     };
     Ok(history.map(|history| (form, history)))
+}
+
+/// Notes that the format of a history has no use for a mapping.
+fn without_mapping(mut history: History, mapping: &Mapping) -> History {
+    if !mapping.is_empty() {
+        history
+            .origin_mut()
+            .unjudged
+            .push("the settings of --map, since this format has fixed fields".to_owned());
+    }
+    history
 }
 
 fn is_of_2014(input: &mut impl BufRead, path: &Path) -> Result<bool, ReadError> {

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use serde_json::Value;
 
 use super::super::Json;
+use super::super::codes::whole;
 use super::super::text::{plain, short, string};
 use super::hints::AdditionAnswers;
 use super::words::tokens;
@@ -201,20 +202,22 @@ pub(super) fn only_argument(f: &str, value: Json) -> Json {
 pub(super) fn argument(name: &str, value: Json, others: &mut Vec<Other>) -> Json {
     let letters = letters(name);
     let negative = DECREMENTS.contains(&&*letters);
+    // Any other amount stays as it is, so that the decoder refuses it.
+    let signed = |amount: Json| {
+        let number =
+            whole(&amount.read()).map(|number| if negative { number.saturating_neg() } else { number });
+        number.map_or(amount, |number| Value::from(number).into())
+    };
     match known(name).as_str() {
         // The value may be the new total.
         "add" if value.is_null() || has_amount(others) => {
             let implied = negative || INCREMENTS.contains(&&*letters);
-            let amount = take(others, &AMOUNTS).and_then(|amount| amount.parse::<i64>().ok());
-            match amount.or(implied.then_some(1)) {
-                Some(amount) => Value::from(if negative { amount.saturating_neg() } else { amount }).into(),
-                None => value,
-            }
+            let amount = take(others, &AMOUNTS)
+                .map(|amount| Json::from_text(&amount))
+                .filter(|amount| !amount.is_null());
+            amount.or(implied.then(|| Value::from(1).into())).map_or(value, signed)
         }
-        "add" if negative => match value.as_i64() {
-            Some(amount) => Value::from(amount.saturating_neg()).into(),
-            None => value,
-        },
+        "add" if negative => signed(value),
         "transfer" if value.is_null() => {
             match (take(others, &["from"]), take(others, &["to"]), take(others, &["amount"])) {
                 (Some(from), Some(to), Some(amount)) => {

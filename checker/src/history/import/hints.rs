@@ -83,6 +83,8 @@ pub(super) enum Condition {
     InValue(String),
     /// This function has one more argument than its spec takes.
     Argument(&'static str),
+    /// A setting of the mapping names a field that this function does not take, or none does.
+    Unused { setting: &'static str, field: String, f: Option<String> },
 }
 
 impl Condition {

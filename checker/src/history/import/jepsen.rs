@@ -35,10 +35,11 @@ use super::normalize::{normalize, take_key};
 use super::order::{self, Sorted, Watch};
 use super::time::{Clock, NS_PER_S};
 use super::unnamed::AnonymousCalls;
+use super::unused::{self, UnusedArguments};
 use super::versions::Versions;
 use super::words::{Kind, READS};
 use super::workload::Survey;
-use super::{arguments, function, maelstrom, objects, results, totals, verbatim};
+use super::{arguments, completions, function, maelstrom, objects, results, totals, verbatim};
 use crate::workloads::Spec;
 
 /// Returns whether a function neither changes nor reads a store.
@@ -74,7 +75,7 @@ pub(super) fn with_notes(
     Ok(history)
 }
 
-/// Builds a history from ordered events; `None` if they are not in order.
+/// Builds a history from ordered events; `None` if they are not in order, or may lack their invocations.
 pub(super) fn as_it_stands(
     mut next: impl FnMut() -> Result<Option<(u64, Line)>, ReadError>,
     path: &Path,
@@ -82,7 +83,9 @@ pub(super) fn as_it_stands(
 ) -> Result<Option<History>, ReadError> {
     let (mut reading, mut watch) = (JepsenReader::new(mapping), Watch::default());
     while let Some((number, line)) = next()? {
-        if !watch.is_next(&line) {
+        if !watch.is_next(&line)
+            || reading.builder.operations().is_empty() && completions::request(&line).is_some()
+        {
             return Ok(None);
         }
         reading.take(number, line).map_err(|why| foreign(path, number, why))?;
@@ -102,11 +105,13 @@ pub(super) fn in_order(
     }
     let sorted = order::sort(&mut lines).map_err(|(number, why)| foreign(path, number, why))?;
     let mut reading = JepsenReader::new(mapping);
-    if sorted == Sorted::ByCount {
+    let has_only_completions = completions::add_invocations(&mut lines);
+    if sorted == Sorted::ByCount || has_only_completions {
         for (number, line) in lines {
             reading.take(number, line).map_err(|why| foreign(path, number, why))?;
         }
-        return reading.finish(path);
+        let history = reading.finish(path)?;
+        return Ok(if has_only_completions { completions::without_real_time(history) } else { history });
     }
     let mut lines = lines.into_iter().peekable();
     while let Some(first) = lines.next() {
@@ -146,6 +151,7 @@ struct JepsenReader {
     /// Fields without a known meaning.
     columns: Columns,
     versions: Versions,
+    unused: UnusedArguments,
     /// The answer to the last `acquire` of each process and lock.
     tokens: FxHashMap<(u64, Option<String>), String>,
 }
@@ -170,6 +176,7 @@ impl JepsenReader {
             columns: Columns::default(),
             tokens: FxHashMap::default(),
             versions: Versions::new(&mapping.versions),
+            unused: UnusedArguments::new(mapping),
         }
     }
 
@@ -211,6 +218,7 @@ impl JepsenReader {
         let Line { kind, mut value, mut answer, error, mut others, source, .. } = line;
         if !self.mapping.fields.is_empty() && !self.mapping.is_verbatim {
             others.retain(|(name, _)| !self.mapping.ignores(name));
+            self.unused.take(f, kind == Kind::Invoke, &mut others);
             answer
                 .as_deref_mut()
                 .into_iter()
@@ -400,11 +408,14 @@ impl JepsenReader {
         let is_understood =
             |name: &str| objects.as_deref() == Some(name) || self.versions.understood.contains(name);
         hints.conditions = self.columns.conditions(self.seen.functions(), is_understood);
+        hints.conditions.extend(self.unused.conditions(&self.seen));
+        hints.conditions.extend(unused::key(&history, &self.mapping));
         if is_unanswered && hints.conditions.is_empty() && !spec.is_conditional() {
             hints.conditions.extend(self.columns.of_answers());
         }
         let judged = Vec::from_iter(objects.into_iter().chain(hints.versions.clone()));
         hints.attach(&mut history);
+        unused::note_version(&mut history, &self.mapping);
         history.count_rest();
         let totals = totals::infer(&history);
         history.conventions.totals = totals;

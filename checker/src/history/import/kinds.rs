@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::super::codes::whole;
 use super::super::lint::{Problem, ProblemKind};
+use super::super::numbers::{exact_text, is_integer};
 use super::super::text::triple;
 use super::super::{History, Json, Operation};
 use crate::workloads::Spec;
@@ -69,6 +70,7 @@ fn kind(value: &Value) -> Option<Kind> {
         Value::Null | Value::Array(_) => return None,
         value if whole(value).is_some() => Kind::Number,
         Value::Number(_) => Kind::Number,
+        Value::String(text) if is_integer(text) || exact_text(text).is_some() => Kind::Number,
         Value::String(_) => Kind::Text,
         Value::Bool(_) => Kind::Bool,
         Value::Object(fields) => Kind::Map(fields.keys().cloned().collect()),

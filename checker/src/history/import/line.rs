@@ -12,13 +12,13 @@ use super::dialect::{Dialect, Notes};
 use super::elements::Element;
 use super::field_names::{Field, is_same};
 use super::fields::Fields;
-use super::function;
 use super::hints::{AdditionAnswers, Source};
 use super::mapping::Mapping;
 use super::outcome::{ended, kind, returned};
 use super::picked::Picked;
 use super::time::Time;
 use super::words::{Kind, Named, is_mismatch, named, named_type};
+use super::{endless, function};
 
 pub(super) const NO_TYPE: &str = "the event has no `type`, which is invoke, ok, fail or info; a line that describes a \
                                   whole call needs its times `start` and `end`";
@@ -118,8 +118,19 @@ impl Parsed {
         }
         // A call that timed out may have no end.
         let may_end = fields.has(Field::End) || fields.has(Field::Duration) || fields.error().is_some();
-        let is_call = is_logged || fields.get(Field::Start).is_some() && may_end;
+        let omits_end =
+            || kind.is_none() && (fields.is_named(Field::End) || !dialect.names.used(Field::End).is_empty());
+        let is_call = is_logged || fields.get(Field::Start).is_some() && (may_end || omits_end());
         match kind {
+            // The call stays open, and its client may have gone on.
+            Some(Kind::Ok | Kind::Info)
+                if !is_call && fields.get(Field::Time).is_some_and(endless::is_infinite) =>
+            {
+                Ok(Some(Parsed {
+                    line: Line { f: Some("ends at infinity".into()), ..Line::description() },
+                    answer: None,
+                }))
+            }
             Some(kind) if !is_logged && (kind == Kind::Invoke || !is_call) => {
                 dialect.names.has_invocations |= kind == Kind::Invoke;
                 fields.set_aside(&[Field::Start, Field::End]);

@@ -5,7 +5,8 @@ use std::io::{self, BufRead};
 
 use serde_json::{Map, Value};
 
-use super::super::integers;
+use super::super::numbers;
+use super::elements::{Elements, Notation};
 use super::field_names::{Field, field};
 use super::mapping::Mapping;
 use super::table::JsonLines;
@@ -101,7 +102,7 @@ fn is_client(word: &str) -> bool {
 /// Splits a line before its fields.
 fn split(line: &str) -> Option<(&str, Map<String, Value>)> {
     if let Some(at) = line.find('{').filter(|at| *at > 0)
-        && let Ok(fields) = integers::parse(&line[at..])
+        && let Some(fields) = object(&line[at..])
     {
         return Some((&line[..at], fields));
     }
@@ -109,6 +110,15 @@ fn split(line: &str) -> Option<(&str, Map<String, Value>)> {
     let first = line.find('=').filter(|at| line[..*at].matches('"').count().is_multiple_of(2))?;
     let at = line[..first].rfind(char::is_whitespace)?;
     Some((&line[..at], logfmt::fields(&line[at..])?))
+}
+
+/// Parses a JSON object, which may also hold `Infinity`.
+fn object(text: &str) -> Option<Map<String, Value>> {
+    numbers::parse(text).ok().or_else(|| {
+        let mut elements = Elements::new(text.as_bytes(), Notation::Json);
+        let (_, Value::Object(fields)) = elements.next_element().ok()?? else { return None };
+        (text.ends_with('}') && elements.next_element().ok()?.is_none()).then_some(fields)
+    })
 }
 
 /// Returns the time at the start, which may consist of two words, and the other words.

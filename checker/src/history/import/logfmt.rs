@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::super::integers;
+use super::super::numbers;
 use super::record::content;
 
 /// Returns the fields of a line of pairs; `None` if it has other parts.
@@ -15,7 +15,7 @@ pub(super) fn fields(line: &str) -> Option<Map<String, Value>> {
 /// Only values with spaces are in quotes, also lists and objects.
 fn unquoted(value: Value) -> Value {
     let list = value.as_str().filter(|text| text.starts_with(['[', '{']));
-    list.and_then(|text| integers::parse(text).ok()).unwrap_or(value)
+    list.and_then(|text| numbers::parse(text).ok()).unwrap_or(value)
 }
 
 /// Returns the names and values of a line; `None` if it has other parts. Values with spaces are in quotes, and keep them.

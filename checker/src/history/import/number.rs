@@ -5,6 +5,8 @@ use std::fmt;
 
 use serde_json::{Number, Value};
 
+use super::super::numbers::exact_text;
+
 /// Maximum length of an integer that is not decimal. Its conversion takes quadratic time.
 const DIGITS_MAX: usize = 1024;
 
@@ -32,7 +34,12 @@ pub(super) fn of_json(token: &str) -> Result<Value, NumberError> {
     if is_digits(unsigned, 10) {
         return Ok(integer(sign, unsigned));
     }
-    token.parse().ok().and_then(Number::from_f64).map(Value::Number).ok_or(NumberError::Malformed)
+    let float: f64 = token.parse().map_err(|_| NumberError::Malformed)?;
+    Ok(match (exact_text(token), Number::from_f64(float)) {
+        (Some(exact), _) => exact.into(),
+        (None, Some(number)) => number.into(),
+        (None, None) => token.into(),
+    })
 }
 
 /// Also takes symbols that begin like a number, such as `-` and `+x`.
@@ -58,7 +65,9 @@ pub(super) fn of_edn(token: &str) -> Result<Value, NumberError> {
     match of_json(token.strip_suffix('M').unwrap_or(token)) {
         // Scripts also write words such as `10ms` without quotes.
         Err(_) if !unsigned.starts_with(is_digit) || !unsigned.ends_with(is_digit) => Ok(token.into()),
-        Err(_) if token.parse().is_ok_and(f64::is_infinite) => Ok(format!("{sign}Inf").into()),
+        Ok(_) if unsigned.starts_with(is_digit) && token.parse().is_ok_and(f64::is_infinite) => {
+            Ok(format!("{sign}Inf").into())
+        }
         result => result,
     }
 }

@@ -62,7 +62,7 @@ pub(super) fn sort(lines: &mut Vec<(u64, Line)>) -> Result<Sorted, (u64, String)
         lines.reverse();
         return Ok(Sorted::ByCount);
     }
-    if !calls(lines).all(|(_, line)| line.time.is_some()) {
+    if !calls(lines).all(|(_, line)| line.time.is_some() || line.kind == Kind::Info) {
         let (number, line) = &lines[back];
         let what = match (line.index, line.time) {
             (Some(_), _) => "`index` does not count on here",
@@ -82,6 +82,8 @@ pub(super) fn sort(lines: &mut Vec<(u64, Line)>) -> Result<Sorted, (u64, String)
         );
         return Err((number, why));
     }
+    // A timeout without a time has no place in the order, and its call stays open without it.
+    lines.retain(|(_, line)| line.time.is_some() || !is_of_client(line));
     sort_by(lines, |line| line.time);
     Ok(Sorted::ByTime)
 }
@@ -127,9 +129,12 @@ fn sort_by<K: Copy + Ord>(lines: &mut Vec<(u64, Line)>, key: impl Fn(&Line) -> O
 
 /// Returns the events of clients. In some histories, those of the nemesis have neither index nor time.
 fn calls(lines: &[(u64, Line)]) -> impl Iterator<Item = &(u64, Line)> {
-    let nemesis =
-        |client: &Client| matches!(client, Client::Name(name) if name.eq_ignore_ascii_case("nemesis"));
-    lines.iter().filter(move |(_, line)| !nemesis(&line.client))
+    lines.iter().filter(|(_, line)| is_of_client(line))
+}
+
+fn is_of_client(line: &Line) -> bool {
+    !line.is_description()
+        && !matches!(&line.client, Client::Name(name) if name.eq_ignore_ascii_case("nemesis"))
 }
 
 /// Returns whether every event of a client has a distinct index.

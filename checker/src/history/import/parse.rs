@@ -397,6 +397,8 @@ impl<'a> Parser<'a> {
             b"true" | b"false" => self.text.push_all(token),
             b"null" if !self.is_edn() => self.text.push_all(token),
             _ if self.is_edn() => self.write_string(token)?,
+            // JSON has no such numbers, but Python and C write them.
+            b"Infinity" | b"Inf" | b"inf" | b"NaN" | b"nan" => self.write_string(token)?,
             _ => return Err(syntax(format!("`{}` is no value", String::from_utf8_lossy(token)))),
         }
         Ok(())

@@ -8,8 +8,8 @@ use super::elements::Notation;
 use super::hints::{AdditionAnswers, Source};
 use super::line::{self, Client, Line};
 use super::parse::{Parser, is_token};
-use super::time;
 use super::words::{Kind, is_no_error};
+use super::{endless, time};
 
 /// Parses the element at the parser's position; `None` if it is no standard event, or incomplete.
 #[inline]
@@ -32,7 +32,7 @@ pub(super) fn event(parser: &mut Parser<'_>) -> Option<Line> {
             b"f" => f = Some(function(word(parser)?)?),
             b"process" => process = Some(natural(parser)?),
             b"index" => index = Some(natural(parser)?),
-            b"time" => time = Some(time::whole(natural(parser)?)),
+            b"time" => time = Some(time::whole(natural(parser).filter(|time| !endless::is_limit(*time))?)),
             b"value" if value.is_null() => value = Json::from_text(text(parser)?),
             b"key" if key.is_none() => {
                 key = Some(plain(text(parser).filter(|key| *key != NULL)?).into_owned())

@@ -5,7 +5,7 @@ use std::io::{self, Read};
 
 use serde_json::{Number, Value};
 
-use super::super::integers;
+use super::super::numbers;
 use super::digits::{Digits, Marks};
 use super::field_names::Field;
 use super::mapping::Mapping;
@@ -182,8 +182,8 @@ pub(super) fn value(cell: &str, is_data: bool) -> Value {
     // pandas writes lists as Python prints them.
     let python =
         || cell.replace('\'', "\"").replace("None", "null").replace("True", "true").replace("False", "false");
-    let read = integers::parse(cell).ok();
-    read.or_else(|| integers::parse(&python()).ok()).unwrap_or_else(|| cell.into())
+    let read = numbers::parse(cell).ok();
+    read.or_else(|| numbers::parse(&python()).ok()).unwrap_or_else(|| cell.into())
 }
 
 #[cfg(test)]

@@ -1,0 +1,231 @@
+//! Read-after-write and the session guarantees, compared with their definitions. For registers, those try every order of the writes.
+
+use checker::quorum_levels::ALL;
+use checker::{CheckReport, History, Options, check, render};
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use serde_json::{Value, json};
+
+use crate::imported_histories::{calls, load};
+use crate::random_histories::{rounds, seeds};
+use crate::script::{Script, options};
+
+const NEVER: usize = usize::MAX;
+const WRITES_MAX: usize = 4;
+
+#[derive(Default)]
+struct Op {
+    process: u64,
+    /// Writes are numbered from 0.
+    wrote: Option<usize>,
+    /// A register shows at most one write.
+    found: Vec<usize>,
+    invoked: usize,
+    returned: usize,
+    has_failed: bool,
+    is_final: bool,
+}
+
+fn report(history: &History, level: &'static str) -> CheckReport {
+    check(history, &Options { model: Some(level), ..options() })
+}
+
+/// Draws overlapping calls of three clients, and two final reads. Reads mostly show the newest writes.
+fn draw(rng: &mut ChaCha8Rng, is_set: bool) -> (Vec<Op>, History) {
+    let mut script = Script::new(if is_set { "set" } else { "register" });
+    let mut ops: Vec<Op> = Vec::new();
+    let mut processes = [0, 1, 2];
+    let mut open: [Option<usize>; 3] = [None; 3];
+    let mut writes = 0;
+    let load = rng.random_range(8..24);
+    for step in 0..load + 7 {
+        let is_final = step >= load + 3;
+        let client = match step {
+            _ if step < load => rng.random_range(0..3),
+            _ if is_final => (step - load - 3) / 2,
+            _ => step - load,
+        };
+        if step == load + 3 {
+            script.phase("final");
+        }
+        let process = processes[client];
+        let Some(op) = open[client].take().map(|at| &mut ops[at]) else {
+            if step < load || is_final {
+                let wrote =
+                    (step == 0 || !is_final && writes < WRITES_MAX && rng.random_bool(0.4)).then_some(writes);
+                writes += usize::from(wrote.is_some());
+                script.invoke(process, if wrote.is_some() { "write" } else { "read" }, "k", json!(wrote));
+                open[client] = Some(ops.len());
+                ops.push(Op { process, wrote, invoked: step, returned: NEVER, is_final, ..Op::default() });
+            }
+            continue;
+        };
+        if op.wrote.is_some() && rng.random_bool(0.2) {
+            script.info(process);
+            processes[client] += 3;
+        } else if op.wrote > Some(0) && rng.random_bool(0.05) {
+            script.fail(process);
+            op.has_failed = true;
+        } else {
+            op.returned = step;
+            let shown = if op.wrote.is_some() { 0 } else { writes + usize::from(rng.random_bool(0.01)) };
+            op.found = (0..shown).collect();
+            op.found.retain(|_| rng.random_bool(if is_set && is_final { 0.97 } else { 0.75 }));
+            if !is_set {
+                op.found = Vec::from_iter(op.found.pop());
+            }
+            script.ok(process, if is_set { json!(op.found) } else { json!(op.found.first()) }, 0);
+        }
+    }
+    ops.retain(|op| !op.has_failed);
+    (ops, script.history())
+}
+
+fn source(ops: &[Op], value: usize) -> Option<&Op> {
+    ops.iter().find(|op| op.wrote == Some(value))
+}
+
+/// Returns each write that the level wants an operation to show or to follow, with that operation.
+fn demands<'a>(ops: &'a [Op], level: &str, is_set: bool) -> Vec<(usize, &'a Op)> {
+    let has = |name| level == name || level == "session-guarantees";
+    let mut all = Vec::new();
+    for first in ops {
+        for then in ops.iter().filter(|then| first.returned < then.invoked) {
+            let is_own = first.process == then.process;
+            let is_demanded = match (first.wrote, then.wrote) {
+                (Some(_), None) => {
+                    then.is_final
+                        || is_own && has("read-your-writes")
+                        || is_set && level == "read-after-write"
+                }
+                (Some(_), Some(_)) => is_own && (has("monotonic-writes") || !is_set),
+                (None, None) => is_own && has("monotonic-reads"),
+                (None, Some(_)) => is_own && has("writes-follow-reads"),
+            };
+            if is_demanded {
+                all.extend(first.wrote.iter().chain(&first.found).map(|value| (*value, then)));
+            }
+        }
+    }
+    all
+}
+
+fn set_holds(ops: &[Op], level: &str) -> bool {
+    demands(ops, level, true).iter().all(|(value, then)| match then.wrote {
+        Some(later) => ops.iter().all(|read| !read.found.contains(&later) || read.found.contains(value)),
+        None => then.found.contains(value),
+    })
+}
+
+fn register_holds(ops: &[Op], level: &str) -> bool {
+    let is_stale = |read: &Op| {
+        let shown = read.found.first().and_then(|value| source(ops, *value));
+        let mut before = ops.iter().filter(|write| write.wrote.is_some() && write.returned < read.invoked);
+        read.wrote.is_none() && before.any(|write| shown.is_none_or(|shown| shown.returned < write.invoked))
+    };
+    let demands = demands(ops, level, false);
+    // Each digit of `order` is the rank of a write.
+    let is_met = |order: usize| {
+        let rank = |value: usize| (order / WRITES_MAX.pow(value as u32) % WRITES_MAX, value);
+        demands
+            .iter()
+            .all(|(value, then)| Some(rank(*value)) <= then.wrote.or(then.found.first().copied()).map(rank))
+    };
+    !(level == "read-after-write" && ops.iter().any(is_stale))
+        && (0..WRITES_MAX.pow(WRITES_MAX as u32)).any(is_met)
+}
+
+#[test]
+fn verdicts_agree_with_the_definitions() {
+    let rounds = rounds(400);
+    for (level, is_set) in ALL.iter().flat_map(|level| [(level.name, false), (level.name, true)]) {
+        let mut verdicts = Vec::new();
+        for seed in seeds(rounds) {
+            let (ops, history) = draw(&mut ChaCha8Rng::seed_from_u64(seed), is_set);
+            let is_written = |read: &Op| {
+                read.found
+                    .iter()
+                    .all(|value| source(&ops, *value).is_some_and(|write| write.invoked < read.returned))
+            };
+            let holds = ops.iter().all(is_written)
+                && if is_set { set_holds(&ops, level) } else { register_holds(&ops, level) };
+            let report = report(&history, level);
+            assert_eq!(
+                report.verdict.anomalies().is_empty(),
+                holds,
+                "{level}, seed {seed}:\n{}",
+                render::report(&report)
+            );
+            // The other results are about the members, of which these histories have no observations.
+            verdicts.push(report.results[0].verdict.name());
+        }
+        let percent =
+            |name| verdicts.iter().filter(|verdict| **verdict == name).count() * 100 / verdicts.len();
+        assert!(
+            percent("valid") > 15 && percent("anomaly") > 15 && percent("unknown") < 10,
+            "{level}: {verdicts:?}"
+        );
+    }
+}
+
+/// Three nodes that each take a write, and then show only that, or nothing.
+fn useless_store(spec: &str, keeps_own: bool, has_finals: bool) -> History {
+    let mut script = Script::new(spec);
+    for node in 0..3 {
+        script.did(node, "write", "k", json!(node), Value::Null, 0);
+    }
+    if has_finals {
+        script.phase("final");
+    }
+    for node in 0..3 {
+        let own = if spec == "set" { json!([node]) } else { json!(node) };
+        script.did(node + 3, "read", "k", Value::Null, json!(keeps_own.then_some(own)), 0);
+    }
+    script.history()
+}
+
+#[test]
+fn stores_that_keep_or_share_nothing_are_never_valid() {
+    for level in ALL {
+        for (spec, keeps_own) in [("register", false), ("register", true), ("set", false), ("set", true)] {
+            let verdict =
+                |has_finals| report(&useless_store(spec, keeps_own, has_finals), level.name).verdict.name();
+            assert_eq!(verdict(true), "anomaly", "{spec} at {}", level.name);
+            assert_ne!(verdict(false), "valid", "{spec} at {}", level.name);
+        }
+    }
+}
+
+#[test]
+fn examples_violate_their_levels() {
+    for level in ALL {
+        assert_eq!(
+            report(&load(&level.history()).unwrap(), level.name).verdict.name(),
+            "anomaly",
+            "{}",
+            level.name
+        );
+    }
+}
+
+#[test]
+fn repeated_values_deletions_swaps_and_initial_values_are_handled() {
+    let write = |value| ("0", "write", value, value);
+    let read = |value| ("1", "read", "nil", value);
+    let cas = |values| ("2", "cas", values, values);
+    let delete = ("0", "delete", "nil", "nil");
+    for (all, want) in [
+        ([write("1"), write("2"), write("1"), read("1")], ["valid", "unknown"]),
+        ([write("1"), read("1"), delete, read("nil")], ["valid", "unknown"]),
+        ([write("1"), read("1"), delete, read("1")], ["anomaly", "valid"]),
+        ([write("1"), write("2"), cas("[1 3]"), read("3")], ["anomaly", "valid"]),
+        ([read("0"), write("1"), read("1"), write("0")], ["unknown", "unknown"]),
+    ] {
+        let history = load(&calls(&all)).unwrap();
+        assert_eq!(
+            ["read-after-write", "session-guarantees"].map(|level| report(&history, level).verdict.name()),
+            want,
+            "{all:?}"
+        );
+    }
+}
