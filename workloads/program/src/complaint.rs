@@ -88,7 +88,14 @@ impl fmt::Display for Complaint {
             (count, None) => write!(f, " ({count} times)")?,
             (count, Some(line)) => write!(f, " ({count} times, first on line {line} of its output)")?,
         }
-        write!(f, ": {}", self.text)
+        write!(f, ": {}", self.text)?;
+        if self.kind == ComplaintKind::NotSupported && self.text.starts_with("`cas`") {
+            f.write_str(
+                ". If the store has no `cas`, leave it out: write `mix = { read = 1, write = 1 }` under [workloads.lin-kv] in \
+                 the system file, or under [lin-kv] in a --workload-file",
+            )?;
+        }
+        Ok(())
     }
 }
 

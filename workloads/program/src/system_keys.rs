@@ -15,7 +15,7 @@ impl<'de> Deserialize<'de> for Level {
         let name = String::deserialize(deserializer)?;
         levels::named(&name)
             .map(Level)
-            .ok_or_else(|| D::Error::custom(unknown("level", &name, levels::names())))
+            .ok_or_else(|| D::Error::custom(unknown("level", &name, levels::all_names())))
     }
 }
 

@@ -34,9 +34,8 @@ impl Subject {
         let of_hosts = of_hosts.into_iter().filter(|(_, is_unused, _)| *is_unused);
         let variables = OWN_VARIABLES.into_iter().filter(|name| file.environment.contains_key(*name));
         let empty_groups = file.groups.iter().filter(|(_, group)| group.nodes == 0);
-        // The only level that `lin-kv` takes is the one that it is checked against.
         let promises = workloads.iter().filter(|name| {
-            file.promises.contains_key(name) && !name.takes_level() && **name != WorkloadName::LinKv
+            file.promises.contains_key(name) && !name.takes_level() && !name.has_quorum_levels()
         });
         of_hosts
             .map(|(key, _, why)| (key.to_owned(), why))

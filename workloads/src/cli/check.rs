@@ -44,7 +44,7 @@ pub(super) struct CheckArgs {
     /// Initial value of every register or counter, such as 0 or "a" [default: registers are absent, counters are 0].
     #[arg(long, value_name = "VALUE", value_parser = initial, allow_hyphen_values = true)]
     initial: Option<serde_json::Value>,
-    /// Consistency level to check transactions against, such as serializable or causal. --explain describes the levels
+    /// Consistency level to check against, such as serializable or read-after-write. --explain describes the levels
     /// [default: the level of the run that recorded the history, or else strict-serializable].
     #[arg(long, value_name = "LEVEL",  value_parser = level)]
     level: Option<&'static str>,
@@ -114,7 +114,8 @@ fn workloads_help() -> String {
 #[expect(clippy::unnecessary_wraps, reason = "clap asks for a result")]
 fn initial(text: &str) -> Result<serde_json::Value, String> {
     let json = if text == "nil" { "null" } else { text };
-    Ok(serde_json::from_str(json).unwrap_or_else(|_| text.strip_prefix(':').unwrap_or(text).into()))
+    let parsed = serde_json::from_str::<checker::history::Json>(json);
+    Ok(parsed.map_or_else(|_| text.strip_prefix(':').unwrap_or(text).into(), Into::into))
 }
 
 pub(super) fn check(args: CheckArgs) -> Result<u8, Failure> {

@@ -81,7 +81,7 @@ const BENCH: Groups = &[
     ),
     ("Keys and values", "keys key-distribution key-size prefix value-size compressible preload"),
     ("Objectives and comparisons", "require slo vs rounds fail-on-regression fail-on-undecided"),
-    ("Faults", "faults fault-time check latency loss duplication"),
+    ("Faults", "faults fault-time check level latency loss duplication"),
     ("Other machines", "on hosts ssh-config context image storage-class"),
     ("Output", "out format tui metrics"),
     ("A running store with etcd's API", "user cacert cert key insecure-skip-tls-verify keep-keys"),

@@ -1,6 +1,7 @@
 //! Finds and explains consistency levels.
 
 use checker::isolation::{examples, levels};
+use checker::quorum_levels::QuorumLevel;
 use std::fmt::Write as _;
 
 /// Finds a consistency level by its name.
@@ -13,17 +14,24 @@ pub(super) fn level(text: &str) -> Result<&'static str, String> {
 /// # Errors
 /// The list of known levels, if the name is unknown.
 pub(super) fn explain(name: &str) -> Result<String, String> {
+    if let Some(level) = QuorumLevel::named(name) {
+        return Ok(describe(name, level.means, level.broken, &level.history()));
+    }
     let Some(example) = examples::of(name).or_else(|| examples::of(levels::named(name)?)) else {
-        let names: Vec<&str> = examples::all().map(|example| example.level).collect();
+        let names: Vec<&str> = levels::all_names().collect();
         return Err(format!("there is no level `{name}` to explain; there are {}", names.join(", ")));
     };
-    let mut text = format!("{name}\n  {}\n  Broken, for example: {}\n", example.means, example.broken);
+    Ok(describe(name, example.means, example.broken, &example.history()))
+}
+
+fn describe(name: &str, means: &str, broken: &str, history: &str) -> String {
+    let mut text = format!("{name}\n  {means}\n  Broken, for example: {broken}\n");
     // Writing to a string cannot fail.
     let _ = writeln!(text, "\n  As a history, of which `assay check --level {name} FILE` says so:");
-    for event in example.history().lines() {
+    for event in history.lines() {
         let _ = writeln!(text, "    {event}");
     }
-    Ok(text)
+    text
 }
 
 #[cfg(test)]

@@ -25,7 +25,8 @@ pub(super) fn refused(why: user_model::Failure) -> Failure {
 
 /// `--model LEVEL` is the released name of `--level LEVEL`.
 pub(super) fn rename_levels(words: &mut [OsString]) {
-    let is_level = |word: &str| levels::parse(word).is_ok();
+    let is_level =
+        |word: &str| levels::named(word).is_some_and(|level| levels::names().any(|old| old == level));
     for at in 0..words.iter().position(|word| word == "--").unwrap_or(words.len()) {
         let Some(rest) = words[at].to_str().and_then(|word| word.strip_prefix("--model")) else { continue };
         let next = words.get(at + 1).and_then(|word| word.to_str()).filter(|_| rest.is_empty());

@@ -93,6 +93,11 @@ impl Started {
         self.spec.model.as_ref().map_or(usual, program::Model::judged_as)
     }
 
+    /// The level for that header.
+    pub(crate) fn level(&self) -> Option<&'static str> {
+        self.store.phases().first()?.first()?.level
+    }
+
     pub(crate) fn flag(&self) -> &Flag {
         self.stop.flag()
     }

@@ -6,7 +6,7 @@ use super::{
     generated::Generated,
 };
 use crate::model::Model;
-use checker::workloads::BANK_WITH_DEBT;
+use checker::{quorum_levels::QuorumLevel, workloads::BANK_WITH_DEBT};
 use serde_json::json;
 
 /// Where the requests come from.
@@ -73,7 +73,11 @@ impl Chosen {
 
     pub(crate) fn create(&self, seed: u64, nodes: &[String]) -> Box<dyn Workload> {
         match &self.source {
-            Source::BuiltIn(name) => name.create(&self.mix),
+            Source::BuiltIn(name) => {
+                let mut mix = self.mix.clone();
+                mix.quorum_level = self.levels.iter().copied().find_map(QuorumLevel::named);
+                name.create(&mix)
+            }
             Source::Model(_, model) => {
                 let Mix { first_key, settings, .. } = &self.mix;
                 let start = json!({ "type": "start", "seed": seed, "nodes": nodes, "first_key": first_key, "settings": settings });

@@ -85,7 +85,7 @@ impl WorkloadName {
     pub fn online(self, options: &Options) -> Option<(&'static str, Box<dyn Check>)> {
         let is_strict = options.model.is_none_or(|level| level == STRONGEST);
         match self.judged_as() {
-            "register" => {
+            "register" if is_strict => {
                 Some(("windows between moments of rest", Box::new(Registers::without_versions(options))))
             }
             "append" if is_strict => Some(("longest reads", Box::new(Lists::new()))),
@@ -99,11 +99,17 @@ impl WorkloadName {
         kinds.filter(|_| !self.has_levels()).collect()
     }
 
-    /// Whether a level changes its check. All but transactions take only the strongest, which forbids stale reads.
+    /// Whether a level of transactions changes its check. Other workloads take only the strongest, which forbids stale reads.
     #[doc(hidden)]
     pub fn takes_level(self) -> bool {
         use WorkloadName::{Bank, Broadcast, GCounter, GSet, PnCounter};
         self.has_levels() || [Broadcast, GSet, GCounter, PnCounter, Bank].contains(&self)
+    }
+
+    /// Whether it has read-after-write and the session guarantees as levels.
+    #[doc(hidden)]
+    pub fn has_quorum_levels(self) -> bool {
+        matches!(self, WorkloadName::LinKv | WorkloadName::GSet | WorkloadName::Broadcast)
     }
 
     /// Whether an adapter for one workload also answers the other.

@@ -156,6 +156,9 @@ fn lin_kv_is_checked_during_the_load() {
     assert!(check_online(Some(250)).is_err());
     let weak = checker::Options { model: Some("serializable"), ..Default::default() };
     assert!(WorkloadName::TxnListAppend.online(&weak).is_none());
+    assert!(
+        WorkloadName::LinKv.online(&checker::Options { model: Some("read-after-write"), ..weak }).is_none()
+    );
 }
 
 #[test]

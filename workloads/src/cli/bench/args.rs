@@ -21,7 +21,7 @@ const STORE: &str = "The store: assay (the default), etcd, or a ready store of `
 /// Arguments of `assay bench`.
 #[derive(Clone, Debug, PartialEq, clap::Args)]
 #[command(mut_group("subject", |group| group.conflicts_with_all(["system", "endpoints", "suite"])))]
-#[command(mut_arg("level", |arg| arg.hide(true)))]
+#[command(mut_arg("level", |arg| arg.help("Consistency level for --check, such as read-after-write [default: what the system file promises for lin-kv, or linearizable]")))]
 #[command(mut_arg("store", |arg| arg.help(STORE).value_parser(StringValueParser::new().map(StoreArg::named))))]
 pub(in crate::cli) struct BenchArgs {
     #[command(flatten)]

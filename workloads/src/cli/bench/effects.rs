@@ -54,7 +54,11 @@ impl BenchArgs {
         let has_no_subject = self.of_program.subject().is_none();
         let ignores_client = systems.is_empty() || adapters && self.client == ClientArg::Tonic;
         Ok(vec![
-            (true, "level", "a benchmark checks no transactions"),
+            (
+                self.check.is_none() || has_no_subject,
+                "level",
+                "it belongs to --check of a program or an adapter",
+            ),
             (true, "etcd-client", "it belongs to --suite generator"),
             (self.vs.is_none(), "rounds fail-on-regression fail-on-undecided", "it belongs to --vs"),
             (lacks_faults, "fault-time", "it belongs to --faults"),

@@ -10,6 +10,7 @@ use crate::{
 };
 use async_trait::async_trait;
 use checker::history::event::What;
+use checker::quorum_levels::QuorumLevel;
 use cluster::task::WaitFor;
 use harness::{Flag, Gap, GapKind, Job, Sent, Settings};
 use std::{
@@ -25,6 +26,8 @@ pub(super) const JUDGED_AS: &str = "register";
 const INTERVAL: Duration = Duration::from_millis(250);
 /// Interval between checks whether the load has started.
 const BEGUN_POLL: Duration = Duration::from_millis(5);
+/// Minimum time that lagging nodes get before the final reads, as in a run.
+const CONVERGENCE_MIN: Duration = Duration::from_secs(10);
 
 #[derive(Clone)]
 pub(super) enum Route {
@@ -95,6 +98,8 @@ pub(super) struct BenchJob {
     dir: PathBuf,
     nodes: Vec<String>,
     has_faults: bool,
+    /// Whether the final reads must wait for the nodes to converge.
+    is_eventual: bool,
     /// The workload, if the history has all its operations.
     recorded: Option<SharedRequests>,
     stop: Flag,
@@ -116,8 +121,10 @@ impl BenchJob {
         let dir = started.spec.out.clone();
         let file = dir.join(if own_keys.is_some() { "history.jsonl" } else { "events.jsonl" });
         let origin = Instant::now();
-        let recorder =
-            Arc::new(Recorder::create_at(&file, &started.header(started.judged_as(JUDGED_AS)), origin)?);
+        let header = started.header(started.judged_as(JUDGED_AS));
+        let recorder = Arc::new(Recorder::create_with_level(&file, &header, origin, started.level())?);
+        let is_eventual = keys.is_some()
+            && started.level().and_then(QuorumLevel::named).is_some_and(QuorumLevel::allows_lag);
         let recorded = generator.requests.clone().filter(|_| keys.is_some());
         recorded.iter().for_each(|requests| requests.lock().record(Arc::clone(&recorder)));
         let own_keys = own_keys.filter(|_| recorded.is_none());
@@ -135,7 +142,18 @@ impl BenchJob {
         }
         let stop = started.flag().child_token();
         let figures = OnceLock::new();
-        Ok(BenchJob { generator, recorder, origin, figures, dir, nodes, has_faults, recorded, stop })
+        Ok(BenchJob {
+            generator,
+            recorder,
+            origin,
+            figures,
+            dir,
+            nodes,
+            has_faults,
+            is_eventual,
+            recorded,
+            stop,
+        })
     }
 
     fn read_back(&self, limit: Duration) -> io::Result<Vec<Gap>> {
@@ -211,6 +229,9 @@ impl Job for BenchJob {
             let settings = Settings::new(self.nodes.clone(), recorder, Arc::new(|_| {}), self.stop.clone());
             let job = requests.store.job_after(&mut requests.lock(), settings);
             return job.finish(limit).await;
+        }
+        if self.is_eventual {
+            self.stop.run_until_cancelled(sleep(limit.max(CONVERGENCE_MIN))).await;
         }
         spawn_blocking(move || self.read_back(limit)).await?
     }

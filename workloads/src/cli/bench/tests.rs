@@ -99,6 +99,7 @@ const EFFECTS: &[(&str, &str)] = &[
     ("--workload-file w", "o"),
     ("--env A=1", "pso"),
     ("--level serializable", ""),
+    ("--level read-after-write --check", "psc"),
     ("--model m", ""),
     ("--generator g", ""),
     ("--latency 5ms", "apsolvhk"),

@@ -3,6 +3,7 @@
 use super::args::RunArgs;
 use crate::cli::Failure;
 use checker::isolation::levels::{STRONGEST, implies};
+use checker::quorum_levels::QuorumLevel;
 use program::{Chosen, Model, Subject, WorkloadName, ready_models};
 use std::collections::BTreeMap;
 
@@ -37,8 +38,11 @@ impl RunArgs {
             if let Some(name) = chosen.built_in() {
                 chosen.mix = chosen.mix.with(name, &self.maelstrom.overrides());
                 if chosen.model.is_none() {
-                    chosen.levels.extend(self.levels(subject, name)?);
-                    chosen.levels.dedup();
+                    // A named level replaces the one that the name `set` implies.
+                    let levels = self.levels(subject, name)?;
+                    if !levels.is_empty() {
+                        chosen.levels = levels;
+                    }
                 }
             }
             Ok(((chosen.built_in().is_none(), chosen.built_in(), chosen.name()), chosen))
@@ -69,6 +73,12 @@ impl RunArgs {
     fn levels(&self, subject: &Subject, workload: WorkloadName) -> Result<Vec<&'static str>, Failure> {
         let mut levels: Vec<&str> = Vec::new();
         for level in self.maelstrom.consistency_models.iter().filter(|_| workload.has_levels()) {
+            if let Some(level) = QuorumLevel::named(level) {
+                return Err(Failure::Usage(format!(
+                    "--consistency-models: {}",
+                    level.refusal(workload.name())
+                )));
+            }
             if !levels.iter().any(|other| implies(other, level)) {
                 levels.retain(|other| !implies(level, other));
                 levels.push(level);
@@ -84,14 +94,25 @@ impl RunArgs {
             return Err(Failure::Usage(text));
         }
         let level = self.of_program.level.or(promised.map(|level| level.0));
+        if let Some(level) = level.and_then(QuorumLevel::named) {
+            if !workload.has_quorum_levels() {
+                return Err(Failure::Usage(format!(
+                    "--level or [promises]: {}",
+                    level.refusal(workload.name())
+                )));
+            }
+            return Ok(vec![level.name]);
+        }
         if let Some(level) = level.filter(|level| *level != STRONGEST && !workload.has_levels()) {
             let text = format!(
                 "--level or [promises]: the level {level} is for transactions; {workload} does not have it, \
-                 so leave out one of them"
+                 so leave out one of them. Registers and sets have read-after-write and session-guarantees"
             );
             return Err(Failure::Usage(text));
         }
-        Ok(level.filter(|_| workload.takes_level()).into_iter().collect())
+        let replaces_promise =
+            workload.has_quorum_levels() && promised.is_some_and(|promised| Some(promised.0) != level);
+        Ok(if workload.takes_level() || replaces_promise { Vec::from_iter(level) } else { Vec::new() })
     }
 
     /// Refuses a workload that a ready store does not list. The user's own adapter may answer more than its file lists.

@@ -52,7 +52,7 @@ pub(in crate::cli) struct ProgramArgs {
     /// Every ready store takes PROGRAMS=FOLDER, VERSION=SERIES and CONFIG=FILE.
     #[arg(long, value_name = "NAME=VALUE", requires = "subject", conflicts_with = "compose_file", value_parser = variable)]
     pub(in crate::cli) env: Vec<(String, String)>,
-    /// Consistency level to check the transactions of a --program or a --system-file against; `assay check --explain`
+    /// Consistency level of a --program or a --system-file, such as serializable or read-after-write; `assay check --explain`
     /// describes the levels. `linearizable` also forbids stale reads of sets, counters and `bank`
     /// [default: what the system file promises, or strict-serializable for transactions].
     #[arg(long, value_name = "LEVEL",  value_parser = level)]

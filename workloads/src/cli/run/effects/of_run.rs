@@ -74,15 +74,12 @@ impl Resolved {
     }
 
     fn has_online_check(&self) -> bool {
-        let options = Options { model: self.args.of_program.level, ..Options::default() };
+        let has_check = |chosen: &Chosen| {
+            let options = Options { model: chosen.levels.first().copied(), ..Options::default() };
+            chosen.built_in().is_some_and(|name| name.online(&options).is_some())
+        };
         self.scope.of_etcd.iter().any(|name| name.definition().online.is_some())
-            || self.args.rough.is_none()
-                && self
-                    .scope
-                    .of_protocol
-                    .iter()
-                    .filter_map(Chosen::built_in)
-                    .any(|name| name.online(&options).is_some())
+            || self.args.rough.is_none() && self.scope.of_protocol.iter().any(has_check)
     }
 
     /// The inherited flags that would be refused if the user typed them. Each takes a value.
@@ -153,7 +150,10 @@ const RULES: &[Rule] = &[
         .when(|run| run.lacks(|name| name != WorkloadName::TotalQueue))
         .because("these workloads are checked only for their eventual state; leave it out, or use `lin-kv`"),
     Rule::harmless("--level")
-        .when(|run| run.lacks(WorkloadName::takes_level))
+        .when(|run| {
+            run.lacks(WorkloadName::takes_level)
+                && run.scope.of_protocol.iter().all(|one| one.levels.is_empty())
+        })
         .because("it is for transactions, sets, counters and `bank`"),
     Rule::harmless("--consistency-models --max-txn-length")
         .when(|run| run.lacks(WorkloadName::has_levels))
