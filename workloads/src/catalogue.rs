@@ -35,6 +35,7 @@ stores! {
     "dqlite": "build.sh" "cluster.py" "confirm_exec_twice.py" "confirm_shifted_answers.go"
         "confirm_shifted_answers.sh" "confirm_stale_segments.py" "debian.sh" "serve.go" "server.go";
     "galera": "schema.sql" "start.sh";
+    "garage": "layout.py" "prepare.sh" "s3.py";
     "hashicorp-raft": "build.sh" "confirm_verify_leader.go" "confirm_verify_leader.sh" "debian.sh" "serve.go"
         "server.go";
     "hiqlite": "confirm_deleted_wal.py" "confirm_read_at_start.py"
