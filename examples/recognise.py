@@ -14,11 +14,10 @@ causes the same kinds. So a finding excuses an anomaly only if all conditions in
 
 import json
 import sys
+import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
-
-import tomllib
 
 Json = dict[str, Any]
 CONDITIONS = {"faults", "within-s", "logged", "refused", "vanished"}

@@ -30,7 +30,7 @@ impl Answer {
     }
 
     /// The answer without its fields.
-    fn brief(&self) -> String {
+    pub(super) fn brief(&self) -> String {
         match self {
             Answer::Ok(_) => "ok".to_owned(),
             Answer::Error(code, _) => format!("code {code}"),

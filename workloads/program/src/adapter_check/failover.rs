@@ -10,7 +10,7 @@ use super::{
     probe::Kind,
     trial::Trials,
 };
-use crate::Store;
+use crate::{Store, error_code::is_definite};
 use cluster::{Ability, Block, Link, NodeIndex, testbed::Need};
 use harness::Driver;
 use std::{
@@ -114,6 +114,11 @@ async fn run(
 
     let seen = match trials.judge(&mut probe, &answer).await {
         Ok(effects) => answer.with_effects(effects),
+        // The key may stay locked for minutes, and this answer claims nothing about the effect.
+        Err(CheckError::NotServed { .. }) if matches!(answer, Answer::Error(code, _) if !is_definite(code)) =>
+        {
+            format!("effect not readable, {}", answer.brief())
+        }
         // The loss of data in a failover is the store's doing, which a run judges.
         Err(CheckError::Mistake(Mistake::Invented | Mistake::Untrue, _)) => answer.with_effects(0),
         Err(CheckError::Mistake(Mistake::Denied, answer)) => {
