@@ -63,7 +63,10 @@ pub(super) fn quote_inexact(text: &str) -> Cow<'_, str> {
     if !has_many_digits(bytes) {
         return text.into();
     }
-    let (mut quoted, mut copied, mut at, mut in_string) = (String::new(), 0, 0, false);
+    let mut quoted = String::new();
+    let mut copied = 0;
+    let mut at = 0;
+    let mut in_string = false;
     while at < bytes.len() {
         let mut length = 1;
         match bytes[at] {

@@ -4,7 +4,7 @@ use checker::AnomalyKind::*;
 use serde_json::json;
 
 use crate::imported_histories::{Want::*, calls};
-use crate::imported_mappings::judge;
+use crate::imported_mappings::{judge, load};
 
 /// Formats calls that do not overlap. Spaces separate the rows.
 fn table(columns: &str, rows: &str) -> String {
@@ -192,6 +192,9 @@ fn mapped_arguments_are_judged_or_named() {
     judge(&table("value,was", "write,1,0 cas,2,1 read,2,0"), "expected=was", Valid);
     judge(&table("value,was", "write,1,0 cas,2,1 read,2,"), "expected=was", Unknown("in `write`"));
     let log = table("value,was,result", "append,a,0,0 append,b,0,1 read,1,,b");
+    judge(&log.replace("was", "expected"), "", Unknown("`expected`"));
+    let history = load(&table("arg,result", "write,1, read,5,1"), "value=arg").unwrap();
+    assert_eq!(history.origin().unjudged(), ["the field `arg` of `read`, which takes no argument"]);
     judge(&log, "version=was", Broken(NotLinearizable));
     let txns = table("value,db", r#"txn,"[['w','x',1]]",a txn,"[['r','x',1]]",b"#);
     judge(&txns, "key=db", Unknown("key=db"));

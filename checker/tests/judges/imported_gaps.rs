@@ -37,6 +37,7 @@ fn calls_that_end_at_infinity_stay_open() {
     for (head, row, ends) in [
         ("", r#"{"client":@c,"op":"@f","value":@v,"start":@s,"end":@e}"#, json),
         ("", r#"{"ClientId":@c,"op":"@f","value":@v,"Call":@s,"Return":@e}"#, "Infinity null"),
+        ("", r#"{"client":@c,"op":"@f","value":@v,"invoke_time":@s,"response_time":@e}"#, "Infinity null"),
         ("", r#"INFO {"client":@c,"op":"@f","value":@v,"start":@s,"end":@e}"#, json),
         ("", "{:process @c :f :@f :value @v :start @s :end @e}", "##Inf ##NaN nil :infinity"),
         ("client,op,value,start,end\n", "@c,@f,@v,@s,@e", "inf Infinity NULL NaN \\N ∞ - "),
@@ -77,6 +78,8 @@ fn events_at_infinity_end_no_call() {
 
 #[test]
 fn initial_value_is_not_blamed_on_a_later_write() {
+    let texts = "client,op,value,start,end\n0,put,a,1,4\n1,get,z,2,3\n1,get,a,5,6\n0,put,z,7,8\n";
+    judge(texts, Unknown("the initial value was \"z\""));
     judge(
         &calls(&[("0", "txn", "[[:r :x nil] [:w :x 0]]", "[[:r :x 0] [:w :x 0]]")]),
         Unknown("--initial 0"),

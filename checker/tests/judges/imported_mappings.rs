@@ -7,7 +7,7 @@ use checker::{AnomalyKind::*, History};
 use crate::imported_histories::{Want, Want::*, judge_loaded};
 
 /// Reads a file with settings that spaces separate.
-fn load(text: &str, settings: &str) -> Result<History, String> {
+pub fn load(text: &str, settings: &str) -> Result<History, String> {
     let mut mapping = Mapping::default();
     settings.split_whitespace().try_for_each(|setting| mapping.set(setting))?;
     let file = tempfile::NamedTempFile::new().expect("a file");

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rustc_hash::FxHashMap;
 
 use super::super::text::plain;
-use super::guards::{Effect, effect, holds_condition, is_absence, is_among, is_set, noun};
+use super::guards::{Effect, effect, holds_condition, is_absence, is_among, is_expectation, is_set, noun};
 use super::hints::{Column, Condition, Place, Source};
 use super::words::READS;
 
@@ -23,6 +23,9 @@ struct Field {
     place: Option<Place>,
     /// The functions whose requests set it.
     functions: BTreeSet<String>,
+    /// Where a request expects 0. That is a filler if reads do so too.
+    expects_zero: Option<Place>,
+    is_in_reads: bool,
     holds_condition: bool,
     first: String,
     varies: bool,
@@ -43,6 +46,7 @@ impl Columns {
         for (name, value) in fields {
             let place = source.place(&name, call.is_some());
             let is_set = is_set(&name, &value);
+            let expects_zero = call.is_some() && value == "0" && is_expectation(&name);
             let has_room = self.0.len() < KEPT_MAX;
             let field = self.0.entry(name).or_insert_with(|| Field {
                 of_calls: (has_room && call == Some(0)).then(Vec::new),
@@ -51,6 +55,8 @@ impl Columns {
             });
             field.varies = field.varies || field.first != value;
             field.count += 1;
+            field.expects_zero = field.expects_zero.or(expects_zero.then_some(place));
+            field.is_in_reads |= expects_zero && READS.contains(&f);
             field.holds_condition |= call.is_some() && holds_condition(&value);
             if is_set {
                 field.place = Some(field.place.map_or(place, |known| known.min(place)));
@@ -77,7 +83,8 @@ impl Columns {
     /// Returns the fields that may decide outcomes, except those that are `understood`. The history has so many `functions`.
     pub(super) fn conditions(&self, functions: usize, understood: impl Fn(&str) -> bool) -> Vec<Condition> {
         let condition = |(name, field): (&String, &Field)| {
-            let place = field.place.filter(|_| !understood(name))?;
+            let place = if field.is_in_reads { field.place } else { field.place.or(field.expects_zero) };
+            let place = place.filter(|_| !understood(name))?;
             // Metadata comes with every kind of call, and an argument only with some.
             let is_general = field.functions.len() >= functions;
             let is_of_changes = !is_general && !field.functions.iter().any(|f| READS.contains(&f.as_str()));

@@ -440,7 +440,7 @@ pub(super) fn fits(field: Field, place: usize, value: &str) -> bool {
         Field::End | Field::Duration if endless::is_infinite(value) => true,
         // Under a name such as `returned` or `response`, such a word may be the answer.
         Field::End if endless::is_missing(value) && !NAMES[field as usize][place].starts_with("re") => true,
-        Field::Duration if place != RESPONSE_TIME && endless::is_missing(value) => true,
+        Field::Duration if endless::is_missing(value) => true,
         // `returned` may hold the answer or the time of a call's end.
         Field::Start | Field::End if place > 0 => value == NULL || is_time(value),
         Field::Duration if place == RESPONSE_TIME => is_time(value),

@@ -384,6 +384,8 @@ impl JepsenReader {
                 .extend(self.mapping.versions.is_empty().then(|| format!("version={field}")));
         }
         let spec = Spec::named(guess.workload);
+        let unused_value = unused::value(self.builder.operations(), spec, &self.mapping);
+        self.builder.origin_mut().unjudged.extend(unused_value);
         for operation in self.builder.operations_mut() {
             normalize(operation, spec);
         }

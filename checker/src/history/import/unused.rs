@@ -2,14 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use super::super::History;
 use super::super::text::NULL;
+use super::super::{History, Operation};
 use super::field_names::Field;
 use super::guards::is_among;
 use super::hints::{Condition, Hints};
 use super::mapping::{Mapping, Role};
 use super::words::READS;
 use super::workload::Survey;
+use crate::workloads::Spec;
 
 /// One of the settings `expected`, `from`, `to` and `amount`.
 struct Argument {
@@ -78,6 +79,21 @@ pub(super) fn key(history: &History, mapping: &Mapping) -> Option<Condition> {
         field: field.to_owned(),
         f: Some("txn".to_owned()),
     })
+}
+
+/// Describes a mapped value of a function that takes no argument, unless it repeats the answer or the key.
+pub(super) fn value(operations: &[Operation], spec: Spec, mapping: &Mapping) -> Option<String> {
+    let (_, field) = mapping.paths().find(|(role, _)| *role == Role::Field(Field::Value))?;
+    if matches!(spec, Spec::Log | Spec::MultiRegister | Spec::LongFork) || spec.is_conditional() {
+        return None;
+    }
+    let call = operations.iter().find(|call| {
+        is_among(&call.f, "read get delete dequeue pop drain generate")
+            && !call.value.is_null()
+            && call.value.as_str().is_none_or(|text| call.key.as_deref() != Some(text))
+            && call.answer().is_some_and(|answer| *answer != call.value)
+    })?;
+    Some(format!("the field `{field}` of `{}`, which takes no argument", call.f))
 }
 
 /// Adds a doubt if the mapping names a version, and no check compares it.

@@ -7,6 +7,7 @@ mod answers;
 mod objects;
 mod outcomes;
 mod reading;
+mod start;
 
 pub(crate) use self::reading::Reading;
 use crate::history::History;
@@ -22,7 +23,12 @@ pub(crate) fn likely(history: &History) -> impl Iterator<Item = Reading> {
 /// Returns the readings that count only if they explain every answer, and hold enough for a verdict.
 pub(crate) fn possible(history: &History) -> impl Iterator<Item = Reading> {
     let is_open = history.origin().is_foreign() && history.operations().len() <= OPERATIONS_MAX;
-    let all = || objects::all(history).chain(outcomes::all(history)).chain(answers::all(history));
+    let all = || {
+        objects::all(history)
+            .chain(outcomes::all(history))
+            .chain(answers::all(history))
+            .chain(start::of_texts(history))
+    };
     is_open.then(all).into_iter().flatten()
 }
 
