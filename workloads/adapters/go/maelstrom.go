@@ -133,9 +133,29 @@ func reportOnce(kind string, condition bool, message string, details Body) {
 	}
 	_, file, line, _ := runtime.Caller(2)
 	report(Body{"antithesis_assert": Body{
-		"assert_type": kind, "message": message, "condition": condition, "details": details,
+		"assert_type": kind, "message": message, "condition": condition, "details": shown(details),
 		"location": Body{"file": file, "begin_line": line},
 	}})
+}
+
+// A witness shows no more of the details.
+const detailBytesMax = 4000
+
+// Details only illustrate, so no value may end the process or fill the log.
+func shown(details Body) Body {
+	all := Body{}
+	for name, value := range details {
+		text, err := json.Marshal(value)
+		switch {
+		case err != nil:
+			all[name] = err.Error()
+		case len(text) > detailBytesMax:
+			all[name] = string(text[:detailBytesMax])
+		default:
+			all[name] = json.RawMessage(text)
+		}
+	}
+	return all
 }
 
 func report(line Body) {

@@ -106,10 +106,18 @@ fn report_once(kind: &'static str, condition: bool, message: &'static str, detai
     if REPORTED.lock().unwrap().insert((kind, message, condition)) {
         let caller = panic::Location::caller();
         report(json!({"antithesis_assert": {
-            "assert_type": kind, "message": message, "condition": condition, "details": details,
+            "assert_type": kind, "message": message, "condition": condition, "details": shown(details),
             "location": {"file": caller.file(), "begin_line": caller.line()},
         }}));
     }
+}
+
+/// Details only illustrate, so they must not fill the log.
+fn shown(details: Value) -> Value {
+    /// A witness shows no more.
+    const CHARS_MAX: usize = 4000;
+    let text = details.to_string();
+    if text.len() > CHARS_MAX { text.chars().take(CHARS_MAX).collect::<String>().into() } else { details }
 }
 
 fn report(fields: Value) {

@@ -179,12 +179,13 @@ impl<'a> Ledger<'a> {
 fn broken(Assertion { message, location, details, .. }: &Assertion, verb: &str, place: Place<'_>) -> Anomaly {
     let (mut sentence, mut text) =
         (format!("`{}` {verb} on {}", quote(message), place.writer), place.to_string());
+    let location: Value = serde_json::from_str(location).unwrap_or_default();
     if let Some(file) = location["file"].as_str().filter(|file| !file.is_empty()) {
         sentence += &format!(" at {}", quote(file));
         sentence.extend(location["begin_line"].as_u64().map(|line| format!(":{line}")));
     }
-    let details = details.to_string();
-    if !["null", "{}"].contains(&&*details) {
+    let details = cut(details, WITNESS_CHARS);
+    if !["", "null", "{}"].contains(&&*details) {
         sentence += &format!(": {}", quote(&details));
         text += &format!(": {}", cut(&visible(&details), WITNESS_CHARS));
     }

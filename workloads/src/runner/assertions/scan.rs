@@ -2,7 +2,7 @@
 
 use super::{
     ledger::{Ledger, Place},
-    line::next_report,
+    line::{check_event, next_report},
 };
 use crate::{cluster::testbed::log_arrivals, report::Check};
 use program::AssertionFile;
@@ -14,7 +14,8 @@ use std::{
     time::{Instant, SystemTime, UNIX_EPOCH},
 };
 
-pub(super) const LINE_BYTES_MAX: usize = 1 << 20;
+/// As much as a whole log, since decisive fields may follow long details.
+const LINE_BYTES_MAX: usize = 64 << 20;
 /// Begins the line that the harness appends to a log at each start, also behind a torn line.
 const START: &str = "--- start ";
 /// Begins the line that stands for dropped output.
@@ -98,7 +99,7 @@ fn judge_line<'a>(line: &[u8], is_log: bool, place: Place<'a>, ledger: &mut Ledg
     }
     // Other JSON in the file of an SDK is an event.
     if !is_log && !has_report && !own.trim().is_empty() {
-        error = serde_json::from_str::<IgnoredAny>(own).err();
+        error = check_event(own).err();
     }
     match error {
         Some(error) if own.ends_with('\n') => {
@@ -122,5 +123,8 @@ fn before_heading(line: &str) -> &str {
             .trim_start_matches(|letter: char| letter.is_ascii_digit())
             .starts_with(" of ")
     };
-    line.match_indices(START).map(|(at, _)| at).find(is_heading).map_or(line, |at| &line[..at])
+    let Some(heading) = line.match_indices(START).map(|(at, _)| at).find(is_heading) else { return line };
+    // The details of a whole report may quote a heading.
+    let is_whole = |start: usize| serde_json::from_str::<IgnoredAny>(&line[start..]).is_ok();
+    if line[..heading].find('{').is_some_and(is_whole) { line } else { &line[..heading] }
 }

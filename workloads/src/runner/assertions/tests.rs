@@ -1,6 +1,6 @@
 use super::{
     ledger::{ASSERTIONS_MAX, LISTED_MAX},
-    scan::{LINE_BYTES_MAX, judge},
+    scan::judge,
 };
 use crate::{
     cluster::NodeIndex,
@@ -116,7 +116,7 @@ fn unjudged_lines_are_named_and_hide_no_violation() {
     let many: String = (0..=ASSERTIONS_MAX).map(|number| always(&number.to_string(), true)).collect();
     for (log, reason) in [
         ("{\"assay_agree\": {}}\n".repeat(50), "n1.log, line 1: missing field `name`"),
-        (always(&"a".repeat(LINE_BYTES_MAX), true), "line 1: the line is longer"),
+        (agree(1, "NaN"), "line 1: field `value`"),
         (always("a", true) + "--- the log is full\n", "line 2: the log was full"),
         (many, "line 10001: there are more"),
     ] {
@@ -132,4 +132,35 @@ fn damage_excuses_only_later_reports() {
     let text = [always("a", false), always("b", false), agree(1, "1"), agree(1, "2")].concat();
     let anomalies = |started| judge_texts(&[&text], started, second(2)).unwrap().0.anomalies.len();
     assert_eq!([None, second(1), second(3)].map(anomalies), [1, 3, 0]);
+}
+
+#[test]
+fn details_decide_no_verdict() {
+    let deep = "[".repeat(1000) + &"]".repeat(1000);
+    let long = format!("\"{}\"", "a".repeat(1 << 20));
+    for details in [
+        r#"{"until": Infinity, "since": -Infinity, "share": NaN}"#,
+        "1e999",
+        "\"\\udc80 \\x \t \u{fffd} }\\\"\"",
+        "(1, {'a': None})",
+        r#"{"condition": true, "assay_agree": 1}"#,
+        r#""--- start 1 of n1""#,
+        &deep,
+        &long,
+    ] {
+        for (condition, verdict) in [(true, Conclusion::Valid), (false, Conclusion::Anomaly)] {
+            let fields = format!("\"details\": {details}, \"condition\"");
+            let line = always("a", condition).replace("\"condition\"", &fields);
+            assert_eq!(check_logs(&[&line]).verdict, verdict, "{details:.80}");
+        }
+    }
+    assert_eq!(judge_texts(&["{\"event\": {\"until\": Infinity}}\n"], second(1), None), None);
+}
+
+#[test]
+fn stray_quote_in_details_hides_no_field() {
+    for (rest, verdict) in [("}}", Conclusion::Anomaly), (r#", "hit": false}}"#, Conclusion::Unknown)] {
+        let line = always("a", false).replace("}}", &format!(r#", "details": "a"b"{rest}"#));
+        assert_eq!(check_logs(&[&line]).verdict, verdict, "{line}");
+    }
 }
