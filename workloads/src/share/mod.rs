@@ -1,6 +1,8 @@
 //! Turns a finding into a page and an archive for the maintainers of the store.
 
 mod archive;
+mod escapes;
+mod forms;
 mod page;
 mod secrets;
 

@@ -1,10 +1,11 @@
 //! Finds the possible secrets of a run, and hides them in its text. A server may repeat any of its settings in a log or an error.
 
+use super::escapes::Unescaped;
+use super::forms::{CHARS_MIN, Forms};
 use crate::runner::may_be_secret;
 use regex_lite::{Captures, Regex};
 use serde_json::Value;
 use std::{
-    cmp::Reverse,
     collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
@@ -12,8 +13,11 @@ use std::{
 };
 
 const HIDDEN: &str = "<hidden>";
-/// A shorter secret is hidden only after its name, since it would match by chance.
-const CHARS_MIN: usize = 4;
+/// Values of switches such as `auth`, which are no secrets.
+const SWITCHES: [&str; 5] = ["no", "yes", "on", "off", "nil"];
+/// The places in a line of a history or a plan that hold Assay's own words. A weak password may equal one.
+const OWN_WORDS: [&str; 9] =
+    ["/type", "/f", "/node", "/scenario", "/clock", "/level", "/fault", "/value/fault", "/error/kind"];
 /// From this length on, the value of any variable is hidden.
 const VARIABLE_CHARS_MIN: usize = 8;
 /// Limits of the user's files that are searched.
@@ -30,7 +34,7 @@ fn pattern(text: &str) -> Regex {
 /// In each pattern, the one group that takes part is the secret.
 static IN_TEXT: LazyLock<Regex> = LazyLock::new(|| {
     pattern(&format!(
-        r#"(?i)(?:{NAME}["']? *[:=] *|--[\w-]*{NAME} +|bearer )({VALUE})|://[^\s/:]*:([^\s/]+)@"#
+        r#"(?i)(?:{NAME}["']? *[:=] *|--[\w-]*{NAME} +|bearer |authorization\W+basic )({VALUE})|://[^\s/:]*:([^\s/]+)@"#
     ))
 });
 /// Configuration files also separate by spaces, and hold keys without a name.
@@ -40,9 +44,8 @@ static IN_FILES: LazyLock<Regex> = LazyLock::new(|| {
     ))
 });
 
-/// The longest come first, since one may contain another.
 #[derive(Default)]
-pub(super) struct Secrets(BTreeSet<(Reverse<usize>, String)>);
+pub(super) struct Secrets(Forms);
 
 impl Secrets {
     /// Searches the arguments of a run, the files that they name, the files that those name, and the environment.
@@ -50,7 +53,7 @@ impl Secrets {
         let mut secrets = Secrets::default();
         for (name, value) in variables {
             let is_public = value.len() < VARIABLE_CHARS_MIN || arguments.contains(&value);
-            if may_be_secret(&name, &value) || !is_public {
+            if is_suspect(&name, &value) || !is_public {
                 secrets.add(&value);
                 secrets.add_matches(&IN_TEXT, &value);
             }
@@ -58,7 +61,7 @@ impl Secrets {
         for pair in arguments.windows(2) {
             match (pair[0].as_str(), pair[1].split_once(['=', ':'])) {
                 ("--user", Some((_, password))) => secrets.add(password),
-                ("--env", Some((name, value))) if may_be_secret(name, value) => secrets.add(value),
+                ("--env", Some((name, value))) if is_suspect(name, value) => secrets.add(value),
                 _ => {}
             }
         }
@@ -93,14 +96,17 @@ impl Secrets {
 
     fn add(&mut self, secret: &str) {
         let lines = secret.lines().map(|line| line.trim_matches(['"', '\'', ' ', ',', ';']));
-        for line in lines.filter(|line| line.len() >= CHARS_MIN) {
-            let in_json = Value::from(line).to_string().trim_matches('"').to_owned();
-            self.0.extend([line.to_owned(), in_json].map(|form| (Reverse(form.len()), form)));
+        for line in lines {
+            // A URL or a file may have it with escapes, and a log without.
+            let unescaped = Unescaped::all(line.as_bytes()).flat_map(|plain| String::from_utf8(plain.bytes));
+            for secret in unescaped.chain([line.to_owned()]).filter(|secret| is_distinct(secret)) {
+                self.0.add(&secret);
+            }
         }
     }
 
     pub(super) fn hide(&self, text: &str) -> String {
-        let text = self.0.iter().fold(text.to_owned(), |text, (_, secret)| text.replace(secret, HIDDEN));
+        let text = self.0.replace(text, HIDDEN);
         let without_secret = |found: &Captures<'_>| {
             let secret = found.iter().flatten().last().map_or("", |secret| secret.as_str());
             let (before, after) = found[0].rsplit_once(secret).unwrap_or_default();
@@ -109,23 +115,42 @@ impl Secrets {
         IN_TEXT.replace_all(&text, without_secret).into_owned()
     }
 
-    /// Changes only strings, so that a history can still be checked.
+    /// Changes only strings, and none that give a line its structure, so that a history can still be checked.
     pub(super) fn hide_in_json(&self, line: &str) -> String {
         let Ok(value) = serde_json::from_str::<Value>(line) else { return self.hide(line) };
-        match self.hide_in_value(&value) {
-            hidden if hidden == value => line.to_owned(),
-            hidden => hidden.to_string(),
+        let is_own =
+            |text: &str| OWN_WORDS.iter().any(|place| value.pointer(place).is_some_and(|word| word == text));
+        let mut written = String::new();
+        let mut rest = line;
+        while let Some(start) = rest.find('"') {
+            let mut strings = serde_json::Deserializer::from_str(&rest[start..]).into_iter::<String>();
+            let Some(Ok(text)) = strings.next() else { return self.hide(line) };
+            let (taken, after) = rest.split_at(start + strings.byte_offset());
+            let is_field =
+                after.starts_with(':') && text.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
+            // Keys and the values of flags are often small numbers.
+            let is_number = text.len() < CHARS_MIN && text.parse::<u16>().is_ok();
+            if is_field || is_number || is_own(&text) {
+                written += taken;
+            } else {
+                written += &taken[..start];
+                written += &Value::from(self.hide(&text)).to_string();
+            }
+            rest = after;
         }
+        written + rest
     }
+}
 
-    fn hide_in_value(&self, value: &Value) -> Value {
-        match value {
-            Value::String(text) => self.hide(text).into(),
-            Value::Array(all) => all.iter().map(|one| self.hide_in_value(one)).collect(),
-            Value::Object(all) => all.iter().map(|(name, one)| (name, self.hide_in_value(one))).collect(),
-            Value::Null | Value::Bool(_) | Value::Number(_) => value.clone(),
-        }
-    }
+/// The shape of a short value says nothing, so only its name counts.
+fn is_suspect(name: &str, value: &str) -> bool {
+    may_be_secret(name, if value.len() < CHARS_MIN { "" } else { value })
+}
+
+/// Whether a value can be told from ordinary text. Any other is hidden only after its name.
+fn is_distinct(secret: &str) -> bool {
+    let is_word = secret.len() > 1 && secret.contains(char::is_alphanumeric);
+    secret.len() >= CHARS_MIN || is_word && !SWITCHES.contains(&&*secret.to_lowercase())
 }
 
 /// Every word of a text as a path, and the file that compose reads unasked.
@@ -164,5 +189,16 @@ mod tests {
             secrets.hide_in_json(r#"{"error":"birch","token":7}"#),
             r#"{"error":"<hidden>","token":7}"#
         );
+    }
+
+    #[test]
+    fn weak_secrets_are_hidden_and_histories_keep_their_structure() {
+        let variables = ["ok", "read", "value", "12", "x7!", "db://u:p%40ss@h", "no"];
+        let secrets =
+            Secrets::gather(&[], variables.into_iter().map(|value| ("PASSWORD".into(), value.into())));
+        assert_eq!(secrets.hide("no token for x7! or p@ss"), "no token for <hidden> or <hidden>");
+        assert_eq!(secrets.hide("Authorization: Basic dTpw"), "Authorization: Basic <hidden>");
+        let line = r#"{"type":"ok","f":"read","key":"12","value":[1.10,18446744073709551617,{"x7!":"x7!"}]}"#;
+        assert_eq!(secrets.hide_in_json(line), line.replace("x7!", HIDDEN));
     }
 }
