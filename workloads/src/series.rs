@@ -4,9 +4,11 @@
 //! `series.json` and a `summary.md`, which are rewritten after every run, so that they exist even if a later run
 //! crashes.
 
+use crate::cluster::faults::FaultSet;
 use crate::report::{self, Anomaly, Check, Conclusion, Results};
 use harness::duration;
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::{
     fs,
     io::{self, Write},
@@ -36,6 +38,9 @@ pub(crate) struct Series {
     /// The reasons that no run shows.
     #[serde(skip)]
     doubts: Vec<(Conclusion, String)>,
+    /// The names of the faults of all runs.
+    #[serde(skip)]
+    injected: BTreeSet<String>,
     #[serde(skip)]
     out: PathBuf,
     #[serde(skip)]
@@ -74,6 +79,7 @@ impl Series {
             duration_s: 0.0,
             runs,
             doubts: Vec::new(),
+            injected: BTreeSet::new(),
             out,
             began,
         }
@@ -95,6 +101,8 @@ impl Series {
         expected: Option<Conclusion>,
     ) -> io::Result<()> {
         let done = Done::of(name, results, expected);
+        let faults = results.faults.iter().filter_map(|fault| fault.value["fault"].as_str());
+        self.injected.extend(faults.map(str::to_owned));
         let _ = writeln!(io::stderr(), "{}", done.line());
         self.take(done);
         self.duration_s = self.began.elapsed().as_secs_f64();
@@ -117,6 +125,20 @@ impl Series {
         self.verdict = self.verdict.max(verdict);
         self.reasons.push(reason.clone());
         self.doubts.push((verdict, reason));
+    }
+
+    /// Doubts a valid series unless, for each name, some run had one of its faults.
+    pub(crate) fn require_faults(&mut self, named: &BTreeMap<String, FaultSet>) {
+        let had_turn = |faults: &FaultSet| faults.names().iter().any(|fault| self.injected.contains(fault));
+        let missing: Vec<&str> =
+            named.iter().filter(|(_, faults)| !had_turn(faults)).map(|(name, _)| &**name).collect();
+        if self.verdict == Conclusion::Valid && !missing.is_empty() {
+            let reason = format!(
+                "no run had time for {}; raise --time-limit, or name fewer with --faults",
+                missing.join(", ")
+            );
+            self.doubt(Conclusion::Unknown, reason);
+        }
     }
 
     /// Writes the files for the last time, and returns the verdict.
@@ -363,5 +385,15 @@ mod tests {
         let junit = fs::read_to_string(dir.path().join("junit.xml")).unwrap();
         assert!(junit.contains("errors=\"1\"") && junit.contains("name=\"round-6\""), "{junit}");
         assert!(series.text(false).ends_with("repeat    assay run --profile soak\n"));
+    }
+
+    #[test]
+    fn named_fault_needs_a_run() {
+        let mut series = Series::new("soak", String::new(), PathBuf::new());
+        series.injected.insert("kill-one".into());
+        for (name, verdict) in [("kill", Conclusion::Valid), ("kill-all", Conclusion::Unknown)] {
+            series.require_faults(&[(name.into(), FaultSet::parse(name, &[], |_| None).unwrap())].into());
+            assert_eq!(series.verdict, verdict, "{name}");
+        }
     }
 }

@@ -6,6 +6,7 @@
 
 mod doubt;
 mod handover;
+mod named;
 mod outcome;
 pub(crate) mod promise;
 mod render;
@@ -22,6 +23,7 @@ use crate::{
     virtual_time::{exactness, plan_folder},
 };
 use doubt::NoVerdict;
+use named::Named;
 use outcome::Finding;
 pub(crate) use outcome::Outcome;
 pub(crate) use space::{Space, Workload};
@@ -74,6 +76,7 @@ impl Search {
         let surveyed =
             Survey { space: &mut self.space, outcome, out: &self.out, width: self.width, stop: &self.stop }
                 .run();
+        outcome.named = Named::of(&self.space);
         match surveyed {
             Ok(()) if outcome.findings.is_empty() || self.keeps_going => self.rounds(outcome, start),
             Ok(()) => {}
@@ -117,7 +120,7 @@ impl Search {
         let mut unknown_in_a_row = 0;
         let mut shown = Instant::now();
         while let Some((Order { out, tag: round, .. }, trial)) =
-            pool.next(|| Some(self.order(again.pop().or_else(|| new.next())?, outcome.seed)))
+            pool.next(|| Some(self.order(again.pop().or_else(|| new.next())?, outcome)))
         {
             let met_no_fault = trial.as_ref().is_ok_and(|trial| {
                 trial.results.faults.is_empty() && has_doubt(&trial.results, DoubtKind::FaultWithoutEffect)
@@ -163,10 +166,16 @@ impl Search {
         say(&outcome.headline());
     }
 
-    fn order(&self, round: Round, first_seed: u64) -> Order<Round> {
+    fn order(&self, round: Round, outcome: &Outcome) -> Order<Round> {
         let narrowed = self.space.with_sure_faults().filter(|_| round.met_no_fault);
         let space = narrowed.as_ref().unwrap_or(&self.space);
-        let (words, length) = space.draw(first_seed.wrapping_add(round.number), round.ease, round.longest);
+        let due = if round.met_no_fault {
+            Vec::new()
+        } else {
+            outcome.named.due(round.number, &outcome.coverage.faults)
+        };
+        let (words, length) =
+            space.draw(outcome.seed.wrapping_add(round.number), round.ease, round.longest, &due);
         let attempt = if round.ease > 0 { format!("-{}", round.ease + 1) } else { String::new() };
         let out = self.out.join(format!("round-{:04}{attempt}", round.number));
         Order { words, out, limit: length + trial::OVERHEAD, tag: round }
@@ -213,11 +222,8 @@ impl Search {
 
     /// Names the faults and workloads that the store could have got, and did not.
     fn note_gaps(&mut self, outcome: &mut Outcome) {
-        let covered = &outcome.coverage;
-        let names = self.space.workloads.iter().flat_map(|workload| workload.name.split([',', '+']));
-        let workloads = names.map(str::to_owned);
-        let mut missed: Vec<String> = workloads.chain(self.space.faults.names()).collect();
-        missed.retain(|name| !covered.faults.contains_key(name) && !covered.workloads.contains_key(name));
+        let mut missed: Vec<String> = self.space.workload_names().chain(self.space.faults.names()).collect();
+        missed.retain(|name| !outcome.coverage.has(name));
 
         for name in missed {
             self.space.leave_out(name, "not drawn in this time, or without a moment to take effect");

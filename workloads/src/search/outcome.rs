@@ -1,5 +1,6 @@
 //! The results of a search, as stored in its `results.json`. Their size does not grow with the number of rounds.
 
+use super::named::{Counts, Named};
 use crate::{
     report::{self, Conclusion, Results, figures},
     runner::ASSERTIONS,
@@ -16,8 +17,6 @@ const VERSION: u32 = 1;
 /// Maximum number of names in each table of the coverage.
 const NAMES_MAX: usize = 10_000;
 
-pub(super) type Counts = BTreeMap<String, u64>;
-
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Outcome {
     v: u32,
@@ -30,6 +29,8 @@ pub(crate) struct Outcome {
     pub(crate) duration_s: f64,
     pub(super) findings: Vec<Finding>,
     pub(super) coverage: Coverage,
+    #[serde(default)]
+    pub(super) named: Named,
     /// The runs without a verdict, by the kind of their reason.
     pub(super) unknown: BTreeMap<String, Unknown>,
     /// The parts of a search that the store did not get, by the reason.
@@ -153,7 +154,10 @@ impl Outcome {
     }
 
     /// Adds the search of a worker, whose folder is `below` this one's.
-    pub(crate) fn adopt(&mut self, other: Outcome, below: &Path) {
+    pub(crate) fn adopt(&mut self, mut other: Outcome, below: &Path) {
+        // Another worker may have given these their turn.
+        let without_turn = other.without_turn();
+        other.reasons.retain(|reason| !without_turn.contains(reason));
         for finding in other.findings {
             self.group(Finding {
                 first: below.join(&finding.first),
@@ -165,14 +169,24 @@ impl Outcome {
         for (kind, unknown) in other.unknown {
             self.count(kind, Unknown { folder: below.join(&unknown.folder), ..unknown });
         }
-        if other.verdict == Conclusion::Unknown {
+        if other.verdict == Conclusion::Unknown && !other.reasons.is_empty() {
             self.doubt(format!("{}: {}", below.display(), other.reasons.join("; ")));
         }
         self.coverage.add(other.coverage);
+        self.named.add(other.named);
         self.left_out.extend(other.left_out);
+        self.left_out.retain(|_, parts| {
+            parts.retain(|name| !self.coverage.has(name));
+            !parts.is_empty()
+        });
     }
 
-    /// Decides the verdict: `valid` needs a round, that every round was, and no family of faults that always missed.
+    fn without_turn(&self) -> Vec<String> {
+        self.named.doubts(&self.coverage.faults, &self.coverage.workloads)
+    }
+
+    /// Decides the verdict: `valid` needs a round, that every round was, a turn for each named fault and workload, and no
+    /// family of faults that always missed.
     pub(crate) fn conclude(&mut self) {
         for (family, seen) in &self.coverage.misses {
             if !self.coverage.faults.keys().any(|fault| fault.starts_with(family)) {
@@ -184,7 +198,9 @@ impl Outcome {
         {
             self.reasons.push(format!("{rounds} of the rounds got no verdict ({kind}): {sentence}"));
         }
-        if self.coverage.rounds == 0 && self.reasons.is_empty() {
+        if self.coverage.rounds > 0 {
+            self.reasons.extend(self.without_turn());
+        } else if self.reasons.is_empty() {
             self.doubt("no round came to its end; raise --time-limit");
         }
         self.verdict = if self.reasons.is_empty() { Conclusion::Valid } else { Conclusion::Unknown };
@@ -231,6 +247,10 @@ fn proved_faults(results: &Results) -> impl Iterator<Item = String> {
 }
 
 impl Coverage {
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.faults.contains_key(name) || self.workloads.contains_key(name)
+    }
+
     pub(super) fn add_round(&mut self, results: &Results) {
         self.rounds += 1;
         self.operations += results.total().total();
@@ -299,5 +319,37 @@ mod tests {
         });
         assert_eq!(are_new, [true, true, false]);
         assert_eq!(outcome.findings[0].rounds, 2);
+    }
+
+    #[test]
+    fn named_faults_and_workloads_need_a_turn_on_some_worker() {
+        let worker = |fault: &str, workload: &str| {
+            let mut outcome = Outcome::default();
+            for family in ["kill", "pause"] {
+                outcome
+                    .named
+                    .faults
+                    .insert(family.into(), [format!("{family}-one"), format!("{family}-all")].into());
+            }
+            outcome.named.workloads = ["bank".into(), "lock".into()].into();
+            outcome.coverage.rounds = 1;
+            outcome.coverage.faults.insert(fault.into(), 1);
+            outcome.coverage.workloads.insert(workload.into(), 1);
+            outcome.conclude();
+            assert_eq!(outcome.verdict, Conclusion::Unknown);
+            outcome
+        };
+        for (fault, workload, reason) in [
+            ("pause-all", "lock", ""),
+            ("kill-all", "lock", "the fault pause"),
+            ("pause-one", "bank", "the workload lock"),
+        ] {
+            let mut all = Outcome::default();
+            all.adopt(worker("kill-one", "bank"), Path::new("worker-1"));
+            all.adopt(worker(fault, workload), Path::new("worker-2"));
+            all.conclude();
+            assert_eq!(all.verdict == Conclusion::Valid, reason.is_empty(), "{all:?}");
+            assert!(all.reasons.concat().starts_with(reason), "{all:?}");
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! The results of a search for a terminal and for CI.
 
-use super::outcome::{Counts, Finding, Outcome, add};
+use super::named::Counts;
+use super::outcome::{Finding, Outcome, add};
 use crate::{
     report::{self, Anomaly, Check, Conclusion, Results, cut},
     words::quote,

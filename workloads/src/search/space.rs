@@ -42,9 +42,13 @@ pub(crate) struct Space {
     pub(crate) workloads: Vec<Workload>,
     /// Whether nothing tells which of the workloads the store serves.
     pub(crate) guesses_workloads: bool,
+    /// Whether a flag or a file of the user lists the workloads.
+    pub(crate) names_workloads: bool,
     /// The user's value of `--load`.
     pub(crate) load: Option<String>,
     pub(crate) faults: FaultSet,
+    /// The names of faults and families that the user gave. Each needs a turn with one of its faults.
+    pub(crate) named_faults: BTreeMap<String, FaultSet>,
     /// Whether faults end processes only if these have stored something.
     pub(crate) guesses_durability: bool,
     /// Numbers of nodes, the store's own first; empty if it has no other.
@@ -66,11 +70,22 @@ pub(crate) struct Workload {
     pub(crate) forbids_compaction: bool,
 }
 
+impl Workload {
+    fn allows(&self, fault: Fault, size: Option<usize>) -> bool {
+        size.is_none_or(|size| fault.nodes_min() <= size) && !(self.forbids_compaction && fault.compacts())
+    }
+}
+
 pub(super) fn flag(name: &str, value: impl ToString) -> [String; 2] {
     [format!("--{name}"), value.to_string()]
 }
 
 impl Space {
+    /// Workloads that run side by side count one by one.
+    pub(super) fn workload_names(&self) -> impl Iterator<Item = String> {
+        self.workloads.iter().flat_map(|workload| workload.name.split([',', '+'])).map(str::to_owned)
+    }
+
     pub(crate) fn leave_out(&mut self, part: impl ToString, reason: impl Into<String>) {
         let parts = self.left_out.entry(reason.into()).or_default();
         if !parts.contains(&part.to_string()) {
@@ -86,13 +101,25 @@ impl Space {
     }
 
     /// The arguments of a round, and the time of its load. With each step of `ease`, faults are rarer and the load is longer.
-    pub(super) fn draw(&self, seed: u64, ease: u32, longest: Duration) -> (Vec<String>, Duration) {
+    /// The named faults that are `due` take the place of the drawn ones.
+    pub(super) fn draw(
+        &self,
+        seed: u64,
+        ease: u32,
+        longest: Duration,
+        due: &[&str],
+    ) -> (Vec<String>, Duration) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(STREAM);
         // In turn, so that a short search has each.
         let workload = &self.workloads[(seed % self.workloads.len() as u64) as usize];
-        let size = self.sizes.choose(rng).copied();
-        let faults = self.draw_faults(workload, size, seed, ease, rng);
+        let mut size = self.sizes.choose(rng).copied();
+        let mut faults = self.draw_faults(workload, size, seed, ease, rng);
+        let turn: FaultSet = due.iter().filter_map(|name| self.draw_named(name, workload, rng)).collect();
+        if let Some(least) = turn.iter().map(Fault::nodes_min).max() {
+            size = size.iter().chain(&self.sizes).copied().find(|size| *size >= least);
+            faults = turn;
+        }
         let gap = *self.gaps.choose(rng).expect("a space has gaps");
         let overlap = [1, 2, 2, 3, self.overlap_max]
             .choose(rng)
@@ -130,6 +157,14 @@ impl Space {
         (words, length)
     }
 
+    /// One of the faults that a name stands for, if the workload can have any.
+    fn draw_named(&self, name: &str, workload: &Workload, rng: &mut ChaCha8Rng) -> Option<Fault> {
+        let largest = self.sizes.iter().copied().max();
+        let fits = |fault: &Fault| self.faults.contains(*fault) && workload.allows(*fault, largest);
+        let faults: Vec<Fault> = self.named_faults.get(name)?.iter().filter(fits).collect();
+        faults.choose(rng).copied()
+    }
+
     fn draw_faults(
         &self,
         workload: &Workload,
@@ -138,10 +173,7 @@ impl Space {
         ease: u32,
         rng: &mut ChaCha8Rng,
     ) -> FaultSet {
-        let fits = |fault: &Fault| {
-            size.is_none_or(|size| fault.nodes_min() <= size)
-                && !(workload.forbids_compaction && fault.compacts())
-        };
+        let fits = |fault: &Fault| workload.allows(*fault, size);
         let all: FaultSet = self.faults.iter().filter(fits).collect();
         let share = (FAMILIES / all.families().len() as f64).min(0.5);
         let mut chosen = Vec::new();
@@ -235,7 +267,7 @@ mod tests {
         };
         let mut seen = BTreeSet::new();
         for seed in 0..200 {
-            let draw = || space.draw(seed, seed as u32 % 3, Duration::MAX).0;
+            let draw = || space.draw(seed, seed as u32 % 3, Duration::MAX, &[]).0;
             let words = draw();
             let value = |flag: &str| &words.windows(2).rfind(|pair| pair[0] == flag).unwrap()[1];
             assert_eq!(words, draw(), "seed {seed}");
@@ -244,5 +276,22 @@ mod tests {
             seen.extend(value("--faults").split(',').map(str::to_owned));
         }
         assert_eq!(seen, space.faults.names().into_iter().collect());
+    }
+
+    #[test]
+    fn due_faults_get_the_round_and_enough_nodes() {
+        let parse = |names| FaultSet::parse(names, &[], |_| None).unwrap();
+        let space = Space {
+            workloads: vec![Workload::default()],
+            faults: parse("kill,pause-one,partition-ring"),
+            named_faults: ["kill", "pause", "partition-ring"].map(|name| (name.into(), parse(name))).into(),
+            sizes: vec![3, 5],
+            gaps: vec![Duration::from_secs(1)],
+            ..Space::default()
+        };
+        for seed in 0..20 {
+            let line = space.draw(seed, 0, Duration::MAX, &["pause", "partition-ring"]).0.join(" ");
+            assert!(line.contains("--nodes 5 --faults pause-one,partition-ring "), "{line}");
+        }
     }
 }

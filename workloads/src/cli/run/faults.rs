@@ -37,6 +37,16 @@ impl RunArgs {
         names.is_some_and(|names| !split(&names).any(|name| matches!(name, "all" | "*")))
     }
 
+    /// Each name in `--faults` or in the system file, with the faults that it stands for. A file serves many machines and
+    /// numbers of nodes, so its names count only if they are possible here.
+    pub(super) fn named_faults(&self, tested: &dyn StoreUnderTest) -> BTreeMap<String, FaultSet> {
+        let names = self.faults.clone().or_else(|| defaults_in_force(tested)).unwrap_or_default();
+        split(&names)
+            .filter(|name| !matches!(*name, "all" | "*" | "none"))
+            .filter_map(|name| Some((name.to_owned(), tested.parse_faults(name).ok()?)))
+            .collect()
+    }
+
     /// The faults that the store can have, and those among them that were named one by one. Adds notes on the others.
     pub(super) fn faults(
         &self,

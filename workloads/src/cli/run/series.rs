@@ -60,10 +60,12 @@ pub(super) fn soak(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, F
     let mut unknown_in_a_row = 0;
     for (round, args) in (0u64..).zip(each.iter().cycle()) {
         let left = limit.saturating_sub(began.elapsed());
+        // Each workload gets a whole run, even if slow starts have used up the time.
+        let is_first = round < each.len() as u64;
+        let one = args.of_soak(if is_first { length } else { length.min(left) });
         // A run that is too short for a fault would prove nothing.
-        let one = args.of_soak(length.min(left));
         let is_short = || left < length / 4 || setting.run(&one, seed, PathBuf::new()).is_err();
-        if stop.is_stopped() || (round > 0 && is_short()) {
+        if stop.is_stopped() || (!is_first && is_short()) {
             break;
         }
         let name = format!("round-{:04}", round + 1);
@@ -74,7 +76,10 @@ pub(super) fn soak(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, F
         }
         series.thin_out();
     }
-
+    // Each run may have had room for only some of the faults of a system file.
+    if args.faults.is_none() {
+        series.require_faults(&args.named_faults(&*setting.tested));
+    }
     end(series, args)
 }
 

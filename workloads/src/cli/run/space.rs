@@ -36,6 +36,10 @@ pub(super) fn space(
     let mut space = Space {
         gaps: GAPS_OF_SERVERS.map(Duration::from_millis).to_vec(),
         overlap_max: OVERLAP_MAX,
+        named_faults: args.named_faults(tested),
+        names_workloads: args.workload != "all"
+            || args.of_program.workload_file.is_some()
+            || args.of_program.system_file.is_some(),
         ..Space::default()
     };
     space.choices.push(choice("deadline", "500ms 1s 3s"));
@@ -98,7 +102,9 @@ fn add_faults(
         sets.flat_map(|set| Vec::from_iter(set.iter())).collect()
     };
     let promised = promise::with_special_cases(&if is_named {
-        args.faults(tested, &mut Vec::new())?.0
+        // Rounds with more nodes than the store's own can have further faults.
+        let named = space.named_faults.values().flat_map(FaultSet::iter);
+        args.faults(tested, &mut Vec::new())?.0.iter().chain(named).collect()
     } else {
         parse(usual)
     });
