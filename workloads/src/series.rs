@@ -57,6 +57,8 @@ pub(crate) struct Done {
     expected: Option<Conclusion>,
     verdict: Conclusion,
     sentence: String,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    left_out: Vec<String>,
     seed: u64,
     operations: u64,
     faults: usize,
@@ -156,6 +158,10 @@ impl Series {
         self.runs.push(done);
     }
 
+    fn left_out(&self) -> BTreeSet<&String> {
+        self.runs.iter().flat_map(|done| &done.left_out).collect()
+    }
+
     fn write(&self) -> io::Result<()> {
         let mut json = serde_json::to_string_pretty(self)?;
         json.push('\n');
@@ -187,6 +193,7 @@ impl Series {
         let of_doubts =
             self.doubts.iter().map(|(verdict, reason)| check(self.profile, *verdict, reason.clone(), 0.0));
         let mut results = Results { checks: of_runs.chain(of_doubts).collect(), ..Results::default() };
+        results.left_out.extend(self.left_out().into_iter().cloned());
         results.run.duration_s = self.duration_s;
         results
     }
@@ -218,6 +225,9 @@ impl Series {
         for reason in &self.reasons {
             text.push_str(&format!("  {reason}\n"));
         }
+        for part in self.left_out() {
+            text.push_str(&format!("  not tested: {}\n", checker::render::visible(part)));
+        }
         let file = |name: &str| self.out.join(name).display().to_string();
         text.push_str(&format!("\nresults   {}\n", file(FILE)));
         text.push_str(&format!("reports   assay serve {}\n", self.out.display()));
@@ -229,6 +239,9 @@ impl Series {
         let mut page = format!("## Assay, {}: {}\n\n", self.profile, self.verdict);
         for reason in &self.reasons {
             page.push_str(&format!("- {}\n", report::escape_markdown(reason)));
+        }
+        for part in self.left_out() {
+            page.push_str(&format!("- not tested: {}\n", report::escape_markdown(part)));
         }
         page.push_str(
             "\n| run | verdict | operations | faults | availability | s |\n|---|---|--:|--:|--:|--:|\n",
@@ -285,6 +298,7 @@ impl Done {
             expected,
             verdict: results.verdict,
             sentence: results.sentence(),
+            left_out: results.left_out.clone(),
             seed: results.run.seed,
             operations: results.total().total(),
             faults: results.faults.iter().filter(|fault| fault.is_proved()).count(),

@@ -233,7 +233,7 @@ impl fmt::Display for ProblemKind {
                 )
             }
             Self::UnknownScenario { scenario } if scenario == "model" => {
-                f.write_str("a model judges this history; name it with --model")
+                f.write_str("a model judges this history; name it with --model. Built-in checks need --spec")
             }
             Self::UnknownScenario { scenario } => {
                 write!(f, "no check knows the workload `{scenario}`; there are {}", workloads::names())

@@ -48,9 +48,12 @@ pub(super) struct CheckArgs {
     /// [default: the level of the run that recorded the history, or else strict-serializable].
     #[arg(long, value_name = "LEVEL",  value_parser = level)]
     level: Option<&'static str>,
-    /// Your own guarantee: a program or command that judges the histories.
-    #[arg(long, value_name = "PROGRAM", value_parser = user_model::model, conflicts_with_all = ["spec", "level", "initial", "engine"])]
+    /// Your own guarantee: a program or command that judges the histories in place of the built-in checks.
+    #[arg(long, value_name = "PROGRAM", value_parser = user_model::model)]
     model: Option<Model>,
+    /// Run the built-in checks beside the --model.
+    #[arg(long, requires = "model")]
+    keep_checks: bool,
     /// Time limit for all checks of a history; undecided checks are then unknown.
     #[arg(long, alias = "time-limit", value_name = "DURATION", default_value = "60s", value_parser = duration::parse)]
     time: Duration,
@@ -118,65 +121,31 @@ fn initial(text: &str) -> Result<serde_json::Value, String> {
     Ok(parsed.map_or_else(|_| text.strip_prefix(':').unwrap_or(text).into(), Into::into))
 }
 
-pub(super) fn check(args: CheckArgs) -> Result<u8, Failure> {
+pub(super) fn check(mut args: CheckArgs) -> Result<u8, Failure> {
     if let Some(level) = &args.explain {
         print(&levels::explain(level).map_err(Failure::Usage)?)?;
         return Ok(0);
     }
-    let mapping = map::mapping(&args.map).map_err(Failure::Usage)?;
-    let mapping = if args.model.is_some() { mapping.verbatim() } else { mapping };
-    args.model.as_ref().map(user_model::tried).transpose()?;
-    let mut files = files::histories(&args.files, &mapping).map_err(Failure::Usage)?;
+    check_model(&args)?;
     let started = Instant::now();
-    let mut results = Vec::new();
     // The page embeds its drawings, so their files are needed only until it is printed.
     let drawings = matches!(args.format, CheckFormat::Html).then(tempfile::tempdir).transpose()?;
     let drawings = drawings.as_ref().map(tempfile::TempDir::path);
     interrupt::tell_how_far()?;
-    let budget = || {
-        let memory_max = Some(memory(&args));
-        Budget::new(&Options { time_limit: Duration::MAX, memory_max, ..Options::default() })
-    };
-    if let Some((form, history)) =
-        joined::logs_of_clients(&files, &mapping, &budget()).map_err(Failure::Usage)?
-    {
-        let place = files[0].parent().unwrap_or(Path::new("."));
-        let (mut result, _) = judge(&args, &mapping, place, form, history, drawings);
-        let note = format!(
-            "the {} files have different clients and the same time, so they are one history",
-            files.len()
-        );
-        result.checks[0].reasons.push(note);
-        results.push(result);
-        files.clear();
-    }
-    for (done, file) in files.iter().enumerate() {
-        interrupt::reached(format!("{done} of {} histories are checked", files.len()));
-        let begun = Instant::now();
-        let budget = budget();
-        let alive = Alive::new(format!("reading {}", file.display()));
-        let read = mapping.read(file, &budget);
-        drop(alive);
-        let result = match read {
-            Ok((form, history)) => {
-                let (result, history) = judge(&args, &mapping, file, form, history, drawings);
-                if files.len() == 1 {
-                    // The program ends soon, and it takes long to free millions of values.
-                    std::mem::forget(history);
+    let mut results = judge_files(&args, drawings)?;
+    if args.keep_checks {
+        // A model gets the operations as they were written, so the built-in checks need a reading of their own.
+        args.model = None;
+        for usual in judge_files(&args, drawings)? {
+            match results.iter_mut().find(|result| result.history == usual.history) {
+                Some(result) => {
+                    result.name = format!("{}+{}", result.name, usual.name);
+                    result.verdict = result.verdict.max(usual.verdict);
+                    result.checks.extend(usual.checks);
                 }
-                result
+                None => results.push(usual),
             }
-            Err(error) if is_out_of_memory(&error) => {
-                unreadable(file, format!("{error}; allow more with --memory"))
-            }
-            // One unreadable file must not prevent the check of the others.
-            Err(error) if files.len() > 1 => unreadable(file, with_forms(&error)),
-            Err(error) => return Err(Failure::Usage(with_forms(&error))),
-        };
-        if files.len() > 1 && matches!(args.format, CheckFormat::Text) {
-            print(&one_line(&result, begun.elapsed()))?;
         }
-        results.push(result);
     }
     let verdict = results.iter().map(|result| result.verdict).max().unwrap_or(Conclusion::Unknown);
     match (args.format, results.as_slice()) {
@@ -196,6 +165,78 @@ pub(super) fn check(args: CheckArgs) -> Result<u8, Failure> {
         }
     }
     Ok(verdict.exit_code())
+}
+
+/// Refuses a model that does not start, or does not fit the other arguments.
+fn check_model(args: &CheckArgs) -> Result<(), Failure> {
+    let Some(model) = &args.model else { return Ok(()) };
+    let sets_checks = args.spec.is_some()
+        || args.level.is_some()
+        || args.initial.is_some()
+        || !matches!(args.engine, EngineArg::Assay);
+    let is_stream =
+        |path: &PathBuf| path == Path::new("-") || path.exists() && !path.is_file() && !path.is_dir();
+    let refusal = if sets_checks && !args.keep_checks {
+        "--model replaces the checks that --spec, --level, --initial and --engine are for; add --keep-checks"
+    } else if args.keep_checks && args.files.iter().any(is_stream) {
+        "--keep-checks reads each history twice, which a pipe does not allow; save it in a file"
+    } else {
+        return user_model::tried(model).map(drop);
+    };
+    Err(Failure::Usage(refusal.to_owned()))
+}
+
+fn judge_files(args: &CheckArgs, drawings: Option<&Path>) -> Result<Vec<WorkloadResult>, Failure> {
+    let mapping = map::mapping(&args.map).map_err(Failure::Usage)?;
+    let mapping = if args.model.is_some() { mapping.verbatim() } else { mapping };
+    let mut files = files::histories(&args.files, &mapping).map_err(Failure::Usage)?;
+    let mut results = Vec::new();
+    let budget = || {
+        let memory_max = Some(memory(args));
+        Budget::new(&Options { time_limit: Duration::MAX, memory_max, ..Options::default() })
+    };
+    if let Some((form, history)) =
+        joined::logs_of_clients(&files, &mapping, &budget()).map_err(Failure::Usage)?
+    {
+        let place = files[0].parent().unwrap_or(Path::new("."));
+        let (mut result, _) = judge(args, &mapping, place, form, history, drawings);
+        let note = format!(
+            "the {} files have different clients and the same time, so they are one history",
+            files.len()
+        );
+        result.checks[0].reasons.push(note);
+        results.push(result);
+        files.clear();
+    }
+    for (done, file) in files.iter().enumerate() {
+        interrupt::reached(format!("{done} of {} histories are checked", files.len()));
+        let begun = Instant::now();
+        let budget = budget();
+        let alive = Alive::new(format!("reading {}", file.display()));
+        let read = mapping.read(file, &budget);
+        drop(alive);
+        let result = match read {
+            Ok((form, history)) => {
+                let (result, history) = judge(args, &mapping, file, form, history, drawings);
+                if files.len() == 1 && !args.keep_checks {
+                    // The program ends soon, and it takes long to free millions of values.
+                    std::mem::forget(history);
+                }
+                result
+            }
+            Err(error) if is_out_of_memory(&error) => {
+                unreadable(file, format!("{error}; allow more with --memory"))
+            }
+            // One unreadable file must not prevent the check of the others.
+            Err(error) if files.len() > 1 => unreadable(file, with_forms(&error)),
+            Err(error) => return Err(Failure::Usage(with_forms(&error))),
+        };
+        if files.len() > 1 && matches!(args.format, CheckFormat::Text) {
+            print(&one_line(&result, begun.elapsed()))?;
+        }
+        results.push(result);
+    }
+    Ok(results)
 }
 
 /// Formats the verdict on a history, below a line that says as which workload it was judged.
@@ -302,7 +343,8 @@ fn judge(
     let reason = reason.or(has_debt.then(|| "its run has `:negative-balances? true`".to_owned()));
     result.checks.insert(0, judged_as(path, mapping, form, &history, reason));
     if let Some(model) = model {
-        result.checks[0].reasons[0] = format!("{form}, judged by the model {}", model.text());
+        let alone = if args.keep_checks { "" } else { " alone, in place of any built-in check" };
+        result.checks[0].reasons[0] = format!("{form}, judged by the model {}{alone}", model.text());
         result.checks[0].decided_by.clone_from(&result.name);
         return (result, history);
     }

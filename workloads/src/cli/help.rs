@@ -61,7 +61,7 @@ const RUN: Groups = &[
     ("Faults", "faults fault-time overlap rough fault-at upgrade-from latency loss duplication"),
     ("Other machines", "on hosts ssh-config context image storage-class"),
     ("Pods that exist in Kubernetes", "statefulset namespace container ports dry-run"),
-    ("Checks", "level model availability must-recover no-online baseline baseline-tolerance"),
+    ("Checks", "level model keep-checks availability must-recover no-online baseline baseline-tolerance"),
     ("Output", "out format verbose keep-cluster"),
     ("A running store", "user cacert cert key insecure-skip-tls-verify keep-keys allow-compaction"),
     (
@@ -77,7 +77,7 @@ const BENCH: Groups = &[
     ),
     (
         "Load",
-        "workload workload-file model generator mix rate arrivals clients threads time-limit warmup deadline seed suite",
+        "workload workload-file model keep-checks generator mix rate arrivals clients threads time-limit warmup deadline seed suite",
     ),
     ("Keys and values", "keys key-distribution key-size prefix value-size compressible preload"),
     ("Objectives and comparisons", "require slo vs rounds fail-on-regression fail-on-undecided"),

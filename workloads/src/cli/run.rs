@@ -172,6 +172,7 @@ fn add(all: &mut Results, run: Results) {
     all.doubts.extend(run.doubts);
     all.reasons.extend(run.reasons);
     all.faults.extend(run.faults);
+    all.left_out.extend(run.left_out);
 }
 
 /// Prints the results of the run in the folder `dir`.

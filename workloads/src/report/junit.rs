@@ -34,6 +34,10 @@ pub fn junit(results: &Results) -> Result<String, quick_junit::SerializeError> {
     if !results.faults.is_empty() {
         report.add_test_suite(suite("faults", results.faults.iter().map(of_fault)));
     }
+    if !results.left_out.is_empty() {
+        let cases = results.left_out.iter().map(|part| case("not-tested", part, TestCaseStatus::skipped()));
+        report.add_test_suite(suite("not tested", cases));
+    }
     report.add_test_suite(suite("harness", [of_harness(results)].into_iter()));
     report.to_string()
 }

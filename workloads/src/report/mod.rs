@@ -44,7 +44,7 @@ pub use latency::Percentiles;
 pub(crate) use page::{cut, log_excerpt};
 pub(crate) use progress::describe as describe_fault;
 pub use progress::{Progress, Tally, Watched};
-pub(crate) use results::{AT_LEVEL, TESTED};
+pub(crate) use results::{AT_LEVEL, BY_MODEL, TESTED};
 pub use results::{
     Anomaly, Check, Conclusion, Counts, FILE as RESULTS, FaultResult, NodeResult, Results, Run, VERSION,
     WorkloadResult, read, write,

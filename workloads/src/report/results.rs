@@ -22,6 +22,8 @@ pub const VERSION: u32 = 1;
 pub const FILE: &str = "results.json";
 /// The start of the notes that name the tested version, image, files and settings.
 pub(crate) const TESTED: &str = "tested ";
+/// The start of the one among them that names a model.
+pub(crate) const BY_MODEL: &str = "tested by: the model ";
 /// The middle of the notes that name a consistency level.
 pub(crate) const AT_LEVEL: &str = " are checked against the level ";
 /// The `cluster` of a run with `--virtual-time`.
@@ -88,7 +90,7 @@ pub struct Results {
     /// Remarks on the run, such as faults that are unavailable on this machine, and why.
     #[serde(default)]
     pub notes: Vec<String>,
-    /// Parts that were not tested because the system is known to fail there. The verdict does not cover them.
+    /// Parts that the verdict does not cover: the system is known to fail there, or a model replaces their checks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<String>,
     /// The members.

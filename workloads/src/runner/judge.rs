@@ -1,8 +1,9 @@
 //! Checks a stored history, and converts the verdict to results.
 
-use super::spec::RunSpec;
+use super::spec::{Recorded, RunSpec};
+use super::store::Store;
 use crate::{
-    report::{Anomaly, Check, Conclusion, Doubt, DoubtKind, Results, WorkloadResult},
+    report::{Anomaly, BY_MODEL, Check, Conclusion, Doubt, DoubtKind, Results, WorkloadResult},
     scenario::WorkloadName,
 };
 use checker::{CheckReport, History, Options, Verdict, history::Operation, render};
@@ -79,6 +80,24 @@ pub(super) fn judge_guarded(
             DoubtKind::HarnessError,
             format!("{}: the checker failed; its message is on stderr", workload.name),
         )),
+    }
+}
+
+/// Tells which checks judge a run with a model, since the name of its workload suggests the usual ones.
+pub(super) fn name_checks(store: &dyn Store, spec: &RunSpec, results: &mut Results) {
+    if spec.recorded != Recorded::Nothing
+        && let Some(model) = &spec.model
+        && let Some(workload) = store.phases().iter().flatten().next()
+    {
+        let usual = format!("the usual checks of {}", workload.name);
+        let name = model.text();
+        let others = if model.keeps_checks() { format!("and {usual}") } else { "alone".to_owned() };
+        results.notes.push(format!("{BY_MODEL}{name} {others}"));
+        if model.replaces_checks() {
+            results
+                .left_out
+                .push(format!("{usual}, which the model {name} replaces; --keep-checks runs both"));
+        }
     }
 }
 

@@ -151,7 +151,9 @@ impl Store for ProtocolStore {
         let chosen = &self.workloads[at];
         let what =
             if chosen.built_in().is_some_and(|name| name.has_levels()) { "transactions" } else { "reads" };
-        results.notes.extend(chosen.levels.iter().map(|level| format!("{what}{AT_LEVEL}{level}")));
+        if chosen.has_built_in_checks() {
+            results.notes.extend(chosen.levels.iter().map(|level| format!("{what}{AT_LEVEL}{level}")));
+        }
         let kills_some = at == 0 && spec.faults.iter().any(|fault| self.fault_name(fault) == "kill");
         if kills_some && !spec.faults.contains(Fault::Kill(Target::All)) && self.subject.members() > 1 {
             let note =

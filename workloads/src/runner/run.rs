@@ -311,7 +311,7 @@ pub(super) fn skeleton(
     collected: &Collected,
     started: SystemTime,
 ) -> Results {
-    Results {
+    let mut results = Results {
         v: report::VERSION,
         verdict: Conclusion::Valid,
         run: Run {
@@ -331,5 +331,7 @@ pub(super) fn skeleton(
         left_out: spec.left_out.clone(),
         nodes: collected.nodes.clone(),
         ..Results::default()
-    }
+    };
+    super::judge::name_checks(store, spec, &mut results);
+    results
 }

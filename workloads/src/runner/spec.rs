@@ -81,6 +81,10 @@ pub(crate) struct RunSpec {
 }
 
 impl RunSpec {
+    pub(super) fn has_built_in_checks(&self) -> bool {
+        self.model.as_ref().is_none_or(program::Model::keeps_built_in)
+    }
+
     /// On virtual time, a run without some of its faults must begin exactly as with them.
     pub(crate) fn faults_to_prepare(&self) -> Vec<Fault> {
         let possible = self.faults.iter().filter(|_| self.schedule.is_some());

@@ -88,9 +88,9 @@ impl Started {
         }
     }
 
-    /// The workload for that header: the usual one, unless a model judges.
+    /// The workload for that header: the usual one, unless only a model judges.
     pub(crate) fn judged_as(&self, usual: &'static str) -> &'static str {
-        self.spec.model.as_ref().map_or(usual, program::Model::judged_as)
+        self.spec.model.as_ref().map_or(usual, |model| model.scenario(usual))
     }
 
     /// The level for that header.
@@ -208,7 +208,7 @@ fn check(spec: &RunSpec, name: String, file: Result<PathBuf, Failure>) -> Worklo
             let report = judge::report(&history, &options, spec.model.as_ref(), false);
             conclude(&report, &mut result, file.parent());
             // A load of reads writes each key only once.
-            writes::missing(&history, true).filter(|_| spec.model.is_none())
+            writes::missing(&history, true).filter(|_| spec.has_built_in_checks())
         }
         Ok((Err(error), file)) => Some(format!("{}: {error}", file.display())),
         Err(failure) => Some(format!("keys are unchecked: {failure}")),

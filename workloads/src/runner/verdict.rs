@@ -141,7 +141,7 @@ fn judge_history(
     workload: &mut WorkloadResult,
     results: &mut Results,
 ) -> bool {
-    let missing = writes::missing(history, spec.may_be_brief).filter(|_| spec.model.is_none());
+    let missing = writes::missing(history, spec.may_be_brief).filter(|_| spec.has_built_in_checks());
     let is_judged = missing.is_none() || !collected.is_foreign;
     if is_judged {
         let options =

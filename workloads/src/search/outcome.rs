@@ -86,6 +86,9 @@ pub(super) struct Coverage {
     pub(super) message_types: Counts,
     /// How often each held.
     pub(super) assertions: Counts,
+    /// Rounds, by the parts that their verdicts do not cover.
+    #[serde(default)]
+    pub(super) left_out: Counts,
 }
 
 impl Outcome {
@@ -265,6 +268,7 @@ impl Coverage {
                 self.misses.entry(family.to_owned()).or_insert_with(|| seen.to_owned());
             }
         }
+        add(&mut self.left_out, results.left_out.iter().map(|part| (part.clone(), 1)));
         add(&mut self.message_types, figures::message_types(results));
         let assertions = results.checks.iter().filter(|check| check.name == ASSERTIONS);
         add(&mut self.assertions, assertions.flat_map(|check| check.counts.clone()));
@@ -278,6 +282,7 @@ impl Coverage {
         add(&mut self.workloads, other.workloads);
         add(&mut self.faults, other.faults);
         add(&mut self.message_types, other.message_types);
+        add(&mut self.left_out, other.left_out);
         add(&mut self.assertions, other.assertions);
     }
 }

@@ -112,6 +112,7 @@ impl Outcome {
                 ),
             ));
         }
+        rows.extend(covered.left_out.keys().map(|part| ("not tested", part.clone())));
         rows.extend(
             self.left_out.iter().map(|(why, parts)| ("not tested", format!("{}: {why}", first_of(parts)))),
         );
@@ -145,6 +146,7 @@ impl Outcome {
                 ..Check::default()
             });
         }
+        results.left_out.extend(self.coverage.left_out.keys().cloned());
         results.run.duration_s = self.duration_s;
         results
     }

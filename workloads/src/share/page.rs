@@ -2,7 +2,7 @@
 
 use super::{ARCHIVE, FOLDER, Finding, secrets::Secrets};
 use crate::{
-    report::{self, AT_LEVEL, FaultResult, TESTED, escape_markdown, fenced},
+    report::{self, AT_LEVEL, BY_MODEL, FaultResult, TESTED, escape_markdown, fenced},
     words::quote,
 };
 use checker::render::visible;
@@ -87,7 +87,9 @@ fn steps(Finding { results, anomaly, .. }: &Finding<'_>) -> String {
 fn expected(Finding { results, workload, anomaly, .. }: &Finding<'_>) -> String {
     let check =
         results.anomalies().find(|(.., other)| other == anomaly).map_or("", |(_, check, _)| &check.name);
-    let about = workload.parse().ok().map(program::WorkloadName::about);
+    // A model may ask for more or less than the workload does.
+    let has_model = results.notes.iter().any(|note| note.starts_with(BY_MODEL));
+    let about = if has_model { None } else { workload.parse().ok().map(program::WorkloadName::about) };
     let about = about.map(|about| format!(": {about}")).unwrap_or_default();
     let levels =
         results.notes.iter().filter(|note| note.contains(AT_LEVEL)).map(|note| format!(" The {note}."));

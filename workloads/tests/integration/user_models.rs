@@ -161,3 +161,34 @@ fn register_in_python_agrees_with_the_spec() {
         assert!(count > 0, "no history is {verdict}");
     }
 }
+
+#[test]
+fn replaced_checks_are_named_and_can_be_kept() {
+    if without_python() {
+        return;
+    }
+    let dir = Folder::new();
+    let write_judge = |findings: &str| {
+        let class = format!("class Own(Model):\n    def judge(self, history): return [{findings}]");
+        dir.write("m.py", &format!("from assay_model import Anomaly, Model\n{class}\nOwn().run()\n"));
+    };
+    write_judge("");
+    // Each node has data of its own, which only the built-in check minds.
+    let run = "run -w lin-kv --time-limit 1s --seed 1 --program @single_node.py --nodes 2";
+    let replaced = "the usual checks of lin-kv, which the model m.py replaces";
+    dir.run(&format!("{run} --model m.py --out alone")).exits(0).says(replaced);
+    for file in ["results.json", "junit.xml", "summary.md", "report.html"] {
+        assert!(fs::read_to_string(dir.join("alone").join(file)).unwrap().contains(replaced), "{file}");
+    }
+    dir.run("check alone --model m.py").exits(0).says("m.py alone");
+    dir.run("check alone --model m.py --keep-checks --spec lin-kv").exits(1);
+    dir.run("run --replay alone --keep-checks --out both").exits(1).says("m.py and the usual checks");
+    assert!(fs::read_to_string(dir.join("both/results.json")).unwrap().contains(" --keep-checks "));
+
+    write_judge("Anomaly('the model objects', history[-1])");
+    dir.write("w.toml", "[lin-kv]\nmodel = 'm.py'\nkeep-checks = true");
+    dir.run(&format!("{run} --workload-file w.toml"))
+        .exits(1)
+        .says("the model objects")
+        .says("found by linearizable");
+}

@@ -24,6 +24,17 @@ pub struct Model {
     folder: PathBuf,
     /// Whether it judges, and whether it generates.
     abilities: Arc<OnceLock<Result<(bool, bool), Failure>>>,
+    /// `None` if only this model can judge the workload.
+    usual: Option<UsualChecks>,
+    /// Whether the usual checks run too.
+    keeps_checks: bool,
+}
+
+/// The checks that a workload would have without the model.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum UsualChecks {
+    BuiltIn,
+    Model(Box<Model>),
 }
 
 impl Model {
@@ -31,7 +42,57 @@ impl Model {
     pub const NAME: &'static str = "model";
 
     pub fn new(text: &str, folder: &Path) -> Model {
-        Model { text: text.to_owned(), folder: Path::new(".").join(folder), abilities: Arc::default() }
+        Model {
+            text: text.to_owned(),
+            folder: Path::new(".").join(folder),
+            abilities: Arc::default(),
+            usual: None,
+            keeps_checks: false,
+        }
+    }
+
+    /// The same model for a built-in workload.
+    #[must_use]
+    pub fn over_built_in(self) -> Model {
+        Model { usual: Some(UsualChecks::BuiltIn), ..self }
+    }
+
+    /// The same model for a workload that already has one.
+    #[must_use]
+    pub fn over(self, other: Model) -> Model {
+        if self.folder.join(&self.text) == other.folder.join(&other.text) {
+            return other;
+        }
+        Model { keeps_checks: other.keeps_checks, usual: Some(UsualChecks::Model(Box::new(other))), ..self }
+    }
+
+    /// Lets the usual checks run too, if `is_wanted`.
+    #[must_use]
+    pub fn keeping_checks(mut self, is_wanted: bool) -> Model {
+        self.keeps_checks |= is_wanted;
+        if let Some(UsualChecks::Model(other)) = &mut self.usual {
+            **other = other.as_ref().clone().keeping_checks(is_wanted);
+        }
+        self
+    }
+
+    pub fn replaces_checks(&self) -> bool {
+        self.usual.is_some() && !self.keeps_checks
+    }
+
+    pub fn keeps_checks(&self) -> bool {
+        self.kept().is_some()
+    }
+
+    pub fn keeps_built_in(&self) -> bool {
+        self.kept().is_some_and(|kept| match kept {
+            UsualChecks::BuiltIn => true,
+            UsualChecks::Model(other) => other.keeps_built_in(),
+        })
+    }
+
+    fn kept(&self) -> Option<&UsualChecks> {
+        if self.keeps_checks { self.usual.as_ref() } else { None }
     }
 
     pub fn ready(name: &str) -> Option<Model> {
@@ -54,6 +115,11 @@ impl Model {
         ready::ready_models().map(|(name, _)| name).find(|name| *name == self.text).unwrap_or(Model::NAME)
     }
 
+    /// The workload in the header of a history. The built-in checks need their own name there.
+    pub fn scenario(&self, built_in: &'static str) -> &'static str {
+        if self.keeps_built_in() { built_in } else { self.judged_as() }
+    }
+
     /// Fails unless the model starts, and has a guarantee.
     pub fn must_judge(&self) -> Result<(), Failure> {
         let lack = || Failure(format!("{} has neither `step` nor `judge`; define one of them", self.text));
@@ -72,8 +138,23 @@ impl Model {
         self.abilities.get_or_init(ask).clone()
     }
 
+    /// The report includes the checks that the model keeps.
     pub fn check(&self, history: &History, options: &Options) -> CheckReport {
-        user_model::check(history, options, &|| self.connect(options))
+        let mut own = user_model::check(history, options, &|| self.connect(options));
+        let mut all = match self.kept() {
+            None => return own,
+            Some(UsualChecks::BuiltIn) => checker::check(history, options),
+            Some(UsualChecks::Model(other)) => other.check(history, options),
+        };
+        // The usual checks may have this name too.
+        for result in own.results.iter_mut().filter(|result| result.check == "linearizable") {
+            result.check = "linearizable-by-model";
+        }
+        all.verdict = all.verdict.merge(own.verdict);
+        all.problems.extend(own.problems);
+        all.results.extend(own.results);
+        all.elapsed += own.elapsed;
+        all
     }
 
     pub(crate) fn connect(&self, options: &Options) -> Result<Session, Failure> {

@@ -21,7 +21,7 @@ pub enum Source {
 pub struct Chosen {
     pub source: Source,
     pub mix: Mix,
-    /// Judges the history in place of the built-in checks.
+    /// Judges the history in place of the built-in checks, or beside them.
     pub model: Option<Model>,
     /// The levels to check, of which none implies another; empty for the workload's own guarantee.
     pub levels: Vec<&'static str>,
@@ -53,7 +53,11 @@ impl Chosen {
             Some(_) if self.mix.allows_debt => BANK_WITH_DEBT,
             name => name.map_or(Model::NAME, WorkloadName::judged_as),
         };
-        self.model.as_ref().map_or(built_in, Model::judged_as)
+        self.model.as_ref().map_or(built_in, |model| model.scenario(built_in))
+    }
+
+    pub fn has_built_in_checks(&self) -> bool {
+        self.model.as_ref().is_none_or(Model::keeps_built_in)
     }
 
     /// Why the two cannot run side by side on one store.

@@ -66,12 +66,16 @@ impl Tables {
             let mut mix = self.built_in.0.get(&built_in).cloned().unwrap_or_default();
             mix.allows_debt |= name == BANK_WITH_DEBT;
             let levels = Vec::from_iter((name == "set" || mix.is_linearizable).then_some(STRONGEST));
-            return Some(Chosen { model: model(&mix.model), levels, ..Chosen::new(built_in, mix) });
+            let model = model(&mix.model).map(|model| model.over_built_in().keeping_checks(mix.keep_checks));
+            return Some(Chosen { model, levels, ..Chosen::new(built_in, mix) });
         }
         let mut names = self.of_models.keys().copied().chain(ready_models().map(|(name, _)| name));
         let name = names.find(|known| *known == name)?;
         let mix = self.of_models.get(name).cloned().unwrap_or_default();
-        let judge = model(&mix.model).or_else(|| Model::ready(name))?;
+        let judge = match (model(&mix.model), Model::ready(name)) {
+            (Some(own), Some(ready)) if own.text() != name => own.over(ready).keeping_checks(mix.keep_checks),
+            (own, ready) => own.or(ready)?,
+        };
         let generator = model(&mix.generator).unwrap_or_else(|| judge.clone());
         Some(Chosen { source: Source::Model(name, generator), mix, model: Some(judge), levels: Vec::new() })
     }
@@ -115,6 +119,13 @@ struct Table<'a>(&'a str);
 impl Table<'_> {
     fn mistake(&self, mix: &Mix) -> Option<String> {
         let Table(name) = *self;
+        let has_checks = name.parse::<WorkloadName>().is_ok() || Model::ready(name).is_some();
+        if mix.keep_checks && !(has_checks && mix.model.is_some()) {
+            return Some(
+                "`keep-checks` does not apply: no `model` replaces checks of this workload; remove it"
+                    .to_owned(),
+            );
+        }
         if let Ok(definition) = name.parse().map(WorkloadName::definition) {
             if mix.generator.is_some() || !mix.settings.is_empty() {
                 return Some(format!(

@@ -43,6 +43,9 @@ pub struct Mix {
     value_bytes: Option<u32>,
     amount: Option<u32>,
     pub(super) model: Option<String>,
+    /// Whether a model judges beside the workload's own checks.
+    #[serde(default)]
+    pub(super) keep_checks: bool,
     pub(super) generator: Option<String>,
     /// For the generator of a model.
     #[serde(default)]

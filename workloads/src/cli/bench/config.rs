@@ -16,6 +16,7 @@ impl BenchArgs {
         let all = [
             (self.target_leader, "--target-leader"),
             (self.access.insecure_skip_tls_verify, "--insecure-skip-tls-verify"),
+            (self.of_program.keep_checks, "--keep-checks"),
             (self.keep_keys, "--keep-keys"),
         ];
         all.into_iter().filter(|(given, _)| *given).map(|(_, flag)| flag).collect()

@@ -102,8 +102,8 @@ impl Session<'_> {
             }
             Conclusion::Valid | Conclusion::Unknown | Conclusion::Anomaly => results.sentence(),
         };
-        let Results { verdict, reasons, checks, faults: proofs, notes, .. } = results;
-        JudgedBench { verdict, sentence, reasons, checks, proofs, notes, figures }
+        let Results { verdict, reasons, checks, faults: proofs, notes, left_out, .. } = results;
+        JudgedBench { verdict, sentence, reasons, checks, proofs, notes, left_out, figures }
     }
 }
 

@@ -182,6 +182,9 @@ impl StoreUnderTest for EtcdApi {
     }
 
     fn prepare(&self, draft: &mut Draft, seed: u64) -> Result<Arc<dyn Store>, Failure> {
+        let flags = &draft.args.of_program;
+        draft.model =
+            flags.model.clone().map(|model| model.over_built_in().keeping_checks(flags.keep_checks));
         Ok(Arc::new(self.configure(draft, seed)?))
     }
 

@@ -37,7 +37,7 @@ impl RunArgs {
             self.check_served(subject, &chosen)?;
             if let Some(name) = chosen.built_in() {
                 chosen.mix = chosen.mix.with(name, &self.maelstrom.overrides());
-                if chosen.model.is_none() {
+                if chosen.has_built_in_checks() {
                     // A named level replaces the one that the name `set` implies.
                     let levels = self.levels(subject, name)?;
                     if !levels.is_empty() {

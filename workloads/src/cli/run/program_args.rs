@@ -58,9 +58,12 @@ pub(in crate::cli) struct ProgramArgs {
     #[arg(long, value_name = "LEVEL",  value_parser = level)]
     pub(in crate::cli) level: Option<&'static str>,
     /// Your own guarantee: a program or command that judges the history, such as `assay init --model` writes. If it has a
-    /// workload, that is the default.
-    #[arg(long, value_name = "PROGRAM", value_parser = model, conflicts_with = "level")]
+    /// workload, that is the default. It replaces the checks of any other workload, unless you add --keep-checks.
+    #[arg(long, value_name = "PROGRAM", value_parser = model)]
     pub(in crate::cli) model: Option<Model>,
+    /// Run the workload's own checks beside the model.
+    #[arg(long)]
+    pub(in crate::cli) keep_checks: bool,
     /// Another program that generates the requests for the --model.
     #[arg(long, value_name = "PROGRAM", value_parser = model, requires = "model")]
     pub(in crate::cli) generator: Option<Model>,
@@ -161,7 +164,15 @@ impl ProgramArgs {
 
     /// A workload of the tables, with the programs of --model and --generator.
     pub(in crate::cli) fn choose(&self, tables: &Tables, name: &str) -> Option<Chosen> {
-        let Some(model) = &self.model else { return tables.choose(name) };
+        let mut chosen = match &self.model {
+            Some(model) => self.choose_with(model, tables, name)?,
+            None => tables.choose(name)?,
+        };
+        chosen.model = chosen.model.map(|model| model.keeping_checks(self.keep_checks));
+        Some(chosen)
+    }
+
+    fn choose_with(&self, model: &Model, tables: &Tables, name: &str) -> Option<Chosen> {
         let own = Chosen {
             source: Source::Model(Model::NAME, model.clone()),
             mix: Mix::default(),
@@ -174,7 +185,12 @@ impl ProgramArgs {
         {
             generator.clone_from(given);
         }
-        Some(Chosen { model: Some(model.clone()), ..chosen })
+        let model = match chosen.model.take() {
+            Some(other) => model.clone().over(other),
+            None if chosen.built_in().is_some() => model.clone().over_built_in(),
+            None => model.clone(),
+        };
+        Some(Chosen { model: Some(model), ..chosen })
     }
 
     /// --model and --generator, each with its value.

@@ -20,6 +20,7 @@ pub(super) fn words(args: &RunArgs, tested: &dyn StoreUnderTest, seed: u64) -> V
         (args.trace, "--trace"),
         (args.auth, "--auth"),
         (args.virtual_time, "--virtual-time"),
+        (args.of_program.keep_checks, "--keep-checks"),
         (args.must_recover, "--must-recover"),
     ];
     // Each run of a series draws the missing flags from its own seed.

@@ -68,7 +68,7 @@ impl Setting {
             args: args.clone(),
             notes: self.notes.clone(),
             left_out: Vec::new(),
-            model: args.of_program.model.clone(),
+            model: None,
             baseline: self.baseline.clone(),
         };
         let store = tested.prepare(&mut draft, seed)?;
@@ -105,7 +105,9 @@ impl Setting {
             baseline,
             availability: args.maelstrom.availability,
             may_be_brief: args.maelstrom.is_strict,
-            online: !args.no_online && !args.virtual_time && model.is_none(),
+            online: !args.no_online
+                && !args.virtual_time
+                && model.as_ref().is_none_or(program::Model::keeps_built_in),
             model: model.as_ref().map(user_model::tried).transpose()?,
             quiet: false,
             is_terse: args.is_terse(),

@@ -18,6 +18,8 @@ pub(crate) struct JudgedBench {
     pub checks: Vec<Check>,
     pub proofs: Vec<FaultResult>,
     pub notes: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<String>,
     #[serde(flatten)]
     pub figures: BenchResults,
 }

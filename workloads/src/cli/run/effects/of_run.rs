@@ -7,7 +7,7 @@ use crate::cli::run::store::{Scope, StoreUnderTest};
 use crate::cluster::{faults::FaultSet, testbed::Need};
 use crate::{scenario::WorkloadName as EtcdWorkload, search::Space};
 use checker::Options;
-use program::{Chosen, Tables, WorkloadName};
+use program::{Chosen, Model, Tables, WorkloadName};
 
 type Rule = super::rule::Rule<Resolved>;
 
@@ -65,6 +65,10 @@ impl Resolved {
     fn lacks(&self, is_wanted: impl Fn(WorkloadName) -> bool) -> bool {
         self.scope.of_etcd.is_empty()
             && !self.scope.of_protocol.iter().filter_map(Chosen::built_in).any(is_wanted)
+    }
+
+    fn has_model(&self, is_wanted: fn(&Model) -> bool) -> bool {
+        self.scope.of_protocol.iter().filter_map(|one| one.model.as_ref()).any(is_wanted)
     }
 
     /// The workloads that take settings.
@@ -143,6 +147,21 @@ const RULES: &[Rule] = &[
     Rule::misleading("--level --load")
         .when(|run| run.lacks(|_| true))
         .because("a model has its own guarantee, and takes `settings` from its table"),
+    Rule::impossible("--level")
+        .when(|run| run.args.of_program.model.is_some() && run.has_model(Model::replaces_checks))
+        .because("--model replaces the checks that have levels; add --keep-checks"),
+    Rule::harmless("--level --consistency-models")
+        .when(|run| {
+            run.has_model(Model::replaces_checks)
+                && !run.scope.of_protocol.iter().any(Chosen::has_built_in_checks)
+        })
+        .because("a model replaces the checks that have levels; add --keep-checks"),
+    Rule::harmless("--keep-checks")
+        .when(|run| {
+            let judges_etcd = !run.scope.of_etcd.is_empty() && run.args.of_program.model.is_some();
+            !judges_etcd && !run.has_model(Model::keeps_checks)
+        })
+        .because("no model replaces checks of this workload; name both, with --model and --workload"),
     Rule::harmless("--no-online")
         .when(|run| !run.has_online_check())
         .because("these workloads are checked only after the load"),
