@@ -35,6 +35,7 @@ use crate::{
 pub(super) use args::{Profile, RunArgs};
 pub(super) use bench::SharedFlags;
 use cluster::task::WaitFor;
+pub(super) use effects::print_notes;
 pub(super) use etcd::EtcdApi;
 use open::{fresh_number, open};
 pub(super) use open::{kind, own_prefix, set_variables, system};

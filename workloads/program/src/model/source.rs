@@ -61,7 +61,7 @@ impl Model {
     #[must_use]
     pub fn over(self, other: Model) -> Model {
         if self.folder.join(&self.text) == other.folder.join(&other.text) {
-            return other;
+            return Model { usual: other.usual, keeps_checks: other.keeps_checks, ..self };
         }
         Model { keeps_checks: other.keeps_checks, usual: Some(UsualChecks::Model(Box::new(other))), ..self }
     }

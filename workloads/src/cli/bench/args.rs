@@ -153,7 +153,7 @@ pub(in crate::cli) struct BenchArgs {
     /// Run a fixed set of benchmarks: etcd (this server next to the etcd in --etcd-bin), large (the same with a
     /// gigabyte of data: memory, stalls, backup, restart), or generator (the cost of this
     /// program itself, against a server that does nothing).
-    #[arg(long, value_enum, value_name = "SUITE", conflicts_with = "latency")]
+    #[arg(long, value_enum, value_name = "SUITE")]
     pub(super) suite: Option<Suite>,
     /// Program that measures the cost of the etcd-client crate, for --suite generator; `.ci/etcd-client` builds it.
     /// Default: etcd-client-bench next to this program.
@@ -182,6 +182,9 @@ pub(in crate::cli) struct BenchArgs {
     /// Output format.
     #[arg(long, value_enum, default_value_t)]
     pub(super) format: Format,
+    /// On the flags that have no effect.
+    #[arg(skip)]
+    pub(super) notes: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -246,7 +249,7 @@ impl BenchArgs {
         workload.key_bytes = self.key_size.unwrap_or(workload.key_bytes);
         workload.prefix = self.prefix.clone().unwrap_or(workload.prefix);
         workload.values = self.value_size.clone().unwrap_or(workload.values);
-        workload.preload = self.preload.unwrap_or(workload.preload);
+        workload.preload = self.preload.unwrap_or(workload.preload) && workload.kind != Kind::Store;
         workload.compressible = self.compressible.unwrap_or(workload.compressible);
         workload.txn_ops = self.txn_ops.unwrap_or(workload.txn_ops);
         if let Some(watching) = self.watch {
@@ -272,8 +275,8 @@ impl BenchArgs {
             )));
         }
         let beside = workload.watching.is_some() || workload.compact_every.is_some();
-        if workload.kind == Kind::Store && (self.threads > 1 || beside || workload.preload) {
-            let text = "--workload mvcc-put has no server: it goes with neither --threads, --preload, --watch nor --compact-every";
+        if workload.kind == Kind::Store && (self.threads > 1 || beside) {
+            let text = "--workload mvcc-put has no server: it goes with neither --threads, --watch nor --compact-every";
             return Err(Failure::Usage(text.into()));
         }
         if workload.key_bytes > 1024 || workload.prefix.len() > 1024 {
@@ -349,15 +352,11 @@ impl BenchArgs {
         if self.client == ClientArg::Tonic && self.threads > 1 {
             return refuse("--client tonic has one thread".into());
         }
-        if !(1..=100).contains(&self.rounds) {
+        if self.vs.is_some() && !(1..=100).contains(&self.rounds) {
             return refuse("--rounds: choose 1 to 100".into());
         }
         if self.fault_time.is_some_and(|time| time.is_zero() || time > self.time_limit) {
             return refuse("--fault-time must be longer than 0, and fit into --time-limit".into());
-        }
-        self.refuse_flags_without_effect()?;
-        if self.of_workers.on.is_some() {
-            self.refuse_for_workers(&self.workload()?)?;
         }
         Ok(())
     }

@@ -18,7 +18,7 @@ mod workers;
 
 pub(super) use args::BenchArgs;
 
-use super::{Failure, Format, colour, log, print, print_json};
+use super::{Failure, Format, colour, log, print, print_json, run::print_notes};
 use crate::{load::Workload, report};
 use program::WorkloadName;
 use session::Session;
@@ -28,8 +28,8 @@ const NOT_OPTIMISED: &str = "this build is not optimised, so the generator and A
                              than they can be; use `cargo run --release -- bench`";
 
 pub(super) fn bench(args: &BenchArgs, program: &str) -> Result<u8, Failure> {
-    let args = &args.with_workload_of_file()?;
-    args.bounds()?;
+    let args = &args.with_workload_of_file()?.in_effect()?;
+    print_notes(&args.notes);
     if args.workload_name() == "list" {
         let lines = Workload::NAMES.map(|(name, what)| format!("{name:<20}{what}\n"));
         let own = WorkloadName::ALL.map(WorkloadName::name).join(", ");

@@ -131,14 +131,16 @@ impl BenchArgs {
         let faults = self.faults.clone().unwrap_or_else(|| "none".to_owned());
         let shared = SharedFlags { of_program, workload, faults, fault_time, time_limit, deadline, seed };
         let (store, mut spec) = shared.set_up(Arc::clone(&tested), notes)?;
+        spec.notes.extend_from_slice(&self.notes);
         spec.recorded = if self.check.is_some() { Recorded::Sample } else { Recorded::Nothing };
         let cuts_clients = |fault: Fault| fault.needs().contains(&Need::Hosts(Ability::ClientLinks));
         if self.has_distant_workers() && spec.faults.iter().any(cuts_clients) {
             let why = "the family `client` cuts off only the clients on this machine";
-            if spec.faults_named {
+            if spec.faults.iter().all(cuts_clients) {
                 return Err(Failure::Usage(format!("--faults: {why}; leave it out with --on")));
             }
             spec.faults = spec.faults.iter().filter(|fault| !cuts_clients(*fault)).collect();
+            spec.required = spec.required.iter().filter(|fault| !cuts_clients(*fault)).collect();
             spec.notes.push(format!("{why}, and is left out"));
         }
         if self.metrics.is_some() && is_program && spec.faults.iter().any(Fault::needs_disks) {

@@ -35,7 +35,6 @@ fn invalid_arguments_are_refused_with_a_remedy() {
         (&["--check", "5", "--client", "tonic"], "only --client raw"),
         (&["--store", "oracle"], "endpoints:URL"),
         (&["--store", "etcd"], "--etcd-bin PATH"),
-        (&["--etcd-bin", "/x"], "--store etcd"),
         (&["--program", "p", "--workload", "ycsb-e"], "`scan` needs etcd's API"),
         (&["--program", "p", "--threads", "2"], "one pipe"),
         (&["--program", "p", "--workload", "g-set", "--check"], "with `assay run`"),
@@ -52,8 +51,8 @@ fn invalid_arguments_are_refused_with_a_remedy() {
     ] {
         let args = parse(words).unwrap();
         let outcome = args
-            .bounds()
-            .and_then(|()| args.workload().map(drop))
+            .in_effect()
+            .and_then(|_| args.workload().map(drop))
             .and_then(|()| args.workload().and_then(|workload| args.check_keys(&workload)).map(drop))
             .and_then(|()| args.load().map(drop))
             .and_then(|()| args.setups().map(drop));
@@ -101,6 +100,7 @@ const EFFECTS: &[(&str, &str)] = &[
     ("--level serializable", ""),
     ("--level read-after-write --check", "psc"),
     ("--model m", ""),
+    ("--keep-checks", ""),
     ("--generator g", ""),
     ("--latency 5ms", "apsolvhk"),
     ("--loss 1", "po"),
@@ -166,7 +166,7 @@ const EFFECTS: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn every_flag_has_an_effect_or_is_refused() {
+fn every_flag_has_an_effect_or_is_named() {
     let mut wrong = Vec::new();
     for arg in BenchArgs::augment_args(clap::Command::new("bench")).get_arguments() {
         let long = arg.get_long().unwrap();
@@ -179,7 +179,7 @@ fn every_flag_has_an_effect_or_is_refused() {
             let takes = |mode: &str| {
                 let all: Vec<&str> = mode.split(' ').chain(words.split(' ')).collect();
                 !mode.split(' ').any(|word| word == flag)
-                    && parse(&all).is_ok_and(|args| args.bounds().is_ok())
+                    && parse(&all).is_ok_and(|args| args.in_effect().is_ok_and(|args| args.notes.is_empty()))
             };
             let taken: String =
                 MODES.iter().filter(|(_, mode)| takes(mode)).map(|(letter, _)| letter).collect();
@@ -190,6 +190,54 @@ fn every_flag_has_an_effect_or_is_refused() {
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+/// Command lines that a release has accepted. The first flag of each has no effect. Never remove one.
+const RELEASED: [&str; 22] = [
+    // 2f37a6e printed every setting in its repeat command.
+    "--txn-ops 1 --arrivals uniform --client raw --compressible 0 --connections 8 --deadline 5s --in-flight 100000 \
+     --key-distribution uniform --key-size 16 --keys 10000 --nodes 3 --prefix bench/ --preload false --rate 100 --seed 1 \
+     --system assay --time-limit 4s --value-size 256 --warmup 2s --workers 1 --workload put",
+    "--etcd-bin e",
+    "--rounds 0",
+    "--keep-keys",
+    "--image i",
+    "--ssh-config s",
+    "--in-flight 9 --clients 8",
+    "--connections 1 --workers 2",
+    "--keys 9 --workload lease-keepalive",
+    "--nodes 3 --workload mvcc-put",
+    "--preload true --workload mvcc-put",
+    "--faults kill --workload mvcc-put",
+    "--faults kill --vs endpoints:store.invalid:1",
+    "--cacert c --endpoints http://store.invalid:1",
+    "--latency 5ms --endpoints store.invalid:1",
+    "--time-limit 5s --suite generator",
+    "--latency 5ms --suite etcd --etcd-bin e",
+    "--format json --workload list",
+    "--connections 4 --program p --cluster auto",
+    "--client raw --store redis",
+    "--watch 0x0 --program p",
+    "--compressible 0.5 --program p",
+];
+
+#[test]
+fn released_command_lines_run_with_a_note() {
+    for line in RELEASED {
+        let words: Vec<&str> = line.split(' ').collect();
+        let args = parse(&words).unwrap().in_effect().unwrap_or_else(|error| panic!("{line}: {error}"));
+        let note = format!("{} has no effect", words[0]);
+        assert!(args.notes.concat().contains(&note), "{line}: {:?}", args.notes);
+        assert!(args.faults.is_none() && !args.delays_servers(), "{line}");
+    }
+}
+
+#[test]
+fn impossible_fault_gets_a_note_if_another_remains() {
+    for (faults, is_taken) in [("kill,partition", true), ("partition", false)] {
+        let args = parse(&["--program", "/bin/sh", "--nodes", "1", "--faults", faults]).unwrap();
+        assert_eq!(args.setups().is_ok(), is_taken, "{faults}");
+    }
 }
 
 fn repeated(words: &[&str]) -> String {

@@ -183,6 +183,9 @@ pub(in crate::cli) struct RunArgs {
     /// Whether this is one run of a soak.
     #[arg(skip)]
     pub(super) is_round: bool,
+    /// A benchmark leaves out an impossible fault with a note, as long as another one remains.
+    #[arg(skip)]
+    pub(super) is_of_bench: bool,
 }
 
 /// The purposes of a run.

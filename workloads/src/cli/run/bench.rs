@@ -39,6 +39,7 @@ impl SharedFlags {
             fault_time: self.fault_time,
             time_limit: Some(self.time_limit),
             deadline: Some(self.deadline),
+            is_of_bench: true,
             ..RunArgs::from_arg_matches(&matches).expect("a run needs no flags")
         };
         let setting = Setting { tested, notes, baseline: None, program: String::new() };

@@ -56,13 +56,13 @@ impl RunArgs {
         let refuse = |text: &str| Failure::Usage(format!("--faults: {text}"));
         let given = self.fault_names().map_or_else(|| tested.properties().default_faults, str::to_owned);
         let mut names: Vec<&str> = split(&given).collect();
-        match names.as_slice() {
-            [] => return Err(refuse("it names nothing; write `none` for a run without faults")),
-            [_, _, ..] if names.contains(&"none") => {
-                return Err(refuse("`none` stands beside other faults; leave out one or the other"));
-            }
-            _ => names.extend(self.upgrade_from.is_some().then_some("upgrade")),
+        if names.is_empty() {
+            return Err(refuse("it names nothing; write `none` for a run without faults"));
         }
+        if names.contains(&"none") && names.iter().any(|name| *name != "none") {
+            notes.push("`none` in --faults has no effect beside other faults".to_owned());
+        }
+        names.extend(self.upgrade_from.is_some().then_some("upgrade"));
         let parse = |name: &&str| {
             tested.parse_faults(name).map_err(|error| refuse(&format!("{error}; see `assay list`")))
         };
@@ -86,7 +86,7 @@ impl RunArgs {
             !takes_any && (single.contains(*fault) || loses_family)
         };
         let essential: Vec<&(Fault, Lack)> = left_out.iter().filter(is_essential).collect();
-        if !essential.is_empty() {
+        if !essential.is_empty() && (possible.is_empty() || !self.is_of_bench) {
             let text = format!("--faults: {}", by_reason(&left_out).join("; "));
             let is_of_machine = essential.iter().all(|(_, lack)| lack.of_machine);
             return Err(if is_of_machine { Failure::Unknown(text) } else { Failure::Usage(text) });
@@ -111,7 +111,7 @@ impl RunArgs {
         let nodes = if nodes == 1 { "1 node is".to_owned() } else { format!("{nodes} nodes are") };
         let text =
             format!("{nodes} too few for {}", rest.iter().copied().collect::<FaultSet>().names().join(", "));
-        if tested.needs_more_nodes(self, &fitting, single) {
+        if tested.needs_more_nodes(self, &fitting, single) && (fitting.is_empty() || !self.is_of_bench) {
             let remedy = match self.of_program.compose_file.is_empty() {
                 true if self.pods.statefulset.is_some() => "scale the StatefulSet".to_owned(),
                 true => format!("use --nodes {least}"),

@@ -34,7 +34,12 @@ impl RunArgs {
                 Failure::Usage(format!("--workload: programs have no workload `{name}`; there are {known}"))
             };
             let mut chosen = flags.choose(&tables, name).ok_or_else(unknown)?;
-            self.check_served(subject, &chosen)?;
+            // Releases have run any built-in workload, so those only get a note.
+            if chosen.built_in().is_none()
+                && let Some(text) = self.unserved(subject, &chosen)
+            {
+                return Err(Failure::Usage(text));
+            }
             if let Some(name) = chosen.built_in() {
                 chosen.mix = chosen.mix.with(name, &self.maelstrom.overrides());
                 if chosen.has_built_in_checks() {
@@ -88,11 +93,6 @@ impl RunArgs {
             return Ok(levels);
         }
         let promised = subject.system_file().and_then(|(file, _)| file.promises.get(&workload));
-        if promised.is_some() && workload == WorkloadName::TotalQueue && self.replay.is_none() {
-            let text =
-                format!("[promises]: {workload} is checked only for its eventual state; remove its line");
-            return Err(Failure::Usage(text));
-        }
         let level = self.of_program.level.or(promised.map(|level| level.0));
         if let Some(level) = level.and_then(QuorumLevel::named) {
             if !workload.has_quorum_levels() {
@@ -115,22 +115,21 @@ impl RunArgs {
         Ok(if workload.takes_level() || replaces_promise { Vec::from_iter(level) } else { Vec::new() })
     }
 
-    /// Refuses a workload that a ready store does not list. The user's own adapter may answer more than its file lists.
-    fn check_served(&self, subject: &Subject, chosen: &Chosen) -> Result<(), Failure> {
-        let Some((file, _)) = subject.system_file() else { return Ok(()) };
+    /// Names a workload that a ready store does not list. The user's own adapter may answer more than its file lists.
+    pub(super) fn unserved(&self, subject: &Subject, chosen: &Chosen) -> Option<String> {
+        let (file, _) = subject.system_file()?;
         let names = file.tables().names();
         let workload = chosen.name();
         let is_served = chosen
             .built_in()
             .map_or(names.contains(&workload) || Model::ready(workload).is_none(), |name| file.serves(name));
         if self.of_program.ready_store().is_none() || is_served || self.replay.is_some() {
-            return Ok(());
+            return None;
         }
-
-        Err(Failure::Usage(format!(
+        Some(format!(
             "--workload: {} has no workload `{workload}`; choose from {}",
             subject.name(),
             names.join(", ")
-        )))
+        ))
     }
 }

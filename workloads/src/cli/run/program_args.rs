@@ -69,7 +69,7 @@ pub(in crate::cli) struct ProgramArgs {
     pub(in crate::cli) generator: Option<Model>,
     /// One-way delay between nodes: 10ms, or a distribution with its mean, as uniform:10ms or, for a --program,
     /// exponential:10ms. Servers need --cluster netns, and also take delays between groups: 2ms,n1+n2/n3=40ms.
-    #[arg(long, value_name = "LATENCY", default_value = "0ms", conflicts_with_all = ["endpoints", "compose_file"])]
+    #[arg(long, value_name = "LATENCY", default_value = "0ms", conflicts_with = "compose_file")]
     pub(in crate::cli) latency: Latencies,
     /// Percentage of the messages between nodes of a --program that are lost.
     #[arg(long, value_name = "PERCENT", default_value_t = 0, requires = "program", conflicts_with_all = ["store", "system_file", "compose_file"], value_parser = clap::value_parser!(u8).range(0..=100))]

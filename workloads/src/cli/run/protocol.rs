@@ -54,8 +54,9 @@ impl StoreUnderTest for Subject {
 
     fn scope(&self, args: &RunArgs) -> Result<Scope, Failure> {
         let of_protocol = args.protocol_workloads(self)?.concat();
-        let unused_keys = self.unused_keys(&Vec::from_iter(of_protocol.iter().filter_map(Chosen::built_in)));
-        Ok(Scope { nodes: self.nodes().len(), of_protocol, unused_keys, ..Scope::default() })
+        let mut notes = self.unused_keys(&Vec::from_iter(of_protocol.iter().filter_map(Chosen::built_in)));
+        notes.extend(of_protocol.iter().filter_map(|chosen| args.unserved(self, chosen)));
+        Ok(Scope { nodes: self.nodes().len(), of_protocol, notes, ..Scope::default() })
     }
 
     fn delays(&self, args: &RunArgs) -> Result<Delays, Failure> {

@@ -69,8 +69,8 @@ pub(in crate::cli) struct Scope {
     pub nodes: usize,
     pub of_etcd: BTreeSet<WorkloadName>,
     pub of_protocol: Vec<program::Chosen>,
-    /// Notes on the keys of a system file.
-    pub unused_keys: Vec<String>,
+    /// On the keys of a system file that have no effect, and the workloads that it lacks.
+    pub notes: Vec<String>,
 }
 
 /// The settings of a run that its store may adjust.

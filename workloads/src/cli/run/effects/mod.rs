@@ -10,4 +10,4 @@ mod tests;
 
 pub(super) use of_command::{check_command, check_search};
 pub(super) use of_run::Resolved;
-pub(super) use rule::print_notes;
+pub(in crate::cli) use rule::print_notes;

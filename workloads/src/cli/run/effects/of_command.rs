@@ -67,13 +67,13 @@ const STORE: &[Rule] = &[
     Rule::impossible("--settings")
         .when(|args| speaks_protocol(args) && args.settings != Settings::Default)
         .because("it is for etcd and Assay's server; set the variables of other stores with --env"),
-    Rule::misleading("--settings")
+    Rule::harmless("--settings")
         .when(|args| !args.endpoints.is_empty() && matches!(args.settings, Settings::Named(..)))
         .because("a running store keeps its settings; change them there"),
     Rule::harmless("--settings")
         .when(|args| !args.endpoints.is_empty() && args.settings == Settings::Swarm)
         .because("a running store keeps its settings, so only the load is drawn"),
-    Rule::misleading("--settings")
+    Rule::harmless("--settings")
         .when(|args| args.server() == SystemArg::Assay && args.settings.needs_etcd())
         .because("only etcd has batch sizes, batch-interval and pre-vote=false; use --store etcd"),
     Rule::impossible("--upgrade-from")
@@ -85,22 +85,22 @@ const STORE: &[Rule] = &[
     Rule::harmless("--trace")
         .when(|args| !args.endpoints.is_empty())
         .because("the run does not start the servers; give the flag to each of them"),
-    Rule::misleading("--level")
+    Rule::harmless("--level")
         .when(|args| !speaks_protocol(args) && args.of_program.level != Some(STRONGEST))
         .because("etcd's API promises strict serializability; use `assay check --level` on the history"),
     Rule::harmless("--level")
         .when(|args| !speaks_protocol(args) && args.of_program.level == Some(STRONGEST))
         .because("etcd's API is always checked against that level"),
-    Rule::misleading("--arg")
+    Rule::harmless("--arg")
         .when(|args| args.of_program.program.is_none())
         .because("only a --program takes arguments; put them into the command that starts the store"),
     Rule::harmless("--log-net-send --log-net-recv --log-stderr")
         .when(|args| args.of_program.program.is_none())
         .because("it is for a --program; the logs of servers are in nodes/ of the run's folder"),
-    Rule::misleading("--nodes-from --targets --data-folder")
+    Rule::harmless("--nodes-from --targets --data-folder")
         .when(|args| args.of_program.compose_file.is_empty())
         .because("it is for the services of a --compose-file; leave it out"),
-    Rule::misleading("--adapter")
+    Rule::harmless("--adapter")
         .when(|args| !brings_hosts(args))
         .because("it is for a --compose-file or a --statefulset; a system file has the key `adapter`"),
     Rule::impossible("--namespace --container --ports --dry-run")
@@ -135,24 +135,30 @@ const HOSTS: &[Rule] = &[
         .when(|args| !chooses_hosts(args))
         .because("Assay cannot place these nodes; leave it out, or describe the store in a system file"),
     Rule::impossible("--nodes --node-count")
-        .when(brings_hosts)
-        .because("each container is a node; change --nodes-from, or the number of replicas"),
+        .when(|args| !args.of_program.compose_file.is_empty())
+        .because("each container is a node; change --nodes-from"),
+    Rule::harmless("--node-count")
+        .when(|args| args.pods.statefulset.is_some())
+        .because("each pod is a node; change the number of replicas"),
+    Rule::impossible("--latency")
+        .when(|args| !args.endpoints.is_empty())
+        .because("it needs a store that the run starts; leave it out with --endpoints"),
     Rule::impossible("--node --nodes-file")
         .when(|args| args.of_program.program.is_none())
         .because("only the nodes of a --program take names; give --nodes a number"),
     Rule::harmless("--node --nodes-file")
         .when(|args| args.maelstrom.node_count.is_some())
         .because("--node-count names the nodes"),
-    Rule::misleading("--ssh-config")
+    Rule::harmless("--ssh-config")
         .when(|args| args.remote.hosts.is_empty() && !matches!(args.of_workers.on, Some(On::Ssh(_))))
         .because("the run uses no SSH host; name some with --hosts, or leave it out"),
-    Rule::misleading("--context")
+    Rule::harmless("--context")
         .when(|args| !uses_kubernetes(args))
         .because("the run has no pods; add --cluster kubernetes, or leave it out"),
-    Rule::misleading("--image")
+    Rule::harmless("--image")
         .when(|args| !uses_kubernetes(args))
         .because("the run has no pods; add --cluster kubernetes, or set `image` in a system file"),
-    Rule::misleading("--storage-class")
+    Rule::harmless("--storage-class")
         .when(|args| args.cluster != ClusterArg::Kubernetes)
         .because("only --cluster kubernetes creates volumes; leave it out"),
     Rule::impossible("--trace")
@@ -185,10 +191,10 @@ const OTHER_FLAGS: &[Rule] = &[
     Rule::impossible("--baseline")
         .when(|args| args.virtual_time)
         .because("virtual time has no latencies to compare; leave out one of them"),
-    Rule::misleading("--workload")
+    Rule::harmless("--workload")
         .when(|args| args.profile == Some(Profile::Regression) && args.workload != "all")
         .because("--profile regression runs every scenario as it is; leave out one of them"),
-    Rule::misleading("--faults --scenario")
+    Rule::harmless("--faults --scenario")
         .when(|args| args.profile == Some(Profile::Regression))
         .because("--profile regression runs every scenario as it is; leave out one of them"),
     Rule::harmless("--latency-dist")

@@ -57,7 +57,7 @@ impl Resolved {
         let mut notes = check(RULES, &self.args, &self)?;
         let spare = self.args.remote.hosts.iter().skip(self.scope.nodes);
         notes.extend(spare.map(|host| format!("--hosts: {host} gets no node; --nodes sets their number")));
-        notes.extend(self.scope.unused_keys);
+        notes.extend(self.scope.notes);
         Ok(notes)
     }
 
@@ -94,16 +94,16 @@ impl Resolved {
 }
 
 const RULES: &[Rule] = &[
-    Rule::misleading("--latency")
+    Rule::harmless("--latency")
         // Maelstrom also delays the messages to its services.
         .when(|run| {
             run.scope.nodes == 1 && !run.args.of_program.latency.is_zero() && !run.args.maelstrom.is_strict
         })
         .because("it delays messages between nodes, and there is one node; use more, or leave it out"),
-    Rule::misleading("--loss")
+    Rule::harmless("--loss")
         .when(|run| run.scope.nodes == 1 && run.args.of_program.loss > 0)
         .because("it drops messages between nodes, and there is one node; use more, or leave it out"),
-    Rule::misleading("--duplication")
+    Rule::harmless("--duplication")
         .when(|run| run.scope.nodes == 1 && run.args.of_program.duplication > 0)
         .because("it repeats messages between nodes, and there is one node; use more, or leave it out"),
     Rule::misleading("--rough --fault-at")
@@ -165,9 +165,6 @@ const RULES: &[Rule] = &[
     Rule::harmless("--no-online")
         .when(|run| !run.has_online_check())
         .because("these workloads are checked only after the load"),
-    Rule::misleading("--level")
-        .when(|run| run.lacks(|name| name != WorkloadName::TotalQueue))
-        .because("these workloads are checked only for their eventual state; leave it out, or use `lin-kv`"),
     Rule::harmless("--level")
         .when(|run| {
             run.lacks(WorkloadName::takes_level)

@@ -4,6 +4,7 @@ use crate::cli::{Failure, run::RunArgs};
 use checker::render::visible;
 use std::io::{self, Write};
 
+/// A command line that any release has accepted must keep running, so its rule can only be `Harmless`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Severity {
     /// The flag asks for something that the store cannot do: a usage error.
@@ -84,7 +85,7 @@ pub(super) fn check<Facts>(
 }
 
 /// Shows notes before the start, when the user can still correct the command.
-pub(in crate::cli::run) fn print_notes(notes: &[String]) {
+pub(in crate::cli) fn print_notes(notes: &[String]) {
     for note in notes {
         let _ = writeln!(io::stderr(), "note: {}", visible(note));
     }

@@ -105,11 +105,11 @@ fn every_flag_changes_the_run_or_is_named() {
 #[test]
 fn inherited_flag_gets_a_note_and_is_not_repeated() {
     let mut bed = Bed::new();
-    let line = "run --program /bin/sh -w echo --nodes 1 --latency 5ms";
-    assert!(bed.resolve(line).unwrap_err().to_string().starts_with("--latency does not apply"));
+    let line = "run --program /bin/sh -w echo --nodes 1 --fault-at log:x";
+    assert!(bed.resolve(line).unwrap_err().to_string().starts_with("--fault-at does not apply"));
     for heir in ["--round", "--replay @"] {
         let outcome = bed.resolve(&format!("{line} {heir}")).unwrap();
-        assert!(outcome.notes[0].starts_with("--latency has no effect"), "{:?}", outcome.notes);
+        assert!(outcome.notes[0].starts_with("--fault-at has no effect"), "{:?}", outcome.notes);
         assert_eq!(bed.resolve(&outcome.repeat).unwrap().notes, [""; 0]);
     }
 }
@@ -137,11 +137,11 @@ fn spelled_out_defaults_are_accepted() {
 }
 
 #[test]
-fn store_gets_only_the_workloads_that_its_adapter_answers() {
+fn workload_that_a_ready_store_lacks_is_named() {
     let mut bed = Bed::new();
     let mut resolve = |flags: &str| bed.resolve(&format!("run --cluster ssh --hosts a,b,c {flags}"));
-    let refusal = resolve("--store redis -w bank").unwrap_err().to_string();
-    assert!(refusal.starts_with("--workload: redis has no workload `bank`; choose from g-set, lin-kv"));
-    assert!(resolve("--store rabbitmq --workload-file @/load.toml").is_err());
-    assert!(resolve("--store rabbitmq -w queue").is_ok());
+    let notes = resolve("--store redis -w bank").unwrap().notes.concat();
+    assert!(notes.contains("--workload: redis has no workload `bank`; choose from g-set, lin-kv"));
+    assert!(resolve("--store rabbitmq -w objects").is_err());
+    assert!(!resolve("--store rabbitmq -w queue").unwrap().notes.concat().contains("no workload"));
 }

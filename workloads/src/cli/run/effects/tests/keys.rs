@@ -124,17 +124,6 @@ fn ready_stores_read_all_their_variables() {
 }
 
 #[test]
-fn level_that_would_not_be_checked_is_refused() {
-    let mut bed = Bed::new();
-    bed.write("s.toml", &format!("{LEAST}promises.total-queue = 'linearizable'"));
-    for flags in ["s.toml", "store.toml --level linearizable"] {
-        let error =
-            bed.resolve(&format!("run --cluster local -w total-queue --system-file @/{flags}")).unwrap_err();
-        assert!(error.to_string().contains("eventual state"), "{error}");
-    }
-}
-
-#[test]
 fn workloads_resolve_for_every_store() {
     let mut bed = Bed::new();
     bed.write("s.toml", &format!("{LEAST}promises.g-set = 'linearizable'\n[workloads.g-set]"));

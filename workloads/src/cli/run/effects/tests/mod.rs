@@ -3,3 +3,4 @@
 mod bed;
 mod flags;
 mod keys;
+mod released;
