@@ -23,7 +23,7 @@ pub const FILE: &str = "results.json";
 /// The start of the notes that name the tested version, image, files and settings.
 pub(crate) const TESTED: &str = "tested ";
 /// The start of the one among them that names a model.
-pub(crate) const BY_MODEL: &str = "tested by: the model ";
+pub(crate) const BY_MODEL: &str = "tested guarantee: the model ";
 /// The middle of the notes that name a consistency level.
 pub(crate) const AT_LEVEL: &str = " are checked against the level ";
 /// The `cluster` of a run with `--virtual-time`.

@@ -31,6 +31,7 @@ impl BenchArgs {
             // These would get in the way. Nothing acts on the others.
             match flag {
                 "tui" => args.tui = false,
+                "target-leader" => args.target_leader = false,
                 "faults" => args.faults = None,
                 "latency" => args.of_program.latency = Conditions::default().latency.into(),
                 _ => {}
