@@ -17,6 +17,7 @@ use super::conventions::Conventions;
 use super::event::{Event, Header, OpError, ProcessId, What};
 use super::file::{ReadError, Reader, Torn};
 use super::json::Json;
+use super::late::{self, LATE};
 use super::lint::{Problem, ProblemKind};
 use super::operation::{Fault, Moment, OpId, Operation, Outcome};
 use super::origin::Origin;
@@ -68,6 +69,8 @@ pub struct History {
     pub(super) hints: Option<Arc<dyn Opaque>>,
     /// The operations that their recorder marked as final.
     pub(super) finals: FxHashSet<OpId>,
+    /// The operations that got a late answer, as they were before it.
+    pub(super) timed_out: Vec<Operation>,
     pub(super) initial: Option<Value>,
     pub(super) level: Option<String>,
     codes: Codes,
@@ -292,6 +295,7 @@ impl Builder {
                 conventions: Conventions::RUN,
                 hints: None,
                 finals: FxHashSet::default(),
+                timed_out: Vec::new(),
                 initial: None,
                 level: None,
                 codes: Codes::default(),
@@ -342,9 +346,7 @@ impl Builder {
                 None => self.problem(line, ProblemKind::FaultEndsUnstarted { fault }),
             },
             What::NemesisError { f, fault, error } => self.fault_error(at, f, fault, error),
-            What::Observe { node, f, value } => {
-                self.history.observations.push(Observation { at, node, f, value });
-            }
+            What::Observe { node, f, value } => self.observe(Observation { at, node, f, value }),
             What::Phase { f } => self.history.phases.push(Phase { at, f }),
         }
         self.history.events += 1;
@@ -469,6 +471,17 @@ impl Builder {
             let invoked = format!("{} {}", operation.f, operation.key.as_deref().unwrap_or("-"));
             let completed = format!("{f} {}", key.unwrap_or("-"));
             self.problem(line, ProblemKind::CompletesAnother { process, invoked, completed });
+        }
+    }
+
+    fn observe(&mut self, seen: Observation) {
+        let History { operations, observations, timed_out, .. } = &mut self.history;
+        if seen.f == LATE
+            && let Some(operation) = late::apply(operations, seen.at, &seen.value, timed_out.len())
+        {
+            timed_out.push(operation);
+        } else {
+            observations.push(seen);
         }
     }
 

@@ -15,6 +15,13 @@ pub(super) fn process_after(client: u64, left_open: u64) -> ProcessId {
     client.wrapping_add(left_open.wrapping_mul(CLIENTS_MAX))
 }
 
+/// Returns a process of the same client that has no other operation. `n` counts the calls of this function.
+pub(super) fn process_apart(process: ProcessId, n: u64) -> ProcessId {
+    // Counts down, since `process_after` counts up.
+    let digits = UNNAMED / CLIENTS_MAX - 1;
+    process_after(process % CLIENTS_MAX, digits - n % digits)
+}
+
 /// Returns the process of the `n`th operation whose client is unknown.
 pub(super) fn unnamed(n: u64) -> ProcessId {
     UNNAMED.saturating_add(n)

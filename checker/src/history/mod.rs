@@ -11,6 +11,8 @@ mod evidence;
 pub mod file;
 pub mod import;
 pub(crate) mod json;
+#[doc(hidden)]
+pub mod late;
 pub mod lint;
 pub(crate) mod numbers;
 pub mod operation;

@@ -42,6 +42,8 @@ struct Hello {
     refusals: Option<Vec<String>>,
     #[serde(default)]
     process: bool,
+    #[serde(default)]
+    late: bool,
 }
 
 #[derive(Deserialize)]
@@ -89,6 +91,11 @@ impl Session {
     /// Whether the model answers messages of this type.
     pub fn can(&self, message: &str) -> bool {
         self.hello.can.iter().any(|known| known == message)
+    }
+
+    /// Whether the generator wants an operation again if its answer comes after the deadline.
+    pub fn learns_late(&self) -> bool {
+        self.hello.late
     }
 
     pub fn ask<T: DeserializeOwned>(&mut self, request: &str) -> Result<T, Failure> {

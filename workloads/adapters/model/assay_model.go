@@ -59,6 +59,7 @@ type Model[State, In, Out any] struct {
 	Reads       []string // the functions that never change the state
 	Refusals    []string // the errors that Step judges; by default those of the codes 20, 21 and 22
 	UsesProcess bool
+	LearnsLate  bool // whether Learn gets a request that timed out again, if its answer still comes
 
 	Init          State
 	Step          func(State, Operation[In, Out]) []State // the possible next states; may change its argument
@@ -123,7 +124,7 @@ func (m *Model[State, In, Out]) answer(message modelMessage) Request {
 				can = append(can, name)
 			}
 		}
-		return Request{"version": 1, "can": can, "refusals": m.Refusals, "process": m.UsesProcess}
+		return Request{"version": 1, "can": can, "refusals": m.Refusals, "process": m.UsesProcess, "late": m.LearnsLate}
 	case "split":
 		ops := decode[[]Operation[In, Out]](operations)
 		return Request{"parts": each(ops, m.Part), "reads": each(ops, func(op Operation[In, Out]) bool { return m.isRead(op.F) })}

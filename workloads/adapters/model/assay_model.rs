@@ -77,6 +77,8 @@ pub struct Model<State = (), Memory = ()> {
     /// The errors that `step` judges; by default those of the codes 20, 21 and 22.
     pub refusals: Option<&'static [&'static str]>,
     pub uses_process: bool,
+    /// Whether `learn` gets a request that timed out again, if its answer still comes.
+    pub learns_late: bool,
     pub init: State,
     pub step: Option<fn(State, &Op) -> Vec<State>>,
     /// Each part, such as `op.key`, has a state of its own.
@@ -110,7 +112,10 @@ pub fn serve<State: Clone + Debug, Memory: Default>(model: Model<State, Memory>)
                     model.generate.and(Some("generate")),
                 ];
                 let can = Vec::from_iter(own.into_iter().flatten().chain(["split", "describe"]));
-                json!({"version": 1, "can": can, "refusals": model.refusals, "process": model.uses_process})
+                json!({
+                    "version": 1, "can": can, "refusals": model.refusals,
+                    "process": model.uses_process, "late": model.learns_late,
+                })
             }
             "split" => {
                 let ops: Vec<Op> = from_value(field("operations"))?;

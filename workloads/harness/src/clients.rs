@@ -1,11 +1,12 @@
 //! The client processes of one workload, and their history.
 
-use crate::{Completion, Flag, Invocation, Load, is_answer};
+use crate::{Completion, Flag, Gap, Invocation, Load, is_answer, writers::Writers};
 use checker::history::event::{ProcessId, What};
 use checker::history::recorder::Recorder;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::{io, time::Duration};
+use tokio::sync::OnceCell;
 
 /// Gets events as they are recorded, so that progress can be shown.
 pub type Show = Arc<dyn Fn(&What) + Send + Sync>;
@@ -33,6 +34,12 @@ pub struct Settings {
     /// The lowest number of a process, so that those of several workloads differ.
     #[doc(hidden)]
     pub first_process: ProcessId,
+    /// Time after a deadline for which the final reads wait for the answer, if the load can still get one.
+    #[doc(hidden)]
+    pub late_limit: Duration,
+    /// Whether every node is known to take writes. Otherwise the load shows it.
+    #[doc(hidden)]
+    pub all_take_writes: bool,
 }
 
 impl Settings {
@@ -50,6 +57,8 @@ impl Settings {
             impatient: None,
             has_bursts,
             first_process: 0,
+            late_limit: Duration::ZERO,
+            all_take_writes: false,
         }
     }
 }
@@ -62,6 +71,17 @@ pub struct Clients<L> {
     next_process: AtomicU64,
     /// Number of recorded operations that each node has served.
     served: Vec<AtomicU64>,
+    pub(crate) writers: Writers,
+    /// The evidence that the writes after healing left missing.
+    pub(crate) recovery: OnceCell<Vec<Gap>>,
+}
+
+/// An operation whose invocation is in the history.
+pub(crate) struct Invoked {
+    /// The `i` of its event.
+    position: u64,
+    f: &'static str,
+    key: Option<String>,
 }
 
 /// A client that sends one operation at a time to one node.
@@ -75,7 +95,9 @@ pub struct Process<L: Load> {
 impl<L: Load> Clients<L> {
     pub fn new(load: L, settings: Settings) -> Clients<L> {
         let served = settings.nodes.iter().map(|_| AtomicU64::new(0)).collect();
-        Clients { load, next_process: AtomicU64::new(settings.first_process), settings, served }
+        let writers = Writers::new(settings.nodes.len(), settings.all_take_writes);
+        let next_process = AtomicU64::new(settings.first_process);
+        Clients { load, settings, next_process, served, writers, recovery: OnceCell::new() }
     }
 
     pub(crate) fn process(&self, id: ProcessId, node: usize, deadline: Duration) -> Process<L> {
@@ -96,41 +118,42 @@ impl<L: Load> Clients<L> {
     pub async fn call(&self, process: &mut Process<L>, op: &L::Op) -> io::Result<Completion> {
         let invoked = self.invoke(process, op)?;
         let completion = self.load.execute(op, &mut process.client).await;
-        self.complete(process, invoked, completion.clone())?;
+        self.complete(process, op, invoked, completion.clone())?;
         if let Completion::Info(_) = completion {
             *process = self.late_process(process.node);
         }
         Ok(completion)
     }
 
-    /// Records an invocation, and returns its function and key.
-    pub(crate) fn invoke(
-        &self,
-        process: &Process<L>,
-        op: &L::Op,
-    ) -> io::Result<(&'static str, Option<String>)> {
+    pub(crate) fn invoke(&self, process: &Process<L>, op: &L::Op) -> io::Result<Invoked> {
         let Invocation { f, key, value } = L::invocation(op);
         let node = Some(self.settings.nodes[process.node].clone());
-        let value = value.into();
-        self.record(What::Invoke { p: process.id, node, f: f.to_owned(), key: key.clone(), value })?;
-        Ok((f, key))
+        let what =
+            What::Invoke { p: process.id, node, f: f.to_owned(), key: key.clone(), value: value.into() };
+        Ok(Invoked { position: self.record(what)?, f, key })
     }
 
     pub(crate) fn complete(
         &self,
-        process: &Process<L>,
-        (f, key): (&str, Option<String>),
+        process: &mut Process<L>,
+        op: &L::Op,
+        Invoked { position, f, key }: Invoked,
         completion: Completion,
     ) -> io::Result<()> {
         if is_service(&completion) {
             self.served[process.node].fetch_add(1, Relaxed);
         }
-        self.record(completion.into_event(process.id, f, key))
+        if L::is_write(op) {
+            self.writers.observe(process.node, &completion);
+        }
+        self.record(completion.into_event(process.id, f, key))?;
+        self.load.on_recorded(op, &mut process.client, position);
+        Ok(())
     }
 
-    fn record(&self, what: What) -> io::Result<()> {
+    fn record(&self, what: What) -> io::Result<u64> {
         (self.settings.show)(&what);
-        self.settings.recorder.append(what).map(drop)
+        self.settings.recorder.append(what)
     }
 
     pub(crate) fn served_by(&self, node: usize) -> u64 {

@@ -1,14 +1,9 @@
-//! After healing: every node must read back everything that was written, and the store must take a write.
+//! The final reads: every node must read back everything that was written.
 
-use crate::{Clients, Completion, Gap, GapKind, Load, clients::is_service, open_loop::REFUSED_PAUSE};
+use crate::{Clients, Completion, Gap, GapKind, Load, open_loop::REFUSED_PAUSE};
 use checker::history::event::OpError;
-use futures_util::future::{join_all, try_join_all};
-use std::{
-    collections::VecDeque,
-    io,
-    sync::atomic::{AtomicBool, Ordering::Relaxed},
-    time::Duration,
-};
+use futures_util::future::try_join_all;
+use std::{collections::VecDeque, io, time::Duration};
 use tokio::time::{Instant, sleep};
 
 /// Kinds of errors that a node would repeat.
@@ -52,31 +47,23 @@ impl<L: Load> Clients<L> {
             let sentence = "the rate is 0, so no request was sent; a verdict needs --rate 1 or more";
             return Ok(vec![Gap::new(GapKind::NotServed, sentence)]);
         }
+        let unrecovered = self.recover(limit).await?;
         let open = L::conclude(self, limit).await?;
         let mut gaps: Vec<Gap> = open.into_iter().map(|why| Gap::new(GapKind::NotSettled, why)).collect();
         let (reads, nodes) = (self.load.final_reads(), &self.settings.nodes);
-        let read = join_all((0..nodes.len()).map(|node| self.read_all(node, &reads, limit))).await;
-        let unread: Vec<Option<Unread>> = read.into_iter().collect::<io::Result<_>>()?;
+        let read = |(node, name): (usize, &String)| {
+            // A silent node has had its time.
+            let is_silent =
+                unrecovered.iter().any(|gap| gap.is_outage && gap.kind == GapKind::Unread(name.clone()));
+            self.read_all(node, &reads, if is_silent { Duration::ZERO } else { limit })
+        };
+        let unread = try_join_all(nodes.iter().enumerate().map(read)).await?;
         gaps.extend(nodes.iter().zip(&unread).filter_map(|(node, unread)| Some(unread.as_ref()?.gap(node))));
-        // Not recorded, since the checks would miss it in the final reads.
-        let is_written = AtomicBool::new(false);
-        let answers = |node: &usize| unread[*node].as_ref().is_none_or(|unread| unread.has_served);
-        let answering: Vec<usize> = (0..nodes.len()).filter(answers).collect();
-        let written =
-            join_all(answering.iter().map(|node| self.write(*node, !reads.is_empty(), &is_written, limit)));
-        let mut refusal = None;
-        for (&node, failure) in answering.iter().zip(written.await) {
-            let (Some((has_served, error)), node) = (failure, &nodes[node]) else { continue };
-            let gap = |kind, sentence: String| Gap::new(kind, sentence).outage_if(!is_permanent(&error));
-            if has_served {
-                let sentence = format!("no write succeeded after healing; {node}: {}", text(&error));
-                refusal.get_or_insert(gap(GapKind::NotSettled, sentence));
-            } else {
-                let sentence = format!("{node} served no request after healing: {}", text(&error));
-                gaps.push(gap(GapKind::Unread(node.clone()), sentence));
-            }
-        }
-        gaps.extend(refusal.filter(|_| !is_written.load(Relaxed)));
+        let is_told = |gap: &Gap| {
+            matches!(gap.kind, GapKind::Unread(_)) && gaps.iter().any(|told| told.kind == gap.kind)
+        };
+        let untold: Vec<Gap> = unrecovered.iter().filter(|gap| !is_told(gap)).cloned().collect();
+        gaps.extend(untold);
         Ok(gaps)
     }
 
@@ -92,12 +79,13 @@ impl<L: Load> Clients<L> {
             processes.resize_with(processes.len().max(size), || self.late_process(node));
             let (begun, batch) =
                 (Instant::now(), waiting.drain(..size).map(|(read, _)| read).collect::<Vec<_>>());
-            let calls = batch.iter().zip(&mut processes).map(|(read, process)| self.call(process, read));
+            let renewed: Vec<L::Op> = batch.iter().map(|read| self.load.renew(read)).collect();
+            let calls = renewed.iter().zip(&mut processes).map(|(read, process)| self.call(process, read));
             let mut answered = 0;
             for (read, completion) in batch.iter().zip(try_join_all(calls).await?) {
                 match completion {
                     Completion::Ok(..) => (answered, progress) = (answered + 1, Instant::now()),
-                    Completion::Fail(error) if L::is_absence(read, &error) => {
+                    Completion::Fail(error) if L::answers_read(read, &error) => {
                         (answered, progress) = (answered + 1, Instant::now())
                     }
                     Completion::Fail(error) | Completion::Info(error) => {
@@ -127,45 +115,18 @@ impl<L: Load> Clients<L> {
         Ok(Some(Unread { has_served: waiting.len() < reads.len(), keys, error }))
     }
 
-    /// Writes to a node until it has served, and some node has taken a write. Otherwise returns whether it has served, and
-    /// its last error.
-    async fn write(
-        &self,
-        node: usize,
-        mut has_served: bool,
-        is_written: &AtomicBool,
-        limit: Duration,
-    ) -> Option<(bool, OpError)> {
-        let begun = Instant::now();
-        loop {
-            let write = self.load.last_write()?;
-            let completion = self.load.execute(&write, &mut self.late_process(node).client).await;
-            has_served |= is_service(&completion);
-            let (Completion::Fail(error) | Completion::Info(error)) = completion else {
-                is_written.store(true, Relaxed);
-                return None;
-            };
-            if has_served && is_written.load(Relaxed) {
-                return None;
-            }
-            if is_permanent(&error) || !self.pause(begun, limit).await {
-                return Some((has_served, error));
-            }
-        }
-    }
-
     /// Pauses before another try and returns true, unless the time is over.
-    async fn pause(&self, begun: Instant, limit: Duration) -> bool {
+    pub(crate) async fn pause(&self, begun: Instant, limit: Duration) -> bool {
         begun.elapsed() < limit
             && self.settings.stop.run_until_cancelled(sleep(REFUSED_PAUSE)).await.is_some()
     }
 }
 
-fn is_permanent(error: &OpError) -> bool {
+pub(crate) fn is_permanent(error: &OpError) -> bool {
     PERMANENT.contains(&&*error.kind)
 }
 
-fn text(error: &OpError) -> String {
+pub(crate) fn text(error: &OpError) -> String {
     const CHARS_MAX: usize = 240;
     let detail: String = error.text.chars().take(CHARS_MAX).collect();
     format!("{}: {}", error.kind, detail.replace(char::is_control, " "))

@@ -3,7 +3,7 @@
 //! Meant for users too, who can run a store of their own by implementing [`Driver`] and [`Load`].
 //!
 //! ```text
-//! load beside faults, until the plan has ended -> heal -> settle -> final reads -> a last write -> settle
+//! load beside faults, until the plan has ended -> heal -> settle -> a write to each node -> final reads -> settle
 //! ```
 //!
 //! A [`Load`] draws the operations of one workload and executes them. [`Clients`] send them when they are due, and record
@@ -135,8 +135,10 @@ mod load;
 pub mod memory;
 mod open_loop;
 mod phase;
+mod recovery;
 #[cfg(test)]
 mod tests;
+mod writers;
 
 pub use clients::{Clients, Process, Settings, Show};
 pub use evidence::{Gap, GapKind, is_answer};

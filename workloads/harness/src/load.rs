@@ -48,6 +48,16 @@ pub trait Load: Send + Sync + Sized + 'static {
     /// Sends the operation once.
     fn execute(&self, op: &Self::Op, client: &mut Self::Client) -> impl Future<Output = Completion> + Send;
 
+    /// Called once the completion of the client's operation is in the history. `invocation` is the `i` of its invocation.
+    #[doc(hidden)]
+    fn on_recorded(&self, _op: &Self::Op, _client: &mut Self::Client, _invocation: u64) {}
+
+    /// Whether the operation changes the store if it succeeds.
+    #[doc(hidden)]
+    fn is_write(_op: &Self::Op) -> bool {
+        false
+    }
+
     /// Whether the node would reject the client's next operation at once.
     fn is_turned_away(client: &Self::Client, completion: &Completion) -> bool;
 
@@ -66,12 +76,19 @@ pub trait Load: Send + Sync + Sized + 'static {
     /// Reads that together cover everything that was written.
     fn final_reads(&self) -> Vec<Self::Op>;
 
-    /// Whether the error answers a final read: the object does not exist.
+    /// A final read as it is sent to one node, for reads that must differ from all earlier operations.
     #[doc(hidden)]
-    fn is_absence(_op: &Self::Op, _error: &OpError) -> bool {
+    fn renew(&self, read: &Self::Op) -> Self::Op {
+        read.clone()
+    }
+
+    /// Whether the error answers a final read: the object does not exist, or the lock is held.
+    #[doc(hidden)]
+    fn answers_read(_op: &Self::Op, _error: &OpError) -> bool {
         false
     }
 
-    /// A new write that a healthy store accepts; `None` if [`Driver::settle`](crate::Driver::settle) writes.
+    /// A new write that a healthy store accepts. It follows the healing, and the final reads must cover it. `None` if
+    /// [`Driver::settle`](crate::Driver::settle) writes.
     fn last_write(&self) -> Option<Self::Op>;
 }

@@ -4,7 +4,7 @@
 //! If all processes are busy, for example in an outage, due operations wait in a backlog. Operations that still wait at
 //! the end are counted, but not sent.
 
-use crate::{Clients, Completion, Flag, Load, Process};
+use crate::{Clients, Completion, Flag, Load, Process, clients::Invoked};
 use checker::history::event::ProcessId;
 use std::{collections::VecDeque, io, sync::Arc, time::Duration};
 use tokio::{
@@ -99,13 +99,13 @@ impl<L: Load> Clients<L> {
     async fn execute(
         self: Arc<Self>,
         op: L::Op,
-        invocation: (&'static str, Option<String>),
+        invocation: Invoked,
         mut slot: Slot<L>,
     ) -> io::Result<Slot<L>> {
         let completion = self.load.execute(&op, &mut slot.process.client).await;
         let is_turned_away = L::is_turned_away(&slot.process.client, &completion);
         let is_certain = !matches!(completion, Completion::Info(_));
-        self.complete(&slot.process, invocation, completion)?;
+        self.complete(&mut slot.process, &op, invocation, completion)?;
         if is_turned_away {
             self.settings.stop.run_until_cancelled(sleep(REFUSED_PAUSE)).await;
         }

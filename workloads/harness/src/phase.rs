@@ -101,6 +101,12 @@ pub trait Job: Send + Sync {
 
     async fn load(self: Arc<Self>, duration: Duration, may_end: Flag) -> io::Result<Sent>;
 
+    /// Sends the writes that prove the recovery, before the history marks the final reads. [`Job::finish`] reports on them.
+    #[doc(hidden)]
+    async fn write_after_healing(self: Arc<Self>, _limit: Duration) -> io::Result<()> {
+        Ok(())
+    }
+
     async fn finish(self: Arc<Self>, limit: Duration) -> io::Result<Vec<Gap>>;
 }
 
@@ -123,6 +129,10 @@ impl<L: Load> Job for Clients<L> {
 
     async fn load(self: Arc<Self>, duration: Duration, may_end: Flag) -> io::Result<Sent> {
         self.run(duration, &may_end).await
+    }
+
+    async fn write_after_healing(self: Arc<Self>, limit: Duration) -> io::Result<()> {
+        self.recover(limit).await.map(drop)
     }
 
     async fn finish(self: Arc<Self>, limit: Duration) -> io::Result<Vec<Gap>> {
@@ -192,8 +202,11 @@ impl Phase<'_> {
         if !self.settle(limit, outcome).await? {
             limit = limit.min(UNSETTLED_LIMIT);
         }
+        let patience = self.patience(limit).await;
+        let writes = self.jobs.iter().map(|job| tokio::spawn(Arc::clone(job).write_after_healing(patience)));
+        join_all(writes).await.into_iter().try_for_each(finished)?;
         self.step("final")?;
-        let patience = if self.crashed().await.is_empty() { limit } else { limit.min(CRASHED_LIMIT) };
+        let patience = self.patience(limit).await;
         let ends = self.jobs.iter().map(|job| tokio::spawn(Arc::clone(job).finish(patience)));
         for gaps in join_all(ends).await {
             outcome.gaps.extend(finished(gaps)?);
@@ -201,23 +214,40 @@ impl Phase<'_> {
         // The nodes must agree again, as the reads may have caused changes.
         outcome.is_settled = self.settle(limit, outcome).await?;
         if let Some(testbed) = self.driver.testbed() {
-            self.describe_outages(testbed, outcome).await;
+            self.hear_restarted(testbed, patience, outcome).await;
+            self.describe_outages(testbed, outcome);
         }
         Ok(())
     }
 
-    /// Adds the nodes that have not answered since a restart, and the logs.
-    async fn describe_outages(&self, testbed: &Testbed, outcome: &mut PhaseResult) {
-        for node in testbed.nodes() {
-            let kind = GapKind::Unread(node.name.clone());
-            if outcome.faults.outcomes.iter().any(|fault| fault.was_silent_at_start(&node.name))
-                && outcome.gaps.iter().all(|gap| gap.kind != kind)
-                && let Err(why) = testbed.database().answers(node).await
+    async fn patience(&self, limit: Duration) -> Duration {
+        if self.crashed().await.is_empty() { limit } else { limit.min(CRASHED_LIMIT) }
+    }
+
+    /// Waits for the servers that have not answered since their last restart. The requests of clients do not show that,
+    /// since an adapter may turn to another server.
+    async fn hear_restarted(&self, testbed: &Testbed, limit: Duration, outcome: &mut PhaseResult) {
+        let begun = Instant::now();
+        for index in testbed.unheard() {
+            let name = &testbed.node(index).name;
+            let kind = GapKind::Unread(name.clone());
+            // A crash has its own report, and a server that was removed from the cluster does not run.
+            while outcome.gaps.iter().all(|gap| gap.kind != kind)
+                && matches!(testbed.state(index).await, ProcessState::Running { .. })
+                && let Err(why) = testbed.answers(index).await
             {
-                let sentence = format!("{} has not answered since its restart: {why}", node.name);
-                outcome.gaps.push(Gap::new(kind, sentence).outage_if(true));
+                if begun.elapsed() >= limit || self.stop.is_cancelled() {
+                    let sentence = format!("{name} has not answered since its restart: {why}");
+                    outcome.gaps.push(Gap::new(kind, sentence).outage_if(true));
+                    break;
+                }
+                sleep(RECOVERY_POLL).await;
             }
         }
+    }
+
+    /// Adds the logs.
+    fn describe_outages(&self, testbed: &Testbed, outcome: &mut PhaseResult) {
         for gap in outcome.gaps.iter_mut().filter(|gap| gap.is_outage) {
             // Waits end early after a stop.
             gap.is_outage = !self.stop.is_cancelled();

@@ -40,6 +40,10 @@ impl Load for Fake {
         }
     }
 
+    fn is_write(f: &&'static str) -> bool {
+        !f.ends_with("read")
+    }
+
     fn is_turned_away(_: &usize, _: &Completion) -> bool {
         false
     }
@@ -84,9 +88,22 @@ async fn run(processes: usize, answer: fn(&str, usize) -> &'static str) -> (Phas
 #[tokio::test(start_paused = true)]
 async fn each_missing_piece_of_evidence_is_a_gap() {
     let unread = || GapKind::Unread("n3".to_owned());
-    let cases: [(Answers, Vec<GapKind>); 6] = [
+    let cases: [(Answers, Vec<GapKind>); 7] = [
         (|_, _| "ok", vec![]),
-        (|f, node| if f == "write" && node > 0 { "unavailable" } else { "ok" }, vec![]),
+        (|f, node| if f == "write" && node == 2 { "unavailable" } else { "ok" }, vec![GapKind::NotSettled]),
+        // The third node has never taken a write.
+        (
+            |f, node| {
+                if node < 2 || f.ends_with("read") {
+                    "ok"
+                } else if f == "load" {
+                    "failed_guard"
+                } else {
+                    "unavailable"
+                }
+            },
+            vec![],
+        ),
         (|f, _| if f == "write" { "info" } else { "ok" }, vec![GapKind::NotSettled]),
         (|f, node| if f == "read" && node == 2 { "crash" } else { "ok" }, vec![unread()]),
         (|f, node| if f == "load" && node == 2 { "crash" } else { "ok" }, vec![GapKind::NotServed]),
@@ -97,6 +114,15 @@ async fn each_missing_piece_of_evidence_is_a_gap() {
         let found = gaps.iter().map(|gap| gap.kind.clone()).collect::<Vec<_>>();
         assert_eq!(found, kinds, "case {number}: {gaps:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_node_gets_a_recorded_write_before_the_final_reads() {
+    let (_, history) = run(3, |_, _| "ok").await;
+    let [_, healed, reading] = history.phases() else { panic!("{:?}", history.phases()) };
+    let between = history.operations().iter().filter(|op| (healed.at..reading.at).contains(&op.invoked));
+    let writes: Vec<_> = between.map(|op| (op.f.as_str(), op.node.as_deref().unwrap(), op.is_ok())).collect();
+    assert_eq!(writes, ["n1", "n2", "n3"].map(|node| ("write", node, true)));
 }
 
 #[tokio::test(start_paused = true)]

@@ -6,7 +6,7 @@
 use super::http2::{Answer, Failure};
 use super::{part::Part, source::Token};
 use checker::history::event::{OpError, ProcessId, What};
-use checker::history::recorder::Recorder;
+use checker::history::{late, recorder::Recorder};
 use serde_json::{Value, json};
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -101,15 +101,27 @@ impl Trace {
 
     /// Records the invocation of a call.
     pub fn invoke(&self, p: ProcessId, node: &str, key: &str, act: Act) {
+        self.begin(p, node, key, act);
+    }
+
+    /// The same. Returns the `i` of the event, unless the history cannot be written.
+    fn begin(&self, p: ProcessId, node: &str, key: &str, act: Act) -> Option<u64> {
         let node = Some(node.to_owned());
         let key = Some(key.to_owned());
-        self.append(What::Invoke { p, node, f: act.f().to_owned(), key, value: act.value().into() });
+        self.append(What::Invoke { p, node, f: act.f().to_owned(), key, value: act.value().into() })
     }
 
     /// Records the outcome of a call. Returns true if the outcome is known, so that the process may be reused.
     pub fn complete(&self, p: ProcessId, key: &str, act: Act, outcome: &Result<Answer, Failure>) -> bool {
+        let what = self.completion(p, key, act, outcome);
+        let certain = !matches!(what, What::Info { .. });
+        self.append(what);
+        certain
+    }
+
+    fn completion(&self, p: ProcessId, key: &str, act: Act, outcome: &Result<Answer, Failure>) -> What {
         let (f, key) = (act.f().to_owned(), Some(key.to_owned()));
-        let what = match outcome {
+        match outcome {
             Ok(answer) => {
                 let value = match act {
                     Act::Write(_) => Value::Null,
@@ -129,21 +141,21 @@ impl Trace {
                     What::Info { p, f, key, error }
                 }
             }
-        };
-        let certain = !matches!(what, What::Info { .. });
-        self.append(what);
-        certain
+        }
     }
 
-    fn append(&self, what: What) {
-        if let Err(error) = self.recorder.append(what) {
-            self.failed.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);
-        }
+    fn append(&self, what: What) -> Option<u64> {
+        let keep =
+            |error| _ = self.failed.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);
+        self.recorder.append(what).map_err(keep).ok()
     }
 }
 
+/// A recorded call without its completion.
 #[derive(Clone, Debug)]
-struct Open {
+pub(super) struct Open {
+    /// The `i` of its invocation.
+    invocation: Option<u64>,
     process: ProcessId,
     line: usize,
     key: String,
@@ -178,8 +190,8 @@ impl Tracer {
     pub(super) fn invoke(&mut self, line: usize, node: &str, key: &[u8], act: Act) -> u32 {
         let process = self.free_processes[line].pop().unwrap_or_else(|| self.trace.process());
         let key = String::from_utf8_lossy(key).into_owned();
-        self.trace.invoke(process, node, &key, act);
-        let open = Some(Open { process, line, key, act });
+        let invocation = self.trace.begin(process, node, &key, act);
+        let open = Some(Open { invocation, process, line, key, act });
         if let Some(at) = self.free_slots.pop() {
             self.open[at as usize] = open;
             return at + 1;
@@ -188,13 +200,22 @@ impl Tracer {
         u32::try_from(self.open.len()).expect("fewer calls are under way than 2^32")
     }
 
-    /// Records the end of a call. 0 stands for a call that is not recorded.
-    pub(super) fn complete(&mut self, call: u32, outcome: &Result<Answer, Failure>) {
-        let Some(at) = call.checked_sub(1) else { return };
-        let Some(Open { process, line, key, act }) = self.open[at as usize].take() else { return };
+    /// Records the end of a call, and returns the call. 0 stands for a call that is not recorded.
+    pub(super) fn complete(&mut self, call: u32, outcome: &Result<Answer, Failure>) -> Option<Open> {
+        let at = call.checked_sub(1)?;
+        let open = self.open[at as usize].take()?;
         self.free_slots.push(at);
-        if self.trace.complete(process, &key, act, outcome) {
-            self.free_processes[line].push(process);
+        if self.trace.complete(open.process, &open.key, open.act, outcome) {
+            self.free_processes[open.line].push(open.process);
+        }
+        Some(open)
+    }
+
+    /// Records the answer to a call that has ended without one.
+    pub(super) fn complete_late(&self, open: &Open, node: &str, outcome: &Result<Answer, Failure>) {
+        let completion = self.trace.completion(open.process, &open.key, open.act, outcome);
+        if let Some(event) = open.invocation.and_then(|at| late::observation(node, at, completion)) {
+            self.trace.append(event);
         }
     }
 }

@@ -35,6 +35,8 @@ struct State {
     served: BTreeMap<Arc<str>, Served>,
     /// Number of answers to requests that had an answer.
     repeated: u64,
+    /// Number of late acknowledgements that are not in the history.
+    unjudged: u64,
     refuses_repeats: bool,
     /// Whether the clients are those of a benchmark, which keeps its own calls.
     is_benchmarked: bool,
@@ -63,8 +65,8 @@ enum Progress {
     Open(oneshot::Sender<Response>),
     /// Holds a hash of the answer without its own `msg_id`.
     Answered(u64),
-    /// The client no longer waits. An answer is not a fault of the node.
-    GivenUp,
+    /// The client no longer waits. An answer is not a fault of the node, and may still be judged.
+    GivenUp(oneshot::Sender<Response>),
     /// The node's process did not run.
     Refused,
 }
@@ -77,6 +79,10 @@ pub(crate) struct Sent {
 }
 
 impl State {
+    fn call(&mut self, id: u64) -> Option<&mut Call> {
+        self.calls.get_mut(usize::try_from(id).ok()?.checked_sub(1)?)
+    }
+
     /// Registers a request, and returns its id.
     fn begin(&mut self, client: u64, node: &str, progress: Progress) -> u64 {
         let known = self.served.get_key_value(node).map(|(node, _)| Arc::clone(node));
@@ -119,26 +125,25 @@ impl Calls {
 
     /// The client no longer waits for an answer.
     pub(crate) fn give_up(&self, id: u64) {
-        self.end(id, Progress::GivenUp);
+        if let Some(call) = self.lock().call(id) {
+            call.progress = match mem::replace(&mut call.progress, Progress::Refused) {
+                Progress::Open(sender) => Progress::GivenUp(sender),
+                ended @ (Progress::Answered(_) | Progress::GivenUp(_) | Progress::Refused) => ended,
+            };
+        }
     }
 
-    /// The request did not reach a process.
+    /// The request, which has just begun, did not reach a process.
     pub(crate) fn refuse(&self, id: u64) {
-        if let Some(Progress::Open(sender)) = self.end(id, Progress::Refused) {
+        let state = &mut *self.lock();
+        let Some(call) = state.call(id) else { return };
+        if let Progress::Open(sender) = mem::replace(&mut call.progress, Progress::Refused) {
             // A client that no longer waits needs no response.
             let _ = sender.send(Response::Refused);
         }
-    }
-
-    fn end(&self, id: u64, with: Progress) -> Option<Progress> {
-        let state = &mut *self.lock();
-        let call = usize::try_from(id).ok()?.checked_sub(1).and_then(|at| state.calls.get_mut(at))?;
-        if let (Progress::Refused, Some(served)) = (&with, state.served.get_mut(&call.node)) {
+        let node = Arc::clone(&call.node);
+        if let Some(served) = state.served.get_mut(&node) {
             served.open = served.open.saturating_sub(1);
-        }
-        match call.progress {
-            Progress::Open(_) => Some(mem::replace(&mut call.progress, with)),
-            Progress::Answered(_) | Progress::GivenUp | Progress::Refused => None,
         }
     }
 
@@ -169,10 +174,10 @@ impl Calls {
         if let Some(served) = state.served.get_mut(&call.node).filter(|_| call.client != HARNESS) {
             served.open = 0;
             served.answered += u64::from(matches!(before, Progress::Open(_)));
-            served.late += u64::from(matches!(before, Progress::GivenUp));
+            served.late += u64::from(matches!(before, Progress::GivenUp(_)));
         }
-        if let Progress::Open(sender) = before {
-            // The client may have given up at this moment.
+        if let Progress::Open(sender) | Progress::GivenUp(sender) = before {
+            // The answer to a request that is not recorded may have no receiver.
             let _ = sender.send(Response::Body(answer));
         }
         Ok(())
@@ -181,6 +186,15 @@ impl Calls {
     /// Returns the number of answers to requests that had an answer.
     pub(crate) fn repeated(&self) -> u64 {
         self.lock().repeated
+    }
+
+    pub(crate) fn count_unjudged(&self) {
+        self.lock().unjudged += 1;
+    }
+
+    /// Returns the number of late acknowledgements that are not in the history.
+    pub(crate) fn unjudged(&self) -> u64 {
+        self.lock().unjudged
     }
 
     /// Returns the number of requests to, and of answers from, a node.
@@ -248,9 +262,10 @@ mod tests {
         let other = r#"{"src":"n2","dest":"c3","body":{"type":"error","code":11,"in_reply_to":1}}"#;
         let other = calls.answer(&serde_json::from_str(other).unwrap());
         assert_eq!((other, calls.repeated()), (Err(ComplaintKind::AnsweredTwice), 2));
-        let late = calls.begin(3, "n1", &Body::new());
+        let mut late = calls.begin(3, "n1", &Body::new());
         calls.give_up(late.id);
         assert_eq!(answer(&calls, "c3", late.id), Ok(()), "late answers are no fault");
+        assert!(matches!(late.response.try_recv(), Ok(Response::Body(_))), "and can be judged");
         calls.refuse_repeats();
         assert_eq!(answer(&calls, "c3", 1), Err(ComplaintKind::AnsweredTwice));
     }

@@ -16,7 +16,7 @@ pub enum ComplaintKind {
     NoMessage,
     /// A line is longer than the harness reads.
     LongLine,
-    /// A message has another node as its source.
+    /// A message has a source that does not exist.
     WrongSource,
     /// A message has a destination that does not exist.
     UnknownDestination,
@@ -47,7 +47,7 @@ impl ComplaintKind {
                 "printed a line that is no message; standard output is for messages only"
             }
             ComplaintKind::LongLine => "printed a line that is too long to be a message",
-            ComplaintKind::WrongSource => "sent a message whose `src` is another node",
+            ComplaintKind::WrongSource => "sent a message whose `src` does not exist",
             ComplaintKind::UnknownDestination => "sent a message to a `dest` that does not exist",
             ComplaintKind::AnswersNothing => "sent a client a message that answers no request",
             ComplaintKind::AnsweredTwice => "gave a request a second answer",

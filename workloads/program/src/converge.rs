@@ -59,9 +59,9 @@ pub(crate) async fn converge(clients: &Clients<Requests>, limit: Duration, is_ma
 
 /// Sends reads to a node without recording them. Returns their results, or the kind of the first error.
 async fn read(clients: &Clients<Requests>, node: usize, reads: &[Request]) -> Result<Vec<Value>, String> {
-    let (process, mut results) = (clients.late_process(node), Vec::new());
+    let (mut process, mut results) = (clients.late_process(node), Vec::new());
     for read in reads {
-        match clients.load.ask(read, &process.client).await {
+        match clients.load.ask(read, &mut process.client).await {
             Completion::Ok(result, _) => results.push(result),
             Completion::Fail(error) | Completion::Info(error) => return Err(error.kind),
         }

@@ -3,12 +3,13 @@
 use crate::{
     Chosen, Mix, WorkloadName,
     calls::Response,
+    late::Overdue,
     message::parse,
     requests::{STREAM, judge},
     workload::{Request, Workload, failure_of},
 };
 use checker::history::{event::What, recorder::Recorder};
-use harness::Completion;
+use harness::{Completion, is_answer};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use std::{collections::BTreeMap, fmt, sync::Arc};
@@ -16,12 +17,21 @@ use std::{collections::BTreeMap, fmt, sync::Arc};
 /// The kinds of a model's requests, whose types are not known before the load.
 const OF_MODEL: [&str; 2] = ["write", "read"];
 
+/// The load goes to the nodes in turn, so if the store serves this many writes in a row, all nodes take writes.
+const FIRST_WRITES: u32 = 30;
+
 /// Draws requests, and learns from their answers.
 pub struct Generator {
     pub(crate) workload: Box<dyn Workload>,
     rng: ChaCha8Rng,
     names: Vec<&'static str>,
-    in_flight: BTreeMap<usize, Request>,
+    /// By client, with the `i` of the invocation if it is recorded.
+    in_flight: BTreeMap<usize, (Request, Option<u64>)>,
+    /// The recorded requests whose clients have given up, by `msg_id`.
+    overdue: BTreeMap<u64, Overdue>,
+    /// Number of writes that the store served before it turned one away, and whether it has done that.
+    first_writes: u32,
+    has_turned_away: bool,
     recorder: Option<Arc<Recorder>>,
     failure: Option<String>,
 }
@@ -45,7 +55,17 @@ impl Generator {
             names.push(chosen.create(seed, nodes).next(&mut rng.clone()).f);
         }
         let workload = chosen.create(seed, nodes);
-        Generator { workload, rng, names, in_flight: BTreeMap::new(), recorder: None, failure: None }
+        Generator {
+            workload,
+            rng,
+            names,
+            in_flight: BTreeMap::new(),
+            overdue: BTreeMap::new(),
+            first_writes: 0,
+            has_turned_away: false,
+            recorder: None,
+            failure: None,
+        }
     }
 
     /// Names of the kinds of requests.
@@ -72,19 +92,25 @@ impl Generator {
         fields.extend_from_slice(&body[1..body.len() - 1]);
         let kind = self.names.iter().position(|name| request.body["type"] == *name);
         let kind = if request.is_verbatim { usize::from(request.read_only) } else { kind.unwrap_or(0) };
-        self.append(|| {
+        let invocation = self.append(|| {
             let Request { f, key, value, .. } = request.clone();
             What::Invoke { p: client as u64, node: None, f: f.to_owned(), key, value: value.into() }
         });
-        self.in_flight.insert(client, request);
+        self.in_flight.insert(client, (request, invocation));
         kind
     }
 
     /// Takes the body of the answer to a client, or `None` if there is none. Returns whether the request succeeded.
     pub fn complete(&mut self, client: usize, body: Option<&[u8]>) -> bool {
-        let Some(request) = self.in_flight.remove(&client) else { return false };
-        let response = body.and_then(|body| parse(str::from_utf8(body).ok()?)).map(Response::Body);
-        let (mut completion, _) = judge(&request, response.as_ref());
+        let Some((request, _)) = self.in_flight.remove(&client) else { return false };
+        let mut completion = judge_text(&request, body);
+        if !request.read_only && !self.has_turned_away && !self.all_take_writes() {
+            match &completion {
+                Completion::Ok(..) => self.first_writes += 1,
+                Completion::Fail(error) if is_answer(&error.kind) => {}
+                Completion::Fail(_) | Completion::Info(_) => self.has_turned_away = true,
+            }
+        }
         if let Some(error) = failure_of(&request) {
             self.failure.get_or_insert_with(|| error.text.clone());
             completion = Completion::Fail(error);
@@ -98,6 +124,29 @@ impl Generator {
         is_ok
     }
 
+    /// Ends a client's request, which went to `node` with this `msg_id`, without an answer.
+    #[doc(hidden)]
+    pub fn give_up(&mut self, client: usize, node: &str, id: u64) {
+        if let Some((request, Some(invocation))) = self.in_flight.get(&client).cloned() {
+            self.overdue.insert(id, Overdue { request, node: node.to_owned(), invocation });
+        }
+        self.complete(client, None);
+    }
+
+    /// Takes the body of an answer whose client has given up.
+    #[doc(hidden)]
+    pub fn complete_late(&mut self, id: u64, body: Option<&[u8]>) {
+        let (Some(overdue), Some(recorder)) = (self.overdue.remove(&id), &self.recorder) else { return };
+        let completion = judge_text(&overdue.request, body);
+        if let Err(error) = overdue.record(completion, Some(&mut *self.workload), recorder) {
+            self.failure.get_or_insert_with(|| format!("the history cannot be written: {error}"));
+        }
+    }
+
+    pub(crate) fn all_take_writes(&self) -> bool {
+        self.first_writes >= FIRST_WRITES
+    }
+
     /// Draws a request that is not sent, and returns its kind. A model is not asked, since it may be the bottleneck.
     #[doc(hidden)]
     pub fn skip(&mut self, client: usize) -> usize {
@@ -109,9 +158,17 @@ impl Generator {
         kind
     }
 
-    fn append(&mut self, event: impl FnOnce() -> What) {
-        if let Some(Err(error)) = self.recorder.as_ref().map(|recorder| recorder.append(event())) {
+    /// Returns the `i` of the event, if it is recorded.
+    fn append(&mut self, event: impl FnOnce() -> What) -> Option<u64> {
+        let appended = self.recorder.as_ref()?.append(event());
+        if let Err(error) = &appended {
             self.failure.get_or_insert_with(|| format!("the history cannot be written: {error}"));
         }
+        appended.ok()
     }
+}
+
+fn judge_text(request: &Request, body: Option<&[u8]>) -> Completion {
+    let response = body.and_then(|body| parse(str::from_utf8(body).ok()?)).map(Response::Body);
+    judge(request, response.as_ref()).0
 }

@@ -32,6 +32,7 @@ mod generator;
 mod identity;
 mod input;
 mod journal;
+mod late;
 mod links;
 mod loan;
 mod message;

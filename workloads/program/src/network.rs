@@ -16,7 +16,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
 };
-use tokio::sync::Notify;
+use tokio::sync::{Notify, oneshot::Receiver};
 
 #[derive(Debug)]
 pub(crate) struct Network {
@@ -88,14 +88,10 @@ impl Network {
         self.lock().cost
     }
 
+    /// Counts an operation that has ended, with the messages so far.
     pub(crate) fn count_operation(&self) {
-        let cost = &mut self.lock().cost;
-        cost.operations += u64::from(!cost.is_final);
-    }
-
-    /// Later messages and operations do not count for the cost.
-    pub(crate) fn end_count(&self) {
-        self.lock().cost.is_final = true;
+        let router = &mut *self.lock();
+        router.cost = Cost { messages: router.server_messages, operations: router.cost.operations + 1 };
     }
 
     /// Sends a client's request, and waits for the answer; `None` after the time limit.
@@ -106,24 +102,32 @@ impl Network {
         request: &Body,
         limit: Duration,
     ) -> Option<Response> {
-        let sent = self.calls.begin(client, node, request);
+        self.ask_or_give_up(client, node, request, limit).await.ok()
+    }
+
+    /// The same, but after the time limit it returns the channel on which a late answer comes.
+    pub(crate) async fn ask_or_give_up(
+        &self,
+        client: u64,
+        node: &str,
+        request: &Body,
+        limit: Duration,
+    ) -> Result<Response, Receiver<Response>> {
+        let mut sent = self.calls.begin(client, node, request);
         if !self.lock().request([&format!("c{client}"), node], &sent.line, client == HARNESS) {
             self.calls.refuse(sent.id);
         }
-        match tokio::time::timeout(limit, sent.response).await {
-            Ok(Ok(response)) => {
-                if let (true, Response::Body(answer)) = (self.is_maelstrom, &response)
-                    && let Some(why) = schema::violation(answer)
-                {
-                    self.complaints.add(node, ComplaintKind::WrongAnswer, None, &why);
-                }
-                Some(response)
-            }
-            Ok(Err(_)) | Err(_) => {
-                self.calls.give_up(sent.id);
-                None
-            }
+        let Ok(response) = tokio::time::timeout(limit, &mut sent.response).await else {
+            self.calls.give_up(sent.id);
+            return Err(sent.response);
+        };
+        let response = response.expect("a call keeps its sender until it has a response");
+        if let (true, Response::Body(answer)) = (self.is_maelstrom, &response)
+            && let Some(why) = schema::violation(answer)
+        {
+            self.complaints.add(node, ComplaintKind::WrongAnswer, None, &why);
         }
+        Ok(response)
     }
 
     /// Takes one line from a node's standard output.
@@ -135,8 +139,9 @@ impl Network {
         if !message.body.get().starts_with('{') {
             return complain(ComplaintKind::NoMessage);
         }
-        // A node may pass on a client's request, so that another node answers it.
-        if message.src != node && !is_client(&message.src) {
+        // A node may pass on a client's request, and another node may answer it in the name of the first, as in Maelstrom.
+        if message.src != node && !is_client(&message.src) && !self.lock().inputs.contains_key(&*message.src)
+        {
             return complain(ComplaintKind::WrongSource);
         }
         if is_client(&message.dest) {

@@ -6,21 +6,21 @@ use crate::{
     connections::Connections,
     converge::{SETTLE_LIMIT, converge},
     drain::{close, drain},
-    error_code::{KEY_DOES_NOT_EXIST, NOT_SUPPORTED, is_definite, name},
+    error_code::{KEY_DOES_NOT_EXIST, NOT_SUPPORTED, PRECONDITION_FAILED, is_definite, name},
+    late::{LateAnswers, Overdue},
     message::Body,
+    network::Network,
     support::Support,
     workload::{Request, Workload, abridge, failure_of},
 };
 use checker::history::event::{OpError, ProcessId};
-use harness::{Clients, Completion, Invocation, Load, is_answer};
+use harness::{Clients, Completion, Invocation, Load, Settings, is_answer};
+use parking_lot::{Mutex, MutexGuard};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
-use std::{
-    io,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{io, sync::Arc, time::Duration};
+use tokio::sync::oneshot::Receiver;
 
 /// Kind of the error of a request without an answer.
 const DEADLINE: &str = "deadline";
@@ -37,24 +37,36 @@ const SOON: u64 = 200;
 pub(crate) const STREAM: u64 = 102;
 
 pub(crate) struct Requests {
-    connections: Arc<Connections>,
-    state: Mutex<State>,
+    shared: Arc<Shared>,
+    late: LateAnswers,
 }
 
-struct State {
-    workload: Box<dyn Workload>,
+/// The part that late answers need too.
+pub(crate) struct Shared {
+    pub(crate) connections: Arc<Connections>,
+    pub(crate) state: Mutex<State>,
+}
+
+pub(crate) struct State {
+    pub(crate) workload: Box<dyn Workload>,
     support: Support,
     rng: ChaCha8Rng,
     /// Number of requests of the load.
     drawn: u64,
     /// The number up to which old keys are read more often.
     wary_until: u64,
+    /// Whether the drain or the final reads have begun.
+    pub(crate) is_closing: bool,
 }
 
 pub(crate) struct Client {
     node: usize,
     process: ProcessId,
     deadline: Duration,
+    /// The completion of its last request in full length, until the history has it.
+    completion: Option<Completion>,
+    /// The channel of the answer, if its last request timed out.
+    overdue: Option<Receiver<Response>>,
 }
 
 impl Requests {
@@ -63,14 +75,21 @@ impl Requests {
         workload: Box<dyn Workload>,
         support: Support,
         seed: u64,
+        settings: &Settings,
     ) -> Requests {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(STREAM);
-        Requests { connections, state: Mutex::new(State { workload, support, rng, drawn: 0, wary_until: 0 }) }
+        let state = State { workload, support, rng, drawn: 0, wary_until: 0, is_closing: false };
+        let shared = Arc::new(Shared { connections, state: Mutex::new(state) });
+        Requests { late: LateAnswers::new(Arc::clone(&shared), Arc::clone(&settings.recorder)), shared }
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.shared.state.lock()
+    }
+
+    fn network(&self) -> &Network {
+        &self.shared.connections.network
     }
 
     pub(crate) fn with_workload<T>(&self, look: impl FnOnce(&dyn Workload) -> T) -> T {
@@ -78,23 +97,25 @@ impl Requests {
     }
 
     /// Sends a request, and the further ones that a long read needs. The workload does not learn of it.
-    pub(crate) async fn ask(&self, request: &Request, client: &Client) -> Completion {
+    pub(crate) async fn ask(&self, request: &Request, client: &mut Client) -> Completion {
         if let Some(error) = failure_of(request) {
             return Completion::Fail(error);
         }
-        let (network, node) = (&self.connections.network, &self.connections.ids[client.node]);
+        let (network, node) = (self.network(), &self.shared.connections.ids[client.node]);
         let (mut request, mut all) = (request.clone(), Vec::new());
         for _ in 0..PARTS_MAX {
-            let response =
-                network.ask(HARNESS + 1 + client.process, node, &request.body, client.deadline).await;
-            let (outcome, complaint) = judge(&request, response.as_ref());
-            let Some(Response::Body(answer)) = response else { return outcome };
+            let asked =
+                network.ask_or_give_up(HARNESS + 1 + client.process, node, &request.body, client.deadline);
+            let response = match asked.await {
+                Ok(response) => response,
+                Err(overdue) => {
+                    client.overdue = all.is_empty().then_some(overdue);
+                    return judge(&request, None).0;
+                }
+            };
+            let outcome = judge_and_complain(network, node, &request, &response);
+            let Response::Body(answer) = response else { return outcome };
             let next = (request.more)(&request, &answer);
-            if let Some(kind) = complaint {
-                let asked = request.body.get("type").and_then(Value::as_str).unwrap_or_default();
-                let text = format!("`{asked}` was answered by {}", Value::from(answer));
-                network.complaints.add(node, kind, None, &text);
-            }
             match (outcome, next) {
                 (Completion::Ok(Value::Array(part), _), Some(next)) => {
                     all.extend(part);
@@ -124,7 +145,7 @@ impl Load for Requests {
     const FINAL_READS_AT_ONCE: usize = 64;
 
     fn open(&self, node: usize, process: ProcessId, deadline: Duration) -> Client {
-        Client { node, process, deadline }
+        Client { node, process, deadline, completion: None, overdue: None }
     }
 
     fn next(&self) -> Request {
@@ -142,17 +163,35 @@ impl Load for Requests {
     }
 
     async fn execute(&self, request: &Request, client: &mut Client) -> Completion {
-        self.connections.network.count_operation();
         let mut completion = self.ask(request, client).await;
-        let state = &mut *self.lock();
-        state.workload.learn(request, &completion);
-        state.support.observe(client.node, request, &completion);
-        match &mut completion {
-            Completion::Ok(result, _) => abridge(result),
-            Completion::Fail(error) if is_answer(&error.kind) => {}
-            Completion::Fail(_) | Completion::Info(_) => state.wary_until = state.drawn + SOON,
+        client.completion = Some(completion.clone());
+        if let Completion::Ok(result, _) = &mut completion {
+            abridge(result);
         }
         completion
+    }
+
+    /// The workload learns only now. Otherwise a request that depends on this one could precede its completion in the history.
+    fn on_recorded(&self, request: &Request, client: &mut Client, invocation: u64) {
+        self.network().count_operation();
+        if let Some(completion) = client.completion.take() {
+            let state = &mut *self.lock();
+            state.workload.learn(request, &completion);
+            state.support.observe(client.node, request, &completion);
+            match completion {
+                Completion::Ok(..) => {}
+                Completion::Fail(error) if is_answer(&error.kind) => {}
+                Completion::Fail(_) | Completion::Info(_) => state.wary_until = state.drawn + SOON,
+            }
+        }
+        if let Some(response) = client.overdue.take() {
+            let node = self.shared.connections.ids[client.node].clone();
+            self.late.expect(Overdue { request: request.clone(), node, invocation }, response);
+        }
+    }
+
+    fn is_write(request: &Request) -> bool {
+        !request.read_only
     }
 
     fn is_turned_away(_: &Client, completion: &Completion) -> bool {
@@ -160,9 +199,14 @@ impl Load for Requests {
     }
 
     async fn conclude(clients: &Clients<Requests>, limit: Duration) -> io::Result<Option<String>> {
-        let (drawn, limit) = (clients.load.lock().drawn, limit.max(SETTLE_LIMIT));
+        let Clients { load, settings, .. } = clients;
+        settings.stop.run_until_cancelled(load.late.wait(settings.late_limit)).await;
+        load.lock().is_closing = true;
+        // The writes after healing are not drawn.
+        let drawn = load.lock().drawn + settings.nodes.len() as u64;
+        let limit = limit.max(SETTLE_LIMIT);
         let undrained = close(clients, limit).await?.or(drain(clients, drawn, limit).await?);
-        converge(clients, limit, clients.load.connections.network.is_maelstrom).await;
+        converge(clients, limit, load.network().is_maelstrom).await;
         Ok(undrained.map(str::to_owned))
     }
 
@@ -170,14 +214,34 @@ impl Load for Requests {
         self.lock().workload.final_reads()
     }
 
-    fn is_absence(request: &Request, error: &OpError) -> bool {
-        request.is_verbatim && error.kind == name(KEY_DOES_NOT_EXIST)
+    fn renew(&self, read: &Request) -> Request {
+        self.lock().workload.renew(read)
+    }
+
+    fn answers_read(request: &Request, error: &OpError) -> bool {
+        let is_absent = request.is_verbatim && error.kind == name(KEY_DOES_NOT_EXIST);
+        is_absent || !request.read_only && error.kind == name(PRECONDITION_FAILED)
     }
 
     fn last_write(&self) -> Option<Request> {
-        self.connections.network.end_count();
         Some(self.lock().workload.last_write())
     }
+}
+
+/// Decides what a response proves, and complains if the node is to blame.
+pub(crate) fn judge_and_complain(
+    network: &Network,
+    node: &str,
+    request: &Request,
+    response: &Response,
+) -> Completion {
+    let (completion, complaint) = judge(request, Some(response));
+    if let (Some(kind), Response::Body(answer)) = (complaint, response) {
+        let asked = request.body.get("type").and_then(Value::as_str).unwrap_or_default();
+        let text = format!("`{asked}` was answered by {}", Value::from(answer.clone()));
+        network.complaints.add(node, kind, None, &text);
+    }
+    completion
 }
 
 /// Decides what a response proves, and whether the node is to blame.

@@ -51,17 +51,17 @@ pub(crate) struct Router {
     /// Number of messages that were delayed, and that were delivered.
     delays: u64,
     deliveries: u64,
+    /// Number of messages between servers, which are nodes and services.
+    pub(crate) server_messages: u64,
     pub(crate) cost: Cost,
     pub(crate) journal: Option<Journal>,
 }
 
-/// The messages between servers, which are nodes and services, and the operations that caused them.
+/// The recorded operations, and the messages between servers until the last one ended.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Cost {
     pub(crate) messages: u64,
     pub(crate) operations: u64,
-    /// Whether the last recorded operation has ended.
-    pub(crate) is_final: bool,
 }
 
 /// A message between servers that is on its way. The order is that of arrival.
@@ -91,6 +91,7 @@ impl Router {
             sent: 0,
             delays: 0,
             deliveries: 0,
+            server_messages: 0,
             cost: Cost::default(),
             journal: None,
         }
@@ -313,7 +314,7 @@ impl Router {
 
     fn count(&mut self, line: &[u8]) {
         self.log_sent(line);
-        self.cost.messages += u64::from(!self.cost.is_final);
+        self.server_messages += 1;
     }
 
     fn note(&mut self, ends: [&str; 2], line: &[u8], sent: Option<Instant>, fate: Fate) {

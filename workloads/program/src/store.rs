@@ -49,6 +49,8 @@ const OPEN_MAX: u64 = 3;
 /// Numbers of keys and of client processes that are reserved for each workload. All keys fit a signed integer of 32 bits.
 const KEYS_EACH: u64 = 100_000_000;
 const PROCESSES_EACH: u64 = 1_000_000;
+/// The first of the keys that neither a workload nor a benchmark reaches.
+const LAST_KEYS: u64 = 20 * KEYS_EACH;
 
 /// A store with the clients' way to it. [`Store::start`] starts it, and [`Store::end`] must follow in any case.
 pub struct Store {
@@ -116,6 +118,9 @@ pub struct Remarks {
     /// Number of requests of clients, and of those that were answered after their deadline.
     pub requests: u64,
     pub late_answers: u64,
+    /// Number of late acknowledgements of writes that are not in the history.
+    #[doc(hidden)]
+    pub unjudged_answers: u64,
     #[doc(hidden)]
     pub assertion_files: Vec<AssertionFile>,
 }
@@ -324,8 +329,23 @@ impl Store {
 
     /// The clients that do the final reads after the load of a benchmark.
     #[doc(hidden)]
-    pub fn job_after(&self, generator: &mut Generator, settings: Settings) -> Arc<dyn Job> {
+    pub fn job_after(&self, generator: &mut Generator, mut settings: Settings) -> Arc<dyn Job> {
+        settings.first_process = PROCESSES_EACH;
+        settings.all_take_writes = generator.all_take_writes();
         self.job_of(0, std::mem::replace(&mut generator.workload, self.new_workload(0)), settings)
+    }
+
+    /// The clients that prove the recovery after a benchmark that has sent its own requests of `lin-kv`. Their keys and
+    /// processes lie beyond the benchmark's.
+    #[doc(hidden)]
+    pub fn job_beyond(&self, mut settings: Settings) -> Arc<dyn Job> {
+        settings.first_process = u64::from(u32::MAX);
+        // The benchmark has written its initial keys through every node.
+        settings.all_take_writes = true;
+        let mut chosen = Chosen::new(WorkloadName::LinKv, Mix::default());
+        chosen.mix.first_key = LAST_KEYS;
+        chosen.levels.clone_from(&self.workloads[0].levels);
+        self.job_of(0, chosen.create(self.seed, &self.connections.ids), settings)
     }
 
     fn new_workload(&self, at: usize) -> Box<dyn Workload> {
@@ -335,7 +355,7 @@ impl Store {
     fn job_of(&self, at: usize, workload: Box<dyn Workload>, settings: Settings) -> Arc<dyn Job> {
         let write = self.new_workload(at).last_write();
         let support = Support::new(write, self.connections.ids.len(), settings.stop.clone());
-        let requests = Requests::new(Arc::clone(&self.connections), workload, support, self.seed);
+        let requests = Requests::new(Arc::clone(&self.connections), workload, support, self.seed, &settings);
         Arc::new(Clients::new(requests, settings))
     }
 
@@ -414,6 +434,7 @@ impl Store {
         }
         (remarks.messages, remarks.repeated_answers) = (network.sent(), network.calls.repeated());
         (remarks.operations, remarks.server_messages) = (network.cost().operations, network.cost().messages);
+        remarks.unjudged_answers = network.calls.unjudged();
         remarks.complaints = network.complaints.take();
         let of_adapter =
             |complaint: &&mut Complaint| self.adapters.iter().any(|one| one.node.name == complaint.node);

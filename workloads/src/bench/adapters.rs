@@ -123,6 +123,14 @@ impl load::Requests for SharedRequests {
     fn complete(&mut self, client: usize, body: Option<&[u8]>) -> bool {
         self.lock().complete(client, body)
     }
+
+    fn give_up(&mut self, client: usize, node: &str, id: u64) {
+        self.lock().give_up(client, node, id);
+    }
+
+    fn complete_late(&mut self, id: u64, body: Option<&[u8]>) {
+        self.lock().complete_late(id, body);
+    }
 }
 
 fn kind(index: usize) -> u8 {

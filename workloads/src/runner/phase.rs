@@ -20,6 +20,9 @@ use std::{
     time::{Duration, Instant},
 };
 
+/// Time after a deadline for which the final reads wait for the answer.
+const LATE_LIMIT: Duration = Duration::from_secs(5);
+
 pub(super) struct Phases<'a> {
     pub spec: &'a RunSpec,
     pub store: &'a dyn Running,
@@ -82,6 +85,8 @@ impl Phases<'_> {
             (settings.rate_per_s, settings.processes) =
                 (rate.per_s(), spec.concurrency.max(workload.processes_min));
             (settings.deadline, settings.impatient) = (spec.deadline, spec.impatient);
+            // A search gains more from another round.
+            settings.late_limit = if spec.rough.is_some() { Duration::ZERO } else { LATE_LIMIT };
             jobs.push(store.job(workload, &base, settings));
             parts.push(Part {
                 name: workload.name,

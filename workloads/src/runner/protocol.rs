@@ -310,7 +310,9 @@ impl Running for RunningProtocol {
                 types.unwrap_or_default(),
             ));
         }
-        let Remarks { requests, late_answers, messages, repeated_answers, troubles, .. } = remarks;
+        let Remarks {
+            requests, late_answers, unjudged_answers, messages, repeated_answers, troubles, ..
+        } = remarks;
         if late_answers * 2 > requests {
             let deadline = duration::format(self.spec.deadline);
             let sentence =
@@ -319,6 +321,12 @@ impl Running for RunningProtocol {
                 true => collected.doubts.push(Doubt::new(DoubtKind::HardlyServed, sentence)),
                 false => collected.notes.push(sentence),
             }
+        }
+        if unjudged_answers > 0 {
+            collected.notes.push(format!(
+                "{unjudged_answers} writes count as timed out although they were acknowledged later: the final reads had \
+                 begun, or the model has a `judge` and does not set `learns_late`"
+            ));
         }
         collected.notes.extend(troubles);
         collected

@@ -2,8 +2,8 @@
 //!
 //! 1. Every planned fault was observed to take effect under load, and so was its end. Each family touched the store.
 //! 2. Every node served requests before and after the faults, and the store served enough of the load.
-//! 3. After healing a write succeeded, and every node read back everything that was written.
-//! 4. Every answer followed the protocol, and every check of every history passed.
+//! 3. After healing a write succeeded, and every node read back everything that was written, that write too.
+//! 4. Every answer followed the protocol, late ones too, and every check of every history passed.
 //! 5. No node ended by itself.
 //!
 //! In a rough run, one fault with effect is enough for the first, and a small share of the load for the second.
@@ -52,19 +52,19 @@ pub(super) fn judge_all(
             };
             match History::load(&spec.out.join(&part.history)) {
                 Ok(history) => {
-                    report::measure(&history, &mut workload);
+                    let seen = history.as_clients_saw_it();
+                    report::measure(&seen, &mut workload);
                     // Long operations are limited by the number of processes, so due operations that could not start
                     // are no outage.
-                    service
-                        .add(&history, if part.lasts { sent.map_or(0, per_s) } else { workload.rate_per_s });
+                    service.add(&seen, if part.lasts { sent.map_or(0, per_s) } else { workload.rate_per_s });
                     not_begun += if part.lasts { 0 } else { workload.not_begun };
                     if at == 0 {
                         faults = report::faults(&history, number);
 
-                        effect::add_reach(&mut faults, &outcome.faults, &history, &collected.nodes);
+                        effect::add_reach(&mut faults, &outcome.faults, &seen, &collected.nodes);
                     }
                     if !stopped {
-                        causes.examine(history.operations(), &faults, spec.deadline);
+                        causes.examine(seen.operations(), &faults, spec.deadline);
                     }
                     if !stopped
                         && judge_history(&history, store, spec, &collected, cancel, &mut workload, results)

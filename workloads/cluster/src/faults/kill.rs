@@ -28,10 +28,8 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-/// Follows the name of a node in the error of a fault, if the node's process ended when it was started again...
+/// Follows the name of a node in the error of a fault, if the node's process ended when it was started again.
 pub(super) const ENDED_AT_START: &str = "ended after its start";
-/// ...and if it ran without answering.
-pub(super) const SILENT_AT_START: &str = "does not answer after its start";
 
 /// Time limit until the port of an ended process refuses connections. This takes one packet in each direction, on a
 /// busy machine.
@@ -178,6 +176,7 @@ pub(super) async fn revive(
 ) -> Result<Value, FaultError> {
     let start = Instant::now();
     let pid = testbed.start_node(node).await?;
+    testbed.expect_answer(node);
     let beside = BESIDE_TIMEOUTS[usize::from(testbed.database().admin().is_none())];
     loop {
         let answer = testbed.answers(node).await;
@@ -189,7 +188,7 @@ pub(super) async fn revive(
             }
             Err(said) if start.elapsed() > testbed.database().limits().start => {
                 return Err(FaultError::NotUndone(format!(
-                    "{node} {SILENT_AT_START} {after_ms} ms ago: {said}"
+                    "{node} does not answer after its start {after_ms} ms ago: {said}"
                 )));
             }
             Err(_) => sleep(Duration::from_millis(20)).await,

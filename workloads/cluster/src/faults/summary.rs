@@ -1,9 +1,6 @@
 //! The results of a plan.
 
-use super::{
-    Family, Planned, Reach,
-    kill::{ENDED_AT_START, SILENT_AT_START},
-};
+use super::{Family, Planned, Reach, kill::ENDED_AT_START};
 use crate::Crash;
 use serde::Serialize;
 use std::{collections::BTreeMap, time::Duration};
@@ -46,17 +43,7 @@ impl FaultRecord {
     /// Whether this node's process ended when the fault started it again.
     #[doc(hidden)]
     pub fn ended_at_start(&self, node: &str) -> bool {
-        self.reports(node, ENDED_AT_START)
-    }
-
-    /// Whether this node did not answer in time when the fault started it again.
-    #[doc(hidden)]
-    pub fn was_silent_at_start(&self, node: &str) -> bool {
-        self.reports(node, SILENT_AT_START)
-    }
-
-    fn reports(&self, node: &str, words: &str) -> bool {
-        matches!(&self.result, Result::Failed { error } if error.contains(&format!(" {node} {words}")))
+        matches!(&self.result, Result::Failed { error } if error.contains(&format!(" {node} {ENDED_AT_START}")))
     }
 }
 

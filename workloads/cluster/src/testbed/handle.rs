@@ -60,6 +60,8 @@ pub struct Testbed {
     pub(super) uptimes: StdMutex<BTreeMap<NodeIndex, Duration>>,
     cuts: Mutex<Cuts>,
     excused: StdMutex<Vec<(NodeIndex, Range<u64>)>>,
+    /// The nodes that a fault has restarted, and that have not answered since.
+    unheard: StdMutex<BTreeSet<NodeIndex>>,
     pub(super) storages: Vec<Arc<Storage>>,
 }
 
@@ -68,7 +70,7 @@ impl Testbed {
     pub fn new(layout: Layout, database: Arc<dyn Database>) -> Testbed {
         let Layout { hosts, nodes, servers, members, clocks } = layout;
         let servers = servers.into_iter().map(Mutex::new).collect();
-        let (uptimes, cuts, excused) = Default::default();
+        let (uptimes, cuts, excused, unheard) = Default::default();
         let storages = nodes.iter().map(Storage::of).collect();
         Testbed {
             nodes,
@@ -80,6 +82,7 @@ impl Testbed {
             uptimes,
             cuts,
             excused,
+            unheard,
             storages,
         }
     }
@@ -227,8 +230,22 @@ impl Testbed {
         self.hosts.remove().await
     }
 
-    pub(crate) async fn answers(&self, index: NodeIndex) -> Result<(), String> {
-        self.database.answers(self.node(index)).await
+    #[doc(hidden)]
+    pub async fn answers(&self, index: NodeIndex) -> Result<(), String> {
+        self.database.answers(self.node(index)).await?;
+        lock(&self.unheard).remove(&index);
+        Ok(())
+    }
+
+    /// Notes that a fault has restarted a node, which owes an answer from now on.
+    pub(crate) fn expect_answer(&self, index: NodeIndex) {
+        lock(&self.unheard).insert(index);
+    }
+
+    /// The nodes that have not answered since a fault restarted them.
+    #[doc(hidden)]
+    pub fn unheard(&self) -> BTreeSet<NodeIndex> {
+        lock(&self.unheard).clone()
     }
 
     pub(crate) async fn delete(&self, index: NodeIndex) -> Result<serde_json::Value, ClusterError> {

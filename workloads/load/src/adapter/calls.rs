@@ -9,6 +9,8 @@ pub(super) struct Call {
     /// The node that got the request. Another one may answer.
     pub node: usize,
     pub client: usize,
+    /// The `msg_id`, once the call has begun.
+    pub id: u64,
 }
 
 /// Holds the calls from the oldest in-flight one on, so the deadline bounds its size.
@@ -40,8 +42,9 @@ impl Calls {
 
     /// Registers a call, and returns its `msg_id`.
     pub(super) fn begin(&mut self, call: Call) -> u64 {
-        self.window.push_back(Some(call));
-        self.passed + self.window.len() as u64
+        let id = self.passed + self.window.len() as u64 + 1;
+        self.window.push_back(Some(Call { id, ..call }));
+        id
     }
 
     /// Removes the call that an answer belongs to; `None` if the call has ended before.

@@ -7,10 +7,11 @@ use super::message::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, Reply, push_number
 use super::nodes::{Nodes, Pipes, Requests};
 use crate::http2::{Answer, Failure};
 use crate::source::Token;
-use crate::trace::{Act, Tracer, complete};
+use crate::trace::{Act, Open, Tracer, complete};
 use crate::transport::{Ledger, RunMax, Transport};
 use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::time::TimeSpec;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -54,6 +55,8 @@ pub(super) struct Lines<'a> {
     generator: Generator<'a>,
     ongoing: &'a mut Ongoing,
     tracer: Option<Tracer>,
+    /// The traced calls that ended without an answer, by `msg_id`.
+    overdue: BTreeMap<u64, (Call, Open)>,
     next_look_ns: u64,
 }
 
@@ -89,7 +92,7 @@ impl Transport for Lines<'_> {
             Generator::LinKv(lin_kv) => lin_kv.draw(due_ns, now),
             Generator::Own(_) => (Token::first(0, 0, due_ns, now), Request::Read),
         };
-        self.send(Call { token, node, client }, request);
+        self.send(Call { token, node, client, id: 0 }, request);
         true
     }
 
@@ -142,7 +145,7 @@ impl<'a> Lines<'a> {
         tracer: Option<Tracer>,
     ) -> Lines<'a> {
         let links = nodes.names().into_iter().map(|name| Link { name, ..Link::default() }).collect();
-        Lines { nodes, links, generator, ongoing, tracer, next_look_ns: 0 }
+        Lines { nodes, links, generator, ongoing, tracer, overdue: BTreeMap::new(), next_look_ns: 0 }
     }
 
     /// Opens the pipes of new processes, and samples the unread requests.
@@ -229,7 +232,7 @@ impl<'a> Lines<'a> {
         let Some(client) = reply.client() else { return false };
         match reply.body.id().ok_or(Stray).and_then(|id| self.ongoing.calls.answer(id, client)) {
             Ok(Some(call)) => self.answer(ledger, &call, line, &reply, now),
-            Ok(None) => {}
+            Ok(None) => self.answer_late(line, &reply),
             Err(Stray) => {
                 let first = || (0, format!("{}: {}", self.links[node].name, quote(line)));
                 self.ongoing.strays.get_or_insert_with(first).0 += 1;
@@ -273,6 +276,20 @@ impl<'a> Lines<'a> {
         }
     }
 
+    /// The figures count the call as failed, but a history judges its answer.
+    fn answer_late(&mut self, line: &[u8], reply: &Reply<'_>) {
+        let Some(id) = reply.body.id() else { return };
+        match &mut self.generator {
+            Generator::Own(requests) => requests.complete_late(id, Reply::raw_body(line)),
+            Generator::LinKv(lin_kv) => {
+                if let Some(((call, open), tracer)) = self.overdue.remove(&id).zip(self.tracer.as_ref()) {
+                    let (outcome, _) = lin_kv.answer(&call.token, &reply.body);
+                    tracer.complete_late(&open, &self.links[call.node].name, &outcome);
+                }
+            }
+        }
+    }
+
     /// Ends a call without an answer.
     fn fail(&mut self, ledger: &mut Ledger, call: &Call, now: u64, failure: Failure) {
         self.forget(call, failure);
@@ -281,9 +298,13 @@ impl<'a> Lines<'a> {
 
     fn forget(&mut self, call: &Call, failure: Failure) {
         if let Generator::Own(requests) = &mut self.generator {
-            requests.complete(call.client, None);
+            requests.give_up(call.client, &self.links[call.node].name, call.id);
         }
-        complete(&mut self.tracer, &call.token, &Err(failure));
+        if let Some(open) =
+            self.tracer.as_mut().and_then(|tracer| tracer.complete(call.token.trace, &Err(failure)))
+        {
+            self.overdue.insert(call.id, (*call, open));
+        }
         self.links[call.node].in_flight -= 1;
         self.ongoing.calls.release(call.client);
     }

@@ -57,4 +57,14 @@ pub trait Requests: Send {
 
     /// Takes the body of the answer, or `None` if there is none. Returns false if the answer does not fit the request.
     fn complete(&mut self, client: usize, body: Option<&[u8]>) -> bool;
+
+    /// Ends a client's request, which went to `node` with this `msg_id`, without an answer.
+    #[doc(hidden)]
+    fn give_up(&mut self, client: usize, _node: &str, _id: u64) {
+        self.complete(client, None);
+    }
+
+    /// Takes the body of an answer to a request that has ended.
+    #[doc(hidden)]
+    fn complete_late(&mut self, _id: u64, _body: Option<&[u8]>) {}
 }

@@ -1,5 +1,6 @@
 //! The process of a model. Reads and writes its pipes on the caller's thread, with limits on time and size.
 
+use crate::wide;
 use checker::{
     Cancel,
     user_model::{Channel, Failure},
@@ -103,7 +104,7 @@ impl Process {
 impl Channel for Process {
     fn exchange(&mut self, line: &str, limit: Duration) -> Result<String, Failure> {
         let begun = Instant::now();
-        let line = [line.as_bytes(), b"\n"].concat();
+        let line = (wide::unwrap(line.to_owned()) + "\n").into_bytes();
         let mut unsent = &line[..];
         let mut status: Option<ExitStatus> = None;
         loop {
@@ -118,7 +119,8 @@ impl Channel for Process {
             let has_more = self.receive(!unsent.is_empty(), LOOK_MS);
             // Further lines are a part of the answer, which is then no JSON.
             if self.answer[searched..].contains(&b'\n') {
-                return Ok(String::from_utf8_lossy(&std::mem::take(&mut self.answer)).trim_end().to_owned());
+                let answer = std::mem::take(&mut self.answer);
+                return Ok(wide::wrap(String::from_utf8_lossy(&answer).trim_end()).into_owned());
             }
             if self.answer.len() > ANSWER_BYTES_MAX {
                 return Err(

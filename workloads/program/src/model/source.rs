@@ -22,12 +22,19 @@ pub struct Model {
     text: String,
     /// Its working directory.
     folder: PathBuf,
-    /// Whether it judges, and whether it generates.
-    abilities: Arc<OnceLock<Result<(bool, bool), Failure>>>,
+    abilities: Arc<OnceLock<Result<Abilities, Failure>>>,
     /// `None` if only this model can judge the workload.
     usual: Option<UsualChecks>,
     /// Whether the usual checks run too.
     keeps_checks: bool,
+}
+
+/// The messages that a model answers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Abilities {
+    step: bool,
+    judge: bool,
+    generate: bool,
 }
 
 /// The checks that a workload would have without the model.
@@ -123,17 +130,26 @@ impl Model {
     /// Fails unless the model starts, and has a guarantee.
     pub fn must_judge(&self) -> Result<(), Failure> {
         let lack = || Failure(format!("{} has neither `step` nor `judge`; define one of them", self.text));
-        self.abilities()?.0.then_some(()).ok_or_else(lack)
+        let Abilities { step, judge, .. } = self.abilities()?;
+        (step || judge).then_some(()).ok_or_else(lack)
     }
 
     pub fn generates(&self) -> Result<bool, Failure> {
-        Ok(self.abilities()?.1)
+        Ok(self.abilities()?.generate)
     }
 
-    fn abilities(&self) -> Result<(bool, bool), Failure> {
+    pub(crate) fn judges_whole_history(&self) -> bool {
+        self.abilities().is_ok_and(|abilities| abilities.judge)
+    }
+
+    fn abilities(&self) -> Result<Abilities, Failure> {
         let ask = || {
             let session = self.connect(&Options::default())?;
-            Ok((session.can("step") || session.can("judge"), session.can("generate")))
+            Ok(Abilities {
+                step: session.can("step"),
+                judge: session.can("judge"),
+                generate: session.can("generate"),
+            })
         };
         self.abilities.get_or_init(ask).clone()
     }

@@ -2,7 +2,12 @@
 //! the requests name, so the store needs no preparation.
 
 use super::{Definition, Request, Workload};
-use crate::message::Body;
+use crate::{
+    error_code::{PRECONDITION_FAILED, name},
+    message::Body,
+};
+use checker::history::event::OpError;
+use harness::Completion;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Map, Value, json};
 use workload::generator::Source;
@@ -17,7 +22,7 @@ pub(super) const BANK: Definition = Definition {
     create: |mix| {
         let source = Source::new(mix.shape(BANK.weights));
         let changes = vec![(0, 0); source.shape.accounts()];
-        Box::new(Bank { first: mix.first_key as usize, source, changes })
+        Box::new(Bank { first: mix.first_key as usize, source, changes, payer: 0 })
     },
 };
 
@@ -29,6 +34,8 @@ struct Bank {
     source: Source,
     /// For each account, the least and the greatest possible sum of its transfers.
     changes: Vec<(i64, i64)>,
+    /// The account from which the next write after healing takes.
+    payer: usize,
 }
 
 impl Bank {
@@ -36,13 +43,14 @@ impl Bank {
         TRANSFERS_COVERED * self.source.shape.amount
     }
 
-    fn count(&mut self, request: &Request, is_certain: bool) {
+    /// `bounds` gives the least and the greatest effect of an amount on its account.
+    fn count(&mut self, request: &Request, bounds: fn(i64) -> (i64, i64)) {
         let Some(amount) = request.value["amount"].as_i64() else { return };
         for (side, amount) in [("from", -amount), ("to", amount)] {
             let account = request.value[side].as_u64().expect("an account") as usize;
             let (least, most) = &mut self.changes[account - self.first];
-            *least += if is_certain { amount } else { amount.min(0) };
-            *most += if is_certain { amount } else { amount.max(0) };
+            *least += bounds(amount).0;
+            *most += bounds(amount).1;
         }
     }
 
@@ -67,19 +75,30 @@ impl Workload for Bank {
         }
     }
 
+    /// All these transfers go the same way, so that they do not cancel each other in the final reads.
     fn last_write(&mut self) -> Request {
-        // The accounts of the load may be empty.
-        let from = self.changes.len();
-        self.changes.extend([(0, 0); 2]);
-        self.transfer(from, from + 1, 1)
+        self.transfer(self.payer, (self.payer + 1) % self.changes.len(), 1)
+    }
+
+    /// The request already counts as possible.
+    fn learn_late(&mut self, request: &Request, completion: &Completion) -> bool {
+        self.count(request, |amount| (-amount.min(0), -amount.max(0)));
+        self.learn(request, completion);
+        true
+    }
+
+    fn on_fail(&mut self, request: &Request, error: &OpError) {
+        if error.kind == name(PRECONDITION_FAILED) && request.value["from"] == self.first + self.payer {
+            self.payer = (self.payer + 1) % self.changes.len();
+        }
     }
 
     fn on_ok(&mut self, request: &Request, _result: &Value) {
-        self.count(request, true);
+        self.count(request, |amount| (amount, amount));
     }
 
     fn on_info(&mut self, request: &Request) {
-        self.count(request, false);
+        self.count(request, |amount| (amount.min(0), amount.max(0)));
     }
 
     fn first_reads(&self) -> Vec<Request> {

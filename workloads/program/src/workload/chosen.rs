@@ -85,7 +85,8 @@ impl Chosen {
             Source::Model(_, model) => {
                 let Mix { first_key, settings, .. } = &self.mix;
                 let start = json!({ "type": "start", "seed": seed, "nodes": nodes, "first_key": first_key, "settings": settings });
-                Box::new(Generated::new(model, &start))
+                let judges_whole = self.model.as_ref().is_some_and(Model::judges_whole_history);
+                Box::new(Generated::new(model, &start, judges_whole))
             }
         }
     }

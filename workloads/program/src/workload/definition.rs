@@ -90,7 +90,8 @@ pub(crate) trait Workload: Send {
         None
     }
 
-    /// Returns a new write that a healthy store accepts, whatever the load left behind. It follows the final reads.
+    /// Returns a new write that a healthy store accepts, whatever the load left behind. The drain or the final reads must
+    /// cover it.
     fn last_write(&mut self) -> Request;
 
     /// Calls one of the next three methods.
@@ -100,6 +101,13 @@ pub(crate) trait Workload: Send {
             Completion::Fail(error) => self.on_fail(request, error),
             Completion::Info(_) => self.on_info(request),
         }
+    }
+
+    /// Takes the real outcome of a request that [`Workload::learn`] got as a timeout. Returns whether the final reads will
+    /// allow for it.
+    fn learn_late(&mut self, request: &Request, completion: &Completion) -> bool {
+        self.learn(request, completion);
+        true
     }
 
     /// Called for each request of the load that succeeded.
@@ -119,6 +127,11 @@ pub(crate) trait Workload: Send {
     /// The reads that every node gets after the faults are healed. They cover everything that was written.
     fn final_reads(&self) -> Vec<Request> {
         Vec::new()
+    }
+
+    /// A final read as it is sent to one node.
+    fn renew(&mut self, read: &Request) -> Request {
+        read.clone()
     }
 
     /// For objects whose nodes may differ for a while: whether the results of the final reads, a list per node, are

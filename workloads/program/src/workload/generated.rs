@@ -26,6 +26,8 @@ struct State {
     /// The operations that the model has not learned of yet.
     completed: Vec<Value>,
     has_drained: bool,
+    /// Whether the model that judges the history may rely on all acknowledged writes having been learned.
+    relies_on_learning: bool,
 }
 
 #[derive(Deserialize)]
@@ -36,7 +38,7 @@ struct Answer {
 }
 
 impl Generated {
-    pub(crate) fn new(model: &Model, start: &Value) -> Generated {
+    pub(crate) fn new(model: &Model, start: &Value, relies_on_learning: bool) -> Generated {
         let session = model
             .connect(&Options::default())
             .and_then(|mut session| session.ask::<Body>(&start.to_string()).map(|_| session));
@@ -45,6 +47,7 @@ impl Generated {
             types: Vec::new(),
             completed: Vec::new(),
             has_drained: false,
+            relies_on_learning,
         }))
     }
 
@@ -140,6 +143,16 @@ impl Workload for Generated {
         let Request { f, key, value, .. } = request;
         let operation = json!({ "f": f, "key": key, "input": value, "output": output, "outcome": outcome, "error": error });
         self.0.get_mut().completed.push(operation);
+    }
+
+    /// A model that has not asked for late answers expects each operation once.
+    fn learn_late(&mut self, request: &Request, completion: &Completion) -> bool {
+        let state = self.0.get_mut();
+        if !state.session.as_ref().is_ok_and(Session::learns_late) {
+            return !state.relies_on_learning;
+        }
+        self.learn(request, completion);
+        true
     }
 
     fn final_reads(&self) -> Vec<Request> {

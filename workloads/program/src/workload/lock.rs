@@ -23,6 +23,7 @@ pub(super) const LOCK: Definition = Definition {
             last_holder: 0,
             holders: BTreeMap::new(),
             held: BTreeSet::new(),
+            last_keys: BTreeSet::new(),
         })
     },
 };
@@ -38,6 +39,8 @@ struct Locks {
     holders: BTreeMap<String, Vec<Value>>,
     /// The locks that are certainly held, with their holders.
     held: BTreeSet<(u64, u64)>,
+    /// The locks that were asked for after healing. They stay held, so that each node can be asked for them.
+    last_keys: BTreeSet<u64>,
 }
 
 impl Locks {
@@ -63,6 +66,7 @@ impl Workload for Locks {
 
     fn last_write(&mut self) -> Request {
         let key = self.keys.fresh();
+        self.last_keys.insert(key);
         self.acquire(key)
     }
 
@@ -94,7 +98,18 @@ impl Workload for Locks {
 
     /// A store that forgot a lock refuses its release.
     fn drains(&self) -> Vec<Request> {
-        self.held.iter().map(|&(key, holder)| request("release", key, holder.into())).collect()
+        let of_load = self.held.iter().filter(|(key, _)| !self.last_keys.contains(key));
+        of_load.map(|&(key, holder)| request("release", key, holder.into())).collect()
+    }
+
+    /// A lock is read by an attempt to acquire it, which a node must refuse.
+    fn final_reads(&self) -> Vec<Request> {
+        let last = self.held.iter().filter(|(key, _)| self.last_keys.contains(key));
+        last.map(|&(key, holder)| request("acquire", key, holder.into())).collect()
+    }
+
+    fn renew(&mut self, read: &Request) -> Request {
+        self.acquire(holding(read).0)
     }
 }
 

@@ -92,15 +92,49 @@ fn last_writes_depend_on_nothing() {
             assert!(keys(&last).len() == 2 && keys(&last).is_disjoint(&keys(&requests)));
         }
         if name == WorkloadName::Bank {
-            assert_eq!(last.map(|write| write.value["from"].clone()), [5, 7]);
+            assert_eq!(last.map(|write| write.value["from"].clone()), [0, 0]);
         }
     }
 }
 
 #[test]
+fn last_lock_stays_held_and_each_node_gets_a_new_holder() {
+    let mut locks = WorkloadName::Lock.create(&Mix::default());
+    let last = locks.last_write();
+    locks.on_ok(&last, &Value::Null);
+    assert!(locks.drains().is_empty());
+    let [read] = &locks.final_reads()[..] else { panic!("one lock is certainly held") };
+    let reads = [locks.renew(read), locks.renew(read)];
+    assert!(reads.iter().all(|read| read.f == "acquire" && read.key == last.key && read.value != last.value));
+    assert_ne!(reads[0].value, reads[1].value);
+}
+
+#[test]
+fn last_transfer_moves_on_from_an_empty_account() {
+    let mut bank = WorkloadName::Bank.create(&Mix::default());
+    let refused = bank.last_write();
+    let error = OpError { kind: "precondition_failed".into(), text: String::new() };
+    // Two nodes have refused it.
+    bank.on_fail(&refused, &error);
+    bank.on_fail(&refused, &error);
+    assert_eq!(bank.last_write().value, json!({ "from": 1, "to": 2, "amount": 1 }));
+}
+
+#[test]
+fn late_transfer_counts_once() {
+    let mut bank = WorkloadName::Bank.create(&toml::from_str("keys = 2\namount = 1").unwrap());
+    let transfer = bank.last_write();
+    bank.on_info(&transfer);
+    assert!(bank.learn_late(&transfer, &harness::Completion::Ok(Value::Null, None)));
+    let is_final = |from: i64| bank.has_converged(&[vec![json!({ "0": from, "1": 8 - from })]]);
+    assert_eq!([4, 3, 2].map(is_final), [false, true, false].map(Some));
+}
+
+#[test]
 fn held_locks_are_released_at_the_end() {
     let mut locks = WorkloadName::Lock.create(&Mix::default());
-    let [held, open] = [locks.last_write(), locks.last_write()];
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
+    let [held, open] = [locks.next(&mut rng), locks.next(&mut rng)];
     locks.on_ok(&held, &Value::Null);
     locks.on_info(&open);
     let [release] = &locks.drains()[..] else { panic!("one lock is certainly held") };

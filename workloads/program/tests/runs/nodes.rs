@@ -199,7 +199,7 @@ fn broken_programs_are_named_with_their_lines() {
             "exit status: 7; its log ends: no disk",
         ),
         ("def on(m): send('n1', 'n7', type='x')", ComplaintKind::UnknownDestination, "n7"),
-        ("def on(m): send('n2', 'n1', type='x')", ComplaintKind::WrongSource, "n2"),
+        ("def on(m): send('n7', 'n1', type='x')", ComplaintKind::WrongSource, "n7"),
         ("def on(m):\n    while True: send('n1', 'n1', type='x' * 10**6)", ComplaintKind::Silent, "requests"),
         ("def on(m): ok(m)", ComplaintKind::WrongAnswer, "`echo` was answered by"),
         (

@@ -102,6 +102,10 @@ pub(super) struct BenchJob {
     is_eventual: bool,
     /// The workload, if the history has all its operations.
     recorded: Option<SharedRequests>,
+    /// The store, if the history has the operations on some keys that the load sent through its adapters.
+    traced: Option<Arc<program::Store>>,
+    /// The clients that follow the load of a checked store behind the protocol.
+    after_load: OnceLock<Option<Arc<dyn Job>>>,
     stop: Flag,
 }
 
@@ -140,6 +144,8 @@ impl BenchJob {
         if let (Route::Direct, Some(trace)) = (&generator.route, &generator.bench.plan.trace) {
             runtime.wait_for(trace.write_initial_values(&generator.bench.plan)).map_err(Failure::Unknown)?;
         }
+        let is_traced = own_keys.is_some() && generator.adapters().is_some();
+        let traced = if is_traced { started.running.behind_protocol().cloned() } else { None };
         let stop = started.flag().child_token();
         let figures = OnceLock::new();
         Ok(BenchJob {
@@ -152,8 +158,22 @@ impl BenchJob {
             has_faults,
             is_eventual,
             recorded,
+            traced,
+            after_load: OnceLock::new(),
             stop,
         })
+    }
+
+    fn after_load(&self) -> Option<Arc<dyn Job>> {
+        let create = || {
+            let recorder = Arc::clone(&self.recorder);
+            let settings = Settings::new(self.nodes.clone(), recorder, Arc::new(|_| {}), self.stop.clone());
+            match &self.recorded {
+                Some(requests) => Some(requests.store.job_after(&mut requests.lock(), settings)),
+                None => Some(self.traced.as_ref()?.job_beyond(settings)),
+            }
+        };
+        self.after_load.get_or_init(create).clone()
     }
 
     fn read_back(&self, limit: Duration) -> io::Result<Vec<Gap>> {
@@ -170,7 +190,8 @@ impl BenchJob {
             (Route::Adapters(_) | Route::Direct, None) => None,
         };
         let mut gaps = Vec::from_iter(failure.map(|why| Gap::new(GapKind::NotSettled, why)));
-        if let Some(adapters) = self.generator.adapters().filter(|_| self.has_faults && gaps.is_empty()) {
+        if let Some(adapters) = self.generator.adapters().filter(|_| self.has_faults && self.traced.is_none())
+        {
             for node in adapters.silent_nodes(plan, limit, stop) {
                 let sentence = format!("{node} served no request after healing");
                 gaps.push(Gap::new(GapKind::Unread(node), sentence));
@@ -223,16 +244,23 @@ impl Job for BenchJob {
         spawn_blocking(generate).await?
     }
 
+    async fn write_after_healing(self: Arc<Self>, limit: Duration) -> io::Result<()> {
+        let Some(job) = self.after_load() else { return Ok(()) };
+        job.write_after_healing(limit).await
+    }
+
     async fn finish(self: Arc<Self>, limit: Duration) -> io::Result<Vec<Gap>> {
-        if let Some(requests) = &self.recorded {
-            let recorder = Arc::clone(&self.recorder);
-            let settings = Settings::new(self.nodes.clone(), recorder, Arc::new(|_| {}), self.stop.clone());
-            let job = requests.store.job_after(&mut requests.lock(), settings);
-            return job.finish(limit).await;
+        let mut gaps = Vec::new();
+        if self.recorded.is_none() {
+            if self.is_eventual {
+                self.stop.run_until_cancelled(sleep(limit.max(CONVERGENCE_MIN))).await;
+            }
+            let job = Arc::clone(&self);
+            gaps = spawn_blocking(move || job.read_back(limit)).await??;
         }
-        if self.is_eventual {
-            self.stop.run_until_cancelled(sleep(limit.max(CONVERGENCE_MIN))).await;
+        if let Some(job) = self.after_load() {
+            gaps.extend(job.finish(limit).await?);
         }
-        spawn_blocking(move || self.read_back(limit)).await?
+        Ok(gaps)
     }
 }
