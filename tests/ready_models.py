@@ -5,8 +5,9 @@ import os
 import sys
 import unittest
 from collections.abc import Callable, Iterator
+from copy import deepcopy
 from functools import partial
-from itertools import count, product
+from itertools import count, islice, product
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -25,19 +26,24 @@ from single_node import Refusal
 
 MODELS: dict[str, type[Model]] = dict(zip(BUGS, [Objects, Predicates, ChangeStream, Fencing, ConsumerGroup]))
 SEEDS = range(int(os.environ.get("ASSAY_ROUNDS", "2")))
+NODES = ["n1", "n2", "n3"]
 ERRORS = {11: "temporarily_unavailable", 20: "key_does_not_exist", 22: "precondition_failed"}
 
 
 class Run:
-    """Concurrent clients in simulated time. A request that times out takes effect soon, late or never."""
+    """Concurrent clients in simulated time. A request that times out takes effect soon, late or never, and may be answered late."""
 
     def __init__(self, workload: str, seed: int = 0, bug: str = "sound", faults: float = 0.05) -> None:
         self.random, self.faults, self.now, self.ticks = Random(f"run {seed}"), faults, 0.0, count()
-        self.answer: Callable[[Request], Request] = Store(bug, lambda: self.now).answer
+        self.store = Store(bug, lambda: self.now)
+        self.answer: Callable[[Request], Request] = self.store.answer
+        # Replacements of `answer` for some nodes.
+        self.nodes: dict[str, Callable[[Request], Request]] = {}
         self.events: list[tuple[float, int, Callable[[], None]]] = []
         self.history: list[Op] = []
         self.model = MODELS[workload]()
         self.model.random, self.model.first_key, self.model.settings = Random(seed), 1000 * seed, {}
+        self.model.nodes = NODES
         self.model.start()
 
     def clock(self) -> Any:
@@ -50,10 +56,10 @@ class Run:
             action()
         self.now = end
 
-    def send(self, request: Request, final: bool) -> None:
+    def send(self, request: Request, final: bool, node: str = NODES[0]) -> None:
         op = _invocation(request)
         op.id, op.final, op.completed, op.completed_ns = len(self.history), final, None, None
-        op.invoked, op.invoked_ns = next(self.ticks), int(self.now * 1e9)
+        op.node, op.invoked, op.invoked_ns = node, next(self.ticks), int(self.now * 1e9)
         self.history.append(op)
         fault = self.random.choice(["soon", "late", "never", "refused"]) if self.random.random() < self.faults else None
         result: dict[str, Any] = {"outcome": "fail", "error": ERRORS[11]}
@@ -61,17 +67,21 @@ class Run:
         def apply() -> None:
             try:
                 if fault not in ("never", "refused"):
-                    result.update(output=self.answer(request), outcome="ok", error=None)
+                    result.update(output=self.nodes.get(node, self.answer)(request), outcome="ok", error=None)
             except Refusal as refusal:
                 result.update(error=ERRORS[refusal.args[0]])
 
-        def complete() -> None:
-            if fault in (None, "refused"):
+        def complete(is_answered: bool = True) -> None:
+            if is_answered:
                 vars(op).update(result, completed=next(self.ticks), completed_ns=int(self.now * 1e9))
             self.model.learn(op)
 
         latency = self.random.uniform(0, 0.03)
-        for delay, action in (self.random.uniform(0, 0.5 if fault == "late" else latency), apply), (latency, complete):
+        actions: list[tuple[float, Callable[[], None]]] = [(self.random.uniform(0, 0.5 if fault == "late" else latency), apply)]
+        actions.append((latency, partial(complete, fault in (None, "refused"))))
+        if fault not in (None, "refused") and self.random.random() < 0.5:
+            actions.append((self.random.uniform(0.5, 4), complete))
+        for delay, action in actions:
             heapq.heappush(self.events, (self.now + delay, next(self.ticks), action))
 
     def load(self, requests: int = 800) -> "Run":
@@ -82,18 +92,18 @@ class Run:
             self.sleep(0.5)
         return self
 
-    def last_requests(self) -> Iterator[Request]:
+    def last_requests(self) -> Iterator[tuple[Request, bool, str]]:
+        yield from ((self.model.last_write(), False, node) for node in NODES)
         while requests := self.model.drain():
-            yield from requests
-        yield from self.model.final_reads()
-        yield self.model.last_write()
+            yield from ((request, True, NODES[0]) for request in requests)
+        yield from ((request, True, node) for request, node in product(self.model.final_reads(), NODES))
 
-    def finish(self, faults: float = 0) -> str:
+    def finish(self, faults: float = 0, requests_max: int | None = None) -> str:
         """The verdict, followed by the findings."""
         self.faults = faults
-        with patch("time.sleep", self.sleep), self.clock():
-            for request in self.last_requests():
-                self.send(request, True)
+        with patch("time.sleep", self.sleep), patch("fencing.sleep", self.sleep), self.clock():
+            for request in islice(self.last_requests(), requests_max):
+                self.send(*request)
                 self.sleep(0.03)
         found = list(type(self.model)().judge(self.history))
         anomalies = [one for one in found if isinstance(one, Anomaly)]
@@ -103,6 +113,23 @@ class Run:
 
 def refuse(code: int, request: Request) -> Request:
     raise Refusal(code)
+
+
+def with_short_polls(run: Run) -> Run:
+    """A poll returns at most two messages or changes, and a quarter of them are empty."""
+    answer, polls = run.answer, Random(1)
+
+    def poll(request: Request) -> Request:
+        if request["type"] not in ("consume", "read_changes"):
+            return answer(request)
+        if polls.random() < 0.25:
+            return {"messages": [], "changes": []}
+        if request["type"] == "consume":
+            return answer({**request, "limit": min(2, request["limit"])})
+        return {"changes": answer(request)["changes"][:2]}
+
+    run.answer = poll
+    return run
 
 
 class ReadyModels(unittest.TestCase):
@@ -142,6 +169,57 @@ class ReadyModels(unittest.TestCase):
             run = Run(workload)
             run.answer = partial(lagging, run, run.answer)
             self.assertEqual(run.load().finish(), "valid", workload)
+
+    def test_short_and_empty_polls_lose_nothing(self) -> None:
+        for case in product(["change-stream", "consumer-group"], SEEDS):
+            self.assertEqual(with_short_polls(Run(*case)).load().finish(), "valid", case)
+
+    def test_progress_renews_the_patience(self) -> None:
+        def catching_up(run: Run, answer: Callable[[Request], Request], request: Request) -> Request:
+            found = answer(request)
+            return {"rows": found["rows"][: int(run.now - 4)]} if request["type"] == "select" and "tries_left" in request else found
+
+        run = Run("predicates").load()
+        run.answer, run.model.settings = partial(catching_up, run, run.answer), {"patience": 2}
+        self.assertEqual(run.finish(), "valid")
+
+    def test_drain_that_is_cut_short_is_unknown(self) -> None:
+        for workload, requests in product(["predicates", "change-stream", "consumer-group"], range(4, 20)):
+            run = with_short_polls(Run(workload, faults=0)).load()
+            run.model.settings = {"patience": 1}
+            self.assertRegex(run.finish(requests_max=requests), "^unknown", (workload, requests))
+
+    def test_stale_node_is_never_valid(self) -> None:
+        def stale(run: Run, frozen: Store, request: Request) -> Request:
+            return frozen.answer(request) if request["type"] in [*run.model.reads, "consume"] else run.answer(request)
+
+        for workload, node in product(MODELS, NODES):
+            run = Run(workload, faults=0).load(400)
+            run.nodes[node] = partial(stale, run, deepcopy(run.store))
+            self.assertNotRegex(run.finish(), "^valid", (workload, node))
+
+    def test_denied_removal_is_an_anomaly(self) -> None:
+        def denying(answer: Callable[[Request], Request], request: Request) -> Request:
+            return refuse(20, request) if request["type"] in ("delete_object", "drop_lease", "leave_group") else answer(request)
+
+        for workload, words in ("objects", "is missing"), ("fencing", "refused its holder's drop"), ("consumer-group", "is lost"):
+            run = Run(workload)
+            run.answer = partial(denying, run.answer)
+            self.assertRegex(run.load().finish(), f"^anomaly .*{words}", workload)
+
+    def test_old_messages_are_no_anomaly(self) -> None:
+        run = Run("consumer-group", faults=0)
+        for message in range(5000, 5020):
+            run.store.publish(0, message)
+        self.assertRegex(run.load().finish(), "^unknown .*begin with an empty store$")
+
+    def test_empty_list_may_be_null(self) -> None:
+        for workload in MODELS:
+            run = Run(workload).load()
+            run.finish()
+            for op in run.history:
+                op.output = op.output and {name: None if value in ([], {}) else value for name, value in op.output.items()}
+            self.assertEqual(list(run.model.judge(run.history)), [], workload)
 
     def test_run_without_the_situation_is_unknown(self) -> None:
         for workload in MODELS:

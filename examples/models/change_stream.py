@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import time
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from itertools import count
 from typing import Any
 
@@ -17,13 +17,21 @@ from assay_model import Anomaly, Model, Op, Request, Unknown
 REQUESTS_PER_DOCUMENT = 100
 # A cursor, and the value of its change.
 START = (None, None)
+# A poll may be empty although changes wait. So many polls in a row make one try of the drain, and one final read.
+DRAIN_POLLS, FINAL_POLLS = 3, 8
 
 
 def changes(op: Op) -> list[Any]:
-    found = op.output.get("changes") if op.f == "read_changes" and op.outcome == "ok" else []
+    found = op.output.get("changes", "") if op.f == "read_changes" and op.outcome == "ok" else None
+    if found is None:
+        return []
     if type(found) is not list or not all(type(one) is list and len(one) == 2 and one[0] is not None and type(one[1]) is int for one in found):
         raise ValueError(f"the answer needs `changes`: a list of [cursor, integer value]: {op}")
     return found
+
+
+def answered(op: Op) -> bool:
+    return op.outcome == "ok" or op.error == "key_does_not_exist"
 
 
 def sequence(op: Op) -> list[Any]:
@@ -72,32 +80,46 @@ def check_order(document: list[Op]) -> Anomaly | None:
     return None
 
 
-def check_loss(document: list[Op]) -> Anomaly | Unknown | None:
-    finals = [op for op in document if op.final and op.f == "read_changes"]
-    kept = {None, *(value for op in finals for _, value in changes(op))}
+def check_loss(document: list[Op], end: Op | None) -> Anomaly | Unknown | None:
+    """`end` is the last request of the drain, which cannot look for a change whose answer comes later."""
+    drain = [op for op in document if "tries_left" in op.input]
+    kept = {None, *(value for op in drain for _, value in changes(op))}
     for op in document:
-        if not op.final and (lost := set(sequence(op)) - kept):
-            for end in finals:
-                if not end.input["tries_left"] and not changes(end) and (end.outcome == "ok" or end.error == "key_does_not_exist"):
-                    return Anomaly(f"Document {op.key} changed to {min(lost)}, but its stream ends without that change.", op, end)
-            return Unknown(f"the stream of document {op.key} could not be read to its end after the load")
+        if not op.final and (lost := set(sequence(op)) - kept) and (end is None or op.precedes(end)):
+            if not drain or drain[-1].input["tries_left"] or changes(drain[-1]) or not answered(drain[-1]):
+                return Unknown(f"the stream of document {op.key} could not be read to its end after the load")
+            return Anomaly(f"Document {op.key} changed to {min(lost)}, but its stream ends without that change.", op, drain[-1])
+    return None
+
+
+def check_nodes(document: list[Op]) -> Unknown | None:
+    """The final reads begin just before the last change that the drain has read."""
+    if not any(changes(op) for op in document if "tries_left" in op.input):
+        return None
+    finals = [op for op in document if op.final and "tries_left" not in op.input]
+    for node in sorted({str(op.node) for op in finals} - {str(op.node) for op in finals if changes(op)}):
+        return Unknown(f"{node} lacks the last change of document {finals[0].key} at the end; if it only lags, raise the setting `lag_ms`")
     return None
 
 
 class ChangeStream(Model):
     reads = ("read_changes",)
+    learns_late = True
 
     def start(self) -> None:
-        self.numbers, self.rounds = count(), self.read_all()
+        self.numbers, self.rounds, self.newest = count(), self.read_all(), self.first_key
+        # The known part of each stream, for the load and for the drain.
         self.positions: dict[int, list[Any]] = defaultdict(lambda: [START])
-        self.missing: dict[int, set[int]] = defaultdict(set)
+        self.drained: dict[int, list[Any]] = defaultdict(lambda: [START])
+        self.written: dict[int, set[int]] = defaultdict(set)
+        self.is_served = True
 
     def read(self, key: int, position: Any) -> Request:
         return {"type": "read_changes", "key": key, "cursor": position[0], "after": position[1]}
 
     def generate(self) -> Request:
         number = next(self.numbers)
-        key = self.first_key + number // REQUESTS_PER_DOCUMENT
+        key = self.newest = self.first_key + number // REQUESTS_PER_DOCUMENT
         if self.random.random() < 0.2:
             key = self.random.randint(self.first_key, key)
         if self.random.random() < 0.5:
@@ -107,39 +129,61 @@ class ChangeStream(Model):
 
     def learn(self, op: Op) -> None:
         key = op.input["key"]
-        known = {value for _, value in self.positions[key]}
-        self.positions[key] += [change for change in changes(op) if change[1] not in known]
         if "tries_left" in op.input:
-            self.missing[key] -= set(sequence(op))
+            positions, self.is_served = self.drained[key], answered(op)
         else:
-            self.missing[key] |= set(sequence(op)) - {None}
+            positions = self.positions[key]
+            self.written[key] |= set(sequence(op))
+        known = {value for _, value in positions}
+        positions += [change for change in changes(op) if change[1] not in known]
+
+    def last_write(self) -> Request:
+        return {"type": "update", "key": self.newest, "value": next(self.numbers)}
+
+    def is_incomplete(self, key: int) -> bool:
+        return not self.written[key] <= {value for _, value in self.drained[key]}
 
     def drain(self) -> list[Request]:
         return next(self.rounds, [])
 
     def read_all(self) -> Iterator[list[Request]]:
-        """Reads each stream from its start, and asks again each second while changes are missing."""
-        self.positions.clear()
-        for left in range(self.settings.get("patience", 10), -1, -1):
-            for key in list(self.missing):
-                position = None
-                while self.missing[key] and position != self.positions[key][-1]:
-                    position = self.positions[key][-1]
-                    yield [{**self.read(key, position), "tries_left": left}]
-                if left and self.missing[key]:
+        """Reads each stream from its start. While changes are missing and none arrives, asks again each second."""
+        left = patience = self.settings.get("patience", 10)
+        while left >= 0:
+            has_advanced = False
+            for key in list(self.written):
+                has_advanced |= yield from self.read_to_end(key, left)
+                if left and not self.is_served:
                     break
-            if not left or not any(self.missing.values()):
+            if not any(map(self.is_incomplete, self.written)):
+                # Time for the other nodes to catch up.
+                time.sleep(self.settings.get("lag_ms", 1000) / 1000)
                 return
-            time.sleep(1)
+            left = patience if has_advanced else left - 1
+            time.sleep(0 if has_advanced else 1)
+
+    def read_to_end(self, key: int, left: int) -> Generator[list[Request], None, bool]:
+        """Returns whether a change has arrived."""
+        positions, empty_polls, self.is_served = self.drained[key], 0, True
+        first = positions[-1]
+        while self.is_incomplete(key) and self.is_served and empty_polls < DRAIN_POLLS:
+            position = positions[-1]
+            yield [{**self.read(key, position), "tries_left": left}]
+            empty_polls = empty_polls + 1 if positions[-1] is position else 0
+        return positions[-1] is not first
+
+    def final_reads(self) -> list[Request]:
+        return [self.read(key, self.drained[key][-2:][0]) for key in range(self.first_key, self.newest + 1)] * FINAL_POLLS
 
     def judge(self, history: list[Op]) -> Iterator[Anomaly | Unknown]:
         documents = defaultdict(list)
         for op in history:
             documents[op.key].append(op)
+        end = next((op for op in reversed(history) if "tries_left" in op.input), None)
         for document in documents.values():
-            if finding := check_order(document) or check_loss(document):
+            if finding := check_order(document) or check_loss(document, end) or check_nodes(document):
                 yield finding
-        if not any(changes(op) and op.input["cursor"] is not None for op in history):
+        if not any(changes(op) and op.input["cursor"] is not None and not op.final for op in history):
             yield Unknown("no stream delivered a change after resuming from a cursor; run for longer")
 
 

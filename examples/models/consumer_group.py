@@ -7,16 +7,21 @@ a message belongs to one member. The second group begins after the load, and mus
 from __future__ import annotations
 
 import time
+from collections import Counter
 from collections.abc import Iterator
 from itertools import count
 
 from assay_model import Anomaly, Model, Op, Request, Unknown
 
 GROUPS, MEMBERS = (0, 1), 4
+# A poll may be empty although messages wait. So many polls in a row make one try of the drain, and one final read.
+DRAIN_POLLS, FINAL_POLLS = 3, 8
 
 
 def deliveries(op: Op) -> list[list[int]]:
-    found = op.output.get("messages") if op.f == "consume" and op.outcome == "ok" else []
+    found = op.output.get("messages", "") if op.f == "consume" and op.outcome == "ok" else None
+    if found is None:
+        return []
     if type(found) is not list or not all(type(one) is list and [*map(type, one)] == [int, int] for one in found):
         raise ValueError(f"the answer needs `messages`: a list of integers [message, epoch]: {op}")
     return found
@@ -56,37 +61,72 @@ def check_deliveries(history: list[Op], group: list[Op]) -> Anomaly | None:
     return None
 
 
+def check_start(history: list[Op]) -> Unknown | None:
+    """A group begins at the first message, so its first delivery shows those of an earlier run."""
+    for first in filter(deliveries, history):
+        published = {op.input["message"] for op in history if op.f == "publish" and not first.precedes(op)}
+        if foreign := set(stored(first)) - published:
+            return Unknown(f"the first delivery has message {min(foreign)}, which this run had not published; begin with an empty store")
+        break
+    return None
+
+
 def check_loss(history: list[Op], group: list[Op], number: int) -> Anomaly | Unknown | None:
     done = {message for op in group for message in settled(op)}
-    lost = {message: op for op in history if not op.final for message in stored(op) if message not in done}
+    drain = [op for op in group if "tries_left" in op.input]
+    # The drain cannot look for a message whose answer came after it.
+    known = [op for op in history if not op.final and (not drain or op.precedes(drain[-1]))]
+    lost = {message: op for op in known for message in stored(op) if message not in done}
     if not lost:
         return None
-    for end in group:
-        if end.input.get("tries_left") == 0 and not deliveries(end) and (end.outcome == "ok" or end.error == "key_does_not_exist"):
+    for end in drain[-1:]:
+        if not end.input["tries_left"] and not deliveries(end) and (end.outcome == "ok" or end.error == "key_does_not_exist"):
             text = f"Message {min(lost)} is lost: group {number} never acknowledged it, and its last member does not get it."
             return Anomaly(text, lost[min(lost)], end)
     return Unknown(f"group {number} could not consume its messages after the load")
 
 
+def check_nodes(history: list[Op]) -> Unknown | None:
+    """The drain ends by publishing a message for each final poll."""
+    fresh = {op.input["message"] for op in history if op.final and op.f == "publish"}
+    polls = [op for op in history if op.final and op.f == "consume" and "tries_left" not in op.input]
+    if not polls:
+        return Unknown("no member could poll the nodes after the load")
+    for node in sorted({str(op.node) for op in polls} - {str(op.node) for op in polls if fresh.intersection(stored(op))}):
+        return Unknown(f"{node} delivers no new message at the end; if it only lags, raise the setting `lag_ms`")
+    return None
+
+
 class ConsumerGroup(Model):
+    learns_late = True
+
     def start(self) -> None:
         self.numbers, self.rounds = count(), self.consume_all()
         # The group of each member that may be in one.
         self.members: dict[int, int] = {}
         # Members with a request that may still take effect.
         self.doubtful: dict[int, int] = {}
+        # The type of the request for whose end each member waits. Any other answer is a late one.
+        self.awaited: dict[int, str] = {}
         # The next request of each idle member.
         self.ready: list[Request] = []
+        # The only member of each group during the drain.
+        self.sole: dict[int, int] = {}
         self.stored: set[int] = set()
-        self.settled: dict[int, set[int]] = {group: set() for group in GROUPS}
+        # How many operations have settled each message.
+        self.settled: dict[int, Counter[int]] = {group: Counter() for group in GROUPS}
 
     def request(self, kind: str, member: int, **fields: object) -> Request:
         return {"type": kind, "key": self.first_key, "group": self.members[member], "member": member, **fields}
 
+    def send(self, request: Request) -> Request:
+        self.awaited[request["member"]] = request["type"]
+        return request
+
     def join(self, group: int) -> Request:
         member = next(self.numbers)
         self.members[member] = group
-        return self.request("join_group", member)
+        return self.send(self.request("join_group", member))
 
     def acknowledge(self, op: Op) -> Request:
         return self.request("acknowledge", op.input["member"], messages=deliveries(op), receipt=op.output.get("receipt"))
@@ -99,18 +139,22 @@ class ConsumerGroup(Model):
         if draw < 0.1 and len(self.members) < MEMBERS:
             return self.join(GROUPS[0])
         if draw < 0.7 and self.ready:
-            return self.ready.pop(self.random.randrange(len(self.ready)))
+            return self.send(self.ready.pop(self.random.randrange(len(self.ready))))
         return self.last_write()
 
     def learn(self, op: Op) -> None:
-        self.last = op
         self.stored.update(stored(op))
         if op.f == "publish":
             return
         member, group = op.input["member"], op.input["group"]
-        self.settled[group].update(settled(op))
         if op.outcome == "info":
             self.doubtful[member] = group
+        if self.awaited.get(member) != op.f:
+            self.learn_late(op)
+            return
+        del self.awaited[member]
+        self.last = op
+        self.settled[group].update(settled(op))
         if op.f == "leave_group" and (op.outcome == "ok" or op.error in ("key_does_not_exist", "precondition_failed")):
             del self.members[member]
         # A member leaves after an error, since a later acknowledgement might cover messages that it never saw.
@@ -121,46 +165,72 @@ class ConsumerGroup(Model):
         else:
             self.ready.append(self.request("consume", member, limit=5))
 
+    def learn_late(self, op: Op) -> None:
+        """The member has gone on without this answer."""
+        if op.f != "acknowledge":
+            self.settled[op.input["group"]].update(settled(op))
+        elif op.outcome == "fail":
+            self.settled[op.input["group"]] -= Counter(message for message, _ in op.input["messages"])
+
+    def missing(self) -> int:
+        return sum(len(self.stored.difference(messages)) for messages in self.settled.values())
+
     def drain(self) -> list[Request]:
         return next(self.rounds, [])
 
     def consume_all(self) -> Iterator[list[Request]]:
-        """Gives each group a single member, which asks again each second while messages are missing."""
+        """Gives each group a single member. While messages are missing and none arrives, that asks again each second."""
         self.members.update(self.doubtful)
-        sole: dict[int, int] = {}
-        for left in range(self.settings.get("patience", 10), -1, -1):
-            for member in sorted(self.members.keys() - sole.values()):
-                yield [self.request("leave_group", member)]
-            for group in GROUPS:
-                if group not in self.members.values():
-                    yield [self.join(group)]
-                    if self.last.outcome == "ok":
-                        sole[group] = self.last.input["member"]
-            # Time for the rebalance.
-            time.sleep(1)
-            for group, member in list(sole.items()):
+        left = patience = self.settings.get("patience", 10)
+        while left >= 0:
+            before = self.missing()
+            if left < patience or len(self.sole) < len(GROUPS) or len(self.members) > len(GROUPS):
+                yield from self.regroup()
+                # Time for the rebalance.
+                time.sleep(1)
+            for group, member in list(self.sole.items()):
                 yield from self.consume_until_empty(member, left)
                 if self.last.outcome != "ok":
-                    del sole[group]
-            if all(self.stored <= messages for messages in self.settled.values()):
+                    del self.sole[group]
+            if not self.missing() and self.sole:
+                yield from ([self.last_write()] for _ in range(FINAL_POLLS * (len(self.nodes) + 1)))
+                # Time for the other nodes to catch up.
+                time.sleep(self.settings.get("lag_ms", 1000) / 1000)
                 return
+            left = patience if self.missing() < before else left - 1
+
+    def regroup(self) -> Iterator[list[Request]]:
+        for member in sorted(self.members.keys() - self.sole.values()):
+            yield [self.send(self.request("leave_group", member))]
+        for group in GROUPS:
+            if group not in self.members.values():
+                yield [self.join(group)]
+                if self.last.outcome == "ok":
+                    self.sole[group] = self.last.input["member"]
 
     def consume_until_empty(self, member: int, left: int) -> Iterator[list[Request]]:
         seen: set[int] = set()
-        while True:
-            yield [self.request("consume", member, limit=100, tries_left=left)]
-            if seen.issuperset(stored(self.last)):
-                return
-            seen.update(stored(self.last))
-            yield [self.acknowledge(self.last)]
+        empty_polls = 0
+        while empty_polls < DRAIN_POLLS:
+            yield [self.send(self.request("consume", member, limit=100, tries_left=left))]
+            empty_polls += 1
+            if not seen.issuperset(stored(self.last)):
+                seen.update(stored(self.last))
+                empty_polls = 0
+                yield [self.send(self.acknowledge(self.last))]
             if self.last.outcome != "ok":
                 return
 
+    def final_reads(self) -> list[Request]:
+        return [self.request("consume", member, limit=1) for member in list(self.sole.values())[-1:]] * FINAL_POLLS
+
     def judge(self, history: list[Op]) -> Iterator[Anomaly | Unknown]:
-        for number in GROUPS:
-            group = [op for op in history if op.input.get("group") == number]
-            if finding := check_deliveries(history, group) or check_loss(history, group, number):
-                yield finding
+        if old_data := check_start(history):
+            yield old_data
+            return
+        groups = {number: [op for op in history if op.input.get("group") == number] for number in GROUPS}
+        found = (check_deliveries(history, group) or check_loss(history, group, number) for number, group in groups.items())
+        yield from [finding for finding in found if finding] or filter(None, [check_nodes(history)])
         owners = {(message, op.input["member"]) for op in history if not op.final for message, _ in deliveries(op)}
         if len(owners) == len(dict(owners)):
             yield Unknown("no rebalance moved a message to another member during the load; run for longer")

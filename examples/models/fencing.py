@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 from itertools import count
-from time import monotonic_ns
+from time import monotonic_ns, sleep
 
 from assay_model import Anomaly, Model, Op, Request, Unknown
 
@@ -47,6 +47,21 @@ def check_grants(lease: list[Op], seen: set[str]) -> Anomaly | None:
             lasted_ms = (new.completed_ns - old.invoked_ns) / 1e6
             if lasted_ms < ttl_ms * MIN_SHARE:
                 return Anomaly(f"Lease {new.key} got a second holder within {lasted_ms:.1f} ms of a grant for {ttl_ms} ms.", old, new)
+    return None
+
+
+def check_drops(lease: list[Op]) -> Anomaly | None:
+    """Errors 20 and 22 say that the holder has no lease."""
+    grants = {op.input["holder"]: op for op in lease if op.f == "take_lease" and op.outcome == "ok"}
+    drops = [op for op in lease if op.f == "drop_lease"]
+    first_drops = {op.input["holder"]: op for op in reversed(drops) if op.outcome != "fail"}
+    for op in drops:
+        grant, first = grants.get(op.input["holder"]), first_drops.get(op.input["holder"])
+        if grant and op.error in ("key_does_not_exist", "precondition_failed") and (first is None or op.precedes(first)):
+            assert op.completed_ns is not None
+            lasted_ms, ttl_ms = (op.completed_ns - grant.invoked_ns) / 1e6, grant.input["ttl_ms"]
+            if lasted_ms < ttl_ms * MIN_SHARE:
+                return Anomaly(f"Lease {op.key} refused its holder's drop within {lasted_ms:.1f} ms of a grant for {ttl_ms} ms.", grant, op)
     return None
 
 
@@ -88,10 +103,13 @@ def check_writes(lease: list[Op], seen: set[str]) -> Anomaly | None:
 
 class Fencing(Model):
     reads = ("fenced_read",)
+    learns_late = True
 
     def start(self) -> None:
         self.numbers, self.keys = count(), range(self.first_key, self.first_key + self.settings.get("leases", LEASES))
-        self.unused_keys = count(self.keys.stop)
+        self.unused_keys, self.rounds = count(self.keys.stop), self.write_once()
+        # The keys that the drain has tried to write, and whether that succeeded.
+        self.closing: dict[int, bool] = {}
         self.grants: dict[int, list[Request]] = defaultdict(list)
         # The earliest time of its drop, for each holder that is late.
         self.late_ns: dict[int, float] = {}
@@ -119,25 +137,48 @@ class Fencing(Model):
                 self.late_ns[op.input["holder"]] = monotonic_ns() + op.input["ttl_ms"] * 1e6 * self.random.uniform(0.9, 3)
             key = op.input["key"]
             self.grants[key].append({"key": key, "holder": op.input["holder"], "token": integer(op, "token")})
+        if op.f == "fenced_write" and op.input["key"] in self.closing:
+            self.closing[op.input["key"]] = op.outcome == "ok"
 
     def last_write(self) -> Request:
         return self.take(next(self.unused_keys))
 
+    def drain(self) -> list[Request]:
+        return next(self.rounds, [])
+
+    def write_once(self) -> Iterator[list[Request]]:
+        """No read shows a lease, so this writes a value that each node must have."""
+        for _ in range(self.settings.get("patience", 10) + 1):
+            # A node that takes no writes passes the turn to the next one.
+            for _ in self.nodes:
+                key = next(self.unused_keys)
+                yield [self.take(key)]
+                if self.grants[key]:
+                    self.closing[key] = False
+                    yield [{"type": "fenced_write", **self.grants[key][-1], "value": next(self.numbers)}]
+                    if self.closing[key]:
+                        return
+            sleep(1)
+
     def final_reads(self) -> list[Request]:
-        return [{"type": "fenced_read", "key": key} for key in self.keys]
+        return [{"type": "fenced_read", "key": key} for key in [*self.keys, *self.closing]]
 
     def judge(self, history: list[Op]) -> Iterator[Anomaly | Unknown]:
         leases = defaultdict(list)
         for op in history:
             leases[op.key].append(op)
         seen: set[str] = set()
-        anomalies = [anomaly for lease in leases.values() if (anomaly := check_grants(lease, seen) or check_writes(lease, seen))]
+        found = (check_grants(lease, seen) or check_writes(lease, seen) or check_drops(lease) for lease in leases.values())
+        anomalies = [anomaly for anomaly in found if anomaly]
         if anomalies:
             yield from anomalies
             return
         for key, lease in leases.items():
-            if not lease[0].final and not any(op.final and self.is_read(op) and answered(op) for op in lease):
+            is_read = any(op.final and self.is_read(op) and answered(op) for op in lease)
+            if not is_read and any(op.f == "fenced_write" for op in lease):
                 yield Unknown(f"key {key} could not be read after the load")
+        if not any(op.final and op.f == "fenced_write" and op.outcome == "ok" for op in history):
+            yield Unknown("no fenced write succeeded after the load")
         if "expiry" not in seen:
             yield Unknown("no lease expired and went to another holder; run for longer, or lower the setting `ttl_ms`")
         if "refusal" not in seen:

@@ -22,7 +22,9 @@ def shown(read: Op) -> dict[str, int | None]:
     absent = dict.fromkeys(NAMES if is_listing else [read.input["name"]])
     if read.outcome != "ok":
         return absent if read.error == "key_does_not_exist" else {}
-    found = read.output.get("objects") if is_listing else {read.input["name"]: read.output.get("value")}
+    found = read.output.get("objects", "") if is_listing else {read.input["name"]: read.output.get("value")}
+    if found is None:
+        return absent
     if type(found) is not dict or any(type(value) is not int for value in found.values()):
         raise ValueError(f"the answer needs {'`objects`: integers by name' if is_listing else 'an integer `value`'}: {read}")
     return {**absent, **found}
@@ -58,6 +60,7 @@ class Object:
 
 class Objects(Model):
     reads = ("get_object", "list_objects")
+    learns_late = True
 
     def start(self) -> None:
         self.numbers, self.newest = count(), self.first_key
@@ -76,9 +79,16 @@ class Objects(Model):
         return {"type": kind, "key": key, "name": name, **({"value": number} if kind == "put_object" else {})}
 
     def learn(self, op: Op) -> None:
-        # A write of unknown outcome may take effect at any time, so it stays the last one of its object.
+        # A write of unknown outcome may take effect at any time, so it stays the last one of its object until it is answered.
         if not self.is_read(op) and op.outcome != "info":
             self.busy.discard((op.input["key"], op.input["name"]))
+
+    def last_write(self) -> Request:
+        if all((self.newest, name) in self.busy for name in NAMES):
+            self.newest += 1
+        name = next(name for name in NAMES if (self.newest, name) not in self.busy)
+        self.busy.add((self.newest, name))
+        return {"type": "put_object", "key": self.newest, "name": name, "value": next(self.numbers)}
 
     def final_reads(self) -> list[Request]:
         return [{"type": "list_objects", "key": key} for key in range(self.first_key, self.newest + 1)]
@@ -97,7 +107,10 @@ class Objects(Model):
                 one.writes.append(op)
 
         unread, broken = {op.key for op in history if not op.final}, set()
-        for op in filter(self.is_read, history):
+        for op in history:
+            # A deletion that finds no object has read it.
+            if not self.is_read(op) and (op.f, op.error) != ("delete_object", "key_does_not_exist"):
+                continue
             for name, value in shown(op).items():
                 if op.final and op.f == "list_objects":
                     unread.discard(op.key)

@@ -22,7 +22,9 @@ def answered(op: Op) -> bool:
 
 
 def rows(op: Op, field: str = "rows") -> set[int]:
-    found = op.output.get(field) if op.outcome == "ok" else []
+    found = op.output.get(field, "") if op.outcome == "ok" else None
+    if found is None:
+        return set()
     if type(found) is not list or any(type(row) is not int for row in found) or len(set(found)) < len(found):
         raise ValueError(f"the answer needs `{field}`: a list of different integers: {op}")
     return set(found)
@@ -69,7 +71,7 @@ def check_order(table: list[Op]) -> Anomaly | None:
             later[insert][op] = row
         if op.f == "select_insert":
             for row in rows(op, "again") ^ {row for row in committed(op) if covers(op, row)}:
-                change = "gained the phantom" if row in op.output["again"] else "lacks"
+                change = "gained the phantom" if row in rows(op, "again") else "lacks"
                 return Anomaly(f"The second select of a transaction {change} row {row} of table {op.key}.", op)
         # An insert without an answer or a reader has no successor, so it is in no cycle.
         later[op].update({other: row for row, other in inserts.items() if row not in found and other is not op and covers(op, row)})
@@ -85,24 +87,32 @@ def check_order(table: list[Op]) -> Anomaly | None:
     return None
 
 
-def check_loss(table: list[Op]) -> Anomaly | Unknown | None:
-    finals = [op for op in table if op.final and op.f == "select" and answered(op)]
-    kept = {row for op in finals for row in rows(op)}
+def check_loss(table: list[Op], end: Op | None) -> Anomaly | Unknown | None:
+    """`end` is the last request of the drain, which cannot look for a row whose answer comes later."""
+    drain = [op for op in table if "tries_left" in op.input]
+    kept = {row for op in drain for row in rows(op)}
     for op in table:
-        if not op.final and (lost := committed(op) - kept):
-            if not finals or finals[-1].input["tries_left"]:
+        if not op.final and (lost := committed(op) - kept) and (end is None or op.precedes(end)):
+            if not drain or drain[-1].input["tries_left"] or not answered(drain[-1]):
                 return Unknown(f"table {op.key} could not be read in full after the load")
-            return Anomaly(f"Row {min(lost)} of table {op.key} was committed, but is missing at the end.", op, finals[-1])
+            return Anomaly(f"Row {min(lost)} of table {op.key} was committed, but is missing at the end.", op, drain[-1])
+    for op in table:
+        if op.final and "tries_left" not in op.input and answered(op) and (lacking := kept - rows(op)):
+            return Unknown(f"{op.node} lacks row {min(lacking)} of table {op.key} at the end; if it only lags, raise the setting `lag_ms`")
     return None
 
 
 class Predicates(Model):
     reads = ("select",)
+    learns_late = True
 
     def start(self) -> None:
         self.key, self.rounds = self.first_key - 1, self.read_all()
         self.unused: list[int] = []
-        self.missing: dict[int, set[int]] = defaultdict(set)
+        # The rows of each table that are committed, and those that the drain has read.
+        self.committed: dict[int, set[int]] = defaultdict(set)
+        self.kept: dict[int, set[int]] = defaultdict(set)
+        self.is_served = True
 
     def generate(self) -> Request:
         if not self.unused:
@@ -113,31 +123,52 @@ class Predicates(Model):
 
     def learn(self, op: Op) -> None:
         if "tries_left" in op.input:
-            self.missing[op.input["key"]] -= rows(op)
+            self.kept[op.input["key"]] |= rows(op)
+            self.is_served = answered(op)
         else:
-            self.missing[op.input["key"]] |= committed(op)
+            self.committed[op.input["key"]] |= committed(op)
+
+    def last_write(self) -> Request:
+        """Its range holds only its own row, so it need not conflict with the writes to other nodes."""
+        while (request := self.generate())["type"] == "select":
+            pass
+        return {**request, "low": request["row"], "high": request["row"]}
+
+    def select_all(self, key: int) -> Request:
+        return {"type": "select", "key": key, "low": 0, "high": ROWS}
+
+    def incomplete(self) -> list[int]:
+        return [key for key, found in self.committed.items() if found - self.kept[key]]
 
     def drain(self) -> list[Request]:
         return next(self.rounds, [])
 
     def read_all(self) -> Iterator[list[Request]]:
         """Serializability allows old snapshots, so a table that lacks rows is read again each second."""
-        for left in range(self.settings.get("patience", 10), -1, -1):
-            for key in [key for key, missing in self.missing.items() if missing]:
-                yield [{"type": "select", "key": key, "low": 0, "high": ROWS, "tries_left": left}]
-                if left and self.missing[key]:
+        left = patience = self.settings.get("patience", 10)
+        while left >= 0:
+            before = sum(map(len, self.kept.values()))
+            for key in self.incomplete():
+                yield [{**self.select_all(key), "tries_left": left}]
+                if left and not self.is_served:
                     break
-            if not left or not any(self.missing.values()):
+            if not self.incomplete():
+                # Time for the other nodes to catch up.
+                time.sleep(self.settings.get("lag_ms", 1000) / 1000)
                 return
+            left = patience if sum(map(len, self.kept.values())) > before else left - 1
             time.sleep(1)
+
+    def final_reads(self) -> list[Request]:
+        return [self.select_all(key) for key in range(self.first_key, max(self.first_key, self.key) + 1)]
 
     def judge(self, history: list[Op]) -> Iterator[Anomaly | Unknown]:
         tables = defaultdict(list)
         for op in history:
             tables[op.key].append(op)
-        raced = False
+        raced, end = False, next((op for op in reversed(history) if "tries_left" in op.input), None)
         for table in tables.values():
-            if finding := check_order(table) or check_loss(table):
+            if finding := check_order(table) or check_loss(table, end):
                 yield finding
             raced = raced or any(race(a, b) for a, b in combinations([op for op in table if op.f == "select_insert"], 2))
         if not raced:
