@@ -11,7 +11,7 @@ use super::context::{Context, ResultBuilder, conclude, not_observed, wrong_value
 use super::linearizable::exact_named;
 use super::queue::asked;
 use super::tokens::Tokens;
-use crate::decode::{self, Refusal};
+use crate::decode::{self, lock::is_refused};
 use crate::history::lint::Problem;
 use crate::history::{OpId, Operation};
 use crate::sort::SharedSort;
@@ -72,10 +72,6 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
         result.verdict = not_observed("a refused acquire and a successful release; use each lock more often");
     }
     Ok(result)
-}
-
-fn is_refused(operation: &Operation) -> bool {
-    Refusal::of(operation) == Some(Refusal::PreconditionFailed)
 }
 
 fn ended(operation: &Operation) -> u64 {

@@ -33,13 +33,25 @@ pub(crate) fn with_holders(history: &History) -> Vec<Call<LockOp>> {
     let has_tokens = has_tokens(history);
     calls(history, |operation| {
         let holder = history.codes().number(&operation.value.read());
-        match Refusal::of(operation) {
-            Some(Refusal::PreconditionFailed) if operation.f == "acquire" => Some(LockAction::FindHeld),
-            Some(Refusal::PreconditionFailed) => Some(LockAction::FindNotHeldBy(holder)),
-            _ if operation.is_fail() => None,
-            _ => Some(action(operation, holder, token(operation).filter(|_| has_tokens))),
+        if is_refused(operation) {
+            return Some(if operation.f == "acquire" {
+                LockAction::FindHeld
+            } else {
+                LockAction::FindNotHeldBy(holder)
+            });
         }
+        (!operation.is_fail()).then(|| action(operation, holder, token(operation).filter(|_| has_tokens)))
     })
+}
+
+/// Returns whether the store said that the lock is held, or to a `release` that this holder does not have it. A lock that
+/// does not exist has no holder.
+pub(crate) fn is_refused(operation: &Operation) -> bool {
+    match Refusal::of(operation) {
+        Some(Refusal::PreconditionFailed) => true,
+        Some(Refusal::KeyDoesNotExist) => operation.f == "release",
+        None => false,
+    }
 }
 
 fn action(operation: &Operation, holder: i64, token: Option<i128>) -> LockAction {

@@ -1,9 +1,6 @@
 //! Empties queues at the end of a run. An acknowledged element that has not come out then is lost.
 
-use crate::{
-    error_code::{PRECONDITION_FAILED, name},
-    requests::Requests,
-};
+use crate::{error_code::refuses_release, requests::Requests};
 use harness::{Clients, Completion, is_answer};
 use serde_json::Value;
 use std::{
@@ -68,9 +65,7 @@ pub(crate) async fn drain(
                 match clients.call(&mut process, request).await? {
                     Completion::Ok(Value::Null, _) => break,
                     // The check judges a refused release of a lock.
-                    Completion::Fail(error)
-                        if request.f == "release" && error.kind == name(PRECONDITION_FAILED) =>
-                    {
+                    Completion::Fail(error) if request.f == "release" && refuses_release(&error.kind) => {
                         break;
                     }
                     Completion::Ok(element, _) => {

@@ -35,6 +35,11 @@ pub(crate) fn is_about_data(code: i64) -> bool {
     matches!(code, 20 | 21 | 22 | 30)
 }
 
+/// Whether an error of this kind, as the answer to a `release`, says that the holder does not have the lock.
+pub(crate) fn refuses_release(kind: &str) -> bool {
+    kind == name(PRECONDITION_FAILED) || kind == name(KEY_DOES_NOT_EXIST)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

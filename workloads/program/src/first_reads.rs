@@ -45,8 +45,13 @@ pub(crate) async fn find_nothing(
         // Missing and malformed answers are found out by the load. An empty set may be null here, as Go writes it.
         let Some(Response::Body(answer)) = response else { continue };
         let found = (request.result)(&request, &answer).unwrap_or_default();
-        if holds_data(&found) {
-            let text = format!("{} found {found}; begin with an empty one", Value::from(request.body));
+        // Only a counter has a number without a key.
+        let is_empty_counter = request.key.is_none() && found == 0;
+        if holds_data(&found) && !is_empty_counter {
+            let text = format!(
+                "{} found {found}; begin with an empty one, in which a key has no value until it is written",
+                Value::from(request.body)
+            );
             network.complaints.add("the store", ComplaintKind::HasData, None, &text);
             return false;
         }
@@ -72,13 +77,12 @@ fn refusal(model: &Model, reads: Vec<Request>, responses: Vec<Option<Response>>)
 fn holds_data(found: &Value) -> bool {
     match found {
         Value::Null => false,
-        Value::Number(number) => number.as_f64() != Some(0.0),
         // The steps of a transaction.
         Value::Array(all) if all.iter().any(|step| step[0] == "r") => {
             all.iter().any(|step| holds_data(&step[2]))
         }
         Value::Array(all) => !all.is_empty(),
-        Value::Bool(_) | Value::String(_) | Value::Object(_) => true,
+        Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Object(_) => true,
     }
 }
 
@@ -89,10 +93,10 @@ mod tests {
 
     #[test]
     fn absent_keys_and_empty_lists_are_no_data() {
-        for empty in [json!(null), json!(0), json!([]), json!([["r", 1, null], ["r", 2, []]])] {
+        for empty in [json!(null), json!([]), json!([["r", 1, null], ["r", 2, []]])] {
             assert!(!holds_data(&empty), "{empty}");
         }
-        for data in [json!(7), json!("x"), json!([1]), json!([["r", 1, null], ["r", 2, [5]]])] {
+        for data in [json!(7), json!(0), json!("x"), json!([1]), json!([["r", 1, null], ["r", 2, [5]]])] {
             assert!(holds_data(&data), "{data}");
         }
     }

@@ -28,6 +28,8 @@ const DEADLINE: &str = "deadline";
 pub(crate) const REFUSED: &str = "refused";
 /// Maximum number of requests for one read.
 const PARTS_MAX: usize = 10_000;
+/// Number of empty answers in a row after which a read ends although data is missing.
+const EMPTY_PARTS_MAX: usize = 50;
 /// One of so many requests reads an old key: usually, and soon after a request that the store has not served. Restarts and
 /// elections show as such requests, with every kind of store.
 const REVISIT_EVERY: [u32; 2] = [16, 5];
@@ -103,6 +105,7 @@ impl Requests {
         }
         let (network, node) = (self.network(), &self.shared.connections.ids[client.node]);
         let (mut request, mut all) = (request.clone(), Vec::new());
+        let mut empty_parts = 0;
         for _ in 0..PARTS_MAX {
             let asked =
                 network.ask_or_give_up(HARNESS + 1 + client.process, node, &request.body, client.deadline);
@@ -116,13 +119,14 @@ impl Requests {
             let outcome = judge_and_complain(network, node, &request, &response);
             let Response::Body(answer) = response else { return outcome };
             let next = (request.more)(&request, &answer);
+            empty_parts = if next.as_ref() == Some(&request.body) { empty_parts + 1 } else { 0 };
             match (outcome, next) {
-                (Completion::Ok(Value::Array(part), _), Some(next)) => {
+                (Completion::Ok(Value::Array(part), _), Some(next)) if empty_parts < EMPTY_PARTS_MAX => {
                     all.extend(part);
                     request.body = next;
                 }
                 // Some stores answer a poll beyond the end of a log as if the log did not exist.
-                (Completion::Ok(part, _), None) if !all.is_empty() => {
+                (Completion::Ok(part, _), _) if !all.is_empty() => {
                     all.extend(part.as_array().into_iter().flatten().cloned());
                     return Completion::Ok(all.into(), None);
                 }
@@ -331,6 +335,13 @@ mod tests {
             (&write, Some(json!({ "type": "write_ok" })), "ok null", None),
             (&read, Some(json!({ "type": "error", "code": 20 })), "ok null", None),
             (&read, Some(json!({ "type": "read_ok", "value": 5 })), "ok 5", None),
+            (&read, Some(json!({ "type": "read_ok", "value": 5.0 })), "ok 5", None),
+            (
+                &read,
+                Some(json!({ "type": "read_ok", "value": "5" })),
+                "fail malformed",
+                Some(ComplaintKind::WrongAnswer),
+            ),
             (&read, Some(json!({ "type": "read_ok" })), "fail malformed", Some(ComplaintKind::WrongAnswer)),
         ] {
             assert_eq!(judged(request, answer.clone()), (outcome.to_owned(), complaint), "{answer:?}");

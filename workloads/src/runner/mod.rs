@@ -19,6 +19,7 @@ mod etcd;
 mod identity;
 mod judge;
 mod kept;
+mod old_data;
 mod online;
 mod phase;
 mod protocol;

@@ -13,6 +13,7 @@ use super::{
     collected::{Collected, Part},
     crashes, effect,
     judge::{CHECK_LIMIT, judge_guarded},
+    old_data,
     online::OnlineOutcome,
     spec::RunSpec,
     store::Store,
@@ -141,6 +142,10 @@ fn judge_history(
     workload: &mut WorkloadResult,
     results: &mut Results,
 ) -> bool {
+    if let Some(found) = old_data::find(history) {
+        results.doubt(Doubt::new(DoubtKind::NoStore, format!("{}: {found}", workload.name)));
+        return false;
+    }
     let missing = writes::missing(history, spec.may_be_brief).filter(|_| spec.has_built_in_checks());
     let is_judged = missing.is_none() || !collected.is_foreign;
     if is_judged {

@@ -39,8 +39,11 @@ pub(crate) struct Request {
     pub(crate) is_verbatim: bool,
     /// Converts the answer to the result in the history; `None` if the answer does not fit the request.
     pub(crate) result: fn(&Request, &Body) -> Option<Value>,
-    /// Returns the next request of a read that needs several; its results are arrays, which are joined.
+    /// Returns the next request of a read that needs several; its results are arrays, which are joined. It is the same
+    /// request if the answer was empty although data is known to follow.
     pub(crate) more: fn(&Request, &Body) -> Option<Body>,
+    /// For such a read, the position up to which data is known to exist.
+    pub(crate) known_end: u64,
 }
 
 impl Request {
@@ -55,6 +58,7 @@ impl Request {
             is_verbatim: false,
             result: |_, _| Some(Value::Null),
             more: |_, _| None,
+            known_end: 0,
         }
     }
 }
@@ -64,8 +68,24 @@ pub(super) fn field_or(answer: &Body, field: &str, empty: Value) -> Option<Value
     let is_bare = || answer.keys().all(|name| ["type", "msg_id", "in_reply_to"].contains(&name.as_str()));
     match answer.get(field) {
         Some(Value::Null) => Some(empty),
-        Some(found) => Some(found.clone()),
+        Some(found) => as_written(found.clone()),
         None => is_bare().then_some(empty),
+    }
+}
+
+/// A value that was read, or a list of them, as the history records it. JSON makes no difference between 7 and 7.0.
+/// `None` for "7": an adapter has not converted the store's text, and the checks would take it for a value that no client wrote.
+pub(super) fn as_written(found: Value) -> Option<Value> {
+    /// Larger floating-point numbers stand for several integers.
+    const EXACT_MAX: f64 = (1_u64 << 53) as f64;
+    match found {
+        Value::Array(all) => all.into_iter().map(as_written).collect(),
+        Value::String(text) if text.parse::<u64>().is_ok_and(|number| number.to_string() == text) => None,
+        Value::Number(number) => match number.as_f64() {
+            Some(float) if float.fract() == 0.0 && float.abs() < EXACT_MAX => Some((float as i64).into()),
+            Some(_) | None => Some(number.into()),
+        },
+        other => Some(other),
     }
 }
 

@@ -1,7 +1,7 @@
 //! `kafka`: logs with offsets. Clients send messages, poll from where they or others left off, and commit how far they
 //! got. Nodes may return messages late, but not behind later ones.
 
-use super::{Definition, Request, Workload};
+use super::{Definition, Request, Workload, as_written};
 use crate::message::{Body, body};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -117,7 +117,8 @@ impl Workload for Kafka {
             let before = self.logs.range(..name.clone()).rfind(is_written);
             let after = self.logs.range(name.clone()..).filter(is_written).find(|(other, _)| **other != name);
             let others = before.into_iter().chain(after).map(|(other, log)| (other.clone(), log.end.into()));
-            poll_to_end(name.clone(), others.collect())
+            let known_end = self.logs.get(&name).map_or(0, |log| log.end.max(log.position));
+            Request { known_end, ..poll_to_end(name.clone(), others.collect()) }
         };
         self.keys.all().map(read).collect()
     }
@@ -161,7 +162,10 @@ fn poll_to_end(key: String, mut offsets: Map<String, Value>) -> Request {
         };
         // A node that ignores the requested offsets would never come to an end.
         let offsets: Map<String, Value> = before.iter().map(advanced).collect();
-        (offsets != *before).then(|| poll_body(offsets.into()))
+        // A poll may be empty although messages wait.
+        let is_early = of_log(request, answer)? == json!([])
+            && before[request.key.as_deref()?].as_u64() < Some(request.known_end);
+        (offsets != *before || is_early).then(|| poll_body(offsets.into()))
     };
     offsets.insert(key.clone(), 0.into());
     let message = poll_body(offsets.into()).into();
@@ -182,6 +186,9 @@ fn messages(answer: &Body) -> Option<Map<String, Value>> {
     let mut logs = answer.get("msgs")?.as_object()?.clone();
     logs.retain(|_, found| !found.is_null());
     let is_pair = |pair: &Value| pair[0].is_u64() && pair.as_array().is_some_and(|pair| pair.len() == 2);
+    for found in logs.values_mut() {
+        *found = as_written(found.take())?;
+    }
     logs.values().all(|found| found.as_array().is_some_and(|found| found.iter().all(is_pair))).then_some(logs)
 }
 
@@ -204,6 +211,18 @@ mod tests {
         assert_eq!(read.body, poll_body(json!({ "0": 7, "1": 0 })));
         let other = body(json!({ "msgs": { "0": [[7, 2]] } }));
         assert_eq!((read.more)(read, &other), Some(poll_body(json!({ "0": 8, "1": 0 }))));
+    }
+
+    #[test]
+    fn empty_poll_is_repeated_before_the_known_end() {
+        let mut kafka = (KAFKA.create)(&Default::default());
+        let send = kafka.last_write();
+        kafka.on_ok(&send, &6.into());
+        let read = &kafka.final_reads()[0];
+        let empty = body(json!({ "msgs": {} }));
+        assert_eq!((read.more)(read, &empty).as_ref(), Some(&read.body));
+        let at_end = Request { body: poll_body(json!({ "0": 7 })), ..read.clone() };
+        assert_eq!((at_end.more)(&at_end, &empty), None);
     }
 
     #[test]

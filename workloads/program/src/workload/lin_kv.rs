@@ -1,6 +1,6 @@
 //! `lin-kv`: a linearizable key-value store.
 
-use super::{Definition, Mix, Request, Workload};
+use super::{Definition, Mix, Request, Workload, as_written};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -126,7 +126,7 @@ fn cas(key: u64, from: Value, to: Value) -> Request {
 fn read(key: u64) -> Request {
     Request {
         read_only: true,
-        result: |_, answer| answer.get("value").cloned(),
+        result: |_, answer| as_written(answer.get("value")?.clone()),
         ..Request::new("read", Some(key.to_string()), Value::Null, json!({ "type": "read", "key": key }))
     }
 }

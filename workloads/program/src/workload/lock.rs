@@ -1,7 +1,7 @@
 //! `lock`: locks that have one holder at a time, and never expire. Each attempt to acquire one has a new holder.
 
 use super::{Definition, Request, Workload};
-use crate::error_code::{PRECONDITION_FAILED, name};
+use crate::error_code::refuses_release;
 use checker::history::event::OpError;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -81,7 +81,7 @@ impl Workload for Locks {
 
     fn on_fail(&mut self, request: &Request, error: &OpError) {
         let is_due = match request.f {
-            "release" => error.kind != name(PRECONDITION_FAILED),
+            "release" => !refuses_release(&error.kind),
             _ => request.value.as_u64().is_some_and(|holder| holder.is_multiple_of(WRONG_RELEASE_EVERY)),
         };
         if is_due {

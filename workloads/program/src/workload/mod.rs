@@ -25,7 +25,7 @@ mod txn;
 mod unique_ids;
 
 pub use chosen::{Chosen, Source};
-use definition::{Definition, field_or};
+use definition::{Definition, as_written, field_or};
 pub(crate) use definition::{Request, Workload};
 pub use file::{Tables, Workloads};
 pub(crate) use generated::failure_of;

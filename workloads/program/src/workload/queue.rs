@@ -1,6 +1,6 @@
 //! `queue` and `total-queue`: every acknowledged element comes out, in any order.
 
-use super::{Definition, Mix, Request, Workload};
+use super::{Definition, Mix, Request, Workload, as_written};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -86,7 +86,7 @@ fn enqueue(key: usize, element: Value) -> Request {
 fn dequeue(key: usize) -> Request {
     let message = json!({ "type": "dequeue", "key": key });
     Request {
-        result: |_, answer| answer.get("element").cloned(),
+        result: |_, answer| as_written(answer.get("element")?.clone()),
         ..Request::new("dequeue", Some(key.to_string()), Value::Null, message)
     }
 }

@@ -1,6 +1,6 @@
 //! `txn-list-append` and `txn-rw-register`: transactions of a few reads and writes.
 
-use super::{Definition, Mix, Request, Workload};
+use super::{Definition, Mix, Request, Workload, as_written};
 use crate::message::{Body, body};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -76,6 +76,7 @@ fn request(steps: Vec<Value>) -> Request {
         body: body(json!({ "type": "txn", "txn": steps })),
         result,
         more: |_, _| None,
+        known_end: 0,
     }
 }
 
@@ -91,8 +92,8 @@ fn result(request: &Request, answer: &Body) -> Option<Value> {
 /// Converts steps to those of a history, whose keys are strings.
 fn recorded(steps: &[Value]) -> Option<Value> {
     let step = |step: &Value| match step.as_array()?.as_slice() {
-        [name, Value::String(key), value] => Some(json!([name, key, value])),
-        [name, key, value] => Some(json!([name, key.to_string(), value])),
+        [name, Value::String(key), value] => Some(json!([name, key, as_written(value.clone())?])),
+        [name, key, value] => Some(json!([name, key.to_string(), as_written(value.clone())?])),
         _ => None,
     };
     steps.iter().map(step).collect::<Option<Vec<Value>>>().map(Value::Array)
