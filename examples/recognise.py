@@ -27,13 +27,16 @@ DOUBTS_OF_EARLY_END = {"fault-without-effect", "hardly-served"}
 
 def read_operations(history: Path) -> list[Json]:
     """In the order of invocation. Each has the fields of its completion, and the time of its invocation in `began_s`."""
-    operations, in_flight = [], {}
+    operations, in_flight, by_invocation = [], {}, {}
     for event in map(json.loads, history.read_text().splitlines()):
         if event.get("type") == "invoke":
             in_flight[event["p"]] = {**event, "type": "info", "value": None, "began_s": event["t"] / 1e9}
             operations.append(in_flight[event["p"]])
+            by_invocation[event["i"]] = operations[-1]
         elif event.get("type") in ("ok", "fail", "info"):
             in_flight.pop(event["p"]).update(event)
+        elif event.get("type") == "observe" and event["f"] == "late":
+            by_invocation[event["value"]["invocation"]].update({"error": {}, "t": event["t"], **event["value"]})
     return operations
 
 

@@ -17,7 +17,8 @@ use std::{
 };
 use tokio::time::Instant;
 
-/// Number of operations of the load that follow a failed write, until the node has served. A replica may serve only reads.
+/// Number of operations of the load that follow a failed write. A replica may serve only reads, and a conditional write may
+/// need what they find.
 const OTHER_TRIES: usize = 2;
 
 /// A node that took no write although it had to, or served nothing.
@@ -86,10 +87,10 @@ impl<L: Load> Clients<L> {
                 break;
             };
             for _ in 0..OTHER_TRIES {
-                if has_served || begun.elapsed() >= limit {
+                if begun.elapsed() >= limit {
                     break;
                 }
-                has_served = is_service(&self.call(&mut process, &self.load.next()).await?);
+                has_served |= is_service(&self.call(&mut process, &self.load.next()).await?);
             }
             if has_served && is_written.load(Relaxed) && !self.writers.all_take_writes() {
                 break;

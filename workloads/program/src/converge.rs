@@ -2,11 +2,12 @@
 
 use crate::{
     error_code::{NOT_SUPPORTED, name},
+    first_reads::holds_data,
     requests::{REFUSED, Requests},
     workload::Request,
 };
 use futures_util::future::join_all;
-use harness::{Clients, Completion, Load};
+use harness::{Clients, Completion, Load, duration};
 use serde_json::Value;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
@@ -55,6 +56,26 @@ pub(crate) async fn converge(clients: &Clients<Requests>, limit: Duration, is_ma
         }
         pause = (pause * 2).min(TRY_EVERY.1);
     }
+}
+
+/// Waits until every node shows the writes after healing, at a level that allows old reads. The level has no bound for their
+/// age, so a node that stays behind is no anomaly, but its answers prove nothing. Returns a sentence about the first such node.
+pub(crate) async fn read_back(clients: &Clients<Requests>, limit: Duration) -> Option<String> {
+    let reads = clients.load.with_workload(|workload| workload.read_back());
+    let begun = Instant::now();
+    for (node, name) in clients.settings.nodes.iter().enumerate().filter(|_| !reads.is_empty()) {
+        while !read(clients, node, &reads).await.is_ok_and(|found| found.iter().all(holds_data)) {
+            if begun.elapsed() >= limit {
+                return Some(format!(
+                    "{name} does not show all writes after healing, {} after they were acknowledged; if it only lags, raise \
+                     `final-reads` in [time-limits]",
+                    duration::format(limit)
+                ));
+            }
+            clients.settings.stop.run_until_cancelled(sleep(TRY_EVERY.0)).await?;
+        }
+    }
+    None
 }
 
 /// Sends reads to a node without recording them. Returns their results, or the kind of the first error.

@@ -74,7 +74,7 @@ fn refusal(model: &Model, reads: Vec<Request>, responses: Vec<Option<Response>>)
 }
 
 /// Returns whether the result of a read shows a value.
-fn holds_data(found: &Value) -> bool {
+pub(crate) fn holds_data(found: &Value) -> bool {
     match found {
         Value::Null => false,
         // The steps of a transaction.

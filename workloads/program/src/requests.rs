@@ -4,7 +4,7 @@ use crate::{
     calls::{HARNESS, Response},
     complaint::ComplaintKind,
     connections::Connections,
-    converge::{SETTLE_LIMIT, converge},
+    converge::{SETTLE_LIMIT, converge, read_back},
     drain::{close, drain},
     error_code::{KEY_DOES_NOT_EXIST, NOT_SUPPORTED, PRECONDITION_FAILED, is_definite, name},
     late::{LateAnswers, Overdue},
@@ -211,7 +211,9 @@ impl Load for Requests {
         let limit = limit.max(SETTLE_LIMIT);
         let undrained = close(clients, limit).await?.or(drain(clients, drawn, limit).await?);
         converge(clients, limit, load.network().is_maelstrom).await;
-        Ok(undrained.map(str::to_owned))
+        // Maelstrom lets nodes that share nothing pass at weak levels, and one of its challenges relies on that.
+        let behind = if load.network().is_maelstrom { None } else { read_back(clients, limit).await };
+        Ok(undrained.map(str::to_owned).or(behind))
     }
 
     fn final_reads(&self) -> Vec<Request> {

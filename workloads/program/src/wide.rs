@@ -1,15 +1,13 @@
-//! Numbers that a [`serde_json::Value`] would round, so that different ids would look equal, and a store would get a cursor
-//! that it never gave out. In a value they are objects instead: `{"$integer":"18446744073709551617"}` for an integer beyond
-//! 64 bits, and `{"$number":"0.12345678901234567890"}` for any other.
+//! Numbers that a [`serde_json::Value`] would round or spell differently, so that different ids would look equal, and a store
+//! would get a cursor that it never gave out. In a value they are objects instead: `{"$integer":"18446744073709551617"}` for
+//! an integer beyond 64 bits, and `{"$number":"0.1250"}` for any other.
 
-use serde_json::value::RawValue;
+use serde_json::{Number, value::RawValue};
 use std::borrow::Cow;
 
 const INTEGER: &str = r#"{"$integer":""#;
 const NUMBER: &str = r#"{"$number":""#;
 const CLOSE: &str = r#""}"#;
-/// A shorter number without an exponent keeps its value.
-const LENGTH_MIN: usize = 16;
 
 /// Replaces each such number in JSON text by its object.
 pub(crate) fn wrap(text: &str) -> Cow<'_, str> {
@@ -56,8 +54,7 @@ fn is_part_of_number(byte: u8) -> bool {
 
 /// The start of the object for a number; `None` if it needs none, or is no number of JSON.
 fn opening(number: &str) -> Option<&'static str> {
-    if number.len() < LENGTH_MIN && !number.contains(['e', 'E'])
-        || number.parse::<u64>().is_ok()
+    if number.parse::<u64>().is_ok()
         || number.parse::<i64>().is_ok()
         || !number.bytes().all(is_part_of_number)
         || serde_json::from_str::<&RawValue>(number).is_err()
@@ -67,14 +64,13 @@ fn opening(number: &str) -> Option<&'static str> {
     if !number.contains(['.', 'e', 'E']) {
         return Some(INTEGER);
     }
-    let rounded: f64 = number.parse().ok()?;
-    (!rounded.is_finite() || digits(&format!("{rounded:e}")) != digits(number)).then_some(NUMBER)
+    let parsed = serde_json::from_str::<Number>(number).ok();
+    parsed.is_none_or(|parsed| parsed.to_string() != number).then_some(NUMBER)
 }
 
-/// The significant digits of a number.
-fn digits(number: &str) -> String {
-    let mantissa = number.split(['e', 'E']).next().unwrap_or_default();
-    mantissa.replace(['-', '.'], "").trim_matches('0').to_owned()
+/// The integer that a number such as `7.00` stands for.
+pub(crate) fn whole(number: &str) -> Option<i64> {
+    number.trim_end_matches('0').strip_suffix('.')?.parse().ok()
 }
 
 /// The length of the string at the start of `bytes`, with its quotes.
@@ -101,11 +97,12 @@ mod tests {
             r#"{"$integer":"7"}"#,
             r#"{"$number":"1,2.00000000000000000001"}"#,
             "[1798630270.1215363,0.10000000000000001,-1798630270.123456789012,1e400,1e-400]",
+            "[1700000000.00000000000000000000,1.50,1e-07,1E3]",
         ] {
             let value: Value = serde_json::from_str(&wrap(text)).unwrap();
             assert_eq!(unwrap(value.to_string()), text);
         }
-        let exact = "[1798630270.1215363,1.50000000000000000000,1e-07,5.0]";
+        let exact = "[1798630270.1215363,1.5,5.0]";
         assert_eq!(wrap(exact), exact, "a history shows these as numbers");
     }
 }

@@ -89,7 +89,7 @@ impl<'a> Trials<'a> {
 
     /// A write that no probe counts.
     pub(super) fn any_write(&mut self) -> Value {
-        self.workload.last_write().body.into()
+        self.workload.any_write().body.into()
     }
 
     /// A loss hits the request's exchange with this index. The server then has the time `grace` to show the effect.

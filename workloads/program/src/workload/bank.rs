@@ -80,6 +80,12 @@ impl Workload for Bank {
         self.transfer(self.payer, (self.payer + 1) % self.changes.len(), 1)
     }
 
+    fn any_write(&mut self) -> Request {
+        let from = self.changes.len();
+        self.changes.extend([(0, 0); 2]);
+        self.transfer(from, from + 1, 1)
+    }
+
     /// The request already counts as possible.
     fn learn_late(&mut self, request: &Request, completion: &Completion) -> bool {
         self.count(request, |amount| (-amount.min(0), -amount.max(0)));

@@ -6,7 +6,7 @@ use super::{
     generated::Generated,
 };
 use crate::model::Model;
-use checker::{quorum_levels::QuorumLevel, workloads::BANK_WITH_DEBT};
+use checker::{isolation::levels::STRONGEST, quorum_levels::QuorumLevel, workloads::BANK_WITH_DEBT};
 use serde_json::json;
 
 /// Where the requests come from.
@@ -80,6 +80,7 @@ impl Chosen {
             Source::BuiltIn(name) => {
                 let mut mix = self.mix.clone();
                 mix.quorum_level = self.levels.iter().copied().find_map(QuorumLevel::named);
+                mix.is_weak = self.levels.iter().any(|level| *level != STRONGEST);
                 name.create(&mix)
             }
             Source::Model(_, model) => {

@@ -1,7 +1,10 @@
 //! The parts of a workload: its definition, its generator, and its requests.
 
 use super::mix::Mix;
-use crate::message::{Body, body};
+use crate::{
+    message::{Body, body},
+    wide,
+};
 use checker::history::event::OpError;
 use harness::Completion;
 use rand_chacha::ChaCha8Rng;
@@ -85,7 +88,10 @@ pub(super) fn as_written(found: Value) -> Option<Value> {
             Some(float) if float.fract() == 0.0 && float.abs() < EXACT_MAX => Some((float as i64).into()),
             Some(_) | None => Some(number.into()),
         },
-        other => Some(other),
+        other => match other["$number"].as_str().and_then(wide::whole) {
+            Some(integer) => Some(integer.into()),
+            None => Some(other),
+        },
     }
 }
 
@@ -113,6 +119,11 @@ pub(crate) trait Workload: Send {
     /// Returns a new write that a healthy store accepts, whatever the load left behind. The drain or the final reads must
     /// cover it.
     fn last_write(&mut self) -> Request;
+
+    /// Returns a write that a healthy store accepts, however often it is called and whatever the answers were.
+    fn any_write(&mut self) -> Request {
+        self.last_write()
+    }
 
     /// Calls one of the next three methods.
     fn learn(&mut self, request: &Request, completion: &Completion) {
@@ -158,6 +169,11 @@ pub(crate) trait Workload: Send {
     /// complete. `None` if nodes must never differ.
     fn has_converged(&self, _answers: &[Vec<Value>]) -> Option<bool> {
         None
+    }
+
+    /// Reads of the acknowledged writes after healing, if the checks would let a node miss them. Each must find data.
+    fn read_back(&self) -> Vec<Request> {
+        Vec::new()
     }
 
     /// Whether Maelstrom gives each node only one final read.

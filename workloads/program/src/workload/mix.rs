@@ -67,6 +67,9 @@ pub struct Mix {
     /// The level, if it lets the nodes differ for a while.
     #[serde(skip)]
     pub(super) quorum_level: Option<&'static QuorumLevel>,
+    /// Whether transactions are checked against a level below the strongest.
+    #[serde(skip)]
+    pub(super) is_weak: bool,
     /// Whether the workload or its table is named `bank-with-debt`.
     #[serde(skip)]
     pub(super) allows_debt: bool,

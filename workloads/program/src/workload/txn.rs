@@ -4,6 +4,7 @@ use super::{Definition, Mix, Request, Workload, as_written};
 use crate::message::{Body, body};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use workload::generator::{Source, Step};
 
 pub(super) const LIST_APPEND: Definition = Definition {
@@ -30,10 +31,17 @@ struct Txn {
     mix: Mix,
     /// The kind of step that writes.
     write: &'static str,
+    /// The keys of the writes after healing, each with whether its write was acknowledged.
+    last_keys: BTreeMap<u64, bool>,
 }
 
 fn create(mix: &Mix, Definition { weights, .. }: &Definition) -> Box<dyn Workload> {
-    Box::new(Txn { source: Source::new(mix.shape(weights)), mix: mix.clone(), write: weights[0].0 })
+    Box::new(Txn {
+        source: Source::new(mix.shape(weights)),
+        mix: mix.clone(),
+        write: weights[0].0,
+        last_keys: BTreeMap::new(),
+    })
 }
 
 impl Txn {
@@ -58,7 +66,21 @@ impl Workload for Txn {
 
     fn last_write(&mut self) -> Request {
         let step = Step { key: self.source.keys.fresh(), written: Some(self.source.value()) };
+        self.last_keys.insert(step.key, false);
         self.request(&[step])
+    }
+
+    fn on_ok(&mut self, request: &Request, _result: &Value) {
+        let key = request.body["txn"][0][1].as_u64().filter(|_| !request.read_only);
+        if let Some(is_acknowledged) = key.and_then(|key| self.last_keys.get_mut(&key)) {
+            *is_acknowledged = true;
+        }
+    }
+
+    fn read_back(&self) -> Vec<Request> {
+        let written =
+            self.last_keys.iter().filter(|(_, is_acknowledged)| **is_acknowledged && self.mix.is_weak);
+        written.map(|(key, _)| self.request(&[Step::read(*key)])).collect()
     }
 
     fn final_reads(&self) -> Vec<Request> {
