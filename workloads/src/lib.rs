@@ -7,6 +7,7 @@ pub mod cli;
 mod compat;
 mod failure;
 mod gallery;
+mod machine_load;
 #[cfg(feature = "plant")]
 mod mutants;
 pub mod report;

@@ -5,7 +5,7 @@
 //! crashes.
 
 use crate::cluster::faults::FaultSet;
-use crate::report::{self, Anomaly, Check, Conclusion, Results};
+use crate::report::{self, Anomaly, Check, Conclusion, Priority, Results, Screen, UNTESTED};
 use harness::duration;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -209,30 +209,36 @@ impl Series {
         }
     }
 
-    pub(crate) fn text(&self, colour: bool) -> String {
-        let mut text = format!("\n{}\n", self.profile);
-        for done in &self.runs {
-            text.push_str(&format!("  {}\n", done.line()));
-        }
+    pub(crate) fn screen(&self, colour: bool) -> Screen {
+        let mut screen = Screen::default();
         let took = duration::format(Duration::from_secs(self.duration_s as u64));
-        text.push_str(&format!(
-            "\n{}  {} runs, {} operations, {} faults, {took}\n",
+        screen.always("");
+        screen.always(format!(
+            "{}  {} runs, {} operations, {} faults, {took}",
             report::paint(self.verdict, colour),
             self.runs.len(),
             self.runs.iter().map(|done| done.operations).sum::<u64>(),
             self.runs.iter().map(|done| done.faults).sum::<usize>(),
         ));
-        for reason in &self.reasons {
-            text.push_str(&format!("  {reason}\n"));
+        let mut reasons = self.reasons.iter().map(|reason| format!("  {reason}"));
+        screen.add(Priority::Always, reasons.next());
+        screen.add(Priority::High, reasons);
+        let untested = self.left_out().into_iter().map(|part| checker::render::visible(part));
+        screen.add(Priority::High, untested.map(|part| format!("  {UNTESTED}{part}")));
+        screen.always("");
+        screen.always(self.profile);
+        for done in &self.runs {
+            let is_expected = done.judged().0 == Conclusion::Valid;
+            screen.add(
+                if is_expected { Priority::Low } else { Priority::High },
+                [format!("  {}", done.line())],
+            );
         }
-        for part in self.left_out() {
-            text.push_str(&format!("  not tested: {}\n", checker::render::visible(part)));
-        }
-        let file = |name: &str| self.out.join(name).display().to_string();
-        text.push_str(&format!("\nresults   {}\n", file(FILE)));
-        text.push_str(&format!("reports   assay serve {}\n", self.out.display()));
-        text.push_str(&format!("repeat    {}\n", self.command));
-        text
+        screen.always("");
+        screen.always(format!("results   {}", self.out.join(FILE).display()));
+        screen.always(format!("reports   assay serve {}", self.out.display()));
+        screen.always(format!("repeat    {}", self.command));
+        screen
     }
 
     pub(crate) fn summary(&self) -> String {
@@ -398,7 +404,7 @@ mod tests {
         assert!(written.contains("\"round-6\"") && written.contains("resident_kib"), "{written}");
         let junit = fs::read_to_string(dir.path().join("junit.xml")).unwrap();
         assert!(junit.contains("errors=\"1\"") && junit.contains("name=\"round-6\""), "{junit}");
-        assert!(series.text(false).ends_with("repeat    assay run --profile soak\n"));
+        assert!(series.screen(false).text(false).ends_with("repeat    assay run --profile soak\n"));
     }
 
     #[test]

@@ -168,18 +168,33 @@ impl Store {
                 }
                 let Err(why) = answer else { break };
                 if begun.elapsed() > database.limits().start {
-                    let (seconds, log) =
-                        (begun.elapsed().as_secs(), last_lines(&self.testbed.log_tail(node.index)));
-                    return Err(format!(
-                        "{} is not ready after {seconds} s: {why}; the server's log ends: {log}; `start` in \
-                         [time-limits] gives it more time",
-                        node.name
-                    ));
+                    let seconds = begun.elapsed().as_secs();
+                    let remedy = self.remedy_for_silence(node.index).await;
+                    return Err(format!("{} is not ready after {seconds} s: {why}; {remedy}", node.name));
                 }
                 sleep(POLL).await;
             }
         }
         Ok(())
+    }
+
+    /// Tells a server that listens on another address from one that starts slowly.
+    async fn remedy_for_silence(&self, node: NodeIndex) -> String {
+        let log = match last_lines(&self.testbed.log_tail(node)) {
+            lines if lines.is_empty() => "its log is empty".to_owned(),
+            lines => format!("the server's log ends: {lines}"),
+        };
+        let more_time = "`start` in [time-limits] gives it more time";
+        let addresses: Vec<String> =
+            self.testbed.other_addresses(node).await.iter().map(ToString::to_string).collect();
+        if addresses.is_empty() {
+            return format!("{log}; {more_time}");
+        }
+        format!(
+            "the server listens on {} instead: make it listen on $IP and $PORT, or change `port`. If it opens that port later, \
+             {more_time}; {log}",
+            addresses.join(" and ")
+        )
     }
 
     /// Runs `setup` on the first node, and waits until some node leads.

@@ -241,6 +241,9 @@ impl Subject {
         match &self.form {
             Form::Pods(pods) => pods.set.lack(need),
             _ if need == Need::Pods => Lack::always("only the pods of a --statefulset can be deleted"),
+            _ if need == Need::Admin => {
+                Lack::always("only etcd's API has the requests for that; leave these faults out")
+            }
             Form::Program(..) => programs::lack(need),
             _ if need == Need::Messages => {
                 Lack::always("only a --program has single messages; servers get the faults `packet`")

@@ -83,7 +83,7 @@ const BENCH: Groups = &[
     ("Objectives and comparisons", "require slo vs rounds fail-on-regression fail-on-undecided"),
     ("Faults", "faults fault-time check level latency loss duplication"),
     ("Other machines", "on hosts ssh-config context image storage-class"),
-    ("Output", "out format tui metrics"),
+    ("Output", "out format verbose tui metrics"),
     ("A running store with etcd's API", "user cacert cert key insecure-skip-tls-verify keep-keys"),
     (
         "Only for etcd and Assay's server",

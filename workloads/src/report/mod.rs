@@ -25,6 +25,7 @@ mod screen;
 mod series;
 mod served;
 mod spread;
+mod status_line;
 mod summary;
 mod text;
 mod time;
@@ -35,7 +36,7 @@ pub use baseline::{
     CHECK as BASELINE, FaultService, Tolerance, compare, compare_all, differs, service_by_fault,
 };
 pub use bench::{BenchMetrics, Dashboard, Search, bench_html, bench_text, curve_html};
-pub(crate) use bench::{JudgedBench, OBJECTIVE, judged_html, judged_text};
+pub(crate) use bench::{JudgedBench, OBJECTIVE, judged_html, judged_screen, judged_text};
 pub use doubt::{Doubt, DoubtKind};
 pub use folder::{PAGE, tell_ci, write_all};
 pub use html::html;
@@ -44,16 +45,17 @@ pub use latency::Percentiles;
 pub(crate) use page::{cut, log_excerpt};
 pub(crate) use progress::describe as describe_fault;
 pub use progress::{Progress, Tally, Watched};
-pub(crate) use results::{AT_LEVEL, BY_MODEL, TESTED};
+pub(crate) use results::{AT_LEVEL, BY_MODEL, TESTED, UNTESTED};
 pub use results::{
     Anomaly, Check, Conclusion, Counts, FILE as RESULTS, FaultResult, NodeResult, Results, Run, VERSION,
     WorkloadResult, read, write,
 };
 pub use schema::schema;
-pub(crate) use screen::screen;
+pub(crate) use screen::{Priority, Screen, screen};
 pub(crate) use series::faults;
 pub use series::measure;
 pub(crate) use served::too_little;
+pub(crate) use status_line::StatusLine;
 pub use summary::{FILE as SUMMARY, summary};
 pub(crate) use summary::{escape as escape_markdown, fenced, percent};
 pub(crate) use text::paint;

@@ -1,6 +1,6 @@
-//! Live progress: one line that is redrawn on a terminal, or a new line every few seconds elsewhere.
+//! Live progress: one line that is redrawn on a terminal, or now and then a new line elsewhere.
 
-use super::results::Counts;
+use super::{results::Counts, status_line::StatusLine};
 use crate::recorder::{Record, Recorder};
 use crate::workload::Completion;
 use checker::{history::event::What, render::visible};
@@ -87,9 +87,8 @@ struct State {
     ends: Option<Instant>,
     /// Number of completed operations at the last few updates.
     looks: VecDeque<(Instant, u64)>,
-    /// Whether the terminal shows a progress line that must be cleared first.
-    drawn: bool,
-    /// Whether the start and the end of a fault get no line of their own.
+    status: StatusLine,
+    /// Whether faults get no lines of their own, and a log only a few.
     is_terse: bool,
 }
 
@@ -99,8 +98,6 @@ const REDRAW: Duration = Duration::from_millis(200);
 const LINE_EVERY: Duration = Duration::from_secs(5);
 /// Time span over which the displayed rate is averaged.
 const RATE_OVER: Duration = Duration::from_secs(2);
-/// Width if the terminal does not report one, in columns.
-const WIDTH_DEFAULT: usize = 100;
 
 impl Progress {
     /// Shows progress from `start` on; not at all if `quiet`.
@@ -150,7 +147,7 @@ impl Progress {
     }
 
     pub(crate) fn set_terse(&self, is_terse: bool) {
-        self.shared.lock().is_terse = is_terse && self.shared.terminal;
+        self.shared.lock().is_terse = is_terse;
     }
 
     /// Prints a message on a line of its own.
@@ -176,7 +173,9 @@ impl Drop for Progress {
             // A panic of the ticker does not matter any more.
             let _ = thread.join();
         }
-        self.shared.wipe(&mut self.shared.lock());
+        if !self.shared.quiet {
+            StatusLine::clear();
+        }
     }
 }
 
@@ -260,44 +259,23 @@ impl Shared {
         if self.quiet {
             return;
         }
-        let mut state = self.lock();
-        self.wipe(&mut state);
+        let state = self.lock();
+        StatusLine::clear();
         // A failure to print progress must not end a run.
         let _ = writeln!(io::stderr(), "{:7.1}s  {}", self.start.elapsed().as_secs_f64(), visible(text));
-        if self.terminal {
-            self.draw(&mut state);
-        }
+        drop(state);
     }
 
     fn tick(&self) {
-        if self.quiet {
+        let state = &mut *self.lock();
+        if self.quiet || state.doing.is_empty() {
             return;
         }
-        let mut state = self.lock();
-        if self.terminal {
-            self.wipe(&mut state);
-            self.draw(&mut state);
-        } else if !state.doing.is_empty() {
-            let line = self.line(&mut state);
+        let line = self.line(state);
+        if self.terminal || state.is_terse {
+            state.status.show(&line);
+        } else {
             let _ = writeln!(io::stderr(), "{line}");
-        }
-    }
-
-    fn draw(&self, state: &mut State) {
-        if !state.doing.is_empty() {
-            // A line that wraps could not be cleared.
-            let width =
-                terminal_size::terminal_size_of(io::stderr()).map_or(WIDTH_DEFAULT, |(w, _)| w.0.into());
-            let line: String = self.line(state).chars().take(width.saturating_sub(1)).collect();
-            let _ = write!(io::stderr(), "{line}");
-            state.drawn = true;
-        }
-    }
-
-    fn wipe(&self, state: &mut State) {
-        if state.drawn {
-            let _ = write!(io::stderr(), "\r\x1b[K");
-            state.drawn = false;
         }
     }
 

@@ -1,80 +1,147 @@
-//! The results of a run on one screen of a terminal.
+//! The results of a run on one screen: the verdict and its reason, what was covered, and where the rest is.
 
 use super::{
     figures,
     inert::inert,
     losses,
     page::cut,
-    results::{Conclusion, Counts, Results, TESTED},
+    results::{Conclusion, Results, TESTED, UNTESTED},
     served::during_faults,
     text::{paint, reasons, verdict_line},
 };
-use std::{
-    collections::BTreeMap,
-    fmt::{self, Write as _},
-    path::Path,
-};
+use std::{collections::BTreeMap, path::Path};
 
-/// Maximum number of lines of the first witness, and of reasons and notes.
-const WITNESS_LINES: usize = 8;
-const REASONS_MAX: usize = 3;
+/// Maximum number of lines of a result, with the empty ones.
+const LINES_MAX: usize = 25;
+/// Maximum length of a line, unless it is the reason of the verdict or a command.
 const LINE_CHARS: usize = 300;
+const WITNESS_LINES_MAX: usize = 10;
 
-/// A row for each workload, the faults in short, the first anomaly, the verdict, and where the rest is.
-pub(crate) fn screen(results: &Results, dir: &Path, colour: bool) -> String {
-    let mut out = String::new();
-    // Writing to a string cannot fail.
-    let _ = write(&mut out, &inert(results), dir, colour);
-    out
+/// Lines in their order on the screen. If they are too many, the least important ones are left out.
+#[derive(Default)]
+pub(crate) struct Screen(Vec<(Priority, String)>);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Priority {
+    /// Is never left out or cut.
+    Always,
+    High,
+    Low,
 }
 
-fn write(out: &mut String, results: &Results, dir: &Path, colour: bool) -> fmt::Result {
-    let width =
-        results.workloads.iter().map(|workload| workload.name.len()).fold("workload".len(), usize::max);
-    writeln!(out, "\n{:width$}       ok   fail   info   p50 ms   p99 ms  verdict", "workload")?;
-    for workload in &results.workloads {
-        let Counts { ok, fail, info } =
-            workload.counts.values().copied().fold(Counts::default(), Counts::plus);
-        let (name, time, verdict) = (&workload.name, workload.response, paint(workload.verdict, colour));
-        let [p50, p99] = [time.p50_ms, time.p99_ms].map(|ms| time.cell(ms));
-        writeln!(out, "{name:width$}{ok:>9}{fail:>7}{info:>7}{p50:>9}{p99:>9}  {verdict}")?;
+impl Screen {
+    pub(crate) fn always(&mut self, line: impl Into<String>) {
+        self.0.push((Priority::Always, line.into()));
     }
-    write_faults(out, results)?;
-    if let Some((workload, _, anomaly)) = results.clearest_anomaly() {
-        writeln!(out, "\nANOMALY {} in {workload}\n  {}", anomaly.kind, anomaly.sentence)?;
-        for line in anomaly.text.lines().take(WITNESS_LINES) {
-            writeln!(out, "  {}", cut(line, LINE_CHARS))?;
+
+    pub(crate) fn add(&mut self, priority: Priority, lines: impl IntoIterator<Item = String>) {
+        self.0.extend(lines.into_iter().map(|line| (priority, line)));
+    }
+
+    /// Of a long witness, the lines up to its wrong answer, which is marked with `>`.
+    pub(crate) fn add_witness(&mut self, witness: &str) {
+        let culprit = witness.lines().position(|line| line.trim_start().starts_with('>')).unwrap_or(0);
+        let shown =
+            witness.lines().skip((culprit + 1).saturating_sub(WITNESS_LINES_MAX)).take(WITNESS_LINES_MAX);
+        self.add(Priority::High, shown.map(|line| format!("  {line}")));
+    }
+
+    pub(crate) fn text(mut self, is_verbose: bool) -> String {
+        if !is_verbose {
+            self.shorten();
+        }
+        self.0.iter().map(|(_, line)| format!("{line}\n")).collect()
+    }
+
+    fn shorten(&mut self) {
+        for priority in [Priority::Low, Priority::High] {
+            while self.0.len() > LINES_MAX
+                && let Some(last) = self.0.iter().rposition(|(other, _)| *other == priority)
+            {
+                self.0.remove(last);
+            }
+        }
+        for (_, line) in self.0.iter_mut().filter(|(priority, _)| *priority != Priority::Always) {
+            *line = cut(line, LINE_CHARS);
         }
     }
-    writeln!(out, "\n{}", verdict_line(results, colour))?;
-    let more = match results.verdict {
-        Conclusion::Anomaly => Vec::from_iter(
-            results.anomalies().nth(1).map(|_| format!("{} anomalies in all", results.anomalies().count())),
-        ),
-        Conclusion::Valid | Conclusion::Unknown => reasons(results),
-    };
-    let (tested, notes): (Vec<_>, Vec<_>) =
-        results.notes.iter().cloned().partition(|note| note.starts_with(TESTED));
-    let notes = notes.iter().map(|note| format!("note: {note}"));
-    let untested = results.left_out.iter().map(|what| format!("not tested: {what}"));
-    let lines = more.into_iter().take(REASONS_MAX).chain(losses::all(results)).chain(figures::all(results));
-    let checks = results.workloads.iter().flat_map(|workload| &workload.checks);
-    lines
-        .chain(checks.flat_map(figures::uncompared))
-        .chain(tested)
-        .chain(untested)
-        .chain(notes.take(REASONS_MAX))
-        .try_for_each(|line| writeln!(out, "  {}", cut(&line, LINE_CHARS)))?;
-    writeln!(out, "\nreport    {}  (--verbose prints the details)", dir.join(super::PAGE).display())?;
-    writeln!(out, "repeat    {}", results.run.command)
 }
 
-fn write_faults(out: &mut String, results: &Results) -> fmt::Result {
+pub(crate) fn screen(results: &Results, dir: &Path, colour: bool) -> String {
+    let results = &inert(results);
+    let mut screen = Screen::default();
+    screen.always("");
+    screen.always(verdict_line(results, colour));
+    let indented = |line: String| format!("  {line}");
+    let mut reasons = reasons(results).into_iter().map(indented);
+    match results.verdict {
+        Conclusion::Valid => screen.add(Priority::High, untested(results).map(indented)),
+        Conclusion::Unknown => {
+            screen.add(Priority::Always, reasons.next());
+            screen.add(Priority::Low, reasons.take(2));
+        }
+        Conclusion::Anomaly => add_anomaly(&mut screen, results),
+    }
+    screen.add(Priority::High, losses::all(results).take(2).map(indented));
+    screen.add(Priority::Low, figures::all(results).map(indented));
+    screen.always("");
+    let coverage = [
+        ("workloads", workloads(results, colour)),
+        ("faults", faults(results)),
+        ("latency", latency(results)),
+    ];
+    screen.add(
+        Priority::High,
+        coverage.into_iter().filter_map(|(label, text)| Some(format!("{label:10}{}", text?))),
+    );
+    let (tested, others): (Vec<_>, Vec<_>) = results.notes.iter().partition(|note| note.starts_with(TESTED));
+    let notes = others.iter().filter(|note| !note.starts_with(UNTESTED)).map(|note| format!("note: {note}"));
+    screen.add(Priority::Low, notes);
+    screen.add(Priority::Low, tested.iter().map(|note| format!("{TESTED:10}{}", &note[TESTED.len()..])));
+    screen.always("");
+    screen.always(format!("report    {}", dir.join(super::PAGE).display()));
+    screen.always(format!("repeat    {}", results.run.command));
+    screen.text(false)
+}
+
+fn add_anomaly(screen: &mut Screen, results: &Results) {
+    let Some((workload, check, anomaly)) = results.clearest_anomaly() else { return };
+    screen.always("");
+    let others = match results.anomalies().count() {
+        1 => String::new(),
+        all => format!("; the report has all {all} anomalies"),
+    };
+    screen.always(format!("ANOMALY {} in {workload}, found by {}{others}", anomaly.kind, check.name));
+    screen.always(format!("  {}", anomaly.sentence));
+    screen.add_witness(&anomaly.text);
+}
+
+/// What a reader could take for covered by `valid`.
+fn untested(results: &Results) -> impl Iterator<Item = String> {
+    let without_faults = results.faults.is_empty().then(|| "faults; name some with --faults".to_owned());
+    let of_notes = results.notes.iter().filter_map(|note| note.strip_prefix(UNTESTED)).map(str::to_owned);
+    let checks = results.workloads.iter().flat_map(|workload| &workload.checks);
+    let all = results.left_out.iter().cloned().chain(without_faults).chain(of_notes);
+    all.map(|what| format!("{UNTESTED}{what}")).chain(checks.flat_map(figures::uncompared))
+}
+
+/// Only verdicts that agree with the run's are shown. A workload that passed its checks in a run without enough evidence is
+/// not `valid`.
+fn workloads(results: &Results, colour: bool) -> Option<String> {
+    let names = results.workloads.iter().map(|workload| match workload.verdict {
+        verdict
+            if results.workloads.len() > 1 && verdict == results.verdict && verdict != Conclusion::Valid =>
+        {
+            format!("{} ({})", workload.name, paint(verdict, colour))
+        }
+        Conclusion::Valid | Conclusion::Unknown | Conclusion::Anomaly => workload.name.clone(),
+    });
+    (!results.workloads.is_empty()).then(|| names.collect::<Vec<_>>().join(", "))
+}
+
+fn faults(results: &Results) -> Option<String> {
     let mut families: BTreeMap<&str, usize> = BTreeMap::new();
     results.faults.iter().for_each(|fault| *families.entry(&fault.f).or_default() += 1);
-    if families.is_empty() {
-        return Ok(());
-    }
     let counts: Vec<String> = families.iter().map(|(family, count)| format!("{count} {family}")).collect();
     let proof = match results.faults.iter().filter(|fault| !fault.is_proved()).count() {
         0 => "all with proof".to_owned(),
@@ -83,38 +150,74 @@ fn write_faults(out: &mut String, results: &Results) -> fmt::Result {
         }
         unproved => format!("{unproved} without proof"),
     };
-    write!(out, "\nfaults: {}, {proof}", counts.join(", "))?;
-    match during_faults(results).share() {
-        Some(share) => writeln!(out, "; {:.0} % of the load was served meanwhile", share * 100.0),
-        None => writeln!(out),
-    }
+    let served = during_faults(results).share();
+    let served = served.map(|share| format!("; {:.0} % of the load was served meanwhile", share * 100.0));
+    (!counts.is_empty()).then(|| format!("{}, {proof}{}", counts.join(", "), served.unwrap_or_default()))
+}
+
+/// The percentiles of several workloads cannot be joined.
+fn latency(results: &Results) -> Option<String> {
+    let [workload] = &results.workloads[..] else { return None };
+    let time = workload.response;
+    (time.count > 0).then(|| format!("p50 {:.1} ms, p99 {:.1} ms", time.p50_ms, time.p99_ms))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::{Anomaly, Check, FaultResult, WorkloadResult};
+    use crate::report::{Anomaly, Check, Doubt, DoubtKind, FaultResult, WorkloadResult};
+
+    /// Has more of everything than fits.
+    fn crowded() -> Results {
+        Results {
+            workloads: vec![WorkloadResult { name: "kv".into(), ..WorkloadResult::default() }; 10],
+            faults: vec![FaultResult { f: "kill".into(), ..FaultResult::default() }; 200],
+            notes: vec!["a note".into(); 40],
+            ..Results::default()
+        }
+    }
+
+    #[track_caller]
+    fn shown(results: &Results) -> String {
+        let text = screen(results, Path::new("out"), false);
+        assert_eq!(text.lines().count(), LINES_MAX, "{text}");
+        assert!(text.ends_with("report    out/report.html\nrepeat    \n"), "{text}");
+        text
+    }
 
     #[test]
-    fn many_faults_and_anomalies_fit_one_screen() {
-        let anomaly = Anomaly { kind: "stale-read".into(), text: "#1\n".repeat(100), ..Anomaly::default() };
-        let checks = vec![Check { anomalies: vec![anomaly; 5], ..Check::default() }];
-        let results = Results {
-            verdict: Conclusion::Anomaly,
-            workloads: vec![WorkloadResult { name: "kv".into(), checks, ..WorkloadResult::default() }; 10],
-            faults: vec![FaultResult { f: "kill".into(), ..FaultResult::default() }; 200],
-            notes: vec!["a note".into(); 20],
-            ..Results::default()
-        };
-        let text = screen(&results, Path::new("out"), false);
-        assert!(text.lines().count() <= 40, "{text}");
-        for part in [
-            "200 kill, 200 without proof",
-            "ANOMALY stale-read in kv",
-            "50 anomalies in all",
-            "out/report.html",
-        ] {
+    fn anomaly_shows_its_wrong_answer() {
+        let witness = format!("{}>  #2 read\n{}", "#1\n".repeat(100), "#3\n".repeat(100));
+        let anomaly = Anomaly { kind: "stale-read".into(), text: witness, ..Anomaly::default() };
+        let mut results = Results { verdict: Conclusion::Anomaly, ..crowded() };
+        results.workloads[3].checks = vec![Check { anomalies: vec![anomaly; 5], ..Check::default() }];
+        let text = shown(&results);
+        for part in
+            ["200 kill, 200 without proof", "ANOMALY stale-read in kv", "all 5 anomalies", ">  #2 read"]
+        {
             assert!(text.contains(part), "{part}: {text}");
         }
+    }
+
+    #[test]
+    fn unknown_has_its_whole_remedy_and_nothing_is_called_valid() {
+        let mut results = crowded();
+        results.doubt(Doubt::new(DoubtKind::NotSettled, format!("{}; the remedy", "error ".repeat(100))));
+        let text = shown(&results);
+        assert!(text.lines().nth(2).is_some_and(|line| line.ends_with("; the remedy")), "{text}");
+        assert!(!text.contains("valid"), "{text}");
+    }
+
+    #[test]
+    fn valid_begins_with_what_it_did_not_test() {
+        let mut results = crowded();
+        results.faults.clear();
+        results.notes.push(format!("{UNTESTED}a kill of all nodes"));
+        let text = shown(&results);
+        let lines: Vec<&str> = text.lines().skip(2).take(2).collect();
+        assert_eq!(
+            lines,
+            ["  not tested: faults; name some with --faults", "  not tested: a kill of all nodes"]
+        );
     }
 }

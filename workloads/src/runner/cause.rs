@@ -1,7 +1,7 @@
 //! Finds the reason for an `unknown` verdict from which the others follow, and puts it first.
 
 use crate::report::{Conclusion, Doubt, DoubtKind, FaultResult, Results, cut};
-use checker::history::{Operation, Outcome, event::OpError};
+use checker::history::{History, Operation, Outcome, event::OpError};
 use harness::duration;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,9 +26,31 @@ pub(super) enum Rank {
     /// A node has not served since some moment.
     Outage,
     NotSettled,
+    /// Some nodes refused requests before any fault, as followers may by design.
+    Refusals,
     TooLittle,
     Miss,
     Symptom,
+}
+
+/// The timeout of requests, and the time that the slowest late answer took.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Deadline {
+    limit: Duration,
+    slowest_late: Option<Duration>,
+}
+
+impl Deadline {
+    /// `seen` has timeouts where `judged` has late answers. Faults explain late answers, so only those before them count.
+    pub(super) fn of(limit: Duration, seen: &History, judged: &History) -> Deadline {
+        let first_fault = judged.faults().first().map(|fault| fault.start);
+        let both = seen.operations().iter().zip(judged.operations());
+        let late = both.filter(|(seen, judged)| seen.ended() != judged.ended()).filter_map(|(_, late)| {
+            let end = late.ended().filter(|end| first_fault.is_none_or(|fault| *end < fault))?;
+            Some(Duration::from_nanos(end.t - late.invoked.t))
+        });
+        Deadline { limit, slowest_late: late.max() }
+    }
 }
 
 /// The evidence for the causes of a run's verdict.
@@ -45,10 +67,10 @@ impl Causes {
         self.ranks.insert(sentence.to_owned(), rank);
     }
 
-    pub(super) fn examine(&mut self, operations: &[Operation], faults: &[FaultResult], deadline: Duration) {
+    pub(super) fn examine(&mut self, operations: &[Operation], faults: &[FaultResult], deadline: Deadline) {
         let first_fault_s = faults.first().map_or(f64::INFINITY, FaultResult::act_s);
         let calm = &operations[..operations.partition_point(|operation| start_s(operation) < first_fault_s)];
-        self.diagnoses.extend(failing_requests(calm, deadline).map(|sentence| (Rank::Requests, sentence)));
+        self.diagnoses.extend(failing_requests(calm, deadline));
         self.diagnoses.extend(lasting_outage(operations, faults).map(|sentence| (Rank::Outage, sentence)));
     }
 
@@ -112,7 +134,7 @@ fn quote(error: &OpError) -> String {
 }
 
 /// Describes the requests of one node, of one function, or of all, if most of them failed.
-fn failing_requests(operations: &[Operation], deadline: Duration) -> Option<String> {
+fn failing_requests(operations: &[Operation], deadline: Deadline) -> Option<(Rank, String)> {
     let mut groups: BTreeMap<(Option<&str>, Option<&str>), Vec<&Operation>> = BTreeMap::new();
     for operation in operations {
         for key in
@@ -134,21 +156,30 @@ fn failing_requests(operations: &[Operation], deadline: Duration) -> Option<Stri
     let logs = format!("nodes/{}*.log", last.node.as_deref().unwrap_or_default());
     let is_late = group.last().is_some_and(|last| lack_of_service(last).is_none())
         && group.iter().take(failed(group)).all(|operation| lack_of_service(operation).is_some());
+    let slowest_s = deadline.slowest_late.unwrap_or_default().as_secs_f64();
     let remedy = match (&*error.kind, node, f) {
         _ if is_late => "the store became ready only during the load: let `ready` or the answer to `init` wait for it, or raise --time-limit".to_owned(),
-        ("deadline", None, Some(f)) => format!("check that each `{f}` gets an answer, and see {logs}"),
-        ("deadline", ..) => format!("if the store is slow, lower --rate or raise --deadline above {}; if it never answers, see {logs}", duration::format(deadline)),
+        ("deadline", ..) if deadline.slowest_late.is_some() => format!(
+            "the store is slow, and answered after up to {:.1} s: use --deadline {}s, or lower --rate",
+            slowest_s,
+            (2.0 * slowest_s).ceil()
+        ),
+        ("deadline", None, Some(f)) => format!("check that each `{f}` gets an answer, or raise --deadline; see {logs}"),
+        ("deadline", ..) => format!("if the store is slow, lower --rate or raise --deadline above {}; if it never answers, see {logs}", duration::format(deadline.limit)),
         ("unavailable" | "abort", Some(_), _) => "every node must serve: let a replica, or its adapter, pass requests on to the leader".to_owned(),
-        _ => format!("mend that error, with --faults none; see {logs}"),
+        ("no_leader" | "leader_changed" | "server_timeout" | "too_many_requests", ..) => format!("the store cannot keep up: lower --rate, or give it a quieter machine; see {logs}"),
+        _ => format!("the store or its adapter gives this error by itself, so --faults none shows it sooner; see {logs}"),
     };
     let requests = f.map_or("requests".to_owned(), |f| format!("calls of `{f}`"));
     let to = node.map(|node| format!(" to {node}")).unwrap_or_default();
-    Some(format!(
+    let is_partial = f.is_some() && error.kind == "unavailable" && failed(group) < group.len();
+    let sentence = format!(
         "without any fault, {} of {} {requests}{to} failed, the last with {}; {remedy}",
         failed(group),
         group.len(),
         quote(error)
-    ))
+    );
+    Some((if is_partial { Rank::Refusals } else { Rank::Requests }, sentence))
 }
 
 /// Describes the first node that served, and from some moment on never did again.
@@ -232,7 +263,11 @@ pub(super) mod tests {
         };
         let kill = FaultResult { f: "kill".into(), start_s: 3.0, end_s: Some(4.0), ..FaultResult::default() };
         let mut causes = Causes::default();
-        causes.examine(&Vec::from_iter((0..120).map(operation)), &[kill], Duration::from_secs(1));
+        causes.examine(
+            &Vec::from_iter((0..120).map(operation)),
+            &[kill],
+            Deadline { limit: Duration::from_secs(1), slowest_late: None },
+        );
         let mut results = Results::default();
         results.doubt(Doubt::new(DoubtKind::FaultWithoutEffect, "a miss"));
         results.doubt(Doubt::new(DoubtKind::HardlyServed, "too little"));

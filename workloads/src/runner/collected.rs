@@ -22,7 +22,7 @@ pub(crate) struct Collected {
     /// Doubts that may only follow from other ones.
     pub(super) symptoms: Vec<Doubt>,
     pub(super) usage: Option<String>,
-    pub(super) yardstick_ms: Option<f64>,
+    pub(super) speed: Option<super::yardstick::Speed>,
     pub(super) notes: Vec<String>,
     /// Whether some answers broke the protocol, so that the histories lack them.
     pub(super) lacks_answers: bool,

@@ -3,7 +3,7 @@
 use super::{cause::lack_of_service, collected::Collected, spec::RunSpec};
 use crate::{
     cluster::faults::{self, DiskTrouble, Family, Fault, FaultSet, PowerLoss, Reach},
-    report::{Conclusion, Doubt, DoubtKind, FaultResult, NodeResult, Results},
+    report::{Conclusion, Doubt, DoubtKind, FaultResult, NodeResult, Results, UNTESTED},
 };
 use checker::{History, history::Operation, sort::SharedSort};
 use std::ops::Range;
@@ -191,7 +191,7 @@ pub(super) fn report(spec: &RunSpec, collected: &Collected, results: &mut Result
         if is_doubt {
             results.doubt(Doubt::new(DoubtKind::FaultWithoutEffect, text))
         } else {
-            results.notes.push(text)
+            results.notes.push(format!("{UNTESTED}{text}"))
         }
     };
     let planned = spec.faults_to_inject().into_iter().collect::<FaultSet>().families();

@@ -10,6 +10,7 @@
 //! and everything recorded so far is kept and reported.
 
 mod assertions;
+mod bypass;
 mod cause;
 mod collected;
 mod compat;
@@ -21,6 +22,7 @@ mod judge;
 mod kept;
 mod old_data;
 mod online;
+mod overload;
 mod phase;
 mod protocol;
 mod refused_write;

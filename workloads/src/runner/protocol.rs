@@ -8,7 +8,7 @@ use super::{assertions, identity, kept::Kept};
 use crate::cluster::faults::{Fault, Plan, Planned, Target};
 use crate::cluster::{Crash, testbed::Testbed};
 use crate::report::{
-    AT_LEVEL, Doubt, DoubtKind, FaultResult, NodeResult, Progress, Results, WorkloadResult, figures,
+    AT_LEVEL, Doubt, DoubtKind, FaultResult, NodeResult, Progress, Results, UNTESTED, WorkloadResult, figures,
 };
 use async_trait::async_trait;
 use checker::{History, Options, history::Outcome as OpOutcome, online::Check, sort::SharedSort};
@@ -20,6 +20,9 @@ use std::time::{Duration, SystemTime};
 
 /// Maximum length of a quoted error, in characters.
 const CRASH_CHARS_MAX: usize = 240;
+
+/// Follows the end of a process in a run with faults.
+const CRASH_REMEDY: &str = "; if a server must survive these faults, --must-recover makes that an anomaly, and otherwise name other --faults";
 
 /// Minimum time for an answer after dense faults, which may have driven up the backoff of retries and elections.
 const ROUGH_FINAL_LIMIT: Duration = Duration::from_secs(30);
@@ -143,6 +146,12 @@ impl Store for ProtocolStore {
         if !self.subject.is_program() {
             super::refused_write::advise(workload, &mut results.notes);
         }
+        if self.subject.system_file().is_some_and(|(file, _)| !file.asks_servers())
+            && let Some(note) = super::bypass::note(history)
+            && !results.notes.contains(&note)
+        {
+            results.notes.push(note);
+        }
         let has_writes = results.doubts.iter().all(|doubt| doubt.kind != DoubtKind::HardlyAnyWrite);
         if let Some(missing) = never_succeeded(workload, spec).filter(|_| has_writes) {
             results.doubt(Doubt::new(DoubtKind::HardlyAnyWrite, format!("{}: {missing}", workload.name)));
@@ -156,9 +165,8 @@ impl Store for ProtocolStore {
         }
         let kills_some = at == 0 && spec.faults.iter().any(|fault| self.fault_name(fault) == "kill");
         if kills_some && !spec.faults.contains(Fault::Kill(Target::All)) && self.subject.members() > 1 {
-            let note =
-                "`kill` never hits all nodes; `--faults kill-all` tells whether the data survives that";
-            results.notes.push(note.to_owned());
+            let remedy = "`--faults kill-all` tells whether the data survives that";
+            results.notes.push(format!("{UNTESTED}`kill` never hits all nodes; {remedy}"));
         }
     }
 }
@@ -297,10 +305,16 @@ impl Running for RunningProtocol {
             complaints.iter().any(|complaint| complaint.kind == ComplaintKind::NotSupported);
         // The end of a process explains its silence, and the half of a line that it left.
         complaints.shared_sort_by_key(|complaint| complaint.kind != ComplaintKind::Ended);
+        let has_faults = !self.spec.faults.is_empty() && !self.spec.must_recover;
         for complaint in &complaints {
             let is_symptom = has_run && complaint.kind == ComplaintKind::Silent;
             let list = if is_symptom { &mut collected.symptoms } else { &mut collected.doubts };
-            list.push(Doubt::new(doubt_kind(complaint.kind), complaint.to_string()));
+            let remedy = if has_run && complaint.kind == ComplaintKind::Ended && has_faults {
+                CRASH_REMEDY
+            } else {
+                ""
+            };
+            list.push(Doubt::new(doubt_kind(complaint.kind), format!("{complaint}{remedy}")));
         }
         if self.is_program && complaints.is_empty() && remarks.operations > 0 {
             let types = self.testbed().and_then(|testbed| Some(testbed.hosts().traffic()?.types()));

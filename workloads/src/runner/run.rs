@@ -275,7 +275,7 @@ async fn body(
     while_hosts_last(all_phases, running.testbed(), &collected, &stop).await;
     let ends_cluster = running.testbed().is_some() && !lock(&collected).wants_cluster();
     progress.phase(if ends_cluster { "ending the cluster" } else { "ending" }, Vec::new());
-    lock(&collected).yardstick_ms = tokio::task::spawn_blocking(|| yardstick?.stop()).await.ok().flatten();
+    lock(&collected).speed = tokio::task::spawn_blocking(|| yardstick?.stop()).await.ok().flatten();
     running.end(&collected, &progress).await;
 }
 
@@ -325,7 +325,7 @@ pub(super) fn skeleton(
             rate_per_s: spec.rate.per_s(),
             concurrency: spec.concurrency,
             time_limit_s: spec.time_limit.as_secs_f64(),
-            yardstick_ms: collected.yardstick_ms,
+            yardstick_ms: collected.speed.map(|speed| speed.work_ms),
         },
         notes: spec.notes.iter().chain(&collected.notes).cloned().collect(),
         left_out: spec.left_out.clone(),

@@ -9,12 +9,13 @@
 //! In a rough run, one fault with effect is enough for the first, and a small share of the load for the second.
 
 use super::{
-    cause::{Causes, Rank},
+    cause::{Causes, Deadline, Rank},
     collected::{Collected, Part},
     crashes, effect,
     judge::{CHECK_LIMIT, judge_guarded},
     old_data,
     online::OnlineOutcome,
+    overload,
     spec::RunSpec,
     store::Store,
     successes, writes,
@@ -65,7 +66,11 @@ pub(super) fn judge_all(
                         effect::add_reach(&mut faults, &outcome.faults, &seen, &collected.nodes);
                     }
                     if !stopped {
-                        causes.examine(seen.operations(), &faults, spec.deadline);
+                        causes.examine(
+                            seen.operations(),
+                            &faults,
+                            Deadline::of(spec.deadline, &seen, &history),
+                        );
                     }
                     if !stopped
                         && judge_history(&history, store, spec, &collected, cancel, &mut workload, results)
@@ -97,8 +102,9 @@ pub(super) fn judge_all(
                     results.notes.push(gap.sentence.clone());
                 }
                 _ => {
-                    let doubt = doubt_of(number, gap);
+                    let mut doubt = doubt_of(number, gap);
                     if is_left_active(gap, &faults) {
+                        doubt.kind = DoubtKind::NotHealed;
                         causes.rank(&doubt.sentence, Rank::NotUndone);
                     }
                     results.doubt(doubt);
@@ -130,6 +136,7 @@ pub(super) fn judge_all(
     let at = if results.verdict == Conclusion::Anomaly { 0 } else { at };
     results.reasons.splice(at..at, of_checks);
     causes.lead(results);
+    overload::explain(results, collected.speed.map_or(0, |speed| speed.runnable_threads));
 }
 
 /// Checks a history. Returns false if it is not worth it.

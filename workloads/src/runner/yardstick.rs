@@ -4,6 +4,7 @@
 //! resembles a write, but does not use the store: a message to another thread and back, some computation, and a flushed
 //! write to the run's disk. Comparisons of runs use it to tell a slow machine from a slow store.
 
+use crate::machine_load;
 use checker::sort::SharedSort;
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
@@ -23,9 +24,19 @@ const WRITE_BYTES: usize = 512;
 /// Minimum number of measurements for a result.
 const MEASUREMENTS_MIN: usize = 10;
 
+/// The time of the work, and the number of runnable threads on the machine after it.
+type Sample = (Duration, usize);
+
+/// The medians of all samples.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Speed {
+    pub(super) work_ms: f64,
+    pub(super) runnable_threads: usize,
+}
+
 pub(super) struct Yardstick {
     stop: Sender<()>,
-    measured: Arc<Mutex<Vec<Duration>>>,
+    measured: Arc<Mutex<Vec<Sample>>>,
     thread: JoinHandle<io::Result<()>>,
 }
 
@@ -47,23 +58,22 @@ impl Yardstick {
         Yardstick { stop, measured, thread }
     }
 
-    /// The median measurement in ms; `None` if there were too few.
-    pub(super) fn stop(self) -> Option<f64> {
+    /// `None` if there were too few samples.
+    pub(super) fn stop(self) -> Option<Speed> {
         drop(self.stop);
         // A write error only ends the measurements early.
         let _ = self.thread.join();
         let mut all = std::mem::take(&mut *self.measured.lock().unwrap_or_else(PoisonError::into_inner));
         all.shared_sort();
-        (all.len() >= MEASUREMENTS_MIN).then(|| all[all.len() / 2].as_secs_f64() * 1e3)
+        let mut threads: Vec<usize> = all.iter().map(|(_, threads)| *threads).collect();
+        threads.shared_sort();
+        let middle = all.len() / 2;
+        (all.len() >= MEASUREMENTS_MIN)
+            .then(|| Speed { work_ms: all[middle].0.as_secs_f64() * 1e3, runnable_threads: threads[middle] })
     }
 }
 
-fn measure(
-    path: &Path,
-    pause: Duration,
-    stopped: &Receiver<()>,
-    all: &Mutex<Vec<Duration>>,
-) -> io::Result<()> {
+fn measure(path: &Path, pause: Duration, stopped: &Receiver<()>, all: &Mutex<Vec<Sample>>) -> io::Result<()> {
     let file = File::create(path)?;
     let (mut near, mut far) = UnixStream::pair()?;
     let echo = thread::spawn(move || {
@@ -77,7 +87,8 @@ fn measure(
         black_box((0..STEPS).fold(0, |sum: u64, step| sum.rotate_left(5) ^ black_box(step)));
         file.write_all_at(&[0; WRITE_BYTES], 0)?;
         file.sync_data()?;
-        all.lock().unwrap_or_else(PoisonError::into_inner).push(start.elapsed());
+        let sample = (start.elapsed(), machine_load::runnable_threads().unwrap_or(0));
+        all.lock().unwrap_or_else(PoisonError::into_inner).push(sample);
     }
     drop(near);
     let _ = echo.join();
@@ -96,7 +107,7 @@ mod tests {
         while yardstick.measured.lock().unwrap().len() < MEASUREMENTS_MIN {
             thread::yield_now();
         }
-        assert!(yardstick.stop().is_some_and(|ms| ms > 0.0));
+        assert!(yardstick.stop().is_some_and(|speed| speed.work_ms > 0.0));
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
     }
 }

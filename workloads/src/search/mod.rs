@@ -16,7 +16,7 @@ mod survey;
 use crate::{
     cluster::faults::PlanFile,
     failure::Failure,
-    report::{self, DoubtKind},
+    report::{self, DoubtKind, StatusLine},
     runner::Stop,
     shrink::run::{Effort, Shrinker},
     trial::{self, Order, Pool, Width},
@@ -28,7 +28,7 @@ use outcome::Finding;
 pub(crate) use outcome::Outcome;
 pub(crate) use space::{Space, Workload};
 use std::{
-    io::{self, IsTerminal, Write},
+    io::{self, Write},
     path::PathBuf,
     time::{Duration, Instant},
 };
@@ -41,8 +41,6 @@ const UNKNOWN_MAX: u32 = 5;
 /// The last rounds are shortened to fit the time limit, down to this.
 const LENGTH_MIN: Duration = Duration::from_secs(4);
 const REPLAYS: u32 = 8;
-/// Time between lines of progress, if they are not on a terminal.
-const PROGRESS_EVERY: Duration = Duration::from_secs(15);
 
 pub(crate) struct Search {
     pub(crate) space: Space,
@@ -118,7 +116,7 @@ impl Search {
         });
         let mut again = Vec::new();
         let mut unknown_in_a_row = 0;
-        let mut shown = Instant::now();
+        let mut status = StatusLine::default();
         while let Some((Order { out, tag: round, .. }, trial)) =
             pool.next(|| Some(self.order(again.pop().or_else(|| new.next())?, outcome)))
         {
@@ -158,12 +156,12 @@ impl Search {
                 trial::remove(&out);
             }
             outcome.duration_s = start.elapsed().as_secs_f64();
-            show_progress(outcome, &mut shown);
+            status.show(&format!("{}; findings: {}", outcome.headline(), outcome.findings.len()));
             if unknown_in_a_row == UNKNOWN_MAX || !self.keeps_going && !outcome.findings.is_empty() {
                 break;
             }
         }
-        say(&outcome.headline());
+        StatusLine::clear();
     }
 
     fn order(&self, round: Round, outcome: &Outcome) -> Order<Round> {
@@ -192,6 +190,7 @@ impl Search {
         let file = PlanFile::read(&plan_folder(&first)).map_err(Failure::Unknown)?;
         let effort = Effort { tries: 2, budget, width: self.width };
         let mut shrinker = Shrinker::new(&results, &file, first.join("shrink"), effort, &self.stop);
+        shrinker.status = Some(StatusLine::default());
         (finding.came_again, finding.replays) = match exactness(&results) {
             // The round has replayed itself.
             Some((true, _)) => (1, 1),
@@ -200,6 +199,7 @@ impl Search {
         if finding.came_again > 0 {
             shrinker.shrink()?;
         }
+        StatusLine::clear();
         if let Some((run, results)) = shrinker.smallest()
             && let Some(small) = Finding::of(results, run.strip_prefix(&self.out).unwrap_or(run).to_owned())
         {
@@ -236,16 +236,6 @@ impl Search {
 
 /// Prints a line in place of the progress line. There is no way to report a failure to print.
 fn say(line: &str) {
-    let clear = if io::stderr().is_terminal() { "\r\x1b[K" } else { "" };
-    let _ = writeln!(io::stderr(), "{clear}{}", checker::render::visible(line));
-}
-
-fn show_progress(outcome: &Outcome, shown: &mut Instant) {
-    let line = format!("{}; findings: {}", outcome.headline(), outcome.findings.len());
-    if io::stderr().is_terminal() {
-        let _ = write!(io::stderr(), "\r\x1b[K{line}");
-    } else if shown.elapsed() >= PROGRESS_EVERY {
-        *shown = Instant::now();
-        say(&line);
-    }
+    StatusLine::clear();
+    let _ = writeln!(io::stderr(), "{}", checker::render::visible(line));
 }

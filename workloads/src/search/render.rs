@@ -3,7 +3,7 @@
 use super::named::Counts;
 use super::outcome::{Finding, Outcome, add};
 use crate::{
-    report::{self, Anomaly, Check, Conclusion, Results, cut},
+    report::{self, Anomaly, Check, Conclusion, Priority, Results, Screen, UNTESTED, cut},
     words::quote,
 };
 use checker::render::visible;
@@ -14,7 +14,7 @@ use std::{fs, io, path::Path, time::Duration};
 /// `results.json` has the rest.
 const LINE_CHARS_MAX: usize = 600;
 const NAMES_MAX: usize = 8;
-const WITNESS_LINES_MAX: usize = 20;
+const NOT_TESTED: &str = "not tested";
 
 type Row = (&'static str, String);
 
@@ -32,22 +32,36 @@ impl Outcome {
         Ok(())
     }
 
-    pub(crate) fn text(&self, out: &Path, program: &str, colour: bool) -> String {
-        let table = |rows: Vec<Row>| -> String {
-            rows.iter().map(|(label, text)| format!("{label:<12}{}\n", visible(text))).collect()
+    pub(crate) fn screen(&self, out: &Path, program: &str, colour: bool) -> Screen {
+        let row = |(label, text): Row| format!("{label:<12}{}", visible(&text));
+        let mut screen = Screen::default();
+        screen.always("");
+        screen.always(format!("{}  {}", report::paint(self.verdict, colour), self.headline()));
+        let page = row(("search", out.join(report::PAGE).display().to_string()));
+        let Some((finding, others)) = self.findings.split_first() else {
+            let reasons = self.reasons.iter().flat_map(|reason| reason.lines());
+            let mut reasons = reasons.map(|line| format!("  {}", visible(line)));
+            screen.add(Priority::Always, reasons.next());
+            screen.add(Priority::High, reasons);
+            let (untested, covered): (Vec<Row>, _) =
+                self.rows(out).into_iter().partition(|(label, _)| *label == NOT_TESTED);
+            let untested = untested.iter().map(|(_, what)| format!("  {UNTESTED}{}", visible(what)));
+            screen.add(Priority::Low, untested);
+            screen.always("");
+            screen.add(Priority::High, covered.into_iter().map(row));
+            screen.always(row(("report", out.join(report::PAGE).display().to_string())));
+            screen.always(row(("repeat", self.command.clone())));
+            return screen;
         };
-        let indented = |line: &str| format!("  {}\n", visible(&cut(line, LINE_CHARS_MAX)));
-        let mut text = format!("\n{}  {}\n", report::paint(self.verdict, colour), self.headline());
-        for finding in &self.findings {
-            text += &format!("\n{}: {}\n", finding.kind, visible(&finding.sentence));
-            text.extend(finding.witness.lines().take(WITNESS_LINES_MAX).map(indented));
-            text += &format!("\n{}", table(finding.rows(out, program)));
-        }
-        if self.findings.is_empty() {
-            text.extend(self.reasons.iter().flat_map(|reason| reason.lines()).map(indented));
-            text += &format!("\n{}", table(self.rows(out)));
-        }
-        text
+        screen.always("");
+        screen.always(format!("{}: {}", finding.kind, visible(&finding.sentence)));
+        screen.add_witness(&finding.witness.lines().map(visible).collect::<Vec<_>>().join("\n"));
+        screen.always("");
+        let also = |other: &Finding| format!("{}: {}", other.kind, other.sentence);
+        screen.add(Priority::Low, others.iter().map(|other| row(("also", also(other)))));
+        screen.always(page);
+        screen.add(Priority::Always, finding.rows(out, program).into_iter().map(row));
+        screen
     }
 
     pub(crate) fn summary(&self, out: &Path, program: &str) -> String {
@@ -59,6 +73,10 @@ impl Outcome {
         page.extend(
             of_findings
                 .chain(self.rows(out))
+                .chain([
+                    ("results", out.join(report::RESULTS).display().to_string()),
+                    ("repeat", self.command.clone()),
+                ])
                 .map(|(label, text)| format!("| {label} | {} |\n", escape(&text))),
         );
         page
@@ -112,15 +130,11 @@ impl Outcome {
                 ),
             ));
         }
-        rows.extend(covered.left_out.keys().map(|part| ("not tested", part.clone())));
+        rows.extend(covered.left_out.keys().map(|part| (NOT_TESTED, part.clone())));
         rows.extend(
-            self.left_out.iter().map(|(why, parts)| ("not tested", format!("{}: {why}", first_of(parts)))),
+            self.left_out.iter().map(|(why, parts)| (NOT_TESTED, format!("{}: {why}", first_of(parts)))),
         );
         rows.retain(|(label, text)| !text.is_empty() && (covered.rounds > 0 || *label == "unknown"));
-        rows.extend([
-            ("results", out.join(report::RESULTS).display().to_string()),
-            ("repeat", self.command.clone()),
-        ]);
         rows
     }
 

@@ -5,6 +5,7 @@
 //! anomaly of the same kind. Faults are removed in halves, then in quarters, and so on down to single ones (Zeller and
 //! Hildebrandt, delta debugging).
 
+use crate::report::StatusLine;
 use crate::{
     cluster::faults::{PlanFile, PlanLine},
     failure::Failure,
@@ -138,6 +139,8 @@ pub(crate) struct Shrinker {
     kinds: BTreeSet<String>,
     end: Instant,
     trials: u32,
+    /// Shows the tries. Without it, each gets a line.
+    pub(crate) status: Option<StatusLine>,
     /// Each run is tagged with the index of its candidate.
     pool: Pool<usize>,
     whole: Candidate,
@@ -168,6 +171,7 @@ impl Shrinker {
             kinds: kinds(results),
             end: Instant::now() + effort.budget,
             trials: 0,
+            status: None,
             pool: Pool::new(effort.width, stop),
             starts: failing
                 .map(|workload| alone(&whole, results, workload))
@@ -340,9 +344,8 @@ impl Shrinker {
         }))
     }
 
-    fn tell(&self, candidate: &Candidate, outcome: &Results, failed: bool) -> io::Result<()> {
-        writeln!(
-            io::stderr(),
+    fn tell(&mut self, candidate: &Candidate, outcome: &Results, failed: bool) -> io::Result<()> {
+        let line = format!(
             "try {}: {} under {} faults for {}, {} per s by {} processes: {}",
             self.trials,
             candidate.workloads.join(","),
@@ -351,7 +354,12 @@ impl Shrinker {
             candidate.rate,
             candidate.processes,
             if failed { "fails".to_string() } else { format!("{}, not as before", outcome.verdict) }
-        )
+        );
+        match &mut self.status {
+            Some(status) => status.show(&line),
+            None => writeln!(io::stderr(), "{line}")?,
+        }
+        Ok(())
     }
 
     /// Describes the result.

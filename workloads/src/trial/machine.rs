@@ -1,8 +1,9 @@
 //! Decides whether the machine has room for another run. Runs mostly wait, so a core carries several of them.
 
+use crate::machine_load::{self, runnable_threads};
 use harness::memory;
 use std::{
-    fs, thread,
+    thread,
     time::{Duration, Instant},
 };
 
@@ -48,9 +49,7 @@ pub(super) struct Machine {
 impl Machine {
     pub(super) fn new(width: Width) -> Machine {
         let own_cores = thread::available_parallelism().map_or(1, usize::from);
-        // The first line is the sum of all cores.
-        let lines = fs::read_to_string("/proc/stat").unwrap_or_default();
-        let all_cores = lines.lines().skip(1).filter(|line| line.starts_with("cpu")).count().max(own_cores);
+        let all_cores = machine_load::cores();
         Machine { width, own_cores, all_cores, runnable: [0.0; 2], sampled: Instant::now() }
     }
 
@@ -76,12 +75,6 @@ impl Machine {
     pub(super) fn is_overloaded(&self) -> bool {
         self.runnable[1] > RUNNABLE_OVERLOAD
     }
-}
-
-/// Those of the whole machine but this one. Source: proc_loadavg(5).
-fn runnable_threads() -> Option<usize> {
-    let text = fs::read_to_string("/proc/loadavg").ok()?;
-    text.split([' ', '/']).nth(3)?.parse::<usize>().ok()?.checked_sub(1)
 }
 
 #[cfg(test)]

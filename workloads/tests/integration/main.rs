@@ -16,6 +16,7 @@ mod load;
 mod maelstrom;
 mod program;
 mod ready_stores;
+mod remedies;
 mod run;
 mod search;
 mod share;

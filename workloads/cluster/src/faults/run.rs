@@ -188,6 +188,9 @@ async fn heal(testbed: &Arc<Testbed>, cuts: bool) -> Vec<String> {
     for node in testbed.indexes() {
         match testbed.state(node).await {
             ProcessState::Running { .. } => {}
+            ProcessState::Exited { status } => {
+                errors.push(format!("{node} does not run after healing: {status}"))
+            }
             other => errors.push(format!("{node} does not run after healing: {other:?}")),
         }
     }

@@ -58,7 +58,15 @@ pub(crate) fn owns_listener(pids: &[u32], address: SocketAddr) -> Option<bool> {
 
 /// The addresses at which these processes take datagrams from any sender.
 pub(crate) fn udp_listeners(pids: &[u32]) -> impl Iterator<Item = SocketAddr> {
-    let sockets = sockets(std::process::id(), "udp", UNCONNECTED);
+    own(pids, sockets(std::process::id(), "udp", UNCONNECTED))
+}
+
+/// The addresses at which these processes accept connections.
+pub(crate) fn tcp_listeners(pids: &[u32]) -> impl Iterator<Item = SocketAddr> {
+    own(pids, pids.first().map(|pid| sockets(*pid, "tcp", LISTEN)).unwrap_or_default())
+}
+
+fn own(pids: &[u32], sockets: BTreeMap<PathBuf, SocketAddr>) -> impl Iterator<Item = SocketAddr> {
     let links = pids.iter().filter_map(|&pid| descriptors(&[pid])).flatten();
     links.filter_map(move |link| sockets.get(&fs::read_link(link).ok()?).copied())
 }

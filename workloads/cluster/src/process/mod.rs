@@ -12,7 +12,7 @@ mod watchdog;
 pub(crate) use arrivals::TimedLog;
 pub use arrivals::log_arrivals;
 pub(crate) use cleanup::Cleanup;
-pub(crate) use descriptors::{owns_listener, udp_listeners, written_files};
+pub(crate) use descriptors::{owns_listener, tcp_listeners, udp_listeners, written_files};
 pub(crate) use log::{Output, log_tail};
 pub use log::{is_panic, last_lines};
 pub(crate) use orphans::{has_ended, orphans};

@@ -170,6 +170,15 @@ impl Testbed {
         (!self.servers[index.0].lock().await.owns_listener(address).await?).then_some(address)
     }
 
+    /// The addresses on which a server of this machine listens, unless one of them is its node's.
+    #[doc(hidden)]
+    pub async fn other_addresses(&self, index: NodeIndex) -> BTreeSet<SocketAddr> {
+        if self.knock(index).await != Port::Refuses {
+            return BTreeSet::new();
+        }
+        crate::process::tcp_listeners(&self.pids(index).await).collect()
+    }
+
     pub(crate) async fn program(&self, index: NodeIndex) -> Option<std::path::PathBuf> {
         self.servers[index.0].lock().await.program()
     }

@@ -35,6 +35,12 @@ pub(crate) struct Upgrade {
 }
 
 impl SystemFile {
+    /// Whether a script tells that a server answers. Otherwise it only has to accept a connection.
+    #[doc(hidden)]
+    pub fn asks_servers(&self) -> bool {
+        self.ready.is_some() || self.recovered.is_some()
+    }
+
     /// The faults of a run that names none, as a value of `--faults`.
     pub fn default_faults(&self) -> Option<String> {
         let names: Vec<&str> = self.faults.iter().map(|name| &*name.0).collect();
@@ -70,7 +76,6 @@ impl SystemFile {
                     own => add(own.is_some(), &format!("[custom-faults.{name}]")),
                 }
             }
-            Need::Admin => Lack::always("only etcd's API has the requests for that"),
             _ => None,
         }
     }

@@ -170,6 +170,9 @@ pub(in crate::cli) struct BenchArgs {
     #[arg(long, value_name = "KEYS", num_args = 0..=1, default_missing_value = CHECKED_KEYS,
         conflicts_with_all = ["endpoints", "slo", "suite", "vs"])]
     pub(super) check: Option<String>,
+    /// Print the figures of each interval, and all of them at the end.
+    #[arg(long, short, conflicts_with = "suite")]
+    pub(super) verbose: bool,
     /// Show live charts; needs a terminal.
     #[arg(long, conflicts_with = "suite")]
     pub(super) tui: bool,

@@ -18,6 +18,7 @@ impl Session<'_> {
         let started = self.runtime.wait_for(setup.start(dir, &self.stop))?;
         let mut evidence = Evidence::default();
         let outcome = self.run(setup, &started, &mut evidence);
+        report::StatusLine::clear();
         self.remove_keys(setup);
         let mut results = self.runtime.wait_for(started.end(evidence));
         let figures = outcome

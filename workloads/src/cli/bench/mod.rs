@@ -50,7 +50,8 @@ pub(super) fn bench(args: &BenchArgs, program: &str) -> Result<u8, Failure> {
         (None, None) => {
             let judged = session.measure(&session.first, &session.dir)?;
             match args.format {
-                Format::Text => print(&report::judged_text(&judged, &session.dir, colour()))?,
+                Format::Text if args.verbose => print(&report::judged_text(&judged, &session.dir, colour()))?,
+                Format::Text => print(&report::judged_screen(&judged, &session.dir, colour()))?,
                 Format::Json => print_json(&judged)?,
             }
             Ok(judged.verdict.exit_code())

@@ -4,7 +4,7 @@ use super::job::{Generator, Route};
 use super::{args::BenchArgs, setup::Setup};
 use crate::cli::{Failure, out};
 use crate::load::{BenchResults, Endpoint, Load, Machine, Row, Workload};
-use crate::report::{self, BenchMetrics, Dashboard};
+use crate::report::{self, BenchMetrics, Dashboard, StatusLine};
 use crate::runner::{Started, Stop};
 use crate::{bench, workers::Team};
 use cluster::task::WaitFor;
@@ -184,6 +184,7 @@ impl<'a> Session<'a> {
         let is_stopped = Arc::clone(&self.is_stopped);
         let warmup_s = self.args.warmup.as_secs_f64();
         let is_search = self.args.slo.is_some();
+        let status = (!self.args.verbose).then(Mutex::<StatusLine>::default);
         move |row| {
             metrics.iter().for_each(|metrics| metrics.add(row));
             let is_after_load = row.outside && row.t_s >= warmup_s || is_stopped.load(Ordering::Relaxed);
@@ -191,16 +192,18 @@ impl<'a> Session<'a> {
                 Some(mut dashboard) if !is_after_load => {
                     drop(write!(std::io::stderr(), "{}", dashboard.draw(row)))
                 }
-                None if !is_search => show_row(row),
+                None if !is_search => match status.as_ref().and_then(|status| status.lock().ok()) {
+                    Some(mut status) => status.show(&describe(row)),
+                    None => drop(writeln!(std::io::stderr(), "{}", describe(row))),
+                },
                 Some(_) | None => {}
             }
         }
     }
 }
 
-fn show_row(row: &Row) {
-    let _ = writeln!(
-        std::io::stderr(),
+fn describe(row: &Row) -> String {
+    format!(
         "{:>5.0} s {:>9.0}/s {:>7} failed  response p50 {:>8.2} p99 {:>8.2} max {:>8.2} ms  service p99 {:>8.2} ms  backlog {}{}",
         row.t_s,
         row.ok as f64 / row.length_s,
@@ -211,7 +214,7 @@ fn show_row(row: &Row) {
         row.service.p99_ms,
         row.backlog_max,
         if row.outside { "  (not counted)" } else { "" }
-    );
+    )
 }
 
 /// From now on, Ctrl-C ends the load instead of the program.

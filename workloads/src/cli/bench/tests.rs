@@ -160,6 +160,7 @@ const EFFECTS: &[(&str, &str)] = &[
     ("--fault-time 1s --faults kill", "apsoclvk"),
     ("--check", "apscl"),
     ("--tui", "aepsoclvhkm"),
+    ("--verbose", "aepsoclvhkm"),
     ("--metrics 127.0.0.1:0", "aepsoclvhkm"),
     ("--out o", "aepsoclvhkmx"),
     ("--format json", "aepsoclvhkmgx"),

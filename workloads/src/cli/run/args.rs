@@ -14,7 +14,6 @@ use crate::{
 };
 use clap::ValueEnum;
 use harness::duration;
-use std::io::{self, IsTerminal};
 use std::{path::PathBuf, time::Duration};
 
 /// In bytes. A transaction of 128 padded puts stays below etcd's limit of 1.5 MiB for a request.
@@ -148,7 +147,7 @@ pub(in crate::cli) struct RunArgs {
     /// Output format.
     #[arg(long, value_enum, default_value_t)]
     pub(super) format: Format,
-    /// On a terminal, print every check, fault and anomaly. A pipe always gets them.
+    /// Print every check, fault and anomaly.
     #[arg(long, short)]
     pub(super) verbose: bool,
     /// Record the inputs and outputs of each member's Raft core, for `assay model --validate`; not with containers.
@@ -267,7 +266,7 @@ impl RunArgs {
 
     /// Whether the output is one screen for a person.
     pub(super) fn is_terse(&self) -> bool {
-        !self.verbose && self.format == Format::Text && io::stdout().is_terminal()
+        !self.verbose
     }
 
     /// Adds arguments for the program.

@@ -4,6 +4,7 @@ use super::{RunArgs, store::StoreUnderTest};
 use crate::cli::{ClusterArg, Failure};
 use crate::cluster::faults::{Fault, FaultSet, Trigger};
 use crate::cluster::{Lack, testbed::Need};
+use crate::report::UNTESTED;
 use std::collections::BTreeMap;
 
 impl RunArgs {
@@ -91,7 +92,7 @@ impl RunArgs {
             let is_of_machine = essential.iter().all(|(_, lack)| lack.of_machine);
             return Err(if is_of_machine { Failure::Unknown(text) } else { Failure::Usage(text) });
         }
-        notes.extend(by_reason(&left_out));
+        notes.extend(by_reason(&left_out).iter().map(|why| format!("{UNTESTED}{why}")));
         let required = single.iter().filter(|fault| possible.contains(*fault)).collect();
         Ok((possible, required))
     }
@@ -119,7 +120,7 @@ impl RunArgs {
             };
             return Err(Failure::Usage(format!("--faults: {text}; that needs {least} nodes: {remedy}")));
         }
-        notes.push(text);
+        notes.push(format!("{UNTESTED}{text}"));
         Ok(fitting.into_iter().collect())
     }
 }

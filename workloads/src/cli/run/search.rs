@@ -26,7 +26,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(300);
 const NOT_OF_RUNS: [&str; 7] =
     ["--vary", "--jobs", "--shrink-time", "--out", "--rough", "--fault-at", "--fault-time"];
 /// The flags of `run` that the help shows, each with its text here.
-const SHOWN: [(&str, &str); 14] = [
+const SHOWN: [(&str, &str); 15] = [
     ("program", "Search a program that speaks Maelstrom's protocol"),
     ("system_file", "Search the store that this file describes; `assay init` writes one"),
     ("store", "Search assay, etcd, or a ready store of `assay list`"),
@@ -44,6 +44,7 @@ const SHOWN: [(&str, &str); 14] = [
     ("virtual_time", "Search on a virtual clock, so that findings repeat exactly"),
     ("out", "Folder for the results [default: store/search/TIME]"),
     ("format", "Output format"),
+    ("verbose", "Print everything that was and was not tested"),
 ];
 
 /// Arguments of `assay search`.
@@ -139,7 +140,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
     let written = outcome.write(&out, program);
     tell_ci(&outcome.summary(&out, program));
     match run.format {
-        Format::Text => print(&outcome.text(&out, program, colour()))?,
+        Format::Text => print(&outcome.screen(&out, program, colour()).text(run.verbose))?,
         Format::Json => print_json(&outcome)?,
     }
     written?;

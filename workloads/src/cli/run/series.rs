@@ -151,7 +151,7 @@ fn end(mut series: Series, args: &RunArgs) -> Result<u8, Failure> {
     let verdict = series.end()?;
     run::tell_ci(&series.summary());
     match args.format {
-        Format::Text => print(&series.text(colour()))?,
+        Format::Text => print(&series.screen(colour()).text(args.verbose))?,
         Format::Json => print_json(&series)?,
     }
     Ok(verdict.exit_code())

@@ -21,7 +21,7 @@ const SHOWN: [(&str, &str); 12] = [
     ("latency", "Mean time that a message between servers takes, in ms"),
     ("seed", "Seed of all random choices [default: a new one]"),
     ("out", "Folder for the results [default: store/WORKLOAD/TIME]"),
-    ("verbose", "On a terminal, print every check, fault and anomaly"),
+    ("verbose", "Print every check, fault and anomaly"),
     ("format", "Output format"),
 ];
 

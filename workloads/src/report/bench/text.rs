@@ -5,6 +5,9 @@ use crate::load::{ADAPTER_SUFFIX, BenchResults, OpSummary, Outage, Quantiles, Us
 use checker::render::visible;
 use std::{fmt::Write, path::Path};
 
+pub(super) const QUANTILES_HEAD: &str =
+    "ms                             count     mean      p50      p90      p99    p99.9      max";
+
 /// The summary that `assay bench` prints at the end.
 pub fn bench_text(results: &BenchResults, dir: Option<&Path>, colour: bool) -> String {
     let mut out = String::new();
@@ -29,16 +32,7 @@ fn write(
 ) -> Result<(), std::fmt::Error> {
     let (bold, red, plain) = if colour { ("\x1b[1m", "\x1b[31m", "\x1b[0m") } else { ("", "", "") };
     writeln!(out, "{bold}{}{plain}  {}", results.target, results.started)?;
-    let target = results.target_per_s.map_or("closed loop".to_owned(), |rate| format!("{rate:.0}/s due"));
-    writeln!(
-        out,
-        "{bold}{:.0}/s{plain} over {:.0} s ({target}), {} failed, backlog at most {}",
-        results.per_s, results.measured_s, results.all.failed, results.backlog_max
-    )?;
-    writeln!(
-        out,
-        "\nms                             count     mean      p50      p90      p99    p99.9      max"
-    )?;
+    writeln!(out, "{bold}{}{plain}\n\n{QUANTILES_HEAD}", throughput(results))?;
     for (name, op) in &results.ops {
         write_op(out, name, op)?;
     }
@@ -144,17 +138,24 @@ fn write_faults(out: &mut String, faults: &[Outage]) -> Result<(), std::fmt::Err
     Ok(())
 }
 
-fn write_op(out: &mut String, name: &str, op: &OpSummary) -> std::fmt::Result {
-    write_quantiles(out, &format!("{name} response"), &op.response)?;
-    write_quantiles(out, &format!("{name} service"), &op.service)
+pub(super) fn throughput(results: &BenchResults) -> String {
+    let target = results.target_per_s.map_or("closed loop".to_owned(), |rate| format!("{rate:.0}/s due"));
+    format!(
+        "{:.0}/s over {:.0} s ({target}), {} failed, backlog at most {}",
+        results.per_s, results.measured_s, results.all.failed, results.backlog_max
+    )
 }
 
-fn write_quantiles(out: &mut String, name: &str, q: &Quantiles) -> std::fmt::Result {
-    write!(out, "{name:<26}{:>10}", q.count)?;
-    for ms in [q.mean_ms, q.p50_ms, q.p90_ms, q.p99_ms, q.p999_ms, q.max_ms] {
-        write!(out, "{:>9}", short(ms))?;
-    }
-    writeln!(out)
+fn write_op(out: &mut String, name: &str, op: &OpSummary) -> std::fmt::Result {
+    writeln!(out, "{}", quantiles(&format!("{name} response"), &op.response))?;
+    writeln!(out, "{}", quantiles(&format!("{name} service"), &op.service))
+}
+
+/// A row below [`QUANTILES_HEAD`].
+pub(super) fn quantiles(name: &str, q: &Quantiles) -> String {
+    let times =
+        [q.mean_ms, q.p50_ms, q.p90_ms, q.p99_ms, q.p999_ms, q.max_ms].map(|ms| format!("{:>9}", short(ms)));
+    format!("{name:<26}{:>10}{}", q.count, times.concat())
 }
 
 /// Formats a time with three significant digits.

@@ -202,9 +202,9 @@ const OTHER_FLAGS: &[Rule] = &[
         .because("there is no delay; set one with --latency"),
     Rule::harmless("--verbose")
         .when(|args| {
-            args.format != Format::Text || matches!(args.profile, Some(Profile::Soak | Profile::Regression))
+            args.format != Format::Text && matches!(args.profile, Some(Profile::Soak | Profile::Regression))
         })
-        .because("it changes only the text of a single run"),
+        .because("it changes only the text of a series"),
 ];
 
 const SEARCH: &[Rule] = &[
@@ -213,7 +213,7 @@ const SEARCH: &[Rule] = &[
          --test-count --keep-cluster",
     )
     .because("a search plans and judges its own rounds; leave it out, or use `assay run`"),
-    Rule::impossible("--verbose --dry-run --log-net-send --log-net-recv --log-stderr")
+    Rule::impossible("--dry-run --log-net-send --log-net-recv --log-stderr")
         .because("a search does not print its rounds; leave it out, or use `assay run`"),
     Rule::harmless("--must-recover").because("every round has it"),
     Rule::harmless("--no-online")

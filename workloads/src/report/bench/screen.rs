@@ -1,0 +1,97 @@
+//! The results of a benchmark on one screen.
+
+use super::{
+    judged::JudgedBench,
+    text::{QUANTILES_HEAD, quantiles, throughput},
+};
+use crate::report::{
+    PAGE, paint,
+    results::UNTESTED,
+    screen::{Priority, Screen},
+};
+use checker::render::visible;
+use std::path::Path;
+
+/// Maximum number of reasons for which the figures are not those of the store.
+const FLAWS_MAX: usize = 2;
+
+pub(crate) fn judged_screen(judged: &JudgedBench, dir: &Path, colour: bool) -> String {
+    let figures = &judged.figures;
+    let row = |label: &str, text: &str| format!("{label:11}{}", visible(text));
+    let mut screen = Screen::default();
+    screen.always("");
+    screen.always(format!("verdict    {}  {}", paint(judged.verdict, colour), visible(&judged.sentence)));
+    screen.add(Priority::High, judged.left_out.iter().map(|what| format!("  {UNTESTED}{}", visible(what))));
+    if let Some((outcome, misses)) = judged.objective() {
+        screen.always(row("objective", &outcome));
+        screen.add(Priority::High, misses.iter().map(|miss| format!("  {}", visible(miss))));
+    }
+    screen.add(Priority::High, figures.invalid.iter().take(FLAWS_MAX).map(|flaw| row("INVALID", flaw)));
+    screen.add(Priority::High, figures.partial.then(|| row("partial", "the run was interrupted")));
+    screen.always("");
+    screen.always(visible(&figures.target).to_string());
+    screen.always(throughput(figures));
+    screen.always(QUANTILES_HEAD);
+    let has_several = figures.ops.len() > 1;
+    let of_kinds =
+        figures.ops.iter().map(|(name, op)| quantiles(&format!("{} response", visible(name)), &op.response));
+    screen.add(if has_several { Priority::Low } else { Priority::High }, of_kinds);
+    screen.add(Priority::High, has_several.then(|| quantiles("all response", &figures.all.response)));
+    screen.always("");
+    let errors: Vec<String> =
+        figures.all.errors.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
+    let longest_s = figures.faults.iter().map(|fault| fault.silence_s).reduce(f64::max);
+    let faults = longest_s.map(|s| format!("{}; no answer for {s:.2} s at most", figures.faults.len()));
+    let check = figures.check.as_ref().map(|check| {
+        let keys = if check.keys > 0 { check.keys.to_string() } else { "all".to_owned() };
+        format!("{} operations on {keys} keys", check.operations)
+    });
+    let rows = [
+        ("errors", (!errors.is_empty()).then(|| errors.join(", "))),
+        ("last error", figures.error.clone()),
+        ("shortfall", figures.shortfall()),
+        ("faults", faults),
+        ("checked", check),
+    ];
+    screen.add(Priority::High, rows.into_iter().filter_map(|(label, text)| Some(row(label, &text?))));
+    screen.add(Priority::Low, judged.notes.iter().map(|note| row("note", note)));
+    screen.always(format!("report     {}", dir.join(PAGE).display()));
+    screen.always(format!("again      {}", figures.command));
+    screen.text(false)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        load::{BenchResults, OpSummary, Outage},
+        report::Conclusion,
+    };
+
+    #[test]
+    fn many_operations_and_faults_fit_one_screen() {
+        let figures = BenchResults {
+            ops: (0..30).map(|number| (format!("op{number}"), OpSummary::default())).collect(),
+            faults: vec![Outage { silence_s: 1.5, ..Outage::default() }; 40],
+            command: "assay bench".into(),
+            ..BenchResults::default()
+        };
+        let judged = JudgedBench {
+            verdict: Conclusion::Unknown,
+            sentence: "the reason".into(),
+            reasons: Vec::new(),
+            checks: Vec::new(),
+            proofs: Vec::new(),
+            notes: vec!["a note".into(); 20],
+            left_out: Vec::new(),
+            figures,
+        };
+        let text = judged_screen(&judged, Path::new("out"), false);
+        assert_eq!(text.lines().count(), 25, "{text}");
+        assert!(
+            text.starts_with("\nverdict    unknown  the reason\n")
+                && text.ends_with("again      assay bench\n")
+        );
+        assert!(text.contains("all response") && text.contains("40; no answer for 1.50 s"), "{text}");
+    }
+}
