@@ -1,0 +1,84 @@
+"""Chooses the cells of the table, and builds the command of each."""
+
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+from random import Random
+
+from table import MODELS, SAMPLE, TABLE, Row
+
+HERE = Path(__file__).resolve().parent
+MODEL_FILES = HERE.parents[1] / "examples/models"
+MODES = ["run", "test", "search", "bench", "model", "virtual-time"]
+# Late and slow answers hold up their clients.
+CLIENTS = "30"
+
+
+@dataclass(frozen=True)
+class Cell:
+    mode: str
+    row: Row
+    workload: str
+
+    def __str__(self) -> str:
+        return f"{self.mode}-{self.row.name}-{self.workload}"
+
+
+def is_possible(cell: Cell) -> bool:
+    if cell.mode == "bench":
+        # Only `lin-kv` has --check.
+        return cell.workload == "lin-kv" and "--load" not in cell.row.flags
+    # As Maelstrom does, `test` demands an answer to each `echo`.
+    return (cell.mode, cell.workload) != ("test", "echo") or not (cell.row.kills or cell.row.flags)
+
+
+def cross(mode: str) -> list[Cell]:
+    return list(filter(is_possible, (Cell(mode, row, workload) for row in TABLE for workload in sorted(row.workloads))))
+
+
+def covering(cells: list[Cell], random: Random) -> list[Cell]:
+    """Few cells, among which each row and each workload occurs."""
+    chosen: list[Cell] = []
+    for row in TABLE:
+        candidates = [cell for cell in random.sample(cells, len(cells)) if cell.row is row]
+        candidates.sort(key=lambda cell: sum(other.workload == cell.workload for other in chosen))
+        chosen += candidates[:1]
+    for cell in random.sample(cells, len(cells)):
+        if all(other.workload != cell.workload for other in chosen):
+            chosen.append(cell)
+    return chosen
+
+
+def sample() -> list[Cell]:
+    cells = {(cell.mode, cell.row.name, cell.workload): cell for mode in MODES for cell in cross(mode)}
+    return [cells[names] for names in SAMPLE]
+
+
+def model_flags(workload: str) -> list[str]:
+    if workload in MODELS:
+        return ["--model", str(MODEL_FILES / f"{workload.replace('-', '_')}.py")]
+    if workload == "lin-kv":
+        return ["--model", str(MODEL_FILES / "register.py")]
+    return ["--model", str(HERE / "lenient_model.py"), "--keep-checks"]
+
+
+def arguments(cell: Cell, seed: int, folder: Path) -> list[str]:
+    row, mode = cell.row, cell.mode
+    words = [mode if mode in ("test", "search", "bench") else "run", "--program", sys.executable, "--nodes", "3"]
+    words += ["--rate", str(row.rate), "--seed", str(seed), "--out", str(folder / "out"), *row.flags.split()]
+    if mode == "bench":
+        words += ["--workload", "mix", "--mix", "get=5,put=3,stm=2", "--keys", "10", "--check", "all", "--warmup", "0s"]
+    else:
+        words += ["--workload", cell.workload, "--concurrency", CLIENTS]
+    if mode == "search":
+        # A search always has faults.
+        words += ["--faults", "kill-one", "--time-limit", "8s", "--jobs", "1", "--shrink-time", "0s"]
+    elif row.kills:
+        words += ["--faults", "kill-one", "--time-limit", "4s", *(["--nemesis-interval", "1s"] if mode == "test" else ["--fault-time", "500ms"])]
+    else:
+        words += ["--time-limit", "3s"]
+    if mode == "model":
+        words += model_flags(cell.workload)
+    if mode == "virtual-time":
+        words.append("--virtual-time")
+    return [*words, "--", "-S", str(HERE / "reference"), row.switch or row.name, cell.workload, str(folder / "trace")]

@@ -1,0 +1,48 @@
+"""Runs a cell, and decides whether its verdict is right."""
+
+import json
+import re
+import shlex
+import subprocess
+from pathlib import Path
+from typing import NamedTuple
+
+from cells import Cell, arguments
+
+VERDICTS = {0: "valid", 1: "anomaly", 3: "unknown"}
+TIME_LIMIT_S = 600
+
+
+class Outcome(NamedTuple):
+    verdict: str
+    # Empty if the verdict is right.
+    mistake: str
+    report: str
+
+
+def mistake(cell: Cell, verdict: str, folder: Path) -> str:
+    trace = (folder / "trace").read_text().splitlines()
+    for line in trace:
+        if line.startswith("broken"):
+            return f"the store is {line}"
+    if verdict not in VERDICTS.values():
+        return "there is no verdict"
+    if "shown" not in trace:
+        return "the store never showed its switch"
+    if verdict not in cell.row.verdicts.split():
+        return f"it should be {cell.row.verdicts.replace(' ', ' or ')}"
+    if verdict == "unknown" and not re.search(cell.row.reason, " ".join(json.loads((folder / "out/results.json").read_text())["reasons"])):
+        return f"no reason matches `{cell.row.reason}`"
+    return ""
+
+
+def execute(assay: Path, cell: Cell, seed: int, folder: Path) -> Outcome:
+    folder.mkdir()
+    (folder / "trace").touch()
+    words = [str(assay), *arguments(cell, seed, folder)]
+    # Unlike a kill, the signal of `timeout` lets Assay end its nodes.
+    done = subprocess.run(["timeout", str(TIME_LIMIT_S), *words], cwd=folder, stdin=subprocess.DEVNULL, text=True, capture_output=True, check=False)
+    verdict = VERDICTS.get(done.returncode, "error")
+    report = f"$ {shlex.join(words)}\n{done.stderr}{done.stdout}"
+    (folder / "output").write_text(report)
+    return Outcome(verdict, mistake(cell, verdict, folder), report)

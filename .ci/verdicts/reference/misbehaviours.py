@@ -1,0 +1,202 @@
+"""The switches that break a guarantee. Each must fire so often that no run can miss it."""
+
+import time
+from functools import cache
+from pathlib import Path
+
+from maelstrom import Json
+from replica import Replica, error
+from server import LATE, Reply, Server, is_addition, is_ok, is_read
+from values import change_values
+
+# No client writes this number.
+INVENTED = 10**9 + 7
+# Seconds. A failover outlasts the load.
+FAILOVER, LAG, UNSYNCED = 4, 0.3, 1.5
+
+# A further replica for each journal, which a switch keeps behind.
+second_replica = cache(Replica)
+previous_answers: dict[str, Json] = {}
+
+
+def frozen(server: Server) -> Replica:
+    replica = second_replica(server.journal, server.workload)
+    replica.catch_up(lambda entry: "restart" in entry)
+    return replica
+
+
+def is_poll(request: Json) -> bool:
+    return request["type"] in ("consume", "dequeue")
+
+
+def is_chosen(server: Server, request: Json) -> bool:
+    """Chooses some additions. A register would be overwritten before a read, so all writes to some of them are chosen."""
+    if not is_addition(request):
+        return False
+    if server.workload == "txn-rw-register":
+        return any(step == "w" and key % 5 == 1 for step, key, _ in request["txn"])
+    return request["key"] % 3 == 1 if server.workload in ("lin-kv", "fencing") else server.every(3)
+
+
+def stale_node(server: Server, request: Json) -> Reply | Json:
+    """Passes writes on, but answers reads from a cache that it never updates."""
+    if server.is_victim() and (is_read(request) or is_poll(request)):
+        return Reply({"type": "consume_ok", "messages": []} if is_poll(request) else frozen(server).answer(request))
+    return server.serve(request)
+
+
+def deposed_node(server: Server, request: Json) -> Reply | Json:
+    """The old leader stays stale and takes no write. The others take writes again only after the load."""
+    if server.is_victim():
+        return Reply(frozen(server).answer(request) if is_read(request) else error(11))
+    restarts = server.replica.restarts
+    if restarts and not is_read(request) and time.monotonic() < restarts[0]["time"] + FAILOVER:
+        return error(11)
+    return server.serve(request)
+
+
+def read_only_node(server: Server, request: Json) -> Reply | Json:
+    return Reply(error(11)) if server.is_victim() and not is_read(request) else server.serve(request)
+
+
+def unavailable_node(server: Server, request: Json) -> Reply | Json:
+    return Reply(error(11)) if server.is_victim() else server.serve(request)
+
+
+def silent_node(server: Server, request: Json) -> Reply | Json:
+    return Reply({}, copies=0) if server.is_victim() else server.serve(request)
+
+
+def nothing_shared(server: Server, request: Json) -> Reply:
+    replica = second_replica(Path(server.folder, "journal"), server.workload)
+    replica.catch_up()
+    return Reply(replica.answer(request) if is_read(request) else replica.write(request))
+
+
+def node_forgets(server: Server, request: Json) -> Reply | Json:
+    """Restarts as a new cluster of one node."""
+    return nothing_shared(server, request) if server.is_victim() else server.serve(request)
+
+
+def lose_writes(server: Server, request: Json, seconds: float) -> Reply | Json:
+    if not server.is_victim() or any("since" in entry for entry in server.replica.entries):
+        return server.serve(request)
+    server.replica.append(since=server.replica.restarts[0]["time"] - seconds)
+    server.replica.catch_up()
+    return Reply(server.serve(request))
+
+
+def all_forget(server: Server, request: Json) -> Reply | Json:
+    return lose_writes(server, request, 3600)
+
+
+def recent_writes_lost(server: Server, request: Json) -> Reply | Json:
+    """A failover to a replica that lags."""
+    return lose_writes(server, request, UNSYNCED)
+
+
+def lagging_reads(server: Server, request: Json) -> Reply | Json:
+    """An oddity if the workload allows old reads."""
+    if not is_read(request) or server.id == server.nodes[0]:
+        return server.serve(request)
+    replica = second_replica(server.journal, server.workload)
+    replica.catch_up(lambda entry: entry["time"] > time.monotonic() - LAG)
+    answer = replica.answer(request)
+    return Reply(answer, shows=answer != server.serve(request))
+
+
+def late_wrong_answer(server: Server, request: Json) -> Reply | Json:
+    answer = server.serve(request)
+    wrong = change_values(answer, lambda value: INVENTED)
+    return Reply(wrong, LATE) if wrong != answer and server.every(4) else answer
+
+
+def previous_answer(server: Server, request: Json) -> Reply | Json:
+    """A client that reuses a connection after a timeout gets the answer to the request before."""
+    answer = server.serve(request)
+    previous, previous_answers[request["type"]] = previous_answers.get(request["type"], answer), answer
+    is_swapped = (is_read(request) or request["type"] == "generate") and previous != answer and server.every(2)
+    return Reply(previous) if is_swapped else answer
+
+
+def write_lost(server: Server, request: Json, delay: float = 0) -> Reply | Json:
+    if not is_chosen(server, request):
+        return server.serve(request)
+    answer = server.replica.pretend(request)
+    return Reply(answer, delay) if is_ok(answer) else answer
+
+
+def late_write_lost(server: Server, request: Json) -> Reply | Json:
+    return write_lost(server, request, LATE)
+
+
+def refusal_applied(server: Server, request: Json, delay: float = 0) -> Reply | Json:
+    answer = server.serve(request)
+    return Reply(error(11), delay) if is_ok(answer) and is_chosen(server, request) else answer
+
+
+def late_refusal_applied(server: Server, request: Json) -> Reply | Json:
+    return refusal_applied(server, request, LATE)
+
+
+def applied_twice(server: Server, request: Json) -> Reply | Json:
+    """A client library retries. An oddity if the workload allows a second delivery."""
+    answer = server.serve(request)
+    return Reply(answer, shows=is_ok(server.serve(request))) if is_chosen(server, request) else answer
+
+
+def read_denies(server: Server, request: Json) -> Reply | Json:
+    answer = server.serve(request)
+    return Reply(error(20)) if is_read(request) and is_ok(answer) and server.every(2) else answer
+
+
+def removal_denies(server: Server, request: Json) -> Reply | Json:
+    """Answers "no such object" to a request that should remove or replace one, and keeps it."""
+    is_removal = request["type"] in ("cas", "release", "delete_object", "drop_lease", "leave_group")
+    if is_removal and is_ok(server.replica.pretend(request)) and (request["type"] == "leave_group" or server.every(2)):
+        return Reply(error(20))
+    return server.serve(request)
+
+
+def removal_lost(server: Server, request: Json) -> Reply | Json:
+    if request["type"] in ("release", "delete_object", "dequeue", "acknowledge") and server.every(2):
+        return Reply(server.replica.pretend(request))
+    return server.serve(request)
+
+
+def condition_ignored(server: Server, request: Json) -> Reply | Json:
+    if server.replica.pretend(request).get("code") != 22:
+        return server.serve(request)
+    if request["type"] == "fenced_write":
+        return Reply(server.replica.write(request, "no-fence"))
+    if request["type"] == "cas":
+        values = {request["key"]: request["to"]}
+    elif request["type"] == "acquire":
+        values = {request["key"]: request["holder"]}
+    elif request["type"] == "transfer":
+        values = moved(server, request, {"from": -1, "to": 1})
+    else:
+        return server.serve(request)
+    return overwrite(server, request, values)
+
+
+def moved(server: Server, transfer: Json, signs: dict[str, int]) -> dict[int, int]:
+    """The new balances of the given sides."""
+    balances = server.replica.state.registers
+    return {transfer[side]: balances.get(transfer[side], transfer["initial"]) + sign * transfer["amount"] for side, sign in signs.items()}
+
+
+def overwrite(server: Server, request: Json, values: dict[int, int]) -> Reply:
+    server.serve({"type": "txn", "txn": [["w", key, value] for key, value in values.items()]})
+    return Reply({"type": request["type"] + "_ok"})
+
+
+def half_applied(server: Server, request: Json) -> Reply | Json:
+    answer = server.replica.pretend(request)
+    if request["type"] == "transfer" and is_ok(answer) and server.every(5):
+        return overwrite(server, request, moved(server, request, {"from": -1}))
+    writes = [step for step in request.get("txn", []) if step[0] != "r"]
+    if len(writes) < 2:
+        return server.serve(request)
+    server.serve({**request, "txn": writes[:1]})
+    return Reply(answer)

@@ -1,0 +1,138 @@
+"""The switches of the reference store, the workloads that each applies to, and the right verdicts."""
+
+from dataclasses import dataclass
+
+SETS = {"broadcast", "g-set"}
+COUNTERS = {"g-counter", "pn-counter"}
+TXNS = {"txn-list-append", "txn-rw-register"}
+QUEUES = {"queue", "total-queue"}
+MODELS = {"objects", "predicates", "change-stream", "fencing", "consumer-group"}
+# Their reads must be current.
+CURRENT = {"lin-kv", "objects", "fencing"} | TXNS
+# Their reads may be old.
+LAGGING = {"kafka", "bank", "predicates", "change-stream"} | SETS | COUNTERS
+READABLE = CURRENT | LAGGING
+# Each of their requests is a write.
+WRITE_ONLY = {"unique-ids", "lock", "consumer-group"} | QUEUES
+STATEFUL = READABLE | WRITE_ONLY
+ALL = STATEFUL | {"echo"}
+WITH_VALUES = STATEFUL - {"unique-ids", "lock"}
+# The store chooses ids, cursors or receipts, which may be any JSON.
+OPAQUE = {"unique-ids", "change-stream", "consumer-group"}
+
+
+@dataclass(frozen=True)
+class Row:
+    name: str
+    workloads: set[str]
+    # The right verdicts.
+    verdicts: str
+    # If `unknown` is right, a pattern for one of its reasons.
+    reason: str = ""
+    # Whether a node is killed and restarted.
+    kills: bool = False
+    flags: str = ""
+    rate: int = 100
+    # By default the name.
+    switch: str = ""
+
+    @property
+    def is_misbehaviour(self) -> bool:
+        return "anomaly" in self.verdicts
+
+
+LATE = "--deadline 500ms"
+EITHER = "anomaly unknown"
+LACKS = "lacks row|lacks the last change|delivers no new message"
+TAKES_NO_WRITE = "no write|served no request|did not take|took no"
+DEAD = "did not answer|served no request|stopped answering"
+MALFORMED = "was answered by|the answer needs"
+
+MISBEHAVIOURS = [
+    Row("stale-node", READABLE - {"predicates", "change-stream"}, "anomaly", kills=True),
+    # A node may lag without limit. Only the node that the drain asks has had time enough for an anomaly.
+    Row("stale-node", {"predicates", "change-stream", "consumer-group"}, EITHER, LACKS, kills=True),
+    Row("deposed-node", STATEFUL, EITHER, f"{TAKES_NO_WRITE}|{LACKS}", kills=True),
+    Row("read-only-node", STATEFUL, EITHER, TAKES_NO_WRITE, kills=True),
+    Row("unavailable-node", ALL, EITHER, DEAD, kills=True),
+    Row("silent-node", ALL, EITHER, DEAD, kills=True),
+    Row("silent-node-long-deadline", {"echo", "lin-kv", "g-set", "lock", "objects"}, EITHER, DEAD, True, "--deadline 20s", switch="silent-node"),
+    Row("node-forgets", STATEFUL, "anomaly", kills=True),
+    Row("all-forget", STATEFUL, "anomaly", kills=True),
+    # A register, a lock or a counter that goes both ways may hide the loss.
+    Row("recent-writes-lost", LAGGING - {"pn-counter"} | {"unique-ids", "txn-list-append", "consumer-group"}, "anomaly", kills=True),
+    Row("nothing-shared", STATEFUL, "anomaly"),
+    Row("lagging-reads", CURRENT, "anomaly"),
+    Row("late-wrong-answer", WITH_VALUES | {"echo"}, "anomaly", flags=LATE),
+    Row("previous-answer", {"echo", "unique-ids", "lin-kv", "kafka"} | MODELS - {"consumer-group"}, "anomaly"),
+    Row("write-lost", STATEFUL, "anomaly"),
+    Row("late-write-lost", STATEFUL, "anomaly", flags=LATE),
+    Row("refusal-applied", STATEFUL - {"unique-ids"}, "anomaly"),
+    Row("late-refusal-applied", STATEFUL - {"unique-ids"}, "anomaly", flags=LATE),
+    Row("applied-twice", {"txn-list-append", "kafka", "queue", "bank", "change-stream"} | SETS | COUNTERS, "anomaly"),
+    Row("read-denies", {"lin-kv", "objects", "fencing"}, "anomaly"),
+    Row("removal-denies", {"lin-kv", "lock", "objects", "fencing", "consumer-group"}, "anomaly", rate=200),
+    Row("removal-lost", {"lock", "objects", "queue", "consumer-group"}, "anomaly", rate=200),
+    Row("condition-ignored", {"lin-kv", "lock", "bank", "fencing"}, "anomaly", rate=300),
+    Row("half-applied", TXNS | {"bank"}, "anomaly"),
+]
+
+ODDITIES = [
+    Row("sound", ALL, "valid"),
+    Row("sound-with-kills", ALL, "valid", kills=True, switch="sound"),
+    Row("slow", ALL, "valid"),
+    Row("late-answers", ALL, "valid", flags=LATE),
+    Row("late-refusals", STATEFUL, "valid", flags=LATE),
+    Row("lost-answers", STATEFUL, "valid", flags=LATE),
+    Row("repeated-answers", ALL, "valid"),
+    Row("other-name", ALL, "valid"),
+    Row("extra-fields", ALL, "valid"),
+    Row("null-for-empty", {"kafka", "predicates", "change-stream", "consumer-group"} | SETS, "valid"),
+    Row("indefinite-errors", STATEFUL, "valid"),
+    Row("conflicts", STATEFUL, "valid"),
+    Row("only-leader-writes", READABLE, "valid", kills=True),
+    # The followers can serve none of these requests.
+    Row("only-leader-writes", WRITE_ONLY, "valid unknown", "served", kills=True),
+    Row("lagging-reads", LAGGING, "valid"),
+    Row("applied-twice", {"total-queue"}, "valid"),
+    Row("short-polls", {"kafka", "change-stream", "consumer-group"}, "valid"),
+    Row("empty-polls", {"kafka", "change-stream", "consumer-group"} | QUEUES, "valid"),
+    Row("old-data", {"unique-ids"}, "valid"),
+    # No check can know the values that an earlier run has left.
+    Row("old-data", STATEFUL - {"unique-ids"}, "unknown", "begin with an empty"),
+    Row("initial-zero", {"lin-kv", "txn-rw-register"}, "valid unknown", "begin with an empty"),
+    Row("long-values", {"lin-kv"} | TXNS | QUEUES, "valid", flags="--load value-bytes=300", switch="sound"),
+    # The manual says that values, offsets, tokens and epochs are integers.
+    Row("values-as-fractions", WITH_VALUES, "valid unknown", MALFORMED),
+    Row("values-as-strings", WITH_VALUES, "valid unknown", MALFORMED),
+    *(Row(form, OPAQUE, "valid") for form in ("fractions", "long-fractions", "strings")),
+    *(Row(form, {"kafka", "fencing"}, "unknown", MALFORMED) for form in ("fractions", "long-fractions", "strings")),
+    Row("wide-integers", OPAQUE | {"fencing"}, "valid"),
+    # An offset has 64 bits.
+    Row("wide-integers", {"kafka"}, "valid unknown", MALFORMED),
+    Row("sparse-integers", OPAQUE | {"kafka", "fencing"}, "valid"),
+    Row("wide-epochs", {"consumer-group"}, "valid"),
+    Row("string-epochs", {"consumer-group"}, "unknown", MALFORMED),
+]
+
+TABLE = MISBEHAVIOURS + ODDITIES
+
+# The gate's cells, as mode, name and workload. None of them depends on chance or waits for a time limit.
+SAMPLE = [
+    ("run", "sound-with-kills", "lin-kv"),
+    ("run", "deposed-node", "lin-kv"),
+    ("run", "late-wrong-answer", "lin-kv"),
+    ("run", "late-answers", "queue"),
+    ("run", "late-refusal-applied", "kafka"),
+    ("run", "empty-polls", "consumer-group"),
+    ("run", "long-fractions", "change-stream"),
+    ("run", "removal-denies", "objects"),
+    ("test", "other-name", "lin-kv"),
+    ("test", "half-applied", "txn-list-append"),
+    ("search", "write-lost", "lin-kv"),
+    ("bench", "lagging-reads", "lin-kv"),
+    ("model", "nothing-shared", "txn-rw-register"),
+    ("model", "extra-fields", "lin-kv"),
+    ("virtual-time", "stale-node", "g-set"),
+    ("virtual-time", "only-leader-writes", "bank"),
+]
