@@ -16,6 +16,8 @@ from assay_model import Anomaly, Model, Op, Request, Unknown
 GROUPS, MEMBERS = (0, 1), 4
 # A poll may be empty although messages wait. So many polls in a row make one try of the drain, and one final read.
 DRAIN_POLLS, FINAL_POLLS = 3, 8
+# The errors that tell a member that it is not in the group.
+EVICTED = ("key_does_not_exist", "precondition_failed")
 
 
 def deliveries(op: Op) -> list[list[int]]:
@@ -126,7 +128,7 @@ class ConsumerGroup(Model):
     def join(self, group: int) -> Request:
         member = next(self.numbers)
         self.members[member] = group
-        return self.send(self.request("join_group", member))
+        return self.request("join_group", member)
 
     def acknowledge(self, op: Op) -> Request:
         return self.request("acknowledge", op.input["member"], messages=deliveries(op), receipt=op.output.get("receipt"))
@@ -137,7 +139,7 @@ class ConsumerGroup(Model):
     def generate(self) -> Request:
         draw = self.random.random()
         if draw < 0.1 and len(self.members) < MEMBERS:
-            return self.join(GROUPS[0])
+            return self.send(self.join(GROUPS[0]))
         if draw < 0.7 and self.ready:
             return self.send(self.ready.pop(self.random.randrange(len(self.ready))))
         return self.last_write()
@@ -155,7 +157,7 @@ class ConsumerGroup(Model):
         del self.awaited[member]
         self.last = op
         self.settled[group].update(settled(op))
-        if op.f == "leave_group" and (op.outcome == "ok" or op.error in ("key_does_not_exist", "precondition_failed")):
+        if op.f == "leave_group" and (op.outcome == "ok" or op.error in EVICTED):
             del self.members[member]
         # A member leaves after an error, since a later acknowledgement might cover messages that it never saw.
         elif op.outcome != "ok" or self.random.random() < (0.2 if deliveries(op) else 0.03):
@@ -199,12 +201,19 @@ class ConsumerGroup(Model):
                 return
             left = patience if self.missing() < before else left - 1
 
+    def insist(self, request: Request) -> Iterator[list[Request]]:
+        """Repeats a request that had no effect, since a new member would have to wait for a rebalance."""
+        for _ in range(DRAIN_POLLS):
+            yield [self.send(request)]
+            if self.last.outcome != "fail" or self.last.error in EVICTED:
+                return
+
     def regroup(self) -> Iterator[list[Request]]:
         for member in sorted(self.members.keys() - self.sole.values()):
-            yield [self.send(self.request("leave_group", member))]
+            yield from self.insist(self.request("leave_group", member))
         for group in GROUPS:
             if group not in self.members.values():
-                yield [self.join(group)]
+                yield from self.insist(self.join(group))
                 if self.last.outcome == "ok":
                     self.sole[group] = self.last.input["member"]
 
@@ -212,12 +221,12 @@ class ConsumerGroup(Model):
         seen: set[int] = set()
         empty_polls = 0
         while empty_polls < DRAIN_POLLS:
-            yield [self.send(self.request("consume", member, limit=100, tries_left=left))]
+            yield from self.insist(self.request("consume", member, limit=100, tries_left=left))
             empty_polls += 1
             if not seen.issuperset(stored(self.last)):
                 seen.update(stored(self.last))
                 empty_polls = 0
-                yield [self.send(self.acknowledge(self.last))]
+                yield from self.insist(self.acknowledge(self.last))
             if self.last.outcome != "ok":
                 return
 
