@@ -68,7 +68,7 @@ class Objects(Model):
 
     def generate(self) -> Request:
         number, name = next(self.numbers), self.random.choice(NAMES)
-        self.newest = self.first_key + number // REQUESTS_PER_BUCKET
+        self.newest = max(self.newest, self.first_key + number // REQUESTS_PER_BUCKET)
         key = self.newest if self.random.random() < 0.8 else self.random.randint(self.first_key, self.newest)
         kind = self.random.choice(["put_object", "put_object", "delete_object", "get_object", "list_objects"])
         if kind == "list_objects":
