@@ -14,12 +14,16 @@ import tempfile
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from random import Random
 
 from cells import MODES, Cell, covering, cross, sample
 from outcome import Outcome, execute
 from table import ALL, TABLE
+
+# A run that proves too little is repeated after all others, with the next seed and fewer runs beside it.
+TRIES = 3
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -29,7 +33,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--switches", nargs="+", choices=sorted({row.name for row in TABLE}), metavar="SWITCH")
     parser.add_argument("--workloads", nargs="+", choices=sorted(ALL), metavar="WORKLOAD")
     parser.add_argument("--modes", nargs="+", choices=MODES, default=MODES)
-    parser.add_argument("--jobs", type=int, default=6 * len(os.sched_getaffinity(0)), help="runs at a time")
+    parser.add_argument("--jobs", type=int, default=5 * len(os.sched_getaffinity(0)), help="runs at a time")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the runs of wrong cells there")
     return parser.parse_args()
@@ -51,18 +55,30 @@ def choose_cells(args: argparse.Namespace) -> list[Cell]:
     return [cell for cell in cells if not args.switches or cell.row.name in args.switches]
 
 
-def print_table(outcomes: list[tuple[Cell, Outcome]]) -> None:
+def run(args: argparse.Namespace, attempt: int, cell: Cell) -> Outcome:
+    with tempfile.TemporaryDirectory() as folder:
+        outcome = execute(args.assay, cell, args.seed + attempt, Path(folder))
+        if outcome.is_doubtful and attempt + 1 < TRIES:
+            print(f"to be repeated: {cell} is {outcome.verdict}: {outcome.mistake}", flush=True)
+        elif outcome.mistake:
+            print(f"{outcome.report}FAILED: {cell} is {outcome.verdict}: {outcome.mistake}\n", flush=True)
+        if outcome.mistake and args.keep:
+            shutil.copytree(folder, args.keep / f"{cell}-{attempt + 1}", symlinks=True, dirs_exist_ok=True)
+    return outcome
+
+
+def print_table(outcomes: dict[Cell, Outcome]) -> None:
     """Counts the verdicts by their initials."""
     print(f"{'v: valid, a: anomaly, u: unknown':40}", *(f"{mode:13}" for mode in MODES))
     for kind, name in dict.fromkeys((row.is_misbehaviour, row.name) for row in TABLE):
         columns = {mode: Counter[str]() for mode in MODES}
-        for cell, outcome in outcomes:
+        for cell, outcome in outcomes.items():
             if (cell.row.is_misbehaviour, cell.row.name) == (kind, name):
                 columns[cell.mode][" WRONG" if outcome.mistake else outcome.verdict[0]] += 1
         texts = [" ".join(f"{count}{verdict}" for verdict, count in sorted(counts.items())) for counts in columns.values()]
         if any(texts):
             print(f"{'misbehaviour' if kind else 'oddity':13} {name:26}", *(f"{text or '-':13}" for text in texts))
-    for cell, outcome in outcomes:
+    for cell, outcome in sorted(outcomes.items(), key=lambda pair: str(pair[0])):
         if outcome.mistake:
             print(f"FAILED: {cell} is {outcome.verdict}: {outcome.mistake}")
 
@@ -75,22 +91,17 @@ def main() -> int:
     Random(args.seed).shuffle(cells)
     print(f"{len(cells)} cells with the seed {args.seed}", flush=True)
 
-    with tempfile.TemporaryDirectory() as work, ThreadPoolExecutor(args.jobs) as pool:
-
-        def run(cell: Cell) -> tuple[Cell, Outcome]:
-            folder = Path(work, str(cell))
-            outcome = execute(args.assay, cell, args.seed, folder)
-            if outcome.mistake:
-                print(f"{outcome.report}FAILED: {cell} is {outcome.verdict}: {outcome.mistake}\n", flush=True)
-                if args.keep:
-                    shutil.copytree(folder, args.keep / folder.name, symlinks=True, dirs_exist_ok=True)
-            shutil.rmtree(folder)
-            return cell, outcome
-
-        outcomes = sorted(pool.map(run, cells), key=lambda pair: str(pair[0]))
+    # Models need `python3`, and a version manager's wrapper for it starts slowly.
+    os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
+    outcomes: dict[Cell, Outcome] = {}
+    waiting = cells
+    for attempt in range(TRIES):
+        with ThreadPoolExecutor(args.jobs if attempt == 0 else (args.jobs + 2) // 3) as pool:
+            outcomes.update(zip(waiting, pool.map(partial(run, args, attempt), waiting)))
+        waiting = [cell for cell in waiting if outcomes[cell].is_doubtful]
 
     print_table(outcomes)
-    right = sum(not outcome.mistake for _, outcome in outcomes)
+    right = sum(not outcome.mistake for outcome in outcomes.values())
     print(f"{right} of {len(cells)} verdicts are right, in {time.monotonic() - begun:.0f} s with the seed {args.seed}")
     return int(not cells or right < len(cells))
 

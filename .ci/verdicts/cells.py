@@ -81,4 +81,6 @@ def arguments(cell: Cell, seed: int, folder: Path) -> list[str]:
         words += model_flags(cell.workload)
     if mode == "virtual-time":
         words.append("--virtual-time")
-    return [*words, "--", "-S", str(HERE / "reference"), row.switch or row.name, cell.workload, str(folder / "trace")]
+    # Python starts faster with -S.
+    of_node = ["-S", HERE / "reference", row.switch or row.name, cell.workload, folder / "trace"]
+    return words + [f"--arg={word}" for word in of_node]

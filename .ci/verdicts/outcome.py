@@ -11,6 +11,7 @@ from cells import Cell, arguments
 
 VERDICTS = {0: "valid", 1: "anomaly", 3: "unknown"}
 TIME_LIMIT_S = 600
+NOT_SHOWN = "the store never showed its switch"
 
 
 class Outcome(NamedTuple):
@@ -18,9 +19,11 @@ class Outcome(NamedTuple):
     # Empty if the verdict is right.
     mistake: str
     report: str
+    # Whether a busy machine can explain the mistake. It never explains a false alarm, or a misbehaviour that passes.
+    is_doubtful: bool
 
 
-def mistake(cell: Cell, verdict: str, folder: Path) -> str:
+def find_mistake(cell: Cell, verdict: str, folder: Path) -> str:
     trace = (folder / "trace").read_text().splitlines()
     for line in trace:
         if line.startswith("broken"):
@@ -28,7 +31,7 @@ def mistake(cell: Cell, verdict: str, folder: Path) -> str:
     if verdict not in VERDICTS.values():
         return "there is no verdict"
     if "shown" not in trace:
-        return "the store never showed its switch"
+        return NOT_SHOWN
     if verdict not in cell.row.verdicts.split():
         return f"it should be {cell.row.verdicts.replace(' ', ' or ')}"
     if verdict == "unknown" and not re.search(cell.row.reason, " ".join(json.loads((folder / "out/results.json").read_text())["reasons"])):
@@ -37,7 +40,6 @@ def mistake(cell: Cell, verdict: str, folder: Path) -> str:
 
 
 def execute(assay: Path, cell: Cell, seed: int, folder: Path) -> Outcome:
-    folder.mkdir()
     (folder / "trace").touch()
     words = [str(assay), *arguments(cell, seed, folder)]
     # Unlike a kill, the signal of `timeout` lets Assay end its nodes.
@@ -45,4 +47,6 @@ def execute(assay: Path, cell: Cell, seed: int, folder: Path) -> Outcome:
     verdict = VERDICTS.get(done.returncode, "error")
     report = f"$ {shlex.join(words)}\n{done.stderr}{done.stdout}"
     (folder / "output").write_text(report)
-    return Outcome(verdict, mistake(cell, verdict, folder), report)
+    mistake = find_mistake(cell, verdict, folder)
+    is_doubtful = verdict != "anomaly" if mistake == NOT_SHOWN else verdict == "unknown" and mistake.startswith(("it should", "no reason"))
+    return Outcome(verdict, mistake, report, is_doubtful)

@@ -21,7 +21,7 @@ WITH_VALUES = STATEFUL - {"unique-ids", "lock"}
 OPAQUE = {"unique-ids", "change-stream", "consumer-group"}
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, eq=False)
 class Row:
     name: str
     workloads: set[str]
@@ -44,9 +44,9 @@ class Row:
 LATE = "--deadline 500ms"
 EITHER = "anomaly unknown"
 LACKS = "lacks row|lacks the last change|delivers no new message"
-TAKES_NO_WRITE = "no write|served no request|did not take|took no"
-DEAD = "did not answer|served no request|stopped answering"
-MALFORMED = "was answered by|the answer needs"
+TAKES_NO_WRITE = "no write|served no request|served nothing"
+DEAD = "did not answer|served no request|served nothing"
+MALFORMED = "was answered by|the answer needs|was not empty"
 
 MISBEHAVIOURS = [
     Row("stale-node", READABLE - {"predicates", "change-stream"}, "anomaly", kills=True),

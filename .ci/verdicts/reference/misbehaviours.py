@@ -107,7 +107,7 @@ def lagging_reads(server: Server, request: Json) -> Reply | Json:
 
 def late_wrong_answer(server: Server, request: Json) -> Reply | Json:
     answer = server.serve(request)
-    wrong = change_values(answer, lambda value: INVENTED)
+    wrong = change_values(answer, lambda value: INVENTED + (value if isinstance(value, int) else 0))
     return Reply(wrong, LATE) if wrong != answer and server.every(4) else answer
 
 
@@ -152,8 +152,8 @@ def read_denies(server: Server, request: Json) -> Reply | Json:
 
 def removal_denies(server: Server, request: Json) -> Reply | Json:
     """Answers "no such object" to a request that should remove or replace one, and keeps it."""
-    is_removal = request["type"] in ("cas", "release", "delete_object", "drop_lease", "leave_group")
-    if is_removal and is_ok(server.replica.pretend(request)) and (request["type"] == "leave_group" or server.every(2)):
+    period = {"cas": 2, "release": 2, "delete_object": 2, "drop_lease": 1, "leave_group": 1}.get(request["type"])
+    if period and is_ok(server.replica.pretend(request)) and server.every(period):
         return Reply(error(20))
     return server.serve(request)
 
