@@ -91,13 +91,16 @@ def main() -> int:
     Random(args.seed).shuffle(cells)
     print(f"{len(cells)} cells with the seed {args.seed}", flush=True)
 
-    # Models need `python3`, and a version manager's wrapper for it starts slowly.
+    # Nodes and models need `python3`, and a version manager's wrapper for it starts slowly.
     os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
     outcomes: dict[Cell, Outcome] = {}
     waiting = cells
     for attempt in range(TRIES):
         with ThreadPoolExecutor(args.jobs if attempt == 0 else (args.jobs + 2) // 3) as pool:
-            outcomes.update(zip(waiting, pool.map(partial(run, args, attempt), waiting)))
+            for cell, outcome in zip(waiting, pool.map(partial(run, args, attempt), waiting)):
+                outcomes[cell] = outcome
+                if attempt == 0 and len(outcomes) % 100 == 0:
+                    print(f"{len(outcomes)} cells after {time.monotonic() - begun:.0f} s", flush=True)
         waiting = [cell for cell in waiting if outcomes[cell].is_doubtful]
 
     print_table(outcomes)

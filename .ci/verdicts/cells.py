@@ -1,6 +1,5 @@
 """Chooses the cells of the table, and builds the command of each."""
 
-import sys
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
@@ -64,7 +63,7 @@ def model_flags(workload: str) -> list[str]:
 
 def arguments(cell: Cell, seed: int, folder: Path) -> list[str]:
     row, mode = cell.row, cell.mode
-    words = [mode if mode in ("test", "search", "bench") else "run", "--program", sys.executable, "--nodes", "3"]
+    words = [mode if mode in ("test", "search", "bench") else "run", "--program", str(HERE / "reference/node.py"), "--nodes", "3"]
     words += ["--rate", str(row.rate), "--seed", str(seed), "--out", str(folder / "out"), *row.flags.split()]
     if mode == "bench":
         words += ["--workload", "mix", "--mix", "get=5,put=3,stm=2", "--keys", "10", "--check", "all", "--warmup", "0s"]
@@ -81,6 +80,4 @@ def arguments(cell: Cell, seed: int, folder: Path) -> list[str]:
         words += model_flags(cell.workload)
     if mode == "virtual-time":
         words.append("--virtual-time")
-    # Python starts faster with -S.
-    of_node = ["-S", HERE / "reference", row.switch or row.name, cell.workload, folder / "trace"]
-    return words + [f"--arg={word}" for word in of_node]
+    return [*words, f"--env=SWITCH={row.switch or row.name}", f"--env=WORKLOAD={cell.workload}", f"--env=TRACE={folder / 'trace'}"]

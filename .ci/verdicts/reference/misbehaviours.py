@@ -6,8 +6,9 @@ from pathlib import Path
 
 from maelstrom import Json
 from replica import Replica, error
-from server import LATE, Reply, Server, is_addition, is_ok, is_read
 from values import change_values
+
+from server import LATE, Reply, Server, is_addition, is_ok, is_read
 
 # No client writes this number.
 INVENTED = 10**9 + 7

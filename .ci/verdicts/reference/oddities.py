@@ -5,8 +5,9 @@ from typing import Any
 import values
 from maelstrom import Json
 from replica import error
-from server import LATE, Reply, Server, is_addition, is_ok, is_read
 from values import EPOCHS, NUMBERS, Change, change_all, change_values
+
+from server import LATE, Reply, Server, is_addition, is_ok, is_read
 
 EMPTY_POLLS: dict[str, Json] = {"poll": {"msgs": {}}, "dequeue": {"element": None}, "consume": {"messages": []}, "read_changes": {"changes": []}}
 OLD = 987654

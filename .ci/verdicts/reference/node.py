@@ -1,5 +1,7 @@
-"""A node of the reference store. Its arguments are a switch, a workload, and a file for its trace."""
+#!/usr/bin/env -S python3 -S
+"""A node of the reference store. Its variables name the SWITCH, the WORKLOAD, and a file for its TRACE."""
 
+import os
 import sys
 from pathlib import Path
 
@@ -7,11 +9,11 @@ sys.path.append(str(Path(__file__).resolve().parents[3] / "examples/program"))
 
 import misbehaviours
 import oddities
+
 from server import Server
 
-switch, workload, trace = sys.argv[1:]
-name = switch.replace("-", "_")
-server = Server(workload, Path(trace))
+name = os.environ["SWITCH"].replace("-", "_")
+server = Server(os.environ["WORKLOAD"], Path(os.environ["TRACE"]))
 try:
     server.run(getattr(misbehaviours, name, None) or getattr(oddities, name))
 except BrokenPipeError:
