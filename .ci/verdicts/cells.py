@@ -25,8 +25,8 @@ class Cell:
 
 def is_possible(cell: Cell) -> bool:
     if cell.mode == "bench":
-        # Only `lin-kv` has --check.
-        return cell.workload == "lin-kv" and "--load" not in cell.row.flags
+        # Only the reads and writes of `lin-kv` have --check.
+        return cell.workload == "lin-kv" and cell.row.name not in ("condition-ignored", "removal-denies", "long-values")
     # As Maelstrom does, `test` demands an answer to each `echo`.
     return (cell.mode, cell.workload) != ("test", "echo") or not (cell.row.kills or cell.row.flags)
 
@@ -66,7 +66,7 @@ def arguments(cell: Cell, seed: int, folder: Path) -> list[str]:
     words = [mode if mode in ("test", "search", "bench") else "run", "--program", str(HERE / "reference/node.py"), "--nodes", "3"]
     words += ["--rate", str(row.rate), "--seed", str(seed), "--out", str(folder / "out"), *row.flags.split()]
     if mode == "bench":
-        words += ["--workload", "mix", "--mix", "get=5,put=3,stm=2", "--keys", "10", "--check", "all", "--warmup", "0s"]
+        words += ["--workload", "mix", "--mix", "get=1,put=1", "--keys", "10", "--check", "all", "--warmup", "0s"]
     else:
         words += ["--workload", cell.workload, "--concurrency", CLIENTS]
     if mode == "search":
