@@ -66,7 +66,7 @@ def arguments(cell: Cell, seed: int, folder: Path) -> list[str]:
     words = [mode if mode in ("test", "search", "bench") else "run", "--program", str(HERE / "reference/node.py"), "--nodes", "3"]
     words += ["--rate", str(row.rate), "--seed", str(seed), "--out", str(folder / "out"), *row.flags.split()]
     if mode == "bench":
-        words += ["--workload", "mix", "--mix", "get=1,put=1", "--keys", "10", "--check", "all", "--warmup", "0s"]
+        words += ["--workload", "mix", "--mix", "get=1,put=1", "--keys", "10", "--check", "all", "--warmup", "0s", "--preload", "false"]
     else:
         words += ["--workload", cell.workload, "--concurrency", CLIENTS]
     if mode == "search":
