@@ -24,8 +24,9 @@ class Outcome(NamedTuple):
 
 
 def read_reasons(folder: Path) -> list[str]:
+    """A bench that ends before its load has no results."""
     results = folder / "out/results.json"
-    return json.loads(results.read_text())["reasons"] if results.exists() else []
+    return json.loads(results.read_text())["reasons"] if results.exists() else [(folder / "output").read_text()]
 
 
 def read_verdict(cell: Cell, status: int, folder: Path) -> str:
@@ -57,9 +58,9 @@ def execute(assay: Path, cell: Cell, seed: int, folder: Path) -> Outcome:
     words = [str(assay), *arguments(cell, seed, folder)]
     # Unlike a kill, the signal of `timeout` lets Assay end its nodes.
     done = subprocess.run(["timeout", str(TIME_LIMIT_S), *words], cwd=folder, stdin=subprocess.DEVNULL, text=True, capture_output=True, check=False)
-    verdict = read_verdict(cell, done.returncode, folder)
     report = f"$ {shlex.join(words)}\n{done.stderr}{done.stdout}"
     (folder / "output").write_text(report)
+    verdict = read_verdict(cell, done.returncode, folder)
     mistake = find_mistake(cell, verdict, folder)
     is_doubtful = verdict != "anomaly" if mistake == NOT_SHOWN else verdict == "unknown" and mistake.startswith(("it should", "no reason"))
     return Outcome(verdict, mistake, report, is_doubtful)
