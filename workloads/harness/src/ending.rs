@@ -97,6 +97,10 @@ impl<L: Load> Clients<L> {
                 size *= if begun.elapsed() < BATCH_QUICK { 4 } else { 1 };
                 continue;
             }
+            // One lost answer can take the whole limit.
+            if failing.is_zero() {
+                progress = Instant::now();
+            }
             (size, failing) = (answered.max(BATCH_MIN), failing + begun.elapsed() + REFUSED_PAUSE);
             let is_hopeless = match answered {
                 0 => {

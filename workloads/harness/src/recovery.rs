@@ -76,7 +76,8 @@ impl<L: Load> Clients<L> {
         is_written: &AtomicBool,
         limit: Duration,
     ) -> io::Result<Option<Refusal>> {
-        let begun = Instant::now();
+        // The limit begins with the first failure, since one lost answer can take all of it.
+        let mut first_failure = None;
         let mut process = self.late_process(node);
         let mut has_served = false;
         while let Some(write) = self.load.last_write() {
@@ -86,6 +87,7 @@ impl<L: Load> Clients<L> {
                 is_written.store(true, Relaxed);
                 break;
             };
+            let begun = *first_failure.get_or_insert_with(Instant::now);
             for _ in 0..OTHER_TRIES {
                 if begun.elapsed() >= limit {
                     break;

@@ -9,16 +9,13 @@ use crate::{
     workload::{Request, Workload, failure_of},
 };
 use checker::history::{event::What, recorder::Recorder};
-use harness::{Completion, is_answer};
+use harness::Completion;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
 /// The kinds of a model's requests, whose types are not known before the load.
 const OF_MODEL: [&str; 2] = ["write", "read"];
-
-/// The load goes to the nodes in turn, so if the store serves this many writes in a row, all nodes take writes.
-const FIRST_WRITES: u32 = 30;
 
 /// Draws requests, and learns from their answers.
 pub struct Generator {
@@ -29,9 +26,6 @@ pub struct Generator {
     in_flight: BTreeMap<usize, (Request, Option<u64>)>,
     /// The recorded requests whose clients have given up, by `msg_id`.
     overdue: BTreeMap<u64, Overdue>,
-    /// Number of writes that the store served before it turned one away, and whether it has done that.
-    first_writes: u32,
-    has_turned_away: bool,
     recorder: Option<Arc<Recorder>>,
     failure: Option<String>,
 }
@@ -61,8 +55,6 @@ impl Generator {
             names,
             in_flight: BTreeMap::new(),
             overdue: BTreeMap::new(),
-            first_writes: 0,
-            has_turned_away: false,
             recorder: None,
             failure: None,
         }
@@ -104,13 +96,6 @@ impl Generator {
     pub fn complete(&mut self, client: usize, body: Option<&[u8]>) -> bool {
         let Some((request, _)) = self.in_flight.remove(&client) else { return false };
         let mut completion = judge_text(&request, body);
-        if !request.read_only && !self.has_turned_away && !self.all_take_writes() {
-            match &completion {
-                Completion::Ok(..) => self.first_writes += 1,
-                Completion::Fail(error) if is_answer(&error.kind) => {}
-                Completion::Fail(_) | Completion::Info(_) => self.has_turned_away = true,
-            }
-        }
         if let Some(error) = failure_of(&request) {
             self.failure.get_or_insert_with(|| error.text.clone());
             completion = Completion::Fail(error);
@@ -141,10 +126,6 @@ impl Generator {
         if let Err(error) = overdue.record(completion, Some(&mut *self.workload), recorder) {
             self.failure.get_or_insert_with(|| format!("the history cannot be written: {error}"));
         }
-    }
-
-    pub(crate) fn all_take_writes(&self) -> bool {
-        self.first_writes >= FIRST_WRITES
     }
 
     /// Draws a request that is not sent, and returns its kind. A model is not asked, since it may be the bottleneck.

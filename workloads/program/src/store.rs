@@ -331,7 +331,6 @@ impl Store {
     #[doc(hidden)]
     pub fn job_after(&self, generator: &mut Generator, mut settings: Settings) -> Arc<dyn Job> {
         settings.first_process = PROCESSES_EACH;
-        settings.all_take_writes = generator.all_take_writes();
         self.job_of(0, std::mem::replace(&mut generator.workload, self.new_workload(0)), settings)
     }
 
@@ -340,8 +339,6 @@ impl Store {
     #[doc(hidden)]
     pub fn job_beyond(&self, mut settings: Settings) -> Arc<dyn Job> {
         settings.first_process = u64::from(u32::MAX);
-        // The benchmark has written its initial keys through every node.
-        settings.all_take_writes = true;
         let mut chosen = Chosen::new(WorkloadName::LinKv, Mix::default());
         chosen.mix.first_key = LAST_KEYS;
         chosen.levels.clone_from(&self.workloads[0].levels);

@@ -20,20 +20,21 @@ pub(super) fn find(history: &History) -> Option<String> {
     Some(format!("the store was not empty before the run: {found}; begin with an empty one"))
 }
 
-/// The first element that came out, if this run had not put it in.
+/// The first element that came out of a queue, if this run had not put it in.
 fn old_element(operations: &[Operation]) -> Option<String> {
-    let takes = operations.iter().filter(|operation| operation.f == "dequeue");
-    let (end, first, element) = takes
-        .filter_map(|take| Some((take.returned()?, take, take.answer().filter(|found| !found.is_null())?)))
-        .min_by_key(|(end, ..)| *end)?;
-    let mut earlier = operations.iter().take_while(|operation| operation.invoked < end);
-    if earlier.any(|put| put.f == "enqueue" && put.key == first.key && put.value == *element) {
-        return None;
+    let has_element =
+        |take: &&Operation| take.f == "dequeue" && take.answer().is_some_and(|found| !found.is_null());
+    let mut first_takes: BTreeMap<&str, &Operation> = BTreeMap::new();
+    for take in operations.iter().filter(has_element) {
+        first_takes.entry(take.key.as_deref()?).or_insert(take);
     }
-    Some(format!(
-        "queue {} first gave the element {element}, which this run had not sent",
-        first.key.as_ref()?
-    ))
+    first_takes.into_iter().find_map(|(key, take)| {
+        let element = take.answer()?;
+        let mut earlier = operations.iter().take_while(|operation| Some(operation.invoked) < take.returned());
+        let is_own = earlier.any(|put| put.f == "enqueue" && put.key == take.key && put.value == *element);
+        (!is_own)
+            .then(|| format!("queue {key} first gave the element {element}, which this run had not sent"))
+    })
 }
 
 fn old_holder(operations: &[Operation]) -> Option<String> {

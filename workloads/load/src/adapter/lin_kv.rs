@@ -117,6 +117,8 @@ impl LinKv {
         let next = |calls, request| Some((Token { calls, ..*token }, request));
         let found = match (request, body.status()) {
             (Request::Read, Some(Ok("read"))) => match body.value {
+                // The adapter has not converted the store's text.
+                Some(value) if is_quoted_integer(value.get()) => return (Err(Failure::Malformed), None),
                 Some(value) => Some(value.get()).filter(|value| *value != "null"),
                 None => return (Err(Failure::Malformed), None),
             },
@@ -153,6 +155,11 @@ fn tag(value: &str) -> Option<u64> {
             let end = text.bytes().take(21).position(|byte| byte == b'-')?;
             text[..end].parse().ok()
         }
-        None => value.parse().ok(),
+        None => value.strip_suffix(".0").unwrap_or(value).parse().ok(),
     }
+}
+
+fn is_quoted_integer(value: &str) -> bool {
+    let text = value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+    text.is_some_and(|text| text.len() <= INTEGER_BYTES && text.parse::<u64>().is_ok())
 }

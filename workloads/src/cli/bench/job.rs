@@ -29,6 +29,9 @@ const BEGUN_POLL: Duration = Duration::from_millis(5);
 /// Minimum time that lagging nodes get before the final reads, as in a run.
 const CONVERGENCE_MIN: Duration = Duration::from_secs(10);
 
+/// The load goes to the nodes in turn. If it begins with this many successes, all nodes take writes.
+const STREAK_MIN: u64 = 30;
+
 #[derive(Clone)]
 pub(super) enum Route {
     /// Through the endpoints of the plan.
@@ -167,7 +170,11 @@ impl BenchJob {
     fn after_load(&self) -> Option<Arc<dyn Job>> {
         let create = || {
             let recorder = Arc::clone(&self.recorder);
-            let settings = Settings::new(self.nodes.clone(), recorder, Arc::new(|_| {}), self.stop.clone());
+            let mut settings =
+                Settings::new(self.nodes.clone(), recorder, Arc::new(|_| {}), self.stop.clone());
+            let rows = self.figures.get().into_iter().flat_map(|figures| &figures.rows);
+            let streak: u64 = rows.take_while(|row| row.failed == 0).map(|row| row.ok).sum();
+            settings.all_take_writes = streak >= STREAK_MIN;
             match &self.recorded {
                 Some(requests) => Some(requests.store.job_after(&mut requests.lock(), settings)),
                 None => Some(self.traced.as_ref()?.job_beyond(settings)),

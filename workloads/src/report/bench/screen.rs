@@ -26,7 +26,15 @@ pub(crate) fn judged_screen(judged: &JudgedBench, dir: &Path, colour: bool) -> S
         screen.always(row("objective", &outcome));
         screen.add(Priority::High, misses.iter().map(|miss| format!("  {}", visible(miss))));
     }
-    screen.add(Priority::High, figures.invalid.iter().take(FLAWS_MAX).map(|flaw| row("INVALID", flaw)));
+    screen.add(
+        Priority::High,
+        figures
+            .invalid
+            .iter()
+            .filter(|flaw| !judged.sentence.contains(*flaw))
+            .take(FLAWS_MAX)
+            .map(|flaw| row("INVALID", flaw)),
+    );
     screen.add(Priority::High, figures.partial.then(|| row("partial", "the run was interrupted")));
     screen.always("");
     screen.always(visible(&figures.target).to_string());
@@ -37,7 +45,6 @@ pub(crate) fn judged_screen(judged: &JudgedBench, dir: &Path, colour: bool) -> S
         figures.ops.iter().map(|(name, op)| quantiles(&format!("{} response", visible(name)), &op.response));
     screen.add(if has_several { Priority::Low } else { Priority::High }, of_kinds);
     screen.add(Priority::High, has_several.then(|| quantiles("all response", &figures.all.response)));
-    screen.always("");
     let errors: Vec<String> =
         figures.all.errors.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
     let longest_s = figures.faults.iter().map(|fault| fault.silence_s).reduce(f64::max);
@@ -55,6 +62,7 @@ pub(crate) fn judged_screen(judged: &JudgedBench, dir: &Path, colour: bool) -> S
     ];
     screen.add(Priority::High, rows.into_iter().filter_map(|(label, text)| Some(row(label, &text?))));
     screen.add(Priority::Low, judged.notes.iter().map(|note| row("note", note)));
+    screen.always("");
     screen.always(format!("report     {}", dir.join(PAGE).display()));
     screen.always(format!("again      {}", figures.command));
     screen.text(false)
