@@ -11,6 +11,7 @@ use crate::imported;
 use crate::isolation::levels;
 use crate::options::Options;
 use crate::verdict::{CheckReport, CheckResult, Verdict, Why};
+use crate::witness::{add_writes, fold_repeats};
 #[cfg(doc)]
 use crate::workloads;
 
@@ -44,6 +45,10 @@ pub fn check(history: &History, options: &Options) -> CheckReport {
     }
     if problems.is_empty() {
         imported::review(context, &mut results);
+        for anomalies in results.iter_mut().filter_map(|result| result.verdict.anomalies_mut()) {
+            fold_repeats(history, anomalies);
+            add_writes(history, anomalies, &budget);
+        }
     }
     // An anomaly counts even in a small history; the absence of anomalies does not.
     if problems.is_empty() {

@@ -90,6 +90,13 @@ impl Verdict {
         }
     }
 
+    pub(crate) fn anomalies_mut(&mut self) -> Option<&mut Vec<Anomaly>> {
+        match self {
+            Verdict::Anomaly(anomalies) => Some(anomalies),
+            Verdict::Valid | Verdict::Unknown(_) => None,
+        }
+    }
+
     /// Returns the anomalies, if there are any.
     pub fn anomalies(&self) -> &[Anomaly] {
         match self {

@@ -11,7 +11,7 @@ use crate::isolation::levels::Levels;
 use crate::options::Options;
 use crate::render::{answer, invocation, who};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict, Why};
-use crate::witness::{aside, circumstances, witness};
+use crate::witness::{aside, circumstances, end, visible_at, witness};
 
 /// Maximum number of reported anomalies of one kind; further ones add little information.
 pub(crate) const REPORTED_MAX: usize = 3;
@@ -33,10 +33,17 @@ impl<'a> Context<'a> {
         Anomaly { kind, sentence, witness: witness(self.history, ids, ids, Vec::new()) }
     }
 
-    /// Adds such an anomaly, unless there are enough of its kind.
+    /// Adds such an anomaly, unless there are enough earlier ones of its kind. `found` stays in the order of time.
     pub(super) fn report(&self, found: &mut Vec<Anomaly>, kind: AnomalyKind, sentence: String, ids: &[OpId]) {
-        if found.iter().filter(|anomaly| anomaly.kind == kind).count() < REPORTED_MAX {
-            found.push(self.anomaly(kind, sentence, ids));
+        let position = ids.iter().map(|id| end(self.operation(*id))).max();
+        let at = found.partition_point(|anomaly| visible_at(anomaly) <= position);
+        if found[..at].iter().filter(|anomaly| anomaly.kind == kind).count() < REPORTED_MAX {
+            found.insert(at, self.anomaly(kind, sentence, ids));
+            let mut count = 0;
+            found.retain(|anomaly| {
+                count += usize::from(anomaly.kind == kind);
+                anomaly.kind != kind || count <= REPORTED_MAX
+            });
         }
     }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::context::{Context, REPORTED_MAX, ResultBuilder, call_of};
-use crate::history::{OpId, Operation};
+use crate::history::OpId;
 use crate::linearizability::{
     Call, DeadEnd, Decision, Layer, Part, decide_parts, longest_order, search, split, stateright,
 };
@@ -12,7 +12,7 @@ use crate::render::{answer, invocation, who};
 use crate::sort::SharedSort;
 use crate::spec::SequentialSpec;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Progress, Verdict, Why, Witness};
-use crate::witness::{Shrunk, shrink, when, witness};
+use crate::witness::{Overwritten, Shrunk, overwritten, shrink, visible_at, when, witness};
 
 const SHRINK_TIME: Duration = Duration::from_secs(3);
 /// Maximum number of steps when searching for a longest legal order of a witness.
@@ -96,8 +96,10 @@ pub(super) fn order<S: SequentialSpec>(context: Context<'_>, spec: &S, calls: Ve
     }))
 }
 
+/// Keeps the earliest anomalies.
 fn few(mut verdict: Verdict) -> Verdict {
     if let Verdict::Anomaly(anomalies) = &mut verdict {
+        anomalies.shared_sort_by_key(visible_at);
         anomalies.truncate(REPORTED_MAX);
     }
     verdict
@@ -177,51 +179,18 @@ fn explain<S: SequentialSpec>(
     anomaly
 }
 
-/// If a read of a register returned what a later write had replaced before the read began, returns the name of that finding, and
-/// the write.
-fn overwritten<'a>(
-    context: Context<'a>,
-    ids: &[OpId],
-    read: &Operation,
-) -> Option<(&'static str, &'a Operation)> {
-    let found = read.answer().filter(|_| read.f == "read")?.read();
-    let found = found.get("value").unwrap_or(&found);
-    let written = |write: &Operation| match (write.f.as_str(), write.answer().map(|answer| answer.read())) {
-        ("write", _) => Some(write.value.read().into_owned()),
-        ("cas", answer)
-            if answer.as_deref().is_none_or(|answer| *answer.get("swapped").unwrap_or(answer) != false) =>
-        {
-            write.value.read().get(1).cloned()
-        }
-        _ => None,
-    };
-    let writes = || {
-        ids.iter()
-            .map(|id| context.operation(*id))
-            .filter(|write| !write.is_fail())
-            .filter_map(|write| Some((write, written(write)?)))
-    };
-    let before = |one: &Operation, other: &Operation| one.returned().is_some_and(|at| at < other.invoked);
-    let sources = || writes().filter(|(_, value)| value == found).map(|(write, _)| write);
-    let (newer, _) = writes().rfind(|(write, value)| {
-        value != found && before(write, read) && sources().all(|source| before(source, write))
-    })?;
-    match sources().next() {
-        Some(_) => Some(("stale read", newer)),
-        None => found.is_null().then_some(("stale read or lost write", newer)),
-    }
-}
-
 /// The anomaly of a part with so many operations, of which `ids` have no order that explains the response to `failing`.
 fn no_order(context: Context<'_>, part: Option<&str>, of: usize, ids: &[OpId], failing: OpId) -> Anomaly {
     let failing = context.operation(failing);
     let (key, when) =
         (part.map(|name| format!(" of key {name}")).unwrap_or_default(), when(context.history, failing));
-    let sentence = match overwritten(context, ids, failing) {
-        Some((finding, write)) => {
+    let others = Vec::from_iter(ids.iter().map(|id| context.operation(*id)));
+    let sentence = match overwritten(context.history, &others, failing) {
+        Some(Overwritten { key, has_source, newer: write }) => {
+            let finding = if has_source { "stale read" } else { "stale read or lost write" };
             let ms = failing.invoked.t.saturating_sub(write.ended().map_or(0, |at| at.t)) / 1_000_000;
             format!(
-                "{finding}{key}: {} read {}{when}, but `{}` had been acknowledged {}earlier",
+                "{finding} of key {key}: {} read {}{when}, but `{}` had been acknowledged {}earlier",
                 who(failing),
                 answer(failing),
                 invocation(write),

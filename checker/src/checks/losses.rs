@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::context::{Context, not_observed};
 use crate::history::Operation;
+use crate::history::accesses::{Access, accesses, elements};
 use crate::isolation::levels::STRONGEST;
 use crate::verdict::{CheckResult, Verdict};
 use crate::workloads::Spec;
@@ -125,13 +126,13 @@ fn objects(context: Context<'_>) -> BTreeMap<String, Object<'_>> {
     let mut objects: BTreeMap<String, Object<'_>> = BTreeMap::new();
     let mut read_at: BTreeMap<String, u64> = BTreeMap::new();
     for operation in history.operations().iter().rev().filter(|operation| !operation.is_fail()) {
-        for (key, step) in steps(operation) {
+        for (key, access) in accesses(operation) {
             let object = objects.entry(key.clone()).or_default();
-            match step {
-                Step::Write(value) => object.writes.push((number(&value), operation)),
-                Step::Read(found) => {
+            match access {
+                Access::Write(value) => object.writes.push((number(&value), operation)),
+                Access::Read(found) => {
                     if history.is_final(operation) || !has_finals && object.found.is_none() {
-                        object.found.get_or_insert_default().extend(found.iter().map(number));
+                        object.found.get_or_insert_default().extend(elements(&found).iter().map(number));
                         read_at.entry(key).or_insert(operation.invoked.i);
                     }
                 }
@@ -145,45 +146,4 @@ fn objects(context: Context<'_>) -> BTreeMap<String, Object<'_>> {
         object.writes.retain(|(value, write)| is_earlier(write) || found.binary_search(value).is_ok());
     }
     objects
-}
-
-enum Step {
-    Write(Value),
-    /// The values in the answer to a read of a whole object.
-    Read(Vec<Value>),
-}
-
-/// Returns the writes and the answered reads of an operation, with their keys.
-fn steps(operation: &Operation) -> Vec<(String, Step)> {
-    let (asked, answer) = (operation.value.read(), operation.answer().map(|answer| answer.read()));
-    let answer = answer.as_deref();
-    let read = |found: &Value| match found.get("value").unwrap_or(found) {
-        Value::Null => Step::Read(Vec::new()),
-        Value::Array(all) => Step::Read(all.clone()),
-        value => Step::Read(vec![value.clone()]),
-    };
-    let step = match (operation.f.as_str(), answer) {
-        ("txn", _) => {
-            let step = |step: &Value| {
-                let key = step[1].as_str().map_or_else(|| step[1].to_string(), str::to_owned);
-                match step[0].as_str()? {
-                    "w" | "append" => Some((key, Step::Write(step[2].clone()))),
-                    "r" => answer.map(|_| (key, read(&step[2]))),
-                    _ => None,
-                }
-            };
-            return answer.unwrap_or(&asked).as_array().into_iter().flatten().filter_map(step).collect();
-        }
-        ("write" | "put" | "getset" | "add" | "send", _) => Step::Write(asked.clone().into_owned()),
-        ("delete", _) if answer != Some(&Value::Bool(false)) => Step::Write(Value::Null),
-        ("cas", _) if answer.is_none_or(|answer| *answer.get("swapped").unwrap_or(answer) == true) => {
-            Step::Write(asked[1].clone())
-        }
-        ("read" | "get", Some(found)) if asked["serializable"] != true => read(found),
-        ("poll_to_end", Some(Value::Array(all))) => {
-            Step::Read(all.iter().map(|pair| pair[1].clone()).collect())
-        }
-        _ => return Vec::new(),
-    };
-    vec![(operation.key.clone().unwrap_or_default(), step)]
 }

@@ -17,7 +17,7 @@ use crate::revision::{OrderViolation, Stamp, backwards};
 use crate::sort::SharedSort;
 use crate::spec::set::{Set, SetAction, SetOp};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
-use crate::witness::when;
+use crate::witness::{end, when};
 
 enum SetAnomaly {
     Duplicate {
@@ -76,7 +76,7 @@ pub(super) fn check(context: Context<'_>, decoded: &Decoded<SetOp>) -> CheckResu
     builder.count("adds", adds);
     builder.count("reads", reads);
     builder.count("wrong", wrong.len());
-    let verdict = conclude(&worst_of_each(&wrong), |wrong| explain(context, wrong));
+    let verdict = conclude(&first_of_each(context, &wrong), |wrong| explain(context, wrong));
     builder.end("chain of reads", if reads == 0 { not_observed("a read of a set") } else { verdict })
 }
 
@@ -230,16 +230,38 @@ fn stamp(call: &Call<SetOp>, rank: i64, write: bool, returned: u64) -> Stamp {
     Stamp { id: call.id, process: 0, rev: rank, write, stale_allowed: false, invoked: call.invoked, returned }
 }
 
-/// Returns one anomaly of each kind, so that a frequent kind does not hide another.
-fn worst_of_each(wrong: &[SetAnomaly]) -> Vec<&SetAnomaly> {
+/// Returns the earliest anomaly of each kind, so that a frequent kind does not hide another.
+fn first_of_each<'a>(context: Context<'_>, wrong: &'a [SetAnomaly]) -> Vec<&'a SetAnomaly> {
+    let visible_at = |wrong: &SetAnomaly| match *wrong {
+        SetAnomaly::Duplicate { read, .. }
+        | SetAnomaly::Phantom { read, .. }
+        | SetAnomaly::Missing { read, .. } => end(context.operation(read)),
+        SetAnomaly::Forked { one, other, .. } => {
+            end(context.operation(one)).max(end(context.operation(other)))
+        }
+    };
     let kind = |wrong: &SetAnomaly| match wrong {
         SetAnomaly::Duplicate { .. } => 0,
         SetAnomaly::Phantom { failed, .. } => 1 + usize::from(*failed),
         SetAnomaly::Forked { .. } => 3,
         SetAnomaly::Missing { seen_later, .. } => 4 + usize::from(*seen_later),
     };
-    let mut seen = FxHashSet::default();
-    wrong.iter().filter(|wrong| seen.insert(kind(wrong))).collect()
+    let mut first: Vec<&SetAnomaly> = (0..6)
+        .filter_map(|of| wrong.iter().filter(|wrong| kind(wrong) == of).min_by_key(|wrong| visible_at(wrong)))
+        .collect();
+    // A read that misses an element also forks from the reads that have it.
+    let key = |read: OpId| &context.operation(read).key;
+    let explains = |missing: &SetAnomaly, fork: &SetAnomaly| match (missing, fork) {
+        (SetAnomaly::Missing { element, read, .. }, SetAnomaly::Forked { one, only_one, only_other, .. }) => {
+            [only_one, only_other].contains(&element)
+                && key(*read) == key(*one)
+                && visible_at(missing) <= visible_at(fork)
+        }
+        _ => false,
+    };
+    first.retain(|fork| !wrong.iter().any(|missing| explains(missing, fork)));
+    first.shared_sort_by_key(|wrong| visible_at(wrong));
+    first
 }
 
 fn explain(context: Context<'_>, wrong: &SetAnomaly) -> Anomaly {

@@ -2,6 +2,7 @@
 //!
 //! [`mod@file`] reads events from a file, [`History`] pairs them into operations, and [`lint`] tells whether the result
 //! can be judged at all.
+pub(crate) mod accesses;
 mod assemble;
 pub(crate) mod clients;
 pub(crate) mod codes;

@@ -10,6 +10,9 @@ use crate::history::OpId;
 /// Stands for an unknown or missing transaction.
 pub const NOBODY: Txn = Txn::MAX;
 
+/// Number of anomalies of one list for which the first reader is searched, since each search visits all reads.
+const REDATED_MAX: usize = 8;
+
 /// A read of a list, without the reader's own appends at its end. A read that only repeats an earlier one of the same
 /// transaction, with the appends since then, is merged with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -203,6 +206,7 @@ impl Versions {
             let mut inspect = ListInspector { lists, table, key, reported: FxHashSet::default() };
             self.writers.extend(order.iter().map(|element| table.see(key, *element, &mut seen)));
             self.writers_of.push(number(self.writers.len()));
+            let known_wrong = self.wrong.len();
             inspect.order(longest.txn, order, &mut self.wrong);
             let mut kept = first as usize;
             for at in reads {
@@ -222,6 +226,9 @@ impl Versions {
                 kept += 1;
             }
             self.reads_of[key as usize].1 = number(kept);
+            for wrong in self.wrong[known_wrong..].iter_mut().take(REDATED_MAX) {
+                name_first_reader(lists, wrong, (longest.txn, order), &self.reads[first as usize..kept]);
+            }
             self.future_reads(lists, key, order, first as usize..kept, &mut known);
             let writers = &self.writers[self.writers_of[key as usize] as usize..];
             inspect.lost_updates(&self.reads[first as usize..kept], writers, &mut self.wrong);
@@ -296,7 +303,7 @@ impl Versions {
             let at = key as usize;
             let (first, last) = self.reads_of[at];
             pace.steps(1 + (last - first) as usize + table.range(key).len())?;
-            let latest = self.reads[first as usize..last as usize].iter().map(|read| read.txn).max();
+            let reads = &self.reads[first as usize..last as usize];
             let unseen = table.range(key).filter(|row| !seen[*row]).map(|row| &table.rows[row]);
             let mut rows: Vec<&Appended> = unseen.filter(|row| self.happened[row.txn as usize]).collect();
             rows.sort_unstable_by_key(|row| (row.txn, row.element));
@@ -305,17 +312,48 @@ impl Versions {
                     self.unseen.push(row.txn);
                 }
                 let writer = lists.txns.span(row.txn);
-                if let Some(reader) = latest
-                    && !lists.sessions_only
-                    && lists.txns.span(reader).invoked > writer.returned
-                {
-                    let (writer, reader) = (writer.id, lists.txns.id(reader));
+                let is_later = |read: &ExternalRead| lists.txns.span(read.txn).invoked > writer.returned;
+                if !lists.sessions_only && reads.last().is_some_and(is_later) {
+                    let first = reads[reads.partition_point(|read| !is_later(read)).min(reads.len() - 1)];
+                    let (writer, reader) = (writer.id, lists.txns.id(first.txn));
                     self.wrong.push(VersionAnomaly::Lost { writer, key, element: row.element, reader });
                 }
             }
             self.unseen_of.push(number(self.unseen.len()));
         }
         Ok(())
+    }
+}
+
+/// Replaces the reader of the longest version in an anomaly by the first reader that saw enough of that version. `reads` are
+/// those that agree with it.
+fn name_first_reader(
+    lists: &Lists,
+    wrong: &mut VersionAnomaly,
+    (longest, order): (Txn, &[i64]),
+    reads: &[ExternalRead],
+) {
+    let first_with = |place: usize| {
+        let enough = reads.iter().filter(|read| read.len as usize > place);
+        enough.min_by_key(|read| lists.txns.span(read.txn).returned)
+    };
+    let place =
+        |element: i64, skipped: usize| (0..order.len()).filter(|at| order[*at] == element).nth(skipped);
+    let (reader, place) = match wrong {
+        VersionAnomaly::Duplicate { reader, element, .. } => (reader, place(*element, 1)),
+        VersionAnomaly::Unwritten { reader, value: element, .. }
+        | VersionAnomaly::OwnOrder { reader, element, .. } => (reader, place(*element, 0)),
+        VersionAnomaly::IncompatibleOrder { one, other, .. } => {
+            let same = order.iter().zip(&other.1).take_while(|(one, other)| one == other).count();
+            if let Some(read) = first_with(same) {
+                *one = (lists.txns.id(read.txn), lists.found(read.from, read.len).to_vec());
+            }
+            return;
+        }
+        _ => return,
+    };
+    if let Some(read) = place.and_then(first_with).filter(|_| *reader == lists.txns.id(longest)) {
+        *reader = lists.txns.id(read.txn);
     }
 }
 

@@ -99,7 +99,7 @@ pub enum VersionAnomaly {
     IncompatibleOrder {
         /// The list.
         key: Key,
-        /// The reader of the longest version, and what it read.
+        /// A reader that agrees with the longest version, and what it read.
         one: (OpId, Vec<i64>),
         /// The other reader, and what it read.
         other: (OpId, Vec<i64>),
@@ -135,12 +135,29 @@ pub enum VersionAnomaly {
         key: Key,
         /// The element.
         element: i64,
-        /// A transaction that began after the append and did not read it.
+        /// The first transaction that began after the append and did not read it.
         reader: OpId,
     },
 }
 
 impl VersionAnomaly {
+    /// Returns the latest of the transactions that show the anomaly.
+    pub(crate) fn latest(&self) -> Option<OpId> {
+        match self {
+            VersionAnomaly::Internal { txn, .. } | VersionAnomaly::FutureRead { txn, .. } => Some(*txn),
+            VersionAnomaly::Duplicate { reader, .. }
+            | VersionAnomaly::Unwritten { reader, .. }
+            | VersionAnomaly::Intermediate { reader, .. }
+            | VersionAnomaly::OtherRevision { reader, .. }
+            | VersionAnomaly::OwnOrder { reader, .. }
+            | VersionAnomaly::Lost { reader, .. } => Some(*reader),
+            VersionAnomaly::DirtyUpdate { writer, .. } => Some(*writer),
+            VersionAnomaly::LostUpdate { one, other, .. } => Some(*one.max(other)),
+            VersionAnomaly::IncompatibleOrder { one, other, .. } => Some(one.0.max(other.0)),
+            VersionAnomaly::CyclicVersions { txns, .. } => txns.iter().max().copied(),
+        }
+    }
+
     /// Returns the established name of the anomaly.
     pub fn kind(&self) -> AnomalyKind {
         match self {

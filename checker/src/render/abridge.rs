@@ -1,37 +1,111 @@
 //! Shortens the lists in the answers of a witness, so that the elements that matter stay.
 
+use rustc_hash::FxHashSet;
 use serde_json::Value;
 
-use super::describe::plain;
+use super::describe::{listed_briefly, plain};
+use crate::history::accesses::{Access, accesses, elements};
 use crate::history::{Operation, Outcome};
 
 /// Number of elements that are shown of a longer list.
 const SHOWN: usize = 6;
 
-/// Copies of the operations in which each long list that a transaction read is a short text. It shows the place at which the
-/// list first differs from another read of its key, or else its end.
+/// Copies of the operations in which each long list or set that was read is a short text. The text shows how the answer differs
+/// from the other reads of its key and from the writes among the operations.
 pub(super) fn abridged(operations: &[Operation]) -> Vec<Operation> {
-    let answers: Vec<Value> = operations
-        .iter()
-        .map(|one| one.answer().map(|answer| answer.read().into_owned()).unwrap_or_default())
-        .collect();
-    let reads = || answers.iter().filter_map(Value::as_array).flatten().filter(|step| step[0] == "r");
-    let shorten = |step: &mut Value| {
-        let Some(list) = step[2].as_array().filter(|list| step[0] == "r" && list.len() > SHOWN + 2) else {
-            return;
-        };
-        let others = reads().filter(|other| other[1] == step[1]).filter_map(|other| other[2].as_array());
-        let difference =
-            others.filter_map(|other| list.iter().zip(other).position(|(one, other)| one != other)).min();
-        step[2] = excerpt(&Vec::from_iter(list.iter().map(plain)), difference.unwrap_or(list.len())).into();
-    };
+    let all = Vec::from_iter(operations.iter().flat_map(accesses));
     let mut copies = operations.to_vec();
-    for copy in copies.iter_mut().filter(|copy| copy.f == "txn") {
-        if let Outcome::Ok { value, .. } = &mut copy.outcome {
-            value.edit(|steps| steps.as_array_mut().into_iter().flatten().for_each(shorten));
+    for copy in &mut copies {
+        let Outcome::Ok { value, .. } = &mut copy.outcome else { continue };
+        let shorten = |found: &mut Value, key: &str, show: fn(&[String], &Others) -> String| {
+            if let Some(list) = found.as_array().filter(|list| list.len() > SHOWN + 2) {
+                *found = show(&texts(list), &Others::of(&all, key)).into();
+            }
+        };
+        match copy.f.as_str() {
+            "txn" => value.edit(|steps| {
+                for step in steps.as_array_mut().into_iter().flatten().filter_map(Value::as_array_mut) {
+                    if let [f, key, found] = step.as_mut_slice()
+                        && *f == "r"
+                    {
+                        shorten(found, &plain(key), of_list);
+                    }
+                }
+            }),
+            // A register that holds lists is not a set.
+            "read" if !all.iter().any(|(_, access)| matches!(access, Access::Write(Value::Array(_)))) => {
+                value.edit(|found| shorten(found, copy.key.as_deref().unwrap_or_default(), of_set));
+            }
+            _ => {}
         }
     }
     copies
+}
+
+/// What the operations of a witness read and wrote in one key.
+#[derive(Default)]
+struct Others {
+    reads: Vec<Vec<String>>,
+    written: Vec<String>,
+}
+
+impl Others {
+    fn of(all: &[(String, Access)], key: &str) -> Others {
+        let mut others = Others::default();
+        for (_, access) in all.iter().filter(|(other, _)| other == key) {
+            match access {
+                Access::Read(found) => others.reads.push(texts(elements(found))),
+                Access::Write(value) => others.written.push(plain(value)),
+            }
+        }
+        others
+    }
+}
+
+fn texts(list: &[Value]) -> Vec<String> {
+    list.iter().map(plain).collect()
+}
+
+/// Returns the place of the first element that repeats an earlier one.
+fn repeated(list: &[String]) -> Option<usize> {
+    let mut seen = FxHashSet::default();
+    list.iter().position(|element| !seen.insert(element))
+}
+
+/// Shows the first difference from another read, or else a repeated element, a written one, or the end of a shorter read.
+fn of_list(list: &[String], others: &Others) -> String {
+    let differs = |other: &Vec<String>| list.iter().zip(other).position(|(one, other)| one != other);
+    let place = (others.reads.iter().filter_map(differs).min())
+        .or_else(|| repeated(list))
+        .or_else(|| list.iter().rposition(|element| others.written.contains(element)))
+        .or_else(|| others.reads.iter().map(Vec::len).min());
+    excerpt(list, place.unwrap_or(list.len()))
+}
+
+/// Shows the elements that were written, or else those that not all reads have: `[301, 200 more] without 302`.
+fn of_set(set: &[String], others: &Others) -> String {
+    let reads = Vec::from_iter(others.reads.iter().map(FxHashSet::from_iter));
+    let disputed =
+        others.reads.iter().flatten().filter(|element| !reads.iter().all(|read| read.contains(element)));
+    let disputed = disputed.filter(|_| others.written.is_empty());
+    let twice = repeated(set).map(|at| &set[at]);
+    let own = FxHashSet::from_iter(set);
+    let mut seen = FxHashSet::default();
+    let marked =
+        twice.into_iter().chain(&others.written).chain(disputed).filter(|element| seen.insert(*element));
+    let (has, lacks): (Vec<&String>, Vec<&String>) = marked.partition(|element| own.contains(element));
+    if has.is_empty() && lacks.is_empty() {
+        return excerpt(set, set.len());
+    }
+    let shown = Vec::from_iter(twice.into_iter().chain(has).take(SHOWN).map(String::as_str));
+    let mut text = match shown.len() {
+        0 => format!("[{} elements]", set.len()),
+        count => format!("[{}, {} more]", shown.join(", "), set.len() - count),
+    };
+    if !lacks.is_empty() {
+        text += &format!(" without {}", listed_briefly(lacks));
+    }
+    text
 }
 
 /// Formats the elements of a list around one place: `[20 more, 124, 125, 7, 8, 9, 10, 3 more]`.

@@ -13,6 +13,25 @@ use crate::spec::kv_types::{
 /// Maximum number of characters; longer text is truncated.
 const CHARS_MAX: usize = 160;
 
+/// Maximum number of writes or elements that one step of an argument names.
+pub(crate) const LISTED_MAX: usize = 5;
+
+/// Formats a list as `a, b and c`.
+pub(crate) fn listed(names: &[String]) -> String {
+    match names {
+        [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
+        names => names.concat(),
+    }
+}
+
+/// Like [`listed`], but only counts the names after the first few.
+pub(crate) fn listed_briefly(names: impl IntoIterator<Item = impl ToString>) -> String {
+    let mut names = names.into_iter();
+    let mut first = Vec::from_iter(names.by_ref().take(LISTED_MAX).map(|name| name.to_string()));
+    first.extend(Some(names.count()).filter(|more| *more > 0).map(|more| format!("{more} more")));
+    listed(&first)
+}
+
 /// Formats the process and its member: `process 3 on n1`.
 pub fn who(operation: &Operation) -> String {
     let process =
@@ -160,7 +179,7 @@ fn found(operation: &Operation, value: &Value) -> String {
     }
 }
 
-pub(super) fn plain(value: &Value) -> String {
+pub(crate) fn plain(value: &Value) -> String {
     match value {
         Value::String(text) if text.is_empty() => "\"\"".to_owned(),
         Value::String(text) => text.clone(),

@@ -10,8 +10,10 @@ mod text;
 mod visible;
 
 pub(crate) use abridge::excerpt;
+pub(crate) use describe::{LISTED_MAX, listed, listed_briefly, plain};
 pub use describe::{answer, invocation, line, moment, request, response, who};
 pub(crate) use edge::{Dependency, Edge};
+pub(crate) use svg::is_cycle;
 pub use svg::svg;
 pub use text::{anomaly, report};
 pub use visible::visible;

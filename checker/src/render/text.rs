@@ -72,12 +72,14 @@ pub fn describe_levels(levels: &Levels) -> String {
 pub fn anomaly(anomaly: &Anomaly) -> String {
     let Anomaly { kind, sentence, witness } = anomaly;
     let mut text = format!("  {kind}: {}\n", visible(sentence));
-    for operation in abridged(&witness.operations).iter().take(LINES_MAX) {
+    // The wrong answer comes last, so a long witness loses its beginning.
+    let unlisted = witness.operations.len().saturating_sub(LINES_MAX);
+    if unlisted > 0 {
+        let _ = writeln!(text, "    {unlisted} earlier operations are not listed");
+    }
+    for operation in abridged(&witness.operations).iter().skip(unlisted) {
         let mark = if witness.culprits.contains(&operation.id) { '>' } else { ' ' };
         let _ = writeln!(text, "  {mark} {}", visible(&line(operation)));
-    }
-    if witness.operations.len() > LINES_MAX {
-        let _ = writeln!(text, "    and {} more", witness.operations.len() - LINES_MAX);
     }
     for step in &witness.because {
         let _ = writeln!(text, "    {}", visible(step));

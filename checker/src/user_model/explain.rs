@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use super::difference::Difference;
 use super::session::Failure;
 use super::shown::{describe_operations, describe_states};
 use super::steps::{Found, Start, State, Steps};
@@ -12,7 +13,7 @@ use crate::budget::Budget;
 use crate::checks::Context;
 use crate::history::OpId;
 use crate::linearizability::{Call, Class, WIDTH_FIRST};
-use crate::render::{answer, invocation, who};
+use crate::render::{LISTED_MAX, answer, invocation, listed_briefly, who};
 use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind};
 use crate::witness::{cut, when, witness};
@@ -57,7 +58,15 @@ pub(super) fn explain(
     let mut shown = reduction.needed_calls()?;
     let open = reduction.calls.len() - shown.len();
     let unlisted = shown.drain(..shown.len().saturating_sub(SHOWN_MAX)).count();
-    shown.extend(age.map(|age| writes[age].clone()).into_iter().chain([reduction.culprit.clone()]));
+    // The first writes that a stale answer missed, and the write before them.
+    let around = age.map_or(0..0, |age| (age + 1).saturating_sub(LISTED_MAX)..writes.len().min(age + 2));
+    shown.extend(writes[around].iter().cloned());
+    let end = reduction.culprit.returned.unwrap_or(u64::MAX);
+    let difference = Difference::new(context.operation(id), &states);
+    let is_write = |call: &&Call<Class>| call.invoked <= end && !reduction.steps.is_read_only(call.op);
+    let disputed = all.iter().filter(is_write).filter(|call| difference.concerns(context.operation(call.id)));
+    shown.extend(disputed.take(LISTED_MAX).cloned());
+    shown.push(reduction.culprit.clone());
     shown.shared_sort_by_key(|call| call.id);
     shown.dedup_by_key(|call| call.id);
 
@@ -74,6 +83,11 @@ pub(super) fn explain(
             format!("other writes that may have taken effect, but do not explain the answer: {open}")
         }),
     );
+    because.extend(age.filter(|age| *age > 0).map(|age| {
+        let missed = writes[..=age].iter().rev().map(|write| write.id);
+        format!("{id} missed {}, which had returned before it began", listed_briefly(missed))
+    }));
+    because.extend(difference.describe());
     because.push(format!("{} of {} operations are listed; {id} fits no valid order", shown.len(), all.len()));
     let mut witness =
         witness(context.history, &Vec::from_iter(shown.iter().map(|call| call.id)), &[id], because);

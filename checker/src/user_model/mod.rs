@@ -1,6 +1,7 @@
 //! Judges a history with a user's model, by the protocol in `docs/model-protocol.md`. The caller does the IO.
 
 mod check;
+mod difference;
 mod explain;
 mod judge;
 mod order;

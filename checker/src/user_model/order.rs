@@ -18,11 +18,14 @@ use crate::history::event::CLOCK_SESSIONS;
 use crate::linearizability::WIDTH_FIRST;
 use crate::sort::SharedSort;
 use crate::verdict::{CheckResult, Progress, Verdict, Why};
+use crate::witness::{cut_at, fold_repeats, visible_at};
 
 /// Number of operations that pay for the start of another process.
 const OPERATIONS_PER_PROCESS: usize = 2000;
 /// A part that needs more time than this and 1 ms for each operation waits until the end, since others may show an anomaly at once.
 const FIRST_TRY: Duration = Duration::from_secs(1);
+/// Time for the search for an earlier anomaly, after the verdict is certain.
+const EARLIER_TIME: Duration = Duration::from_secs(3);
 /// Among so many operations, a model must find some answer impossible in some state.
 const REFUSAL_WITHIN: usize = 100;
 
@@ -63,7 +66,7 @@ pub(super) fn check(
             let short = fresh
                 .filter(|_| parts.len() > 1 && first_try < context.options.time_limit / 4)
                 .map(|_| context.budget.part(first_try));
-            let verdict = decide(context, part, &mut session, short.as_ref().unwrap_or(context.budget))
+            let verdict = decide(context, part, None, &mut session, short.as_ref().unwrap_or(context.budget))
                 .inspect_err(|_| next.store(parts.len(), Relaxed))?;
             anomalies.fetch_add(verdict.anomalies().len(), Relaxed);
             match verdict {
@@ -73,6 +76,19 @@ pub(super) fn check(
                 }
                 Verdict::Unknown(_) if short.is_some() => hard.push_back(number),
                 verdict => verdicts.push((number, verdict)),
+            }
+        }
+        // Enough anomalies are known, but another part may have an earlier one.
+        let budget = context.budget.part(EARLIER_TIME);
+        let mut until =
+            verdicts.iter().flat_map(|(_, verdict)| verdict.anomalies()).filter_map(visible_at).min();
+        while until.is_some() && budget.go_on().is_ok() {
+            let number = next.fetch_add(1, Relaxed);
+            let Some(part) = parts.get(number) else { break };
+            let Ok(verdict) = decide(context, part, until, &mut session, &budget) else { break };
+            if let Some(anomaly) = verdict.anomalies().first() {
+                until = visible_at(anomaly);
+                verdicts.push((number, verdict));
             }
         }
         steps.fetch_add(session.steps, Relaxed);
@@ -91,7 +107,9 @@ pub(super) fn check(
     verdicts.shared_sort_by_key(|(number, _)| *number);
     let mut verdict = verdicts.into_iter().fold(Verdict::Valid, |all, (_, verdict)| all.merge(verdict));
     if let Verdict::Anomaly(anomalies) = &mut verdict {
+        anomalies.shared_sort_by_key(visible_at);
         anomalies.truncate(REPORTED_MAX);
+        fold_repeats(context.history, anomalies);
     }
     if verdict.is_valid() && refused.into_inner() == 0 && operations >= REFUSAL_WITHIN && !has_judge {
         let what =
@@ -104,14 +122,18 @@ pub(super) fn check(
     Ok(builder.end("exact search with the model", verdict))
 }
 
+/// Judges the answers of a part, or only those up to the position `until`.
 fn decide(
     context: Context<'_>,
     part: &Part,
+    until: Option<u64>,
     session: &mut Session,
     budget: &Budget,
 ) -> Result<Verdict, Failure> {
     let (mut steps, calls) = Steps::load(session, context.history, &part.name.to_string(), &part.operations)?;
-    let found = steps.search(&steps.initial.clone(), &calls, WIDTH_FIRST, budget)?;
+    let early = until.map(|until| cut_at(&calls, until));
+    let found =
+        steps.search(&steps.initial.clone(), early.as_ref().unwrap_or(&calls), WIDTH_FIRST, budget)?;
     steps.repeat(matches!(found, Found::DeadEnd(..)), context.budget)?;
     let name = if part.name.is_null() || part.name == "" { String::new() } else { plain(&part.name) };
     Ok(match found {

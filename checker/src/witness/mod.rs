@@ -1,16 +1,20 @@
 //! Evidence for anomalies: a small set of operations that proves the anomaly, and the argument.
+mod repeats;
 mod shrink;
+mod writes;
 
 use std::collections::BTreeSet;
 
-pub(crate) use shrink::cut;
+pub(crate) use repeats::fold_repeats;
 pub use shrink::{Shrunk, shrink};
+pub(crate) use shrink::{cut, cut_at};
+pub(crate) use writes::{Overwritten, add_writes, overwritten};
 
 use crate::history::clients::client;
 use crate::history::event::{CLOCK_POSITION, CLOCK_SESSIONS};
 use crate::history::{Fault, History, OpId, Operation};
 use crate::render::moment;
-use crate::verdict::Witness;
+use crate::verdict::{Anomaly, Witness};
 
 /// Builds the evidence from the given operations. It includes the faults that were active meanwhile, and marks the
 /// culprits.
@@ -27,6 +31,22 @@ pub fn witness(history: &History, ids: &[OpId], culprits: &[OpId], because: Vec<
     culprits.sort_unstable();
     culprits.dedup();
     Witness { operations, culprits, because, faults, ..Witness::default() }
+}
+
+/// Returns the culprit that ended last. The anomaly became visible with its answer.
+pub(crate) fn wrong_answer(witness: &Witness) -> Option<&Operation> {
+    let culprits = witness.operations.iter().filter(|operation| witness.culprits.contains(&operation.id));
+    culprits.max_by_key(|operation| end(operation))
+}
+
+/// Returns the position at which an anomaly became visible, for sorting.
+pub(crate) fn visible_at(anomaly: &Anomaly) -> Option<u64> {
+    wrong_answer(&anomaly.witness).map(end)
+}
+
+/// Returns the position of an operation's last event.
+pub(crate) fn end(operation: &Operation) -> u64 {
+    operation.ended().unwrap_or(operation.invoked).i
 }
 
 /// Names the clients whose number here differs from their name in the history.

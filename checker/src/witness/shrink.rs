@@ -6,6 +6,7 @@
 //! which makes the outcome of those operations unknown. Responses may lose detail ([`SequentialSpec::weaken`]).
 
 use std::ops::Range;
+use std::time::Duration;
 
 use rustc_hash::FxHashSet;
 
@@ -30,11 +31,13 @@ pub fn shrink<S: SequentialSpec>(
     stuck: DeadEnd<S::State>,
     budget: &Budget,
 ) -> Shrunk<S> {
+    let stuck = earliest(spec, calls, stuck, &budget.part(Duration::MAX));
     let mut shrunk = Shrunk { calls: cut(calls, stuck.id), stuck };
     if !shrunk.stuck.shown_by.is_empty() {
         let shown_by: FxHashSet<OpId> = shrunk.stuck.shown_by.iter().copied().collect();
         let few: Vec<Call<S::Op>> =
             calls.iter().filter(|call| shown_by.contains(&call.id)).cloned().collect();
+        let few = cut(&few, shrunk.stuck.id);
         if !shrunk.try_smaller(spec, few.clone(), budget) {
             // There are too many operations for a search, but they are a proof anyway.
             return Shrunk { calls: few, stuck: shrunk.stuck };
@@ -64,6 +67,31 @@ pub fn shrink<S: SequentialSpec>(
     shrunk
 }
 
+/// Returns the first return at which no order is left. A search ends there by itself, but a shortcut reports any conflict, so
+/// this bisects the history.
+fn earliest<S: SequentialSpec>(
+    spec: &S,
+    calls: &[Call<S::Op>],
+    mut stuck: DeadEnd<S::State>,
+    budget: &Budget,
+) -> DeadEnd<S::State> {
+    let mut returns = Vec::from_iter(calls.iter().filter_map(|call| Some((call.returned?, call.id))));
+    returns.sort_unstable();
+    let place = |id: OpId| returns.iter().position(|(_, other)| *other == id).unwrap_or(returns.len());
+    let mut open = 0..if stuck.shown_by.is_empty() { 0 } else { place(stuck.id) };
+    while !open.is_empty() && budget.go_on().is_ok() {
+        let middle = open.start + open.len() / 2;
+        match decide_part(spec, &cut_at(calls, returns[middle].0), budget).decision {
+            Decision::Illegal(earlier) => {
+                open.end = middle.min(place(earlier.id));
+                stuck = earlier;
+            }
+            Decision::Legal | Decision::Undecided { .. } => open.start = middle + 1,
+        }
+    }
+    stuck
+}
+
 impl<S: SequentialSpec> Shrunk<S> {
     /// Accepts a smaller history if it still fails. Returns whether it does.
     fn try_smaller(&mut self, spec: &S, calls: Vec<Call<S::Op>>, budget: &Budget) -> bool {
@@ -80,7 +108,11 @@ impl<S: SequentialSpec> Shrunk<S> {
 /// Keeps the operations that had begun when the failing one returned, and drops later returns.
 pub(crate) fn cut<Op: Clone>(calls: &[Call<Op>], failing: OpId) -> Vec<Call<Op>> {
     let end = calls.iter().find(|call| call.id == failing).and_then(|call| call.returned);
-    let Some(end) = end else { return calls.to_vec() };
+    end.map_or_else(|| calls.to_vec(), |end| cut_at(calls, end))
+}
+
+/// Like [`cut`], at a position of the history.
+pub(crate) fn cut_at<Op: Clone>(calls: &[Call<Op>], end: u64) -> Vec<Call<Op>> {
     let begun = calls.iter().filter(|call| call.invoked <= end);
     begun
         .map(|call| Call { returned: call.returned.filter(|returned| *returned <= end), ..call.clone() })

@@ -11,7 +11,7 @@ use crate::checks::context::{Context, REPORTED_MAX, ResultBuilder, call_of, not_
 use crate::checks::losses::Losses;
 use crate::decode;
 use crate::history::{Moment, OpId, Operation};
-use crate::render::who;
+use crate::render::{LISTED_MAX, who};
 use crate::sort::SharedSort;
 use crate::spec::set::SetAction;
 use crate::verdict::{Anomaly, AnomalyKind, Progress, Verdict};
@@ -54,10 +54,11 @@ impl Element<'_> {
     }
 }
 
-/// The anomalies so far, at most [`REPORTED_MAX`] of a kind.
+/// The earliest anomalies so far, at most [`REPORTED_MAX`] of a kind.
 struct Findings<'a> {
     context: Context<'a>,
-    anomalies: Vec<Anomaly>,
+    /// Sorted by the moment at which each began.
+    anomalies: Vec<(Moment, Anomaly)>,
 }
 
 pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>, due: Due) -> Checked {
@@ -74,7 +75,7 @@ pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>, due: Due) -> 
             if let Err(stop) = context.budget.go_on() {
                 let progress = Progress { part: String::new(), done: at as u64, of: set.reads.len() as u64 };
                 let undecided = Verdict::unknown(context.budget.why(stop, progress));
-                return Ok(builder.end("final reads", undecided.merge(Verdict::of(findings.anomalies))));
+                return Ok(builder.end("final reads", undecided.merge(findings.verdict())));
             }
             set.examine(at, finals.contains(&set.reads[at].0.id), &mut findings);
         }
@@ -96,7 +97,7 @@ pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>, due: Due) -> 
     }
     is_unread &= due == Due::Shown || !finals.is_empty();
     let verdict = if is_unread { not_observed("a final read of each set") } else { Verdict::Valid };
-    Ok(losses.add_to(context, builder.end("final reads", verdict.merge(Verdict::of(findings.anomalies)))))
+    Ok(losses.add_to(context, builder.end("final reads", verdict.merge(findings.verdict()))))
 }
 
 impl<'a> Set<'a> {
@@ -125,8 +126,8 @@ impl<'a> Set<'a> {
         let Some(returned) = read.returned() else { return };
         for value in found {
             let mut report = |kind, finding: &str, why: &str, add: Option<&Operation>| {
-                findings.add(kind, read, add.map(|add| add.id), |reader| {
-                    format!("{finding}: {reader} has {value}{why}")
+                findings.add(kind, read, returned, |reader| {
+                    (format!("{finding}: {reader} has {value}{why}"), Vec::from_iter(add.map(|add| add.id)))
                 });
             };
             match self.elements.get_mut(value) {
@@ -180,7 +181,7 @@ impl<'a> Set<'a> {
             let found: BTreeSet<i64> = found.iter().copied().collect();
             let before = due.iter().take_while(|((at, _), ..)| *at < read.invoked);
             let missing: Vec<_> = before.filter(|(_, value, _)| !found.contains(value)).collect();
-            let Some(((_, by), value, element)) = missing.first() else { continue };
+            let Some(((since, by), value, element)) = missing.first() else { continue };
             let (kind, finding) = match element.is_in_final_read {
                 true => (AnomalyKind::StaleElement, "nodes do not converge"),
                 false => (AnomalyKind::LostElement, "lost element"),
@@ -188,8 +189,16 @@ impl<'a> Set<'a> {
             let more = others(missing.iter().map(|(_, value, element)| (*value, element.add)).collect());
             let by = findings.context.operation(*by);
             let proof = if by.f == "read" { "had returned it" } else { "had been acknowledged" };
-            findings.add(kind, read, Some(by.id), |reader| {
-                format!("{finding}: {reader} is final, and lacks {value}{more}; {} {proof}", call_of(by))
+            let context = findings.context;
+            findings.add(kind, read, *since, |reader| {
+                let mut sentence =
+                    format!("{finding}: {reader} is final, and lacks {value}{more}; {} {proof}", call_of(by));
+                let mut ids = vec![element.add.id, by.id];
+                if let Some(first) = self.missing_since(*value, *since, read, element.is_in_final_read) {
+                    sentence += &format!("; it has been missing since {}", context.mention(first));
+                    ids.push(first);
+                }
+                (sentence, ids)
             });
             let acknowledged = missing.iter().filter(|(.., element)| element.acknowledged.is_some());
             for (_, value, element) in acknowledged {
@@ -198,6 +207,18 @@ impl<'a> Set<'a> {
             }
         }
         losses.lost += lost.len() as u64;
+    }
+
+    /// Returns the first of the reads before `last` that lack an element from then on. `known` is when the element was first
+    /// known. If some nodes kept the element, only the node of `last` counts.
+    fn missing_since(&self, value: i64, known: Moment, last: &Operation, is_kept: bool) -> Option<OpId> {
+        let is_same_place = |read: &Operation| match &last.node {
+            Some(_) => read.node == last.node,
+            None => read.process == last.process,
+        };
+        let earlier = self.reads.iter().rev().filter(|(read, _)| read.id < last.id && known < read.invoked);
+        let compared = earlier.filter(|(read, _)| !is_kept || is_same_place(read));
+        compared.take_while(|(_, found)| !found.contains(&value)).last().map(|(read, _)| read.id)
     }
 
     /// For each element of the last read, the time in ns from when it was first known to the start of the last read that
@@ -226,7 +247,6 @@ impl<'a> Set<'a> {
 
 /// Describes the missing elements after the first, and names the node that took all their additions, if there is one.
 fn others(missing: Vec<(i64, &Operation)>) -> String {
-    const LISTED_MAX: usize = 5;
     let mut text: String =
         missing.iter().take(LISTED_MAX).skip(1).map(|(value, _)| format!(", {value}")).collect();
     if missing.len() > LISTED_MAX {
@@ -240,22 +260,32 @@ fn others(missing: Vec<(i64, &Operation)>) -> String {
 }
 
 impl Findings<'_> {
-    /// `sentence` gets the description of the read.
+    /// `explain` gets the description of the read, and returns the sentence and the other operations of the witness.
     fn add(
         &mut self,
         kind: AnomalyKind,
         read: &Operation,
-        other: Option<OpId>,
-        sentence: impl FnOnce(String) -> String,
+        began: Moment,
+        explain: impl FnOnce(String) -> (String, Vec<OpId>),
     ) {
-        let of_kind = || self.anomalies.iter().filter(|anomaly| anomaly.kind == kind);
-        if of_kind().count() >= REPORTED_MAX || of_kind().any(|anomaly| anomaly.witness.culprits == [read.id])
+        let at = self.anomalies.partition_point(|(other, _)| *other <= began);
+        let earlier = || self.anomalies[..at].iter().filter(|(_, anomaly)| anomaly.kind == kind);
+        if earlier().count() >= REPORTED_MAX
+            || earlier().any(|(_, other)| other.witness.culprits == [read.id])
         {
             return;
         }
         let history = self.context.history;
-        let sentence = sentence(format!("the read of {}{}", who(read), aside(history, read)));
-        let witness = witness(history, other.as_slice(), &[read.id], Vec::new());
-        self.anomalies.push(Anomaly { kind, sentence, witness });
+        let (sentence, ids) = explain(format!("the read of {}{}", who(read), aside(history, read)));
+        let witness = witness(history, &ids, &[read.id], Vec::new());
+        self.anomalies.insert(at, (began, Anomaly { kind, sentence, witness }));
+        let mut of_kind = (0..self.anomalies.len()).filter(|at| self.anomalies[*at].1.kind == kind);
+        if let Some(surplus) = of_kind.nth(REPORTED_MAX) {
+            self.anomalies.remove(surplus);
+        }
+    }
+
+    fn verdict(self) -> Verdict {
+        Verdict::of(self.anomalies.into_iter().map(|(_, anomaly)| anomaly).collect())
     }
 }

@@ -10,10 +10,13 @@ use crate::isolation::dependencies::Reason;
 use crate::isolation::graph::{Mask, PR, RT, RW, WR, WW};
 use crate::isolation::txns::{Key, Txn};
 use crate::isolation::weak::{LevelResult, RequiredOrder, WeakLevel};
-use crate::render::{Dependency, Edge, answer, excerpt, who};
+use crate::render::{Dependency, Edge, answer, excerpt, listed, who};
 use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind};
 use crate::witness::{when, witness};
+
+/// A cycle with at most so many transactions is shown as it was found.
+const SHORT_CYCLE: usize = 4;
 
 pub(super) fn kind(cycle: &Cycle) -> AnomalyKind {
     match (cycle.order, cycle.shape) {
@@ -47,11 +50,11 @@ pub(super) struct Explainer<'a> {
 }
 
 impl Explainer<'_> {
-    /// Describes the anomalies of versions. Only a few of each kind are reported, so that a frequent kind does not hide
+    /// Describes the anomalies of versions. Only the earliest of each kind are reported, so that a frequent kind does not hide
     /// another.
     pub(super) fn all_wrong(&self, wrong: &[VersionAnomaly]) -> Vec<Anomaly> {
         let mut wrong: Vec<&VersionAnomaly> = wrong.iter().collect();
-        wrong.shared_sort_by_key(|wrong| wrong.kind());
+        wrong.shared_sort_by_key(|wrong| (wrong.kind(), wrong.latest()));
         let kinds = wrong.chunk_by(|one, other| one.kind() == other.kind());
         kinds.flat_map(|same| same.iter().take(REPORTED_MAX)).map(|wrong| self.wrong(wrong)).collect()
     }
@@ -187,7 +190,7 @@ impl Explainer<'_> {
             }
             VersionAnomaly::Lost { writer, key, element, reader } => {
                 let text = format!(
-                    "lost write: {} appended {element} to list {}, but no read has it, not even the later {}",
+                    "lost write: {} appended {element} to list {}, but no read has it; the first to miss it was {}",
                     by(writer),
                     name(key),
                     by(reader)
@@ -334,13 +337,12 @@ impl Explainer<'_> {
     }
 
     pub(super) fn cycle(&self, cycle: &Cycle) -> Anomaly {
-        let edges = &cycle.edges;
+        let (edges, reasons) = shortened(cycle, self);
         let ids: Vec<OpId> = edges.iter().map(|(txn, _)| self.ids[*txn as usize]).collect();
         let mut because = Vec::new();
-        let mut reasons = Vec::new();
         for (at, (from, why)) in edges.iter().enumerate() {
             let to = edges[(at + 1) % edges.len()].0;
-            let reason = (self.reason)(*from, to, *why);
+            let reason = reasons[at];
             let (before, after) = (self.ids[*from as usize], self.ids[to as usize]);
             let dependency = match *why {
                 WW => Dependency::WriteWrite,
@@ -355,7 +357,6 @@ impl Explainer<'_> {
                 Edge { from: before, to: after, dependency, key }
                     .because(&self.why(reason, *why, before, after)),
             );
-            reasons.push(reason);
         }
         because.push(format!("so {} comes before itself", ids[0]));
         let names: Vec<String> =
@@ -363,7 +364,7 @@ impl Explainer<'_> {
         let last = ids.iter().max_by_key(|id| self.context.operation(**id).ended().map(|at| at.i));
         let when = last.map(|id| when(self.context.history, self.context.operation(*id)));
         let kind = kind(cycle);
-        let named = name(cycle, &reasons).unwrap_or(if kind == AnomalyKind::LongFork {
+        let named = name(cycle.order, &edges, &reasons).unwrap_or(if kind == AnomalyKind::LongFork {
             "long fork"
         } else {
             "dependency cycle"
@@ -411,12 +412,37 @@ impl Explainer<'_> {
     }
 }
 
-/// Formats a list as `a, b and c`.
-fn listed(names: &[String]) -> String {
-    match names {
-        [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
-        names => names.concat(),
+/// Returns the edges of a cycle with their reasons. In a long cycle, successive edges of a transitive order become one edge,
+/// since the transactions between them prove nothing.
+fn shortened(cycle: &Cycle, explain: &Explainer<'_>) -> (Vec<(Txn, Mask)>, Vec<Option<Reason>>) {
+    let edges = &cycle.edges;
+    let with_reason = |(at, edge): (usize, &(Txn, Mask))| {
+        (*edge, (explain.reason)(edge.0, edges[(at + 1) % edges.len()].0, edge.1))
+    };
+    let mut steps = Vec::from_iter(edges.iter().enumerate().map(with_reason));
+    let join = |first: &mut ((Txn, Mask), Option<Reason>), next: &((Txn, Mask), Option<Reason>)| match (
+        first.0.1,
+        next.0.1,
+        &mut first.1,
+        next.1,
+    ) {
+        (PR, PR, ..) | (RT, RT, ..) => true,
+        (WW, WW, Some(reason), Some(next)) if explain.lists && reason.key == next.key => {
+            reason.after = next.after;
+            true
+        }
+        _ => false,
+    };
+    // The cycle must begin between two runs of such edges.
+    let start = (0..steps.len()).find(|at| {
+        let mut before = steps[(at + steps.len() - 1) % steps.len()];
+        !join(&mut before, &steps[*at])
+    });
+    if let Some(start) = start.filter(|_| steps.len() > SHORT_CYCLE) {
+        steps.rotate_left(start);
+        steps.dedup_by(|next, first| join(first, next));
     }
+    steps.into_iter().unzip()
 }
 
 /// Returns whether readers saw writes in different orders: each missed one write only after it had read another.
@@ -429,10 +455,10 @@ fn is_long_fork(cycle: &Cycle) -> bool {
 }
 
 /// Returns the common name of a cycle, if it has one.
-fn name(cycle: &Cycle, reasons: &[Option<Reason>]) -> Option<&'static str> {
-    let whys: Vec<Mask> = cycle.edges.iter().map(|(_, why)| *why).collect();
+fn name(order: Order, edges: &[(Txn, Mask)], reasons: &[Option<Reason>]) -> Option<&'static str> {
+    let whys: Vec<Mask> = edges.iter().map(|(_, why)| *why).collect();
     let key = |at: usize| reasons[at].map(|reason| reason.key);
-    match (cycle.order, whys.as_slice()) {
+    match (order, whys.as_slice()) {
         (Order::Data, [RW, RW]) if key(0) != key(1) => Some("write skew"),
         (Order::Data, [RW, RW]) => Some("lost update"),
         (Order::Data, [RW, WR] | [WR, RW]) => Some("read skew"),

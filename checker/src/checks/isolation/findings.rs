@@ -1,8 +1,11 @@
 //! The anomalies of a history and the levels that are proven, and the verdict that follows for a level.
 
+use rustc_hash::FxHashSet;
+
 use super::super::context::{ResultBuilder, not_observed};
 use super::explain::Explainer;
 use crate::budget::Stop;
+use crate::history::OpId;
 use crate::isolation::cycles::{Cycle, Order, Shape, cycles};
 use crate::isolation::graph::Graph;
 use crate::isolation::key_order::KeyOrder;
@@ -10,6 +13,7 @@ use crate::isolation::levels::{self, PER_KEY, STRONGEST, STRONGEST_OF_SESSIONS, 
 use crate::isolation::snapshots::long_fork;
 use crate::isolation::txns::Txn;
 use crate::isolation::weak::{CLOCK_MAX, RequiredOrder, Sessions, WeakLevel};
+use crate::render::is_cycle;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict, Why};
 
 /// Levels without anti-dependencies. Any topological order of the graph completes the version order for them.
@@ -57,12 +61,14 @@ pub(super) struct Findings {
     /// The reasons why other levels were not.
     pub(super) doubts: Vec<Why>,
     pub(super) real_time: bool,
+    /// The transactions with a lost append.
+    pub(super) lost: FxHashSet<OpId>,
 }
 
 impl Findings {
     pub(super) fn new(real_time: bool) -> Findings {
-        let (anomalies, complete, doubts) = Default::default();
-        Findings { builder: ResultBuilder::new("isolation"), anomalies, complete, doubts, real_time }
+        let (anomalies, complete, doubts, lost) = Default::default();
+        Findings { builder: ResultBuilder::new("isolation"), anomalies, complete, doubts, real_time, lost }
     }
 
     pub(super) fn rule_out(&self, level: &str) -> bool {
@@ -212,6 +218,12 @@ impl Findings {
         // A violation of linearizable keys repeats one that the other checks have named more precisely.
         if self.anomalies.iter().any(|anomaly| anomaly.kind != AnomalyKind::NotLinearizable) {
             self.anomalies.retain(|anomaly| anomaly.kind != AnomalyKind::NotLinearizable);
+        }
+        // The graph puts a lost append after all others, which closes cycles with transactions that did nothing wrong.
+        if self.anomalies.iter().any(|anomaly| anomaly.kind == AnomalyKind::LostAppend) {
+            self.anomalies.retain(|Anomaly { witness, .. }| {
+                !is_cycle(witness) || !witness.culprits.iter().any(|id| self.lost.contains(id))
+            });
         }
         let verdict = if !self.anomalies.is_empty() {
             Verdict::Anomaly(self.anomalies)

@@ -6,6 +6,7 @@ use super::findings::{Findings, Known};
 use super::{Transactions, Unordered};
 use crate::budget::Stop;
 use crate::history::OpId;
+use crate::isolation::VersionAnomaly;
 use crate::isolation::key_order::KeyOrder;
 use crate::isolation::lists::Versions;
 use crate::isolation::txns::{ListAccess, Lists, Txn, Txns};
@@ -43,6 +44,10 @@ impl Transactions for Lists {
         let txns: Vec<Txn> = versions.unordered().collect();
         let known = if txns.is_empty() { Known::All } else { Known::AllThatWasRead };
         findings.anomalies = explain.all_wrong(&versions.wrong);
+        findings.lost.extend(versions.wrong.iter().filter_map(|wrong| match wrong {
+            VersionAnomaly::Lost { writer, .. } => Some(*writer),
+            _ => None,
+        }));
         findings.add_graph(&explain, &graph, known)?;
         if let Some(key) = versions.forked {
             // Read committed is ruled out, and the levels below it depend on one order of the appends.

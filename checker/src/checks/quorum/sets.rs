@@ -67,7 +67,17 @@ pub(super) fn check(context: Context<'_>, level: &QuorumLevel) -> Result<CheckRe
             break;
         }
     }
-    verdict = verdict.merge(Verdict::of(anomalies));
+    // A lost element also breaks the guarantees of every later read, and a stale node does not converge.
+    let lost = |anomaly: &Anomaly| anomaly.kind == AnomalyKind::LostElement;
+    let (mut told, at_the_end): (Vec<_>, Vec<_>) = verdict.anomalies().iter().cloned().partition(lost);
+    for anomaly in anomalies.into_iter().chain(at_the_end) {
+        if !told.iter().any(|other| other.kind != anomaly.kind && misses_the_same(other, &anomaly)) {
+            told.push(anomaly);
+        }
+    }
+    if !told.is_empty() {
+        verdict = Verdict::of(told);
+    }
     if has_repeats && (level.has(MonotonicWrites) || level.has(WritesFollowReads)) {
         verdict = verdict.merge(not_observed("which addition a read shows; add each element only once"));
     }
@@ -75,6 +85,12 @@ pub(super) fn check(context: Context<'_>, level: &QuorumLevel) -> Result<CheckRe
         verdict = evidence.verdict(context, level);
     }
     Ok(CheckResult { check: level.name, decided_by: "elements of each read", verdict, ..result })
+}
+
+/// Returns whether two witnesses begin with the same addition, which is that of the missing element.
+fn misses_the_same(one: &Anomaly, other: &Anomaly) -> bool {
+    let first = |anomaly: &Anomaly| anomaly.witness.operations.first().map(|operation| operation.id);
+    first(one) == first(other)
 }
 
 impl Index {
@@ -134,7 +150,9 @@ impl Index {
                 let demand = self.demand(context, guarantee, cause);
                 if let Some(missing) = demand.elements.iter().find(|known| !found.contains(&known.element)) {
                     let (kind, sentence) = demand.explain(context, read.id, missing);
-                    context.report(anomalies, kind, sentence, &[missing.by, cause, read.id]);
+                    let addition = self.additions.get(&missing.element).copied().flatten();
+                    let ids = [addition.unwrap_or(missing.by), missing.by, cause, read.id];
+                    context.report(anomalies, kind, sentence, &ids);
                     break;
                 }
             }

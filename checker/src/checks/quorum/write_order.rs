@@ -2,10 +2,11 @@
 //! choose the same. Each guarantee demands that some versions precede others, so an order exists unless the demands form a cycle.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use crate::budget::Stop;
+use crate::budget::{Budget, Stop};
 use crate::checks::context::{Context, call_of, exchange};
 use crate::history::event::ProcessId;
 use crate::history::{OpId, Operation};
@@ -13,6 +14,8 @@ use crate::quorum_levels::{Guarantee, QuorumLevel};
 use crate::render::{invocation, who};
 use crate::verdict::{Anomaly, AnomalyKind};
 use crate::witness::when;
+
+const BISECTION_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Version {
@@ -108,7 +111,7 @@ impl<'a> WriteOrder<'a> {
             let before = self.acknowledged.iter().filter(|(_, at)| *at < context.operation(id).invoked.i);
             self.demands.add(before.map(|(write, _)| *write), Access { id, version }, Reason::FinalRead);
         }
-        let mut cycle = self.demands.contradiction().unwrap_or_default();
+        let mut cycle = self.demands.first_contradiction(context.budget).unwrap_or_default();
         cycle.dedup_by(|next, demand| demand.absorb(context, next));
         let Some(main) = cycle.iter().max_by_key(|demand| (demand.reason, demand.then.id)) else {
             return Ok(());
@@ -145,6 +148,25 @@ impl Demands {
 
     fn after(&self, version: Version) -> std::slice::Iter<'_, Demand> {
         self.0.get(&version).map(|demands| demands.iter()).unwrap_or_default()
+    }
+
+    /// Returns the contradiction whose last operation is the earliest. It bisects the history, as far as the budget allows.
+    fn first_contradiction(&self, budget: &Budget) -> Option<Vec<Demand>> {
+        let last = |cycle: &[Demand]| cycle.iter().map(|demand| demand.then.id.0).max().unwrap_or(0);
+        let mut cycle = self.contradiction()?;
+        let budget = budget.part(BISECTION_TIME);
+        let mut from = 0;
+        while from < last(&cycle) && budget.go_on().is_ok() {
+            let until = OpId(from + (last(&cycle) - from) / 2);
+            let early = |(version, demands): (&Version, &Vec<Demand>)| {
+                (*version, demands.iter().copied().filter(|demand| demand.then.id <= until).collect())
+            };
+            match Demands(self.0.iter().map(early).collect()).contradiction() {
+                Some(earlier) => cycle = earlier,
+                None => from = until.0 + 1,
+            }
+        }
+        Some(cycle)
     }
 
     /// Returns a demand that a write precedes the initial state, or else the shortest cycle through some version.
