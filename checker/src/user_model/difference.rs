@@ -22,6 +22,15 @@ fn elements(value: &Value) -> Option<Vec<String>> {
     lists.next().filter(|_| lists.next().is_none()).map(|list| list.iter().map(plain).collect())
 }
 
+/// The library for Python sends a state as its `repr`, such as `frozenset({'a', 'b'})`.
+fn elements_of_state(state: &Value) -> Option<Vec<String>> {
+    let Some(text) = state.as_str() else { return elements(state) };
+    let inner = text.trim_start_matches(char::is_alphabetic).strip_prefix(['[', '(', '{'])?;
+    let inner = inner.trim_matches(['[', '(', '{', '}', ')', ']']);
+    let all = inner.split(',').map(|element| element.trim().trim_matches('\'').to_owned());
+    (!inner.contains([':', '[', '(', '{'])).then(|| all.filter(|element| !element.is_empty()).collect())
+}
+
 fn without(all: &[String], others: &[String]) -> Vec<String> {
     let others = FxHashSet::from_iter(others);
     all.iter().filter(|element| !others.contains(element)).cloned().collect()
@@ -33,7 +42,7 @@ impl Difference {
             return Difference::default();
         };
         let compare = |state: &State| {
-            let held = elements(&serde_json::from_str(state).ok()?)?;
+            let held = elements_of_state(&serde_json::from_str(state).ok()?)?;
             let difference = Difference { missing: without(&held, &found), surplus: without(&found, &held) };
             // Lists without a common element may mean different things.
             (found.is_empty() || difference.surplus.len() < found.len()).then_some(difference)
@@ -61,5 +70,21 @@ impl Difference {
         (!parts.is_empty()).then(|| {
             format!("compared with the most similar possible state, the answer {}", parts.join(", and "))
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn flat_collections_have_elements() {
+        for state in [json!([1, "a"]), json!("[1, 'a']"), json!("frozenset({1, 'a'})"), json!("(1, 'a',)")] {
+            assert_eq!(elements_of_state(&state).unwrap(), ["1", "a"], "{state}");
+        }
+        for state in [json!(1), json!("None"), json!("{1: 2}"), json!("([1], [2])")] {
+            assert_eq!(elements_of_state(&state), None, "{state}");
+        }
     }
 }

@@ -168,6 +168,7 @@ fn is_stale(kind: AnomalyKind) -> bool {
             | GSingleRealtime
             | StaleRead
             | StaleElement
+            | ForkedReads
             | LostElement
             | LostAppend
     )
@@ -232,8 +233,7 @@ impl<'a> Completion<'a> {
                 match anomaly.kind {
                     AnomalyKind::ForkedReads | AnomalyKind::StaleElement => {
                         let other = FxHashSet::from_iter(other);
-                        disputed
-                            .extend(one.iter().filter(|element| !other.contains(element)).take(LISTED_MAX));
+                        disputed.extend(one.iter().filter(|element| !other.contains(element)).min());
                     }
                     AnomalyKind::IncompatibleOrder => {
                         disputed.extend(
@@ -280,7 +280,9 @@ impl<'a> Completion<'a> {
             let Some((reader, seen)) = self.first_read(&others)? else { continue };
             let only = std::slice::from_ref(&lost);
             // A write after the last read of its key is not lost.
-            if self.first_read(only)?.is_some() || !self.is_key_read_after(&lost)? {
+            if self.first_read(only)?.is_some()
+                || !self.readers(&lost).any(|reader| precedes(lost.by, reader))
+            {
                 continue;
             }
             let half = format!(
@@ -305,18 +307,18 @@ impl<'a> Completion<'a> {
         Ok(None)
     }
 
-    /// Returns the answered transactions that may have read a key after a write of it had begun.
+    /// Returns the answered transactions that may have read a key after a write of it had begun. It ends early if the budget
+    /// does.
     fn readers(&self, write: &Write<'a>) -> impl Iterator<Item = &'a Operation> + use<'a> {
-        let (writer, key) = (write.by, write.key.clone());
+        let writer = write.by;
+        let budget = self.budget;
+        let key = write.key.clone();
         let later = self.history.operations().iter().filter(move |one| end(one) >= writer.invoked.i);
         let reads_key =
             move |steps: &Value| elements(steps).iter().any(|step| step[0] == "r" && plain(&step[1]) == key);
-        later.filter(move |one| one.id != writer.id && one.is_ok() && reads_key(&one.value.read()))
-    }
-
-    fn is_key_read_after(&self, write: &Write<'a>) -> Result<bool, Stop> {
-        self.budget.go_on()?;
-        Ok(self.readers(write).any(|reader| precedes(write.by, reader)))
+        later
+            .take_while(move |_| budget.go_on().is_ok())
+            .filter(move |one| one.id != writer.id && one.is_ok() && reads_key(&one.value.read()))
     }
 
     /// Returns the first read that shows one of the writes, and that write.
@@ -326,7 +328,6 @@ impl<'a> Completion<'a> {
             let until = first.as_ref().map(|(reader, _)| reader.id);
             for reader in self.readers(write).take_while(|reader| until.is_none_or(|until| reader.id < until))
             {
-                self.budget.go_on()?;
                 let is_written = |value: &Value| self.history.codes().number(value) == write.number;
                 let shows = |(key, found): &(String, Value)| {
                     *key == write.key
@@ -342,7 +343,7 @@ impl<'a> Completion<'a> {
                 }
             }
         }
-        Ok(first)
+        self.budget.go_on().map(|()| first)
     }
 
     /// `source` is the write that a stale read saw.

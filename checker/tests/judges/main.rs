@@ -55,6 +55,7 @@ mod synthetic;
 mod transactions;
 mod try_lock;
 mod user_models;
+mod witnesses;
 mod workload_guarantees;
 
 use skip::skip;

@@ -118,3 +118,15 @@ fn witness_of_a_stale_read_has_only_the_last_writes() {
     assert_eq!(functions, ["set 2", "set 3", "get"]);
     assert_eq!(anomaly.witness.because[0], "the 196 earlier operations leave the state 1");
 }
+
+#[test]
+fn witness_of_an_old_answer_has_its_source_and_the_first_missed_writes() {
+    let writes = (0..20).map(|n| ("set", if n < 10 { n % 2 } else { 2 + n % 2 }, 10 * n, Some(10 * n + 1)));
+    let stale = [1000, 2000].map(|at| ("get", 1, at, Some(at + 1)));
+    let verdict = judged(&history(&Vec::from_iter(writes.chain(stale))));
+    let [anomaly] = verdict.anomalies() else { panic!("{verdict:?}") };
+    let ids = Vec::from_iter(anomaly.witness.operations.iter().map(|one| one.id.0));
+    assert_eq!(ids, [9, 10, 11, 12, 13, 14, 18, 19, 20]);
+    let missed = "#20 missed #10, #11, #12, #13, #14 and 5 more, which had returned before it began";
+    assert!(anomaly.witness.because.iter().any(|line| line == missed), "{anomaly:?}");
+}

@@ -20,7 +20,7 @@ use crate::render::who;
 use crate::sort::SharedSort;
 use crate::spec::set::{Set, SetAction, SetOp};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
-use crate::witness::aside;
+use crate::witness::{aside, wrong_answer};
 
 /// An element, with an answered operation that added or read it.
 #[derive(Clone, Copy)]
@@ -44,6 +44,8 @@ struct Index {
     sessions: FxHashMap<ProcessId, Session>,
     /// The addition of each element; `None` if it has several.
     additions: FxHashMap<i64, Option<OpId>>,
+    /// Elements whose loss is reported. The reads that lack them need no anomalies of their own.
+    lost: FxHashSet<i64>,
 }
 
 /// Elements that a read must have because of `cause`, which is the read itself or an addition that it shows.
@@ -59,25 +61,26 @@ pub(super) fn check(context: Context<'_>, level: &QuorumLevel) -> Result<CheckRe
     let mut anomalies = Vec::new();
     let mut evidence = Evidence::default();
     let mut has_repeats = false;
+    let has_lost = verdict.anomalies().iter().any(|anomaly| anomaly.kind == AnomalyKind::LostElement);
     for part in split(&Set, sound(decode::set(context.history))?.calls) {
-        let index = Index::new(context, &part.calls);
+        let mut index = Index::new(context, &part.calls);
+        if has_lost {
+            index.note_lost(context, &part.calls);
+        }
         has_repeats |= index.additions.values().any(Option::is_none);
         if let Err(stop) = index.examine(context, level, &part.calls, &mut anomalies, &mut evidence) {
             verdict = verdict.merge(undecided(context, stop));
             break;
         }
     }
-    // A lost element also breaks the guarantees of every later read, and a stale node does not converge.
-    let lost = |anomaly: &Anomaly| anomaly.kind == AnomalyKind::LostElement;
-    let (mut told, at_the_end): (Vec<_>, Vec<_>) = verdict.anomalies().iter().cloned().partition(lost);
-    for anomaly in anomalies.into_iter().chain(at_the_end) {
-        if !told.iter().any(|other| other.kind != anomaly.kind && misses_the_same(other, &anomaly)) {
-            told.push(anomaly);
-        }
+    // A node that was stale earlier explains why it does not converge.
+    let node = |anomaly: &Anomaly| wrong_answer(&anomaly.witness).map(|read| read.node.clone());
+    if let Some(at_the_end) = verdict.anomalies_mut().filter(|_| !anomalies.is_empty()) {
+        at_the_end.retain(|last| {
+            last.kind != AnomalyKind::StaleElement || anomalies.iter().all(|first| node(first) != node(last))
+        });
     }
-    if !told.is_empty() {
-        verdict = Verdict::of(told);
-    }
+    verdict = verdict.merge(Verdict::of(anomalies));
     if has_repeats && (level.has(MonotonicWrites) || level.has(WritesFollowReads)) {
         verdict = verdict.merge(not_observed("which addition a read shows; add each element only once"));
     }
@@ -85,12 +88,6 @@ pub(super) fn check(context: Context<'_>, level: &QuorumLevel) -> Result<CheckRe
         verdict = evidence.verdict(context, level);
     }
     Ok(CheckResult { check: level.name, decided_by: "elements of each read", verdict, ..result })
-}
-
-/// Returns whether two witnesses begin with the same addition, which is that of the missing element.
-fn misses_the_same(one: &Anomaly, other: &Anomaly) -> bool {
-    let first = |anomaly: &Anomaly| anomaly.witness.operations.first().map(|operation| operation.id);
-    first(one) == first(other)
 }
 
 impl Index {
@@ -116,6 +113,17 @@ impl Index {
         }
         index.acknowledged.shared_sort_by_key(|known| known.returned);
         index
+    }
+
+    fn note_lost(&mut self, context: Context<'_>, calls: &[Call<SetOp>]) {
+        let finals = calls.iter().filter(|call| context.history.is_final(context.operation(call.id)));
+        let finals = Vec::from_iter(finals.filter_map(|call| match &call.op.action {
+            SetAction::Read(found) => call.returned.map(|_| found),
+            SetAction::Add(_) => None,
+        }));
+        let kept = FxHashSet::from_iter(finals.iter().copied().flatten());
+        let acknowledged = self.acknowledged.iter().map(|known| known.element);
+        self.lost = acknowledged.filter(|element| !finals.is_empty() && !kept.contains(element)).collect();
     }
 
     fn examine<'a>(
@@ -148,7 +156,8 @@ impl Index {
                 of_read.into_iter().chain(of_additions).filter(|(one, _)| level.has(*one))
             {
                 let demand = self.demand(context, guarantee, cause);
-                if let Some(missing) = demand.elements.iter().find(|known| !found.contains(&known.element)) {
+                let is_missing = |element| !found.contains(element) && !self.lost.contains(element);
+                if let Some(missing) = demand.elements.iter().find(|known| is_missing(&known.element)) {
                     let (kind, sentence) = demand.explain(context, read.id, missing);
                     let addition = self.additions.get(&missing.element).copied().flatten();
                     let ids = [addition.unwrap_or(missing.by), missing.by, cause, read.id];
