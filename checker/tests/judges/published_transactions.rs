@@ -31,6 +31,7 @@ fn elle_histories_get_the_verdicts_of_elle() {
     let Some(folder) = folder() else { return };
     let in_one_process = &["consistent-view", "repeatable-read", "strong-session-read-atomic"];
     // The levels that must at least be violated, the weakest first, and anomalies that must be among those found.
+    // The cycles through a lost append count for the levels, but are not listed.
     let cases: [(&str, &[&str], &[AnomalyKind]); 14] = [
         (
             "elle/huge-scc.edn",
@@ -41,7 +42,7 @@ fn elle_histories_get_the_verdicts_of_elle() {
         (
             "elle/si-without-g-single.edn",
             &["repeatable-read", "strong-snapshot-isolation"],
-            &[G2Item, GSingleRealtime],
+            &[G2Item, LostAppend],
         ),
         ("elle-cli/elle/list-append-gh-30.edn", &["repeatable-read"], &[G2Item]),
         // Here one process runs all transactions.
@@ -56,12 +57,12 @@ fn elle_histories_get_the_verdicts_of_elle() {
         (
             "elle-sim/list-append-prefix-n300-c5.edn",
             &["read-uncommitted"],
-            &[G0, LostUpdate, IncompatibleOrder],
+            &[LostAppend, LostUpdate, IncompatibleOrder],
         ),
         (
             "elle-sim/list-append-prefix-n5000-c10.edn",
             &["read-uncommitted"],
-            &[G0, LostUpdate, IncompatibleOrder],
+            &[LostAppend, LostUpdate, IncompatibleOrder],
         ),
     ];
     for (name, broken, kinds) in cases {

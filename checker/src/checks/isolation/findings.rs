@@ -221,8 +221,11 @@ impl Findings {
         }
         // The graph puts a lost append after all others, which closes cycles with transactions that did nothing wrong.
         if self.anomalies.iter().any(|anomaly| anomaly.kind == AnomalyKind::LostAppend) {
-            self.anomalies.retain(|Anomaly { witness, .. }| {
-                !is_cycle(witness) || !witness.culprits.iter().any(|id| self.lost.contains(id))
+            self.anomalies.retain(|Anomaly { kind, witness, .. }| {
+                // Write skew and its relatives need a second anti-dependency, which the loss does not explain.
+                matches!(kind, AnomalyKind::G2Item | AnomalyKind::GNonadjacent | AnomalyKind::LongFork)
+                    || !is_cycle(witness)
+                    || !witness.culprits.iter().any(|id| self.lost.contains(id))
             });
         }
         let verdict = if !self.anomalies.is_empty() {
