@@ -1,12 +1,10 @@
-"""Connects the nodes, puts each into a zone of its own, and creates the adapters' key."""
+"""Connects the nodes, puts each into a zone of its own, and creates the adapters' key. Exports the peers and the key."""
 
 import json
 import os
 import time
 import urllib.request
 from typing import Any
-
-from s3 import KEY_ID, SECRET
 
 IPS = os.environ["IPS"].split()
 PORT = int(os.environ["PORT"])
@@ -26,9 +24,14 @@ def call(name: str, body: object = None, ip: str = IPS[0]) -> Any:
 
 
 ids = {ip: next(iter(call("GetNodeInfo?node=self", ip=ip)["success"])) for ip in IPS}
+peers = {ip: f"{ids[ip]}@{ip}:{PORT + 1}" for ip in IPS}
 for ip in IPS:
-    call("ConnectClusterNodes", [f"{ids[other]}@{other}:{PORT + 1}" for other in IPS if other != ip], ip)
+    call("ConnectClusterNodes", [peers[other] for other in IPS if other != ip], ip)
 call("UpdateClusterLayout", {"roles": [{"id": ids[ip], "zone": ip, "capacity": 10**9, "tags": []} for ip in IPS]})
 call("ApplyClusterLayout", {"version": 1})
-call("ImportKey", {"accessKeyId": KEY_ID, "secretAccessKey": SECRET})
-call(f"UpdateKey?id={KEY_ID}", {"allow": {"createBucket": True}})
+key = call("CreateKey", {"name": "assay"})
+call(f"UpdateKey?id={key['accessKeyId']}", {"allow": {"createBucket": True}})
+
+print(f"assay-export PEERS={json.dumps(list(peers.values()))}")
+print(f"assay-export LOGIN={key['accessKeyId']}")
+print(f"assay-export PASSWORD={key['secretAccessKey']}")

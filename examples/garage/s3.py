@@ -11,8 +11,8 @@ from xml.etree import ElementTree
 HOST = f"{os.environ['IP']}:{os.environ['PORT']}"
 # S3 allows no underscore in the name of a bucket.
 BUCKET = os.environ["NAMESPACE"].replace("_", "-")
-KEY_ID = os.environ["LOGIN"] or "GK" + "1" * 24
-SECRET = os.environ["PASSWORD"] or "2" * 64
+KEY_ID = os.environ["LOGIN"]
+SECRET = os.environ["PASSWORD"]
 
 
 class Failure(Exception):

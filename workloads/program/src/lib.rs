@@ -27,6 +27,7 @@ mod endpoints;
 mod error;
 mod error_code;
 mod executable;
+mod exports;
 mod first_reads;
 mod generator;
 mod identity;

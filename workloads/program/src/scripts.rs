@@ -2,6 +2,7 @@
 
 use crate::{
     Placement, RunError, SystemFile, compose_file,
+    exports::Exports,
     requirements::{OWN_PROGRAMS, expanded, is_real_root, packages_on_hosts},
     server_choice::PROGRAMS,
 };
@@ -38,9 +39,10 @@ pub(crate) struct Scripts {
     state: Mutex<State>,
 }
 
-/// The changes that faults have made to the nodes.
+/// The changes that scripts and faults have made to the nodes.
 #[derive(Debug, Default)]
 pub(crate) struct State {
+    exports: Exports,
     pub(crate) upgraded: BTreeSet<NodeIndex>,
     /// Nodes that have left, and have not joined again.
     pub(crate) outside: BTreeSet<NodeIndex>,
@@ -171,6 +173,7 @@ r#"for path in "$RUN" "$PWD" "$PACKAGES" {program}; do test ! -x "$path" || echo
     fn variables(&self, node: NodeIndex, address: impl Fn(NodeIndex) -> IpAddr) -> BTreeMap<String, String> {
         let addresses: Vec<String> = self.nodes.iter().map(|node| address(node.index).to_string()).collect();
         let (mut variables, state) = (self.file.variables(node, self.members, &addresses), self.state());
+        variables.extend(state.exports.variables());
         let upgrade = self.file.upgrade.iter().filter(|_| state.upgraded.contains(&node));
         variables.extend(upgrade.flat_map(|upgrade| upgrade.environment.clone()));
         if state.joining.contains(&node) {
@@ -239,8 +242,13 @@ r#"for path in "$RUN" "$PWD" "$PACKAGES" {program}; do test ! -x "$path" || echo
 
     /// Runs the script of a key. The error names both, and has the end of the output.
     pub(crate) async fn run(&self, node: NodeIndex, key: &str, script: &Script) -> Result<String, String> {
-        let outcome = self.hosts.run(node, script).await;
-        outcome.map_err(|why| format!("`{key}` failed on {}: {why}", self.nodes[node.0].name))
+        let failed = |why: String| format!("`{key}` failed on {}: {why}", self.nodes[node.0].name);
+        let output = self.hosts.run(node, script).await.map_err(failed)?;
+        // The logged scripts are those that change the store; the others only look at it.
+        if script.log.is_some() {
+            self.state().exports.collect(node, &output).map_err(|error| failed(error.to_string()))?;
+        }
+        Ok(output)
     }
 
     /// Runs a script that only asks the server something, and must be quick.

@@ -197,12 +197,17 @@ impl Store {
         )
     }
 
-    /// Runs `setup` on the first node, and waits until some node leads.
+    /// Runs `setup` on the first node and `after-setup` on each, and waits until some node leads.
     async fn set_up(&self) -> Result<(), String> {
         let Some(scripts) = &self.scripts else { return Ok(()) };
         let first = NodeIndex(0);
         if let Some(text) = &scripts.file.setup {
             scripts.run(first, "setup", &scripts.logged(first, text)).await?;
+        }
+        if let Some(text) = &scripts.file.after_setup {
+            for node in (0..scripts.members).map(NodeIndex) {
+                scripts.run(node, "after-setup", &scripts.logged(node, text)).await?;
+            }
         }
         let (begun, Some(text)) = (Instant::now(), &scripts.file.leader) else { return Ok(()) };
         while self.testbed.database().view().await.is_some_and(|view| view.leader.is_none()) {

@@ -5,7 +5,7 @@ use cluster::Kind;
 use nix::unistd::geteuid;
 
 /// The variables that Assay sets over those of `[environment]`.
-const OWN_VARIABLES: [&str; 7] = ["NODE", "NUMBER", "IP", "IPS", "PORT", "DATA", "ASSAY"];
+pub(crate) const OWN_VARIABLES: [&str; 7] = ["NODE", "NUMBER", "IP", "IPS", "PORT", "DATA", "ASSAY"];
 
 impl Subject {
     /// A note for each key that these hosts or workloads do not use.

@@ -99,6 +99,31 @@ fn every_key_gives_its_faults() {
 }
 
 #[test]
+fn exported_values_reach_all_nodes_and_adapters() {
+    let file = r#"
+        port = 7001
+        prepare = 'echo "assay-export IDS=id$NUMBER"'
+        start = 'echo "starts with $IDS"; touch "$DATA/up"; exec sleep 600'
+        ready = 'test -e "$DATA/up"'
+        setup = 'echo "assay-export TOKEN=from $NODE"'
+        after-setup = 'echo "joins with the token $TOKEN"'
+        adapter = 'test "$TOKEN" = "from n1"; exec python3 adapter.py'
+        "#;
+    let flags = "--faults none --time-limit 1s";
+    let Some((dir, output)) = run(file, flags) else { return };
+    assert_eq!(output.status.code(), Some(0), "{}", text(&output));
+    for node in ["n1", "n2", "n3"] {
+        let log = log(dir.path(), node);
+        assert!(
+            log.contains("starts with id1 id2 id3") && log.contains("joins with the token from n1"),
+            "{log}"
+        );
+    }
+    let Some((_dir, output)) = run(&file.replace("TOKEN=", "PORT="), flags) else { return };
+    assert!(text(&output).contains("`setup` failed on n1: it exports `PORT`"), "{}", text(&output));
+}
+
+#[test]
 fn late_fault_delays_the_next_of_its_family() {
     // All nodes share the mark, so a fault that begins too early finds it.
     let slow =

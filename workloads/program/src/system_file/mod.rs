@@ -59,6 +59,7 @@ pub struct SystemFile {
     #[serde(default)]
     pub(crate) start_in_turn: bool,
     pub(crate) setup: Option<String>,
+    pub(crate) after_setup: Option<String>,
     pub(crate) leader: Option<String>,
     pub(crate) recovered: Option<String>,
     pub(crate) join: Option<String>,
@@ -208,6 +209,7 @@ impl SystemFile {
         let roles = self.roles(1).flat_map(|role| [Some(role.start), role.prepare, role.ready]);
         let others = [
             &self.setup,
+            &self.after_setup,
             &self.leader,
             &self.recovered,
             &self.join,

@@ -13,7 +13,7 @@ const HOSTS: [(&str, &[&str]); 4] = [
 const SYSTEM_KEYS: &str = "
     nodes = 2; port = 6; ready = 'z'; user = 'z'; image = 'z'; prepare = 'z'; start = 'z'; adapter = 'z';
     start-in-turn = true; setup = 'z'; leader = 'z'; recovered = 'z'; join = 'z'\nleave = 'z'; leave = 'z'\njoin = 'z';
-    repair = 'z'; clock = 'z'; log-files = 'z'; data-files = 'z'; crash-patterns = 'z'; crash = 'anomaly';
+    after-setup = 'z'; repair = 'z'; clock = 'z'; log-files = 'z'; data-files = 'z'; crash-patterns = 'z'; crash = 'anomaly';
     time-limits = { stop = 1 }; environment = { A = 1 }; vary = { A = [2] }\nenvironment = { A = 1 };
     promises = { txn-list-append = 'serializable' }; faults = 'kill'; fault-time = 1; workloads = { txn-list-append = {} };
     groups = { gate = { nodes = 1, start = 'z' } }; custom-faults = { z = { start = 'z', prove = 'z', end = 'z' } };
