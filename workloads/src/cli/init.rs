@@ -1,10 +1,15 @@
 //! `assay init`: writes a system file with a small example.
 
 use super::{Failure, print, stores};
-use crate::{catalogue::Entry, words::quote};
+use crate::{
+    catalogue::{Entry, STORES},
+    words::quote,
+};
+use clap::ValueEnum as _;
 use std::{
-    fs::OpenOptions,
-    io::Write,
+    fmt::Display,
+    fs::{self, OpenOptions},
+    io::{self, Write},
     os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
 };
@@ -12,7 +17,7 @@ use std::{
 /// Arguments of `assay init`.
 #[derive(Debug, clap::Args)]
 pub(super) struct InitArgs {
-    /// The system file to write. The programs of its example are written beside it.
+    /// The system file to write. The programs of its example are written beside it; files that you changed are kept.
     #[arg(default_value = "store.toml")]
     file: PathBuf,
     /// The store that the file describes; `example` is a small server in Python.
@@ -92,8 +97,26 @@ const RUST_MODEL: Compiled = Compiled {
     program: "target/release/model",
 };
 
-impl InitArgs {
-    fn compiled(&self) -> Option<Compiled> {
+/// The choices that decide which files are written.
+#[derive(Clone, Copy)]
+struct Example<'a> {
+    store: &'a str,
+    model: bool,
+    language: Language,
+}
+
+impl Example<'_> {
+    fn all() -> Vec<Example<'static>> {
+        let stores = STORES.iter().map(|store| store.name).chain(["assay", "etcd"]);
+        let mut all: Vec<_> =
+            stores.map(|store| Example { store, model: false, language: Language::Python }).collect();
+        for &language in Language::value_variants() {
+            all.extend([false, true].map(|model| Example { store: "example", model, language }));
+        }
+        all
+    }
+
+    fn compiled(self) -> Option<Compiled> {
         match self.language {
             Language::Python => None,
             Language::Go => Some(if self.model { GO_MODEL } else { GO }),
@@ -102,32 +125,135 @@ impl InitArgs {
     }
 
     /// The text of the system file, and the names and texts of the files beside it.
-    fn texts(&self) -> (String, Vec<(&'static str, &'static str)>) {
-        if let Some(store) = Entry::named(&self.store) {
+    fn texts(self) -> (String, Vec<(&'static str, &'static str)>) {
+        if let Some(store) = Entry::named(self.store) {
             return (store.files[0].1.to_owned(), store.files[1..].to_vec());
         }
-        let text = match self.store.to_ascii_lowercase().as_str() {
-            "etcd" => program::TEMPLATE_ETCD,
-            "assay" => program::TEMPLATE_ASSAY,
-            _ => program::TEMPLATE,
+        let mut programs = match self.store.to_ascii_lowercase().as_str() {
+            "etcd" => return (program::TEMPLATE_ETCD.to_owned(), templates(&["etcd.py", "maelstrom.py"])),
+            "assay" => return (program::TEMPLATE_ASSAY.to_owned(), templates(&["etcd.py", "maelstrom.py"])),
+            _ if self.model => [MODEL_STORE.to_vec(), templates(&["maelstrom.py"])].concat(),
+            _ => templates(&["server.py"]),
         };
-        let programs = program::TEMPLATE_PROGRAMS.into_iter();
-        if self.model {
-            let store = MODEL_STORE.into_iter().chain(programs.filter(|(name, _)| *name == "maelstrom.py"));
-            return match self.compiled() {
-                Some(model) => {
-                    (MODEL_SYSTEM_FILE.replace("model.py", model.program), store.chain(model.files).collect())
-                }
-                None => (MODEL_SYSTEM_FILE.to_owned(), store.chain(PYTHON_MODEL).collect()),
-            };
+        let text = match self.compiled() {
+            Some(model) if self.model => {
+                programs.extend(model.files);
+                MODEL_SYSTEM_FILE.replace("model.py", model.program)
+            }
+            None if self.model => {
+                programs.extend(PYTHON_MODEL);
+                MODEL_SYSTEM_FILE.to_owned()
+            }
+            Some(adapter) => {
+                programs.extend(adapter.files);
+                program::TEMPLATE.replace("python3 adapter.py", adapter.program)
+            }
+            None => {
+                programs.extend(templates(&["adapter.py", "maelstrom.py"]));
+                program::TEMPLATE.to_owned()
+            }
+        };
+        (text, programs)
+    }
+
+    /// Explains a file beside the system file.
+    fn purpose(self, name: &str) -> &'static str {
+        match name.split_once('.').map_or(name, |(stem, _)| stem) {
+            "server" if self.store.eq_ignore_ascii_case("example") => {
+                "an example server; replace it with your own"
+            }
+            "adapter" | "etcd" => "the adapter: it passes Assay's requests on to a server",
+            "maelstrom" => "the library with which adapters and programs talk to Assay",
+            "model" => "the model: it generates the requests, and says which answers are right",
+            "assay_model" => "the library for models",
+            "go" | "Cargo" | "manifest" => "the manifest for the build",
+            stem if stem.starts_with("confirm") || stem.ends_with("cluster") || stem == "torn-multi" => {
+                "helps to confirm a finding in this store without Assay"
+            }
+            _ => "helps to build, start or query this store",
         }
-        let Some(compiled) = self.compiled() else { return (text.to_owned(), programs.collect()) };
-        let line = |line: &str| match line.starts_with("adapter = ") {
-            true => format!("adapter = \"exec {}\"\n", compiled.program),
-            false => format!("{line}\n"),
+    }
+}
+
+fn templates(names: &[&str]) -> Vec<(&'static str, &'static str)> {
+    program::TEMPLATE_PROGRAMS.into_iter().filter(|(name, _)| names.contains(name)).collect()
+}
+
+/// What a folder has in the place of a file.
+#[derive(Clone, Copy, PartialEq)]
+enum Found {
+    Nothing,
+    Same,
+    /// A file that `assay init` writes for another example. Replacing it loses no work.
+    OtherExample,
+    UsersOwn,
+}
+
+impl Found {
+    fn at(path: &Path, text: &str) -> Found {
+        let Ok(metadata) = path.symlink_metadata() else { return Found::Nothing };
+        // Reading a pipe or a device would not end.
+        let found = if path.is_file() { fs::read_to_string(path).unwrap_or_default() } else { String::new() };
+        let writes_it = |example: Example<'_>| {
+            let (system_file, programs) = example.texts();
+            found == system_file || programs.iter().any(|(_, program)| found == *program)
         };
-        let server = programs.filter(|(name, _)| *name == "server.py");
-        (text.lines().map(line).collect(), server.chain(compiled.files).collect())
+        if found == text {
+            Found::Same
+        } else if metadata.is_file() && Example::all().into_iter().any(writes_it) {
+            Found::OtherExample
+        } else {
+            Found::UsersOwn
+        }
+    }
+}
+
+struct File<'a> {
+    path: PathBuf,
+    text: &'a str,
+    purpose: &'static str,
+    found: Found,
+}
+
+impl<'a> File<'a> {
+    fn new(path: PathBuf, text: &'a str, purpose: &'static str) -> File<'a> {
+        File { found: Found::at(&path, text), path, text, purpose }
+    }
+
+    /// Writes the file unless it is there already, and returns the word for what happened.
+    fn write(&self) -> io::Result<&'static str> {
+        let action = match self.found {
+            Found::Same => return Ok("unchanged:"),
+            Found::UsersOwn => return Ok("kept:"),
+            Found::Nothing => "written:",
+            Found::OtherExample => {
+                fs::remove_file(&self.path)?;
+                "replaced:"
+            }
+        };
+        let mode = if self.text.starts_with("#!") { 0o777 } else { 0o666 };
+        let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(&self.path)?;
+        file.write_all(self.text.as_bytes())?;
+        Ok(action)
+    }
+}
+
+fn unusable(path: &Path, why: &dyn Display) -> Failure {
+    Failure::Usage(format!(
+        "{}: {why}; name a file in another folder, as in `assay init new/store.toml`",
+        path.display()
+    ))
+}
+
+/// Another example is replaced only as a whole: a file of the user, or another system file, may need its programs.
+fn refuse_mixed_examples(files: &[File<'_>]) -> Result<(), Failure> {
+    let is_whole =
+        files[0].found == Found::OtherExample && files.iter().all(|file| file.found != Found::UsersOwn);
+    match files.iter().find(|file| file.found == Found::OtherExample) {
+        Some(file) if !is_whole => {
+            Err(unusable(&file.path, &"it belongs to another example, which your files here may need"))
+        }
+        _ => Ok(()),
     }
 }
 
@@ -137,39 +263,51 @@ pub(super) fn init(args: &InitArgs) -> Result<u8, Failure> {
             "--language is for the example; the adapter of --store is in Python".into(),
         ));
     }
+    if args.file.is_dir() {
+        let file = quote(&args.file.join("store.toml").display().to_string());
+        return Err(Failure::Usage(format!(
+            "{} is a folder; name a file, as in `assay init {file}`",
+            args.file.display()
+        )));
+    }
+    let example = Example { store: &args.store, model: args.model, language: args.language };
     let folder = args.file.parent().unwrap_or(Path::new(""));
-    let (text, programs) = args.texts();
-    let mut files = vec![(args.file.clone(), text.as_str())];
-    files.extend(programs.into_iter().map(|(name, text)| (folder.join(name), text)));
-    // Several system files in one folder share the programs.
-    files.retain(|(path, text)| {
-        *path == args.file || !std::fs::read(path).is_ok_and(|found| found == text.as_bytes())
-    });
-    let failed = |path: &Path, why: &dyn std::fmt::Display| {
-        Failure::Usage(format!("{}: {why}; name a file in another folder", path.display()))
-    };
-    if let Some((path, _)) = files.iter().find(|(path, _)| path.symlink_metadata().is_ok()) {
-        return Err(failed(path, &"the file exists, and is not overwritten"));
+    let (text, programs) = example.texts();
+    let purpose = "the system file: how the servers start, and which faults they must survive";
+    let mut files = vec![File::new(args.file.clone(), &text, purpose)];
+    files.extend(
+        programs.into_iter().map(|(name, text)| File::new(folder.join(name), text, example.purpose(name))),
+    );
+    refuse_mixed_examples(&files)?;
+    fs::create_dir_all(folder).map_err(|error| unusable(folder, &error))?;
+
+    let width = files.iter().map(|file| file.path.as_os_str().len()).max().unwrap_or_default();
+    let mut output = String::new();
+    for file in &files {
+        let action = file.write().map_err(|error| unusable(&file.path, &error))?;
+        output += &format!("{action:10} {:width$}  {}\n", file.path.display().to_string(), file.purpose);
     }
-    std::fs::create_dir_all(folder).map_err(|error| failed(folder, &error))?;
-    for (path, text) in &files {
-        let mode = if text.starts_with("#!") { 0o777 } else { 0o666 };
-        let created = OpenOptions::new().write(true).create_new(true).mode(mode).open(path);
-        let written = created.and_then(|mut file| file.write_all(text.as_bytes()));
-        written.map_err(|error| failed(path, &error))?;
+    if files.iter().any(|file| file.found == Found::UsersOwn) {
+        output += "The kept files differ from the example. To get the example's, delete them and repeat this command.\n";
     }
-    let names: Vec<String> = files.iter().map(|(path, _)| path.display().to_string()).collect();
-    let file = quote(&args.file.display().to_string());
-    let build = match args.compiled() {
+    output += &next_steps(example, &args.file);
+    print(&output)?;
+    Ok(0)
+}
+
+fn next_steps(example: Example<'_>, system_file: &Path) -> String {
+    let folder = system_file.parent().unwrap_or(Path::new(""));
+    let mut steps = match example.compiled() {
         None => String::new(),
         Some(Compiled { build, .. }) if folder.as_os_str().is_empty() => format!("build: {build}\n"),
         Some(Compiled { build, .. }) => {
             format!("build: (cd {} && {build})\n", quote(&folder.display().to_string()))
         }
     };
-    print(&format!("written: {}\n{build}try: assay run --system-file {file}\n", names.join(", ")))?;
-    if args.model {
-        print(&format!("with a bug: assay run --system-file {file} --env BUG=yes\n"))?;
+    let run = format!("assay run --system-file {}", quote(&system_file.display().to_string()));
+    steps += &format!("try: {run}\n");
+    if example.model {
+        steps += &format!("with a bug: {run} --env BUG=yes\n");
     }
-    Ok(0)
+    steps
 }

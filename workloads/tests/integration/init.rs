@@ -1,4 +1,4 @@
-//! The example of `assay init --model`. The nightly part `languages` also runs those in Go and Rust.
+//! `assay init`. The nightly part `languages` also runs its examples in Go and Rust.
 
 use crate::{folder::Folder, program::without_python};
 
@@ -13,4 +13,41 @@ fn example_model_accepts_its_store_and_finds_the_bug() {
     folder.run(run).exits(0);
     folder.run(&format!("{run} --env BUG=yes")).exits(1);
     assert!(folder.read("model.py").lines().count() <= 30);
+}
+
+#[test]
+fn output_explains_each_file() {
+    for flags in ["", " --model", " --language go", " --store etcd", " --store nats"] {
+        let folder = Folder::new();
+        let output = folder.run(&format!("init{flags}")).exits(0).stdout;
+        for entry in std::fs::read_dir(folder.join("")).unwrap() {
+            let name = entry.unwrap().file_name().into_string().unwrap();
+            let line = output.lines().find(|line| line.split_whitespace().nth(1) == Some(&name));
+            assert!(line.is_some_and(|line| line.split_whitespace().count() > 4), "{name}: {output}");
+        }
+        assert_eq!(folder.join("etcd.py").exists(), flags.contains("etcd"));
+    }
+}
+
+#[test]
+fn second_init_keeps_changed_files_and_restores_missing_ones() {
+    let folder = Folder::new();
+    folder.run("init").exits(0);
+    folder.write("store.toml", "mine");
+    std::fs::remove_file(folder.join("server.py")).unwrap();
+    folder.run("init").exits(0).prints("kept:      store.toml").prints("written:   server.py");
+    assert_eq!(folder.read("store.toml"), "mine");
+}
+
+#[test]
+fn another_example_is_replaced_only_if_nothing_needs_it() {
+    let folder = Folder::new();
+    folder.run("init").exits(0);
+    folder.run("init --model").exits(0).prints("replaced:  server.py");
+    assert!(folder.read("store.toml").contains("model.py"));
+    folder.run("init second.toml").exits(2).says("belongs to another example");
+    folder.write("adapter.py", "mine");
+    folder.run("init").exits(2).says("belongs to another example");
+    assert!(folder.read("store.toml").contains("model.py") && !folder.join("second.toml").exists());
+    folder.run("init new/store.toml").exits(0);
 }
