@@ -63,6 +63,8 @@ pub use layout::lay_out;
 pub use leftovers::sweep_this_machine;
 pub use links::{Block, Cuts, Disturbance, Disturbed, Hindrance, Link, Probe};
 pub use memory::MemoryLimit;
+#[doc(hidden)]
+pub use process::without_colours;
 pub use process::{Crash, Ended, ProcessState, is_panic};
 pub use spec::{Kind, Node, NodeIndex, Spec, Tuning};
 pub use system::{SERVER_ARGV0, System, etcd_dir};

@@ -1,7 +1,7 @@
 //! Finds crashes that only a log shows, such as those of a worker that its server replaces.
 
 use crate::system_keys::Pattern;
-use cluster::{Crash, Node};
+use cluster::{Crash, Node, without_colours};
 use std::{
     fs::File,
     io::{BufRead, BufReader},
@@ -22,7 +22,11 @@ pub(crate) fn find(patterns: &[Pattern], node: &Node, excused: &[Range<u64>]) ->
             && let Some(Pattern(pattern)) = patterns.iter().find(|pattern| pattern.0.is_match(&text))
         {
             let status = format!("line {number} of its log matches `{pattern}`");
-            return Some(Crash { node: node.name.clone(), status, log_tail: text.into_owned() });
+            return Some(Crash {
+                node: node.name.clone(),
+                status,
+                log_tail: without_colours(&text).into_owned(),
+            });
         }
     }
     None

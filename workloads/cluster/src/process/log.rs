@@ -1,6 +1,6 @@
 //! The output of processes: copied to a file of bounded size, and quoted in errors.
 
-use super::arrivals::TimedLog;
+use super::{arrivals::TimedLog, colours::without_colours};
 use std::{
     fs::File,
     io::{self, PipeWriter, Read, Seek, SeekFrom},
@@ -68,7 +68,7 @@ pub(crate) fn log_tail(log: &Path) -> String {
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     };
     match read() {
-        Ok(text) => last_words(&text),
+        Ok(text) => last_words(&without_colours(&text)),
         Err(error) => format!("({}: {error})", log.display()),
     }
 }
@@ -77,6 +77,7 @@ pub(crate) fn log_tail(log: &Path) -> String {
 /// details.
 pub fn last_lines(output: &str) -> String {
     const LINES: usize = 4;
+    let output = without_colours(output);
     let of_last_start = output.lines().rev().take_while(|line| !line.starts_with("--- start "));
     let mut lines: Vec<&str> =
         of_last_start.map(str::trim).filter(|line| !line.is_empty()).take(LINES).collect();

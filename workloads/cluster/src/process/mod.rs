@@ -2,6 +2,7 @@
 
 mod arrivals;
 mod cleanup;
+mod colours;
 mod descriptors;
 mod log;
 mod orphans;
@@ -12,6 +13,7 @@ mod watchdog;
 pub(crate) use arrivals::TimedLog;
 pub use arrivals::log_arrivals;
 pub(crate) use cleanup::Cleanup;
+pub use colours::without_colours;
 pub(crate) use descriptors::{owns_listener, tcp_listeners, udp_listeners, written_files};
 pub(crate) use log::{Output, log_tail};
 pub use log::{is_panic, last_lines};
