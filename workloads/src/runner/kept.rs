@@ -58,11 +58,13 @@ fn print(lines: &[String]) {
     }
 }
 
-/// The start of a command in a server's network. The outer process shares the run's mounts, and so its `/proc`.
+/// The start of a command that sees what a server sees. The outer process shares the run's mounts, which include the nodes' disks
+/// and the `/proc` of the run's processes. The command must be one of these processes, or it would find no `/proc/self`.
 fn enter(outer: u32, server: u32) -> String {
     // Only the machine's own user namespace maps more than one id.
     let has_own_users =
         fs::read_to_string("/proc/self/uid_map").is_ok_and(|map| map.trim_end().ends_with(" 1"));
-    let user = if has_own_users { format!("-t {outer} -U --preserve-credentials ") } else { String::new() };
-    format!("nsenter {user}--net=/proc/{outer}/root/proc/{server}/ns/net ")
+    let user = if has_own_users { "-U --preserve-credentials " } else { "" };
+    let spaces = format!("/proc/{outer}/root/proc/{server}/ns");
+    format!("nsenter -t {outer} {user}-m -w --pid={spaces}/pid --net={spaces}/net ")
 }

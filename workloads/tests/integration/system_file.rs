@@ -3,8 +3,9 @@
 use serde_json::Value;
 use std::{
     fs,
+    io::{BufRead, BufReader},
     path::Path,
-    process::{Command, Output},
+    process::{Command, Output, Stdio},
 };
 use tempfile::TempDir;
 
@@ -228,6 +229,31 @@ fn server_never_sees_its_disk_lose_power() {
     let logs = log(dir.path(), "n1") + &log(dir.path(), "n2");
     let lines = |word: &str| logs.lines().filter(|line| line.ends_with(word)).count();
     assert_eq!((lines("starts"), lines("failed")), (5, 0), "{logs}{}", text(&output));
+}
+
+#[test]
+fn client_of_a_kept_cluster_sees_the_disk_of_its_node() {
+    if !nix::unistd::geteuid().is_root() || !Path::new("/dev/loop-control").exists() {
+        return crate::skip("disks need root and loop devices");
+    }
+    let folder = crate::folder::Folder::new();
+    // A wrong echo makes the run fail, so that its cluster stays.
+    folder.write("adapter.py", &ADAPTER.replace(r#"body.get("echo")"#, "0"));
+    folder.write("store.toml", &format!("{SERVER}client = 'ls \"$DATA/up\" adapter.py /proc/self/exe'"));
+    let mut command = folder.command(
+        "run --system-file store.toml -w echo --nodes 1 --cluster netns --faults disk-power-loss --time-limit 3s \
+         --env VERSION=1 --keep-cluster 2m",
+    );
+    let mut run = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(run.stderr.take().unwrap()).lines().map(Result::unwrap);
+    let mut obey = |start: &str| {
+        let line = lines.find(|line| line.contains(start)).expect(start);
+        Command::new("sh").args(["-c", &line[line.find(start).unwrap()..]]).output().unwrap()
+    };
+    let client = obey("nsenter ");
+    obey(&format!("kill {}", run.id()));
+    run.wait().unwrap();
+    assert!(client.status.success() && text(&client).contains("n1.disk/data/up"), "{}", text(&client));
 }
 
 #[test]
