@@ -4,12 +4,16 @@ use super::{Failure, interrupt, print, replay};
 use crate::{
     cluster::faults::PlanFile,
     report::{self, Results},
+    runner::Stop,
     search::Outcome,
-    share::Finding,
+    share::{Finding, Lack},
     shrink::run::{Effort, Shrinker},
     trial::Width,
+    words::quote,
 };
+use checker::render::visible;
 use std::{
+    env,
     io::{self, Write},
     path::{Path, PathBuf},
     time::Duration,
@@ -25,6 +29,9 @@ pub(super) struct ShareArgs {
     /// Replays that count how often the finding comes again
     #[arg(long, value_name = "N", default_value_t = 5)]
     replays: u32,
+    /// Pack this file, or show this variable of --env, although it seems to hold a secret; may be repeated
+    #[arg(long, value_name = "NAME")]
+    reveal: Vec<String>,
 }
 
 pub(super) fn share(args: &ShareArgs) -> Result<u8, Failure> {
@@ -37,29 +44,80 @@ pub(super) fn share(args: &ShareArgs) -> Result<u8, Failure> {
     if runs.is_empty() {
         return Err(refuse("the search found nothing"));
     }
+    let stop = interrupt::catch(|_| {})?;
     for run in &runs {
         let results = &report::read(run).map_err(|error| refuse(&error.to_string()))?;
-        let (workload, _, anomaly) =
-            results.clearest_anomaly().ok_or_else(|| refuse("the run has no anomaly"))?;
         let plan = &replay::plan_file(run).map_err(Failure::Usage)?;
-        let frequency = &frequency(run, results, plan, args.replays)?;
-        let [page, archive] = Finding { run, results, plan, workload, anomaly, frequency }.write()?;
-        print(&format!("{frequency}\npage     {}\narchive  {}\n\n", page.display(), archive.display()))?;
+        let finding =
+            Finding::of(run, results, plan, &args.reveal).ok_or_else(|| refuse("the run has no anomaly"))?;
+        let frequency =
+            Replays { run, results, count: args.replays, stop: &stop }.frequency(&finding, plan)?;
+        let [page, archive] = finding.write(&frequency)?;
+        let mut lines = vec![
+            frequency,
+            format!("page     {}", page.display()),
+            format!("archive  {}", archive.display()),
+        ];
+        lines.extend(contents(&finding));
+        print(&(String::from_iter(lines.iter().map(|line| format!("{}\n", visible(line)))) + "\n"))?;
     }
     print("Possible secrets are hidden by their names and shapes. Read the files before you send them.\n")?;
     Ok(0)
 }
 
-fn frequency(run: &Path, results: &Results, plan: &PlanFile, replays: u32) -> Result<String, Failure> {
-    // Writing a page must not put load on a cluster that Assay did not start.
-    if replays == 0
-        || plan.header.args.iter().any(|word| ["--endpoints", "--statefulset"].contains(&word.as_str()))
-    {
-        return Ok("The run was not replayed.".to_owned());
+/// Which of the user's files are in the archive, and what it lacks.
+fn contents(finding: &Finding<'_>) -> Vec<String> {
+    let packed = Vec::from_iter(finding.files.packed.keys().map(|name| name.to_string_lossy()));
+    let mut lines = Vec::from_iter((!packed.is_empty()).then(|| format!("packed   {}", packed.join(", "))));
+    let remedy = |name: &str| format!("; if you may share it, add --reveal {}", quote(name));
+    for (name, lack) in &finding.files.lacking {
+        let name = name.to_string_lossy();
+        let remedy = if *lack == Lack::Secret { remedy(&name) } else { String::new() };
+        lines.push(format!("lacks    {name}, because {}{remedy}", lack.reason()));
     }
-    writeln!(io::stderr(), "replaying the run {replays} times, which Ctrl-C cuts short")?;
-    let effort = Effort { tries: 1, budget: UNLIMITED, width: Width::ONE };
-    let mut shrinker = Shrinker::new(results, plan, run.join("replays"), effort, &interrupt::catch(|_| {})?);
-    let (failures, replays) = shrinker.count_failures(replays)?;
-    Ok(format!("It came again in {failures} of {replays} replays."))
+    let hidden = finding.hidden_variables().into_iter();
+    lines.extend(hidden.map(|name| format!("lacks    the value of {name}{}", remedy(name))));
+    lines
+}
+
+struct Replays<'a> {
+    run: &'a Path,
+    results: &'a Results,
+    count: u32,
+    stop: &'a Stop,
+}
+
+impl Replays<'_> {
+    /// Replays the run as a maintainer would, so that an archive which lacks something is noticed before it is sent.
+    fn frequency(&self, finding: &Finding<'_>, plan: &PlanFile) -> Result<String, Failure> {
+        // Writing a page must not put load on a cluster that Assay did not start.
+        if self.count == 0
+            || plan.header.args.iter().any(|word| ["--endpoints", "--statefulset"].contains(&word.as_str()))
+        {
+            return Ok("The run was not replayed.".to_owned());
+        }
+        let mut archive = String::new();
+        if finding.files.lacking.is_empty() {
+            let folder = tempfile::tempdir_in(self.run)?;
+            let shared = finding.unpack(folder.path())?;
+            let before = env::current_dir()?;
+            env::set_current_dir(folder.path())?;
+            let counted = self.count_failures(&shared, "the archive");
+            env::set_current_dir(before)?;
+            let (failures, replays) = counted?;
+            if failures > 0 || self.stop.is_stopped() {
+                return Ok(format!("It came again in {failures} of {replays} replays of the archive."));
+            }
+            archive = " It did not come with the files of the archive alone.".to_owned();
+        }
+        let (failures, replays) = self.count_failures(plan, "the run")?;
+        Ok(format!("It came again in {failures} of {replays} replays with the original files.{archive}"))
+    }
+
+    fn count_failures(&self, plan: &PlanFile, what: &str) -> Result<(u32, u32), Failure> {
+        writeln!(io::stderr(), "replaying {what} {} times, which Ctrl-C cuts short", self.count)?;
+        let effort = Effort { tries: 1, budget: UNLIMITED, width: Width::ONE };
+        Shrinker::new(self.results, plan, self.run.join("replays"), effort, self.stop)
+            .count_failures(self.count)
+    }
 }

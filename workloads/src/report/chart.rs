@@ -1,13 +1,15 @@
-//! Line charts of runs and benchmarks as stretchable SVG. The x axis has the unit of the data, so zooming only changes the
+//! Line charts of runs, searches and benchmarks as stretchable SVG. The x axis has the unit of the data, so zooming only changes the
 //! view box.
 
 use maud::{Markup, html};
 
 /// Height in SVG units; the style sheet sets the height on the screen.
-pub(super) const HEIGHT: f64 = 100.0;
+pub(crate) const HEIGHT: f64 = 100.0;
+/// The most steps of the horizontal axis, and of a linear vertical one.
 const MARKS: f64 = 6.0;
+const LEVELS: f64 = 5.0;
 
-pub(super) struct Line<'a> {
+pub(crate) struct Line<'a> {
     pub name: &'a str,
     /// CSS class, which also gives the line its own dash pattern.
     pub class: &'static str,
@@ -16,7 +18,7 @@ pub(super) struct Line<'a> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Scale {
+pub(crate) enum Scale {
     Linear,
     /// Logarithmic, from the power of ten below the smallest value.
     Log,
@@ -52,7 +54,7 @@ fn path(line: &Line<'_>, y: &Axis) -> String {
         .collect()
 }
 
-pub(super) struct Axis {
+pub(crate) struct Axis {
     scale: Scale,
     low: f64,
     high: f64,
@@ -61,6 +63,12 @@ pub(super) struct Axis {
 impl Axis {
     pub(super) fn over(lines: &[Line<'_>], scale: Scale) -> Axis {
         Axis::covering(lines.iter().flat_map(|line| &line.points).filter_map(|(_, value)| *value), scale)
+    }
+
+    /// A linear axis whose marks are whole numbers.
+    pub(crate) fn of_counts(lines: &[Line<'_>]) -> Axis {
+        let axis = Axis::over(lines, Scale::Linear);
+        Axis { high: axis.high.max(LEVELS), ..axis }
     }
 
     pub(super) fn covering(values: impl Iterator<Item = f64> + Clone, scale: Scale) -> Axis {
@@ -87,7 +95,7 @@ impl Axis {
 
     fn marks(&self) -> Vec<f64> {
         match self.scale {
-            Scale::Linear => steps(self.high, MARKS / 2.0),
+            Scale::Linear => steps(self.high, LEVELS),
             Scale::Log => {
                 let mut marks = Vec::new();
                 let mut exponent = self.low;

@@ -36,13 +36,14 @@ pub use baseline::{
     CHECK as BASELINE, FaultService, Tolerance, compare, compare_all, differs, service_by_fault,
 };
 pub use bench::{BenchMetrics, Dashboard, Search, bench_html, bench_text, curve_html};
-pub(crate) use bench::{JudgedBench, OBJECTIVE, judged_html, judged_screen, judged_text};
+pub(crate) use bench::{JudgedBench, OBJECTIVE, judged_curve_html, judged_html, judged_screen, judged_text};
+pub(crate) use chart::{Axis, HEIGHT, Line};
 pub use doubt::{Doubt, DoubtKind};
 pub use folder::{PAGE, tell_ci, write_all};
 pub use html::html;
 pub use junit::{FILE as JUNIT, junit};
 pub use latency::Percentiles;
-pub(crate) use page::{cut, log_excerpt};
+pub(crate) use page::{Across, Head, badge, cut, document, log_excerpt, mark, shown_line};
 pub(crate) use progress::describe as describe_fault;
 pub use progress::{Progress, Tally, Watched};
 pub(crate) use results::{AT_LEVEL, BY_MODEL, TESTED, UNTESTED};

@@ -5,9 +5,11 @@
 //! ```
 
 mod doubt;
+mod growth;
 mod handover;
 mod named;
 mod outcome;
+mod page;
 pub(crate) mod promise;
 mod render;
 mod space;
@@ -120,6 +122,7 @@ impl Search {
         while let Some((Order { out, tag: round, .. }, trial)) =
             pool.next(|| Some(self.order(again.pop().or_else(|| new.next())?, outcome)))
         {
+            outcome.duration_s = start.elapsed().as_secs_f64();
             let met_no_fault = trial.as_ref().is_ok_and(|trial| {
                 trial.results.faults.is_empty() && has_doubt(&trial.results, DoubtKind::FaultWithoutEffect)
             });
@@ -136,8 +139,7 @@ impl Search {
             let is_kept = match judged {
                 Ok(results) => {
                     unknown_in_a_row = 0;
-                    outcome.coverage.add_round(&results);
-                    outcome.add_finding(&results, &out)
+                    outcome.add_round(&results, &out)
                 }
                 Err(_) if self.stop.is_stopped() => false,
                 Err(NoVerdict { kind, sentence, may_repeat }) => {
@@ -155,7 +157,6 @@ impl Search {
             if !is_kept {
                 trial::remove(&out);
             }
-            outcome.duration_s = start.elapsed().as_secs_f64();
             status.show(&format!("{}; findings: {}", outcome.headline(), outcome.findings.len()));
             if unknown_in_a_row == UNKNOWN_MAX || !self.keeps_going && !outcome.findings.is_empty() {
                 break;

@@ -1,14 +1,15 @@
 //! The results of a search, as stored in its `results.json`. Their size does not grow with the number of rounds.
 
+use super::growth::{Growth, Step};
 use super::named::{Counts, Named};
 use crate::{
-    report::{self, Conclusion, Results, figures},
+    report::{self, Check, Conclusion, Results, figures},
     runner::ASSERTIONS,
     virtual_time::exactness,
 };
 use serde::{Deserialize, Serialize};
 use std::{
-    collections::{BTreeMap, btree_map::Entry},
+    collections::{BTreeMap, BTreeSet, btree_map::Entry},
     fs, io,
     path::{Path, PathBuf},
 };
@@ -25,10 +26,15 @@ pub(crate) struct Outcome {
     pub(super) reasons: Vec<String>,
     /// Repeats the search.
     pub(super) command: String,
-    pub(super) seed: u64,
+    pub(crate) seed: u64,
+    /// The store, and the start of its first run, as in the results of a run. Empty if the store never served.
+    #[serde(default)]
+    pub(crate) system: String,
+    #[serde(default)]
+    pub(crate) started: String,
     pub(crate) duration_s: f64,
     pub(super) findings: Vec<Finding>,
-    pub(super) coverage: Coverage,
+    pub(crate) coverage: Coverage,
     #[serde(default)]
     pub(super) named: Named,
     /// The runs without a verdict, by the kind of their reason.
@@ -44,6 +50,9 @@ pub(super) struct Finding {
     pub(super) sentence: String,
     pub(super) witness: String,
     pub(super) rounds: u64,
+    /// The end of the first of them, in s from the start of the search; `None` for a calm run before the rounds.
+    #[serde(default)]
+    pub(super) found_s: Option<f64>,
     /// Folders of the first run that showed it, and of the smallest one, relative to that of the search.
     pub(super) first: PathBuf,
     pub(super) smallest: PathBuf,
@@ -71,15 +80,15 @@ pub(super) struct Unknown {
 
 /// Sums over the rounds that had a verdict.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Coverage {
+pub(crate) struct Coverage {
     pub(super) rounds: u64,
-    pub(super) operations: u64,
+    pub(crate) operations: u64,
     /// Only those that show from the start of one fault to the next.
     pub(super) leader_changes: u64,
     /// Rounds.
-    pub(super) workloads: Counts,
+    pub(crate) workloads: Counts,
     /// Proved faults.
-    pub(super) faults: Counts,
+    pub(crate) faults: Counts,
     /// For each family with a fault that missed the store, the first such observation.
     #[serde(default)]
     misses: BTreeMap<String, String>,
@@ -89,6 +98,11 @@ pub(super) struct Coverage {
     /// Rounds, by the parts that their verdicts do not cover.
     #[serde(default)]
     pub(super) left_out: Counts,
+    /// The assertions that a round has violated.
+    #[serde(default)]
+    pub(super) broken: BTreeSet<String>,
+    #[serde(default)]
+    pub(super) growth: Growth,
 }
 
 impl Outcome {
@@ -119,9 +133,25 @@ impl Outcome {
         self.reasons.push(reason.into());
     }
 
-    /// Adds the anomaly of a run, if it has one. Returns whether it is the first of its kind.
+    /// Adds a round with a verdict that has just ended. Returns whether it has the first anomaly of its kind.
+    pub(super) fn add_round(&mut self, results: &Results, run: &Path) -> bool {
+        self.coverage.add_round(results, self.duration_s);
+        let found_s = Some(self.duration_s);
+        self.name_store(&results.run.system, &results.run.started);
+        Finding::of(results, name(run)).is_some_and(|finding| self.group(Finding { found_s, ..finding }))
+    }
+
+    /// Adds the anomaly of a calm run, if it has one. Returns whether it is the first of its kind.
     pub(super) fn add_finding(&mut self, results: &Results, run: &Path) -> bool {
+        self.name_store(&results.run.system, &results.run.started);
         Finding::of(results, name(run)).is_some_and(|finding| self.group(finding))
+    }
+
+    fn name_store(&mut self, system: &str, started: &str) {
+        if self.system.is_empty() {
+            system.clone_into(&mut self.system);
+            started.clone_into(&mut self.started);
+        }
     }
 
     fn group(&mut self, finding: Finding) -> bool {
@@ -158,6 +188,7 @@ impl Outcome {
 
     /// Adds the search of a worker, whose folder is `below` this one's.
     pub(crate) fn adopt(&mut self, mut other: Outcome, below: &Path) {
+        self.name_store(&other.system, &other.started);
         // Another worker may have given these their turn.
         let without_turn = other.without_turn();
         other.reasons.retain(|reason| !without_turn.contains(reason));
@@ -231,6 +262,7 @@ impl Finding {
             sentence: anomaly.sentence.clone(),
             witness: anomaly.text.clone(),
             rounds: 1,
+            found_s: None,
             first: folder.clone(),
             smallest: folder,
             replays: 0,
@@ -254,7 +286,7 @@ impl Coverage {
         self.faults.contains_key(name) || self.workloads.contains_key(name)
     }
 
-    pub(super) fn add_round(&mut self, results: &Results) {
+    fn add_round(&mut self, results: &Results, at_s: f64) {
         self.rounds += 1;
         self.operations += results.total().total();
         let leaders: Vec<&str> =
@@ -271,7 +303,21 @@ impl Coverage {
         add(&mut self.left_out, results.left_out.iter().map(|part| (part.clone(), 1)));
         add(&mut self.message_types, figures::message_types(results));
         let assertions = results.checks.iter().filter(|check| check.name == ASSERTIONS);
-        add(&mut self.assertions, assertions.flat_map(|check| check.counts.clone()));
+        for check in assertions {
+            add(&mut self.assertions, check.counts.clone());
+            self.broken.extend(check.counts.keys().filter(|label| is_broken(label, check)).cloned());
+        }
+        self.growth.add_steps([Step { at_s, rounds: 1, faults: proved_faults(results).count() as u64 }]);
+        for (counts, firsts) in [
+            (&self.workloads, &mut self.growth.workloads),
+            (&self.faults, &mut self.growth.faults),
+            (&self.message_types, &mut self.growth.message_types),
+            (&self.assertions, &mut self.growth.assertions),
+        ] {
+            for (name, _) in counts.iter().filter(|(_, count)| **count > 0) {
+                firsts.entry(name.clone()).or_insert(at_s);
+            }
+        }
     }
 
     fn add(&mut self, other: Coverage) {
@@ -284,7 +330,17 @@ impl Coverage {
         add(&mut self.message_types, other.message_types);
         add(&mut self.left_out, other.left_out);
         add(&mut self.assertions, other.assertions);
+        self.broken.extend(other.broken);
+        self.growth.add(other.growth);
     }
+}
+
+/// A label is `KIND: MESSAGE`, and the sentence of a violation begins with the message.
+fn is_broken(label: &str, check: &Check) -> bool {
+    label.split_once(": ").is_some_and(|(kind, message)| {
+        let start = format!("`{message}` ");
+        kind != "sometimes" && check.anomalies.iter().any(|anomaly| anomaly.sentence.starts_with(&start))
+    })
 }
 
 pub(super) fn add(sum: &mut Counts, more: impl IntoIterator<Item = (String, u64)>) {
@@ -298,7 +354,7 @@ pub(super) fn add(sum: &mut Counts, more: impl IntoIterator<Item = (String, u64)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::{Anomaly, Check};
+    use crate::report::Anomaly;
 
     #[test]
     fn valid_needs_rounds_and_a_verdict_for_each() {

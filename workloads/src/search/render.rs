@@ -22,9 +22,12 @@ impl Outcome {
     pub(crate) fn write(&self, out: &Path, program: &str) -> io::Result<()> {
         let junit = report::junit(&self.as_checks()).map_err(io::Error::other)?;
         let json = serde_json::to_string_pretty(self)? + "\n";
-        for (name, text) in
-            [(report::RESULTS, json), (report::JUNIT, junit), (report::SUMMARY, self.summary(out, program))]
-        {
+        for (name, text) in [
+            (report::RESULTS, json),
+            (report::JUNIT, junit),
+            (report::SUMMARY, self.summary(out, program)),
+            (report::PAGE, self.page(out, program)),
+        ] {
             let path = out.join(name);
             fs::write(&path, text)
                 .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;

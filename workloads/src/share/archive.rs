@@ -1,7 +1,7 @@
-//! The archive of a finding. It takes only files of known kinds, and none of the user's.
+//! The archive of a finding. Of the run's folder, it takes only files of known kinds.
 
-use super::{FOLDER, Finding, PAGE, secrets::Secrets};
-use crate::cluster::faults::PlanFile;
+use super::{FOLDER, Finding, PAGE, files, secrets::Secrets};
+use crate::cluster::without_colours;
 use flate2::{Compression, write::GzEncoder};
 use std::{
     fs::{self, File},
@@ -9,14 +9,17 @@ use std::{
     path::{Component, Path},
 };
 
-pub(super) fn write(finding: &Finding<'_>, secrets: &Secrets, path: &Path) -> io::Result<()> {
-    let Finding { run, results, .. } = *finding;
+pub(super) fn write(finding: &Finding<'_>, path: &Path) -> io::Result<()> {
+    let Finding { run, results, ref secrets, .. } = *finding;
     let temporary = tempfile::tempdir_in(run)?;
     let folder = &temporary.path().join(FOLDER);
-    finding.plan.write(temporary.path())?;
-    copy(temporary.path(), Path::new(PlanFile::NAME), folder, secrets)?;
-    let logs = results.nodes.iter().filter_map(|node| node.log.as_ref());
-    for file in results.workloads.iter().map(|workload| &workload.history).chain(logs) {
+    finding.files.copy_to(&folder.join(files::FOLDER))?;
+    finding.plan.write(folder)?;
+    let logs = Vec::from_iter(results.nodes.iter().filter_map(|node| node.log.clone()));
+    // An adapter's log may have the errors of the store's client library.
+    let of_adapters = logs.iter().map(|log| log.with_extension("adapter.log"));
+    let of_adapters = Vec::from_iter(of_adapters.filter(|log| run.join(log).is_file()));
+    for file in results.workloads.iter().map(|workload| &workload.history).chain(&logs).chain(&of_adapters) {
         copy(run, file, folder, secrets).map_err(|error| {
             io::Error::new(error.kind(), format!("{}: {error}", run.join(file).display()))
         })?;
@@ -46,7 +49,8 @@ fn copy(from: &Path, file: &Path, to: &Path, secrets: &Secrets) -> io::Result<()
     let is_json = file.extension().is_some_and(|ending| ending == "jsonl");
     let mut out = BufWriter::new(create(&to.join(file))?);
     for line in BufReader::new(File::open(source)?).split(b'\n') {
-        let line = String::from_utf8_lossy(&line?).into_owned();
+        // A colour between a name and its value would keep a secret from being recognised.
+        let line = without_colours(&String::from_utf8_lossy(&line?)).into_owned();
         writeln!(out, "{}", if is_json { secrets.hide_in_json(&line) } else { secrets.hide(&line) })?;
     }
     out.flush()

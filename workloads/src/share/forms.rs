@@ -69,11 +69,13 @@ impl Forms {
         }
     }
 
-    /// Matches that overlap get one replacement together.
-    pub(super) fn replace(&self, text: &str, replacement: &str) -> String {
+    /// Replaces the matches that are not `is_spared`. Matches that overlap get one replacement together.
+    pub(super) fn replace(&self, text: &str, replacement: &str, is_spared: &dyn Fn(&str) -> bool) -> String {
         let mut is_secret = vec![false; text.len()];
         for found in self.find(text.as_bytes(), LAYERS_MAX) {
-            is_secret[found].fill(true);
+            if !text.get(found.clone()).is_some_and(is_spared) {
+                is_secret[found].fill(true);
+            }
         }
         let mut replaced = String::new();
         for (at, letter) in text.char_indices() {
@@ -125,7 +127,7 @@ mod tests {
     fn replace(secret: &str, text: &str) -> String {
         let mut forms = Forms::default();
         forms.add(secret);
-        forms.replace(text, "*")
+        forms.replace(text, "*", &|_| false)
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use super::escapes::Unescaped;
 use super::forms::{CHARS_MIN, Forms};
+use super::split::{is_source, with_values, words};
 use crate::runner::may_be_secret;
 use regex_lite::{Captures, Regex};
 use serde_json::Value;
@@ -12,12 +13,16 @@ use std::{
     sync::LazyLock,
 };
 
-const HIDDEN: &str = "<hidden>";
+pub(super) const HIDDEN: &str = "<hidden>";
 /// Values of switches such as `auth`, which are no secrets.
-const SWITCHES: [&str; 5] = ["no", "yes", "on", "off", "nil"];
-/// The places in a line of a history or a plan that hold Assay's own words. A weak password may equal one.
-const OWN_WORDS: [&str; 9] =
-    ["/type", "/f", "/node", "/scenario", "/clock", "/level", "/fault", "/value/fault", "/error/kind"];
+const SWITCHES: [&str; 7] = ["no", "yes", "on", "off", "nil", "true", "false"];
+/// The places in a line of a history that hold Assay's own words. A weak password may equal one.
+const OWN_WORDS: [&str; 8] =
+    ["/type", "/f", "/node", "/scenario", "/clock", "/level", "/value/fault", "/error/kind"];
+/// The flags whose values may hold secrets. The others have paths, numbers and Assay's own words.
+const FREE_FLAGS: [&str; 6] = ["--env", "--arg", "--user", "--endpoints", "--model", "--generator"];
+/// From this length on, letters and digits without a break may be a key.
+const KEY_CHARS_MIN: usize = 20;
 /// From this length on, the value of any variable is hidden.
 const VARIABLE_CHARS_MIN: usize = 8;
 /// Limits of the user's files that are searched.
@@ -40,34 +45,63 @@ static IN_TEXT: LazyLock<Regex> = LazyLock::new(|| {
 /// Configuration files also separate by spaces, and hold keys without a name.
 static IN_FILES: LazyLock<Regex> = LazyLock::new(|| {
     pattern(&format!(
-        r"(?im)(?:^[^#\n]*?{NAME}|identified by)[ \t]+({VALUE})|([a-z0-9+]{{20,}}[\w+/=-]*)|\A\s*(\S+)\s*\z"
+        r"(?im)(?:^[^#\n]*?{NAME}|identified by)[ \t]+({VALUE})|([a-z0-9+]{{{KEY_CHARS_MIN},}}[\w+/=-]*)|\A\s*(\S+)\s*\z"
     ))
 });
 
+static STRING: LazyLock<Regex> = LazyLock::new(|| pattern(r#""([^"\n]*)"|'([^'\n]*)'|(?:#|//)(.*)"#));
+/// A variable, a command or a template that stands in the place of a secret, and the name of an exception.
+static NO_SECRET: LazyLock<Regex> = LazyLock::new(|| {
+    pattern(r#"^["']?(?:\$[A-Z_]+["']?$|\$[{(]|\{\w+\}|(?:[A-Z][a-z]+)+(?:Error|Exception)$)"#)
+});
+
 #[derive(Default)]
-pub(super) struct Secrets(Forms);
+pub(super) struct Secrets {
+    /// Values that have the name or the shape of a secret.
+    likely: Forms,
+    /// These, and the other long values of the environment. Most of them are harmless, so they are hidden only in the store's text.
+    possible: Forms,
+}
 
 impl Secrets {
-    /// Searches the arguments of a run, the files that they name, the files that those name, and the environment.
-    pub(super) fn gather(arguments: &[String], variables: impl Iterator<Item = (String, String)>) -> Secrets {
+    /// Searches the arguments of a run, the files that they name, the files that those name, and the environment. The variables
+    /// with `revealed` names are no secrets.
+    pub(super) fn gather(
+        arguments: &[String],
+        variables: impl Iterator<Item = (String, String)>,
+        revealed: &[String],
+    ) -> Secrets {
         let mut secrets = Secrets::default();
-        for (name, value) in variables {
-            let is_public = value.len() < VARIABLE_CHARS_MIN || arguments.contains(&value);
-            if is_suspect(&name, &value) || !is_public {
+        let public = with_values(arguments).filter(|(flag, _)| !FREE_FLAGS.contains(flag));
+        let public = Vec::from_iter(public.map(|(_, value)| value)).join(" ");
+        for (name, value) in variables.filter(|(name, _)| !revealed.contains(name)) {
+            // These two are no passwords, despite their names.
+            let is_folder = ["PWD", "OLDPWD"].contains(&&*name) && value.starts_with('/');
+            if !is_folder && is_suspect(&name, &value) {
                 secrets.add(&value);
-                secrets.add_matches(&IN_TEXT, &value);
+            } else if value.len() >= VARIABLE_CHARS_MIN
+                && !arguments.contains(&value)
+                && !public.contains(&value)
+            {
+                spellings(&value).for_each(|text| secrets.possible.add(&text));
             }
+            matches(&IN_TEXT, &value).for_each(|secret| secrets.add(secret));
         }
-        for pair in arguments.windows(2) {
-            match (pair[0].as_str(), pair[1].split_once(['=', ':'])) {
+        let is_revealed = |word: &&String| {
+            word.split_once('=').is_some_and(|(name, _)| revealed.iter().any(|one| one == name))
+        };
+        let arguments = Vec::from_iter(arguments.iter().filter(|word| !is_revealed(word)).cloned());
+        for (flag, value) in with_values(&arguments) {
+            match (flag, value.split_once(['=', ':'])) {
                 ("--user", Some((_, password))) => secrets.add(password),
                 ("--env", Some((name, value))) if is_suspect(name, value) => secrets.add(value),
                 _ => {}
             }
         }
-        secrets.add_matches(&IN_TEXT, &arguments.join(" "));
+        let line = arguments.join(" ").replace(" --arg=", " ");
+        matches(&IN_TEXT, &line).for_each(|secret| secrets.add(secret));
         let paths = arguments.iter().flat_map(|word| word.split('=')).map(PathBuf::from);
-        secrets.add_files(paths.chain(named_in(&arguments.join(" "), Path::new("."))).collect());
+        secrets.add_files(paths.chain(named_in(&line, Path::new("."))).collect());
         secrets
     }
 
@@ -81,38 +115,58 @@ impl Secrets {
             {
                 // Without its zero bytes, the ASCII of UTF-16 reads as usual.
                 let text = String::from_utf8_lossy(&bytes).replace(['\0', '\u{feff}', '\u{fffd}'], "");
-                self.add_matches(&IN_TEXT, &text);
-                self.add_matches(&IN_FILES, &text);
+                in_file(&path, &text).into_iter().for_each(|secret| self.add(secret));
                 pending.extend(named_in(&text, path.parent().unwrap_or(&path)));
             }
         }
     }
 
-    fn add_matches(&mut self, pattern: &Regex, text: &str) {
-        for found in pattern.captures_iter(text) {
-            found.iter().skip(1).flatten().for_each(|secret| self.add(secret.as_str()));
-        }
-    }
-
     fn add(&mut self, secret: &str) {
-        let lines = secret.lines().map(|line| line.trim_matches(['"', '\'', ' ', ',', ';']));
-        for line in lines {
-            // A URL or a file may have it with escapes, and a log without.
-            let unescaped = Unescaped::all(line.as_bytes()).flat_map(|plain| String::from_utf8(plain.bytes));
-            for secret in unescaped.chain([line.to_owned()]).filter(|secret| is_distinct(secret)) {
-                self.0.add(&secret);
-            }
+        for text in spellings(secret) {
+            self.likely.add(&text);
+            self.possible.add(&text);
         }
     }
 
-    pub(super) fn hide(&self, text: &str) -> String {
-        let text = self.0.replace(text, HIDDEN);
-        let without_secret = |found: &Captures<'_>| {
-            let secret = found.iter().flatten().last().map_or("", |secret| secret.as_str());
-            let (before, after) = found[0].rsplit_once(secret).unwrap_or_default();
-            format!("{before}{HIDDEN}{after}")
+    /// Whether a file has a secret of its own, or repeats one. A weak password may stand in any text by chance, so it counts only
+    /// in the place of a value.
+    pub(super) fn are_in(&self, path: &Path, text: &str) -> bool {
+        let is_chance = |word: &str| {
+            let is_weak = word.len() < CHARS_MIN || word.len() <= VARIABLE_CHARS_MIN && is_plain(word);
+            let places =
+                [format!("\"{word}\""), format!("'{word}'"), format!("={word}"), format!("-p{word}")];
+            is_number(word) || is_weak && !places.iter().any(|place| text.contains(place))
         };
-        IN_TEXT.replace_all(&text, without_secret).into_owned()
+        in_file(path, text).into_iter().any(|secret| spellings(secret).next().is_some())
+            || self.likely.replace(text, HIDDEN, &is_chance) != text
+    }
+
+    /// For text of the store, such as a log.
+    pub(super) fn hide(&self, text: &str) -> String {
+        hide(&self.possible, text, &|_| false)
+    }
+
+    /// For a text of Assay that quotes parts of `source`. Plain words that the source lacks are Assay's own.
+    pub(super) fn hide_quotes(&self, text: &str, source: &str) -> String {
+        hide(&self.possible, text, &|word| is_plain(word) && !source.contains(word) || is_number(word))
+    }
+
+    /// The arguments of a run, without likely secrets in the values of [`FREE_FLAGS`]. The name of a file stays.
+    pub(super) fn hide_in_arguments(
+        &self,
+        arguments: &[String],
+        is_file: &dyn Fn(&str) -> bool,
+    ) -> Vec<String> {
+        let hidden = |value: &str| self.likely.replace(value, HIDDEN, &|_| is_file(value));
+        let before = std::iter::once("").chain(arguments.iter().map(String::as_str));
+        let words = before.zip(arguments).map(|(before, word)| match word.split_once('=') {
+            Some((name, value)) if before == "--env" || name == "--arg" => {
+                format!("{name}={}", hidden(value))
+            }
+            _ if FREE_FLAGS.contains(&before) && word.contains([' ', ':']) => hidden(word),
+            Some(_) | None => word.clone(),
+        });
+        words.collect()
     }
 
     /// Changes only strings, and none that give a line its structure, so that a history can still be checked.
@@ -128,9 +182,7 @@ impl Secrets {
             let (taken, after) = rest.split_at(start + strings.byte_offset());
             let is_field =
                 after.starts_with(':') && text.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
-            // Keys and the values of flags are often small numbers.
-            let is_number = text.len() < CHARS_MIN && text.parse::<u16>().is_ok();
-            if is_field || is_number || is_own(&text) {
+            if is_field || is_number(&text) || is_own(&text) {
                 written += taken;
             } else {
                 written += &taken[..start];
@@ -142,21 +194,79 @@ impl Secrets {
     }
 }
 
-/// The shape of a short value says nothing, so only its name counts.
+fn hide(known: &Forms, text: &str, is_spared: &dyn Fn(&str) -> bool) -> String {
+    let text = known.replace(text, HIDDEN, is_spared);
+    let without_secret = |found: &Captures<'_>| {
+        let secret = found.iter().flatten().last().map_or("", |secret| secret.as_str());
+        let (before, after) = found[0].rsplit_once(secret).unwrap_or_default();
+        format!("{before}{}{after}", if is_spared(secret) { secret } else { HIDDEN })
+    };
+    IN_TEXT.replace_all(&text, without_secret).into_owned()
+}
+
+fn matches<'a>(pattern: &'a Regex, text: &'a str) -> impl Iterator<Item = &'a str> {
+    pattern.captures_iter(text).filter_map(|found| Some(found.iter().skip(1).flatten().next()?.as_str()))
+}
+
+/// The secrets that a file states.
+fn in_file<'a>(path: &Path, text: &'a str) -> Vec<&'a str> {
+    let mut all = Vec::from_iter(matches(&IN_TEXT, text));
+    // Outside of its strings, `token = ask()` is a statement.
+    if is_source(path) {
+        all.retain(|secret| secret.starts_with(['"', '\'']));
+        for string in matches(&STRING, text) {
+            all.extend(matches(&IN_TEXT, string));
+            all.extend(keys(string).filter(|key| key.contains(|letter: char| letter.is_ascii_digit())));
+        }
+    } else {
+        all.extend(matches(&IN_FILES, text));
+    }
+    all.retain(|secret| !NO_SECRET.is_match(secret));
+    all
+}
+
+/// The words of a text that are as long as a key.
+fn keys(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| word.len() >= KEY_CHARS_MIN)
+}
+
+/// Each line of a secret that can be searched for. A URL or a file may have it with escapes, and a log without.
+fn spellings(secret: &str) -> impl Iterator<Item = String> {
+    let lines = secret.lines().map(|line| line.trim_matches(['"', '\'', ' ', ',', ';']));
+    let all = lines.flat_map(|line| {
+        Unescaped::all(line.as_bytes())
+            .flat_map(|plain| String::from_utf8(plain.bytes))
+            .chain([line.to_owned()])
+    });
+    all.filter(|secret| is_distinct(secret))
+}
+
+/// The shape of a short value, of a path and of a list of options says nothing, so only its name counts.
 fn is_suspect(name: &str, value: &str) -> bool {
-    may_be_secret(name, if value.len() < CHARS_MIN { "" } else { value })
+    let is_setting = ["/", "./", "-"].iter().any(|start| value.starts_with(start))
+        && value.chars().all(|letter| letter.is_alphanumeric() || " ./_-=:,".contains(letter))
+        && keys(value).next().is_none();
+    may_be_secret(name, if value.len() < CHARS_MIN || is_setting { "" } else { value })
+}
+
+fn is_plain(text: &str) -> bool {
+    text.chars().all(|letter| letter.is_ascii_alphabetic() || " -".contains(letter))
+}
+
+/// Keys and values are often small numbers.
+fn is_number(text: &str) -> bool {
+    text.len() < CHARS_MIN && text.parse::<u16>().is_ok()
 }
 
 /// Whether a value can be told from ordinary text. Any other is hidden only after its name.
 fn is_distinct(secret: &str) -> bool {
     let is_word = secret.len() > 1 && secret.contains(char::is_alphanumeric);
-    secret.len() >= CHARS_MIN || is_word && !SWITCHES.contains(&&*secret.to_lowercase())
+    (secret.len() >= CHARS_MIN || is_word) && !SWITCHES.contains(&&*secret.to_lowercase())
 }
 
 /// Every word of a text as a path, and the file that compose reads unasked.
 fn named_in(text: &str, folder: &Path) -> BTreeSet<PathBuf> {
-    let words = text.split(|letter: char| !letter.is_alphanumeric() && !"./_-".contains(letter));
-    words.chain([".env"]).map(|word| folder.join(word.trim_start_matches("PWD/"))).collect()
+    words(text).chain([".env"]).map(|word| folder.join(word)).collect()
 }
 
 #[cfg(test)]
@@ -178,6 +288,7 @@ mod tests {
         let secrets = Secrets::gather(
             &crate::words::unquote(&command),
             variables.into_iter().map(|(name, value)| (name.into(), value.into())),
+            &[],
         );
         for secret in
             ["amber", "two words", "birch", "cedar", "daisy", "elder", "ferns", r#"a \"long\" value"#]
@@ -192,10 +303,37 @@ mod tests {
     }
 
     #[test]
+    fn own_words_and_the_replay_stay_whole() {
+        let line = "run --program /home/ci/job/node --faults partition-one --workload lin-kv --env 'ARGS=--sync no' \
+                    --env DIR=/home/ci/job --env SHOWN_TOKEN=ash --env TOKEN=elder --arg=--password --arg=birch";
+        let variables =
+            [("JOB", "partition"), ("PWD", "/home/ci/job"), ("PASSWORD", "lin-kv"), ("TOKEN", "stale")];
+        let arguments = crate::words::unquote(line);
+        let variables = variables.into_iter().map(|(name, value)| (name.into(), value.into()));
+        let secrets = Secrets::gather(&arguments, variables, &["SHOWN_TOKEN".into()]);
+        let want = line.replace("elder", HIDDEN).replace("birch", HIDDEN);
+        assert_eq!(secrets.hide_in_arguments(&arguments, &|_| false), crate::words::unquote(&want));
+        assert_eq!(
+            secrets.hide_quotes(
+                "a stale read of elder with token: 7 after the partition",
+                "elder, partition, 7"
+            ),
+            "a stale read of <hidden> with token: 7 after the partition"
+        );
+    }
+
+    #[test]
+    fn source_code_has_secrets_only_in_strings() {
+        let code = "token = ask()\npassword = 'amber'\nurl = f'db://u:cedar@h' # secret: daisy\nexcept ConnectionRefusedError:";
+        assert_eq!(in_file(Path::new("a.py"), code), ["'amber'", "cedar", "daisy"]);
+        assert_eq!(in_file(Path::new("a.toml"), "start = 'db --password $PASSWORD'"), [""; 0]);
+    }
+
+    #[test]
     fn weak_secrets_are_hidden_and_histories_keep_their_structure() {
         let variables = ["ok", "read", "value", "12", "x7!", "db://u:p%40ss@h", "no"];
         let secrets =
-            Secrets::gather(&[], variables.into_iter().map(|value| ("PASSWORD".into(), value.into())));
+            Secrets::gather(&[], variables.into_iter().map(|value| ("PASSWORD".into(), value.into())), &[]);
         assert_eq!(secrets.hide("no token for x7! or p@ss"), "no token for <hidden> or <hidden>");
         assert_eq!(secrets.hide("Authorization: Basic dTpw"), "Authorization: Basic <hidden>");
         let line = r#"{"type":"ok","f":"read","key":"12","value":[1.10,18446744073709551617,{"x7!":"x7!"}]}"#;

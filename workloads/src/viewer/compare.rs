@@ -1,7 +1,7 @@
 //! Compares two runs.
 
-use super::index::{frame, href, mark};
-use crate::report::{Results, differs, service_by_fault};
+use super::index::href;
+use crate::report::{Conclusion, Results, badge, differs, document, mark, service_by_fault};
 use maud::{Markup, html};
 use std::collections::BTreeMap;
 
@@ -30,11 +30,11 @@ pub(super) fn compare(a: (&str, &Results), b: (&str, &Results)) -> String {
         div.wide { table {
             thead { tr { th { "check" } th { "A" } th { "B" } } }
             tbody { @for (name, [a, b]) in checks(a.1, b.1) {
-                tr.changed[a != b] { td { (name) } td { (mark(&a)) " " (a) } td { (mark(&b)) " " (b) } }
+                tr.changed[a != b] { td { (name) } @for verdict in [a, b] { td { @match verdict { Some(verdict) => (badge(verdict)), None => "-" } } } }
             } }
         } }
     };
-    frame("assay: A and B", &body)
+    document("assay: A and B", &body)
 }
 
 fn link(path: &str) -> Markup {
@@ -42,8 +42,7 @@ fn link(path: &str) -> Markup {
 }
 
 fn verdict(results: &Results) -> String {
-    let verdict = results.verdict.to_string();
-    format!("{} {verdict}", mark(&verdict))
+    format!("{} {}", mark(results.verdict), results.verdict)
 }
 
 fn words(what: &str, a: &str, b: &str) -> Markup {
@@ -90,15 +89,15 @@ fn numbers(a: &Results, b: &Results) -> Vec<(String, &'static str, Pair)> {
 }
 
 /// The verdicts of each check in both runs.
-fn checks(a: &Results, b: &Results) -> BTreeMap<String, [String; 2]> {
-    let mut all: BTreeMap<String, [String; 2]> = BTreeMap::new();
+fn checks(a: &Results, b: &Results) -> BTreeMap<String, [Option<Conclusion>; 2]> {
+    let mut all: BTreeMap<String, [Option<Conclusion>; 2]> = BTreeMap::new();
     for (side, results) in [a, b].into_iter().enumerate() {
         let of_workloads = results.workloads.iter().flat_map(|workload| {
             workload.checks.iter().map(|check| (format!("{}: {}", workload.name, check.name), check))
         });
         let of_run = results.checks.iter().map(|check| (check.name.clone(), check));
         for (name, check) in of_workloads.chain(of_run) {
-            all.entry(name).or_insert_with(|| ["-".into(), "-".into()])[side] = check.verdict.to_string();
+            all.entry(name).or_default()[side] = Some(check.verdict);
         }
     }
     all
@@ -107,7 +106,7 @@ fn checks(a: &Results, b: &Results) -> BTreeMap<String, [String; 2]> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::{Availability, Check, Conclusion, WorkloadResult};
+    use crate::report::{Availability, Check, WorkloadResult};
 
     #[test]
     fn differences_are_shown_side_by_side() {

@@ -1,12 +1,12 @@
 //! The list of runs, and the content of folders.
 
-use super::scan::{RUNS_MAX, RunSummary};
+use super::scan::{Kind, RUNS_MAX, RunSummary};
+use crate::report::{Conclusion, badge, document};
 use checker::sort::SharedSort;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{Markup, html};
 use serde::Deserialize;
 use std::{fs, io, path::Path, sync::Arc};
 
-const STYLE: &str = include_str!("viewer.css");
 const PAGE_RUNS: usize = 200;
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -28,27 +28,12 @@ impl Filter {
         }
         let seed = run.seed.map(|seed| format!("seed {seed}")).unwrap_or_default();
         let workloads = run.workloads.join(" ");
-        let texts = [&run.path, &run.system, &run.cluster, &run.sentence, &run.started, &seed, &workloads];
+        let kind = run.kind.name().to_owned();
+        let texts =
+            [&kind, &run.path, &run.system, &run.cluster, &run.sentence, &run.started, &seed, &workloads];
         let said = texts.map(|text| text.to_lowercase()).join("\n");
         self.q.to_lowercase().split_whitespace().all(|word| said.contains(word))
     }
-}
-
-pub(super) fn frame(title: &str, body: &Markup) -> String {
-    let page = html! {
-        (DOCTYPE)
-        html lang="en" {
-            head {
-                meta charset="utf-8";
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                link rel="icon" href="data:,";
-                title { (title) }
-                style { (PreEscaped(STYLE)) }
-            }
-            body { (body) }
-        }
-    };
-    page.into_string()
 }
 
 pub(super) fn index(runs: &[Arc<RunSummary>], filter: &Filter) -> String {
@@ -71,7 +56,7 @@ pub(super) fn index(runs: &[Arc<RunSummary>], filter: &Filter) -> String {
         @else if taken.is_empty() { p { "No run is like that. " a href="/" { "Show all" } } }
         @else {
             form method="get" action="/compare" {
-                div.wide { table {
+                div.wide { table.runs {
                     thead { tr { th { "compare" } th { "verdict" } th { "started" } th { "run" } th { "system" } th { "workloads" } th.n { "operations" } th.n { "faults" } th.n { "available" } th { "files" } } }
                     tbody { @for run in shown { (row(run)) } }
                 } }
@@ -80,25 +65,25 @@ pub(super) fn index(runs: &[Arc<RunSummary>], filter: &Filter) -> String {
             (pages(filter, taken.len()))
         }
     };
-    frame("assay: runs", &body)
+    document("assay: runs", &body)
 }
 
 fn row(run: &RunSummary) -> Markup {
-    let name = run.verdict.map_or("no results".to_string(), |verdict| verdict.to_string());
     html! {
         tr {
             td.pick {
-                @if run.verdict.is_some() {
+                @if run.verdict.is_some() && run.kind == Kind::Run {
                     label { input type="radio" name="a" value=(run.path); "A" } " "
                     label { input type="radio" name="b" value=(run.path); "B" }
                 }
             }
-            td { span class={ "badge " (name.split(' ').next().unwrap_or_default()) } { (mark(&name)) " " (name) } }
+            td { @match run.verdict { Some(verdict) => (badge(verdict)), None => span.badge { "… no results" } } }
             td { (run.started.get(..19).unwrap_or(&run.started).replace('T', " ")) }
             td.why {
-                @if run.verdict.is_some() { a href=(href("files", &run.path, "/report.html")) { (run.path) } }
+                @if run.kind != Kind::Run { b { (run.kind.name()) } " " }
+                @if run.has_page { a href=(href("files", &run.path, "/report.html")) { (run.path) } }
                 @else { (run.path) }
-                @if name != "valid" { p { (run.sentence) } }
+                @if run.verdict != Some(Conclusion::Valid) { p { (run.sentence) } }
             }
             td { (run.system) @if run.nodes > 0 { ", " (run.nodes) " nodes, " (run.cluster) } }
             td { (run.workloads.join(", ")) }
@@ -150,17 +135,7 @@ pub(super) fn folder(path: &str, place: &Path) -> io::Result<String> {
             }
         }
     };
-    Ok(frame(&format!("assay: {path}"), &body))
-}
-
-/// A symbol that distinguishes verdicts without colour.
-pub(super) fn mark(verdict: &str) -> &'static str {
-    match verdict {
-        "valid" => "✓",
-        "anomaly" => "✗",
-        "unknown" => "?",
-        _ => "…",
-    }
+    Ok(document(&format!("assay: {path}"), &body))
 }
 
 /// The URL of a path in the store.
@@ -185,11 +160,12 @@ fn percent(text: &str, slashes: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::Conclusion;
 
     fn run(path: &str, verdict: Option<Conclusion>, sentence: &str) -> Arc<RunSummary> {
         Arc::new(RunSummary {
             path: path.into(),
+            kind: Kind::Run,
+            has_page: verdict.is_some(),
             verdict,
             sentence: sentence.into(),
             started: "2026-01-31T09:15:00.125Z".into(),

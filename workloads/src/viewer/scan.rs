@@ -1,8 +1,11 @@
 //! Finds the stored runs.
 
-use crate::report::{self, Conclusion, Results};
+use crate::{
+    report::{self, Conclusion, Results},
+    search::Outcome,
+};
 use checker::sort::SharedSort;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::{
     collections::HashMap,
     fs, io,
@@ -16,8 +19,30 @@ const DEPTH_MAX: usize = 5;
 /// Maximum number of listed runs. Older ones are still available as files.
 pub(super) const RUNS_MAX: usize = 5000;
 
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Kind {
+    #[default]
+    Run,
+    Search,
+    Bench,
+}
+
+impl Kind {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Kind::Run => "run",
+            Kind::Search => "search",
+            Kind::Bench => "bench",
+        }
+    }
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub(super) struct RunSummary {
+    pub kind: Kind,
+    /// Valid rounds of a search, and searches of earlier versions, have no report.
+    pub has_page: bool,
     /// Its folder relative to the store, separated by `/`.
     pub path: String,
     /// `None` if the run has not ended, or has no results.
@@ -52,7 +77,49 @@ impl RunSummary {
             operations: results.total().total(),
             availability: results.availability.share(),
             seed: Some(results.run.seed),
+            ..RunSummary::default()
         }
+    }
+
+    fn of_search(path: String, search: &Outcome) -> RunSummary {
+        RunSummary {
+            kind: Kind::Search,
+            path,
+            verdict: Some(search.verdict),
+            sentence: search.main_reason(),
+            started: search.started.clone(),
+            duration_s: search.duration_s,
+            system: search.system.clone(),
+            workloads: search.coverage.workloads.keys().cloned().collect(),
+            faults: search.coverage.faults.values().sum::<u64>() as usize,
+            operations: search.coverage.operations,
+            seed: Some(search.seed),
+            ..RunSummary::default()
+        }
+    }
+
+    fn of_bench(path: String, dir: &Path) -> Option<RunSummary> {
+        /// Benches of earlier versions have only figures.
+        #[derive(Default, Deserialize)]
+        #[serde(default)]
+        struct Judged {
+            verdict: Option<Conclusion>,
+            sentence: String,
+        }
+        let figures = load::read_results(dir).ok()?;
+        let judged: Judged = serde_json::from_slice(&fs::read(dir.join(report::RESULTS)).ok()?).ok()?;
+        Some(RunSummary {
+            kind: Kind::Bench,
+            path,
+            verdict: judged.verdict,
+            sentence: judged.sentence,
+            started: figures.started,
+            duration_s: figures.measured_s,
+            system: figures.target,
+            faults: figures.faults.len(),
+            operations: figures.all.ok + figures.all.failed,
+            ..RunSummary::default()
+        })
     }
 
     fn without_results(path: String, why: String) -> RunSummary {
@@ -112,14 +179,17 @@ impl RunFolders {
     fn walk(&self, dir: &Path, depth: usize, found: &mut Vec<Arc<RunSummary>>) {
         let name = dir.strip_prefix(&self.root).unwrap_or(dir).display().to_string();
         let results = dir.join(report::RESULTS);
-        // The runs of a search are below its folder.
-        let is_search = || !dir.join(report::PAGE).exists() && crate::search::Outcome::read(dir).is_ok();
-        if let Ok(metadata) = fs::metadata(&results)
-            && !is_search()
-        {
+        if let Ok(metadata) = fs::metadata(&results) {
             let modified = metadata.modified().unwrap_or(SystemTime::UNIX_EPOCH);
-            found.push(self.summary(name, &results, modified, metadata.len()));
-            return;
+            let mut summary = self.summary(name.clone(), &results, modified, metadata.len());
+            // The page is written after the results, so it is not cached with them.
+            Arc::make_mut(&mut summary).has_page = dir.join(report::PAGE).is_file();
+            // The runs of a search are below its folder.
+            let has_runs = summary.kind == Kind::Search;
+            found.push(summary);
+            if !has_runs {
+                return;
+            }
         }
         // Links such as `latest` point to folders that are listed anyway.
         let entries = fs::read_dir(dir).into_iter().flatten().flatten();
@@ -147,11 +217,11 @@ impl RunFolders {
         let dir = results.parent().unwrap_or(&self.root);
         let summary = Arc::new(match report::read(dir) {
             Ok(read) => RunSummary::of(name, &read),
-            Err(_) if load::read_results(dir).is_ok() => {
-                let why = "a benchmark; `assay compare` shows it beside another one";
-                RunSummary::without_results(name, why.to_owned())
-            }
-            Err(error) => RunSummary::without_results(name, error.to_string()),
+            Err(error) => Outcome::read(dir)
+                .ok()
+                .map(|search| RunSummary::of_search(name.clone(), &search))
+                .or_else(|| RunSummary::of_bench(name.clone(), dir))
+                .unwrap_or_else(|| RunSummary::without_results(name, error.to_string())),
         });
         lock().insert(results.to_path_buf(), (modified, bytes, Arc::clone(&summary)));
         summary
@@ -193,6 +263,18 @@ mod tests {
             .unwrap();
         assert_eq!(store.runs()[0].path, "all/1");
         assert!(RunFolders::open(&dir.path().join("none")).is_err());
+    }
+
+    #[test]
+    fn search_is_listed_with_its_page_and_its_runs() {
+        let dir = tempfile::tempdir().unwrap();
+        let search = dir.path().join("search");
+        fs::create_dir_all(search.join("round-0001")).unwrap();
+        report::write(&search.join("round-0001"), &run("2026-01-01")).unwrap();
+        Outcome::new(String::new(), 1).write(&search, "assay").unwrap();
+        let runs = RunFolders::open(dir.path()).unwrap().runs();
+        let found = Vec::from_iter(runs.iter().map(|run| (&*run.path, run.kind, run.has_page)));
+        assert_eq!(found, [("search/round-0001", Kind::Run, false), ("search", Kind::Search, true)]);
     }
 
     #[test]

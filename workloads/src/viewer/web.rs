@@ -3,9 +3,10 @@
 use super::{
     compare::compare,
     files,
-    index::{Filter, frame, index},
+    index::{Filter, index},
     scan::RunFolders,
 };
+use crate::report::document;
 use axum::{
     Router,
     extract::{Path, Query, Request, State},
@@ -79,7 +80,7 @@ async fn only_for_this_host(State(ip): State<IpAddr>, request: Request, next: Ne
     if ip.is_loopback() && !is_this_host(host) {
         return files::page(
             StatusCode::FORBIDDEN,
-            frame("assay", &html! { p { "This store is for this machine only." } }),
+            document("assay", &html! { p { "This store is for this machine only." } }),
         );
     }
     next.run(request).await
@@ -144,14 +145,14 @@ async fn blocking(work: impl FnOnce() -> io::Result<Response> + Send + 'static) 
         Ok(Err(error)) => not_found(&error.to_string()),
         Err(error) => files::page(
             StatusCode::INTERNAL_SERVER_ERROR,
-            frame("assay", &html! { p { "This page could not be made: " (error) } }),
+            document("assay", &html! { p { "This page could not be made: " (error) } }),
         ),
     }
 }
 
 fn not_found(why: &str) -> Response {
     let body = html! { p { a href="/" { "all runs" } } p { (why) } };
-    files::page(StatusCode::NOT_FOUND, frame("assay: not found", &body))
+    files::page(StatusCode::NOT_FOUND, document("assay: not found", &body))
 }
 
 #[cfg(test)]

@@ -67,7 +67,8 @@ fn find_crash_point(save: &str) {
     assert_eq!(status, Some(1), "{results}");
     let (finding, out) = (&results["findings"][0], folder.join("out"));
     assert_eq!(finding["faults"][0], "syscall-kill-at-rename", "{results}");
-    assert!(out.join(finding["smallest"].as_str().unwrap()).join("report.html").is_file());
+    let report = format!("{}/report.html", finding["smallest"].as_str().unwrap());
+    assert!(out.join(&report).is_file() && folder.read("out/report.html").contains(&report));
     assert!(fs::read_to_string(out.join("junit.xml")).unwrap().contains("<failure"));
 }
 

@@ -79,7 +79,7 @@ impl Session<'_> {
             machine: &Machine::here(),
             found: &found,
         };
-        std::fs::write(self.dir.join("report.html"), report::curve_html(&search))?;
+        std::fs::write(self.dir.join("report.html"), report::judged_curve_html(&search, &results))?;
         match self.args.format {
             Format::Text => print(&told(&found, slo, &command, &self.dir))?,
             Format::Json => {

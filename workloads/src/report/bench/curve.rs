@@ -1,12 +1,16 @@
 //! HTML page of a search for the highest rate that meets an objective: latency over rate.
 
-use super::{figure::Across, page::STYLE};
+use super::page::{machine, problems};
 use crate::{
     load::{Found, Machine, Probe},
-    report::chart::{Line, Scale, label},
+    report::{
+        Conclusion, Results,
+        chart::{Line, Scale, label},
+        page::{Across, Head},
+    },
 };
-use checker::sort::SharedSort;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use checker::{render::visible, sort::SharedSort};
+use maud::{Markup, html};
 
 /// Inputs and result of a search.
 #[derive(Clone, Debug)]
@@ -25,6 +29,11 @@ pub struct Search<'a> {
 
 /// Renders the page.
 pub fn curve_html(search: &Search<'_>) -> String {
+    judged_curve_html(search, &Results::default())
+}
+
+/// The same with the verdict on the cluster that served the search.
+pub(crate) fn judged_curve_html(search: &Search<'_>, cluster: &Results) -> String {
     let mut probes: Vec<&Probe> = search.found.probes.iter().collect();
     probes.shared_sort_by(|a, b| a.rate.total_cmp(&b.rate));
     let line = |name, class, value: fn(&Probe) -> f64| Line {
@@ -39,38 +48,40 @@ pub fn curve_html(search: &Search<'_>) -> String {
         line("max", "b", |probe| probe.response.max_ms),
     ];
     let done = [line("done", "a", |probe| probe.per_s), line("due", "e", |probe| probe.rate)];
-    let page = html! {
-        (DOCTYPE)
-        html lang="en" {
-            head {
-                meta charset="utf-8";
-                title { "bench: " (search.target) ": " (search.slo) }
-                style { (PreEscaped(STYLE)) }
-            }
-            body {
-                h1 { (search.target) ": " (search.slo) }
-                p { (search.machine.cpu) ", " (search.machine.cores) " cores, Linux " (search.machine.kernel) }
-                p { strong { (verdict(search)) } }
-                @for doubt in search.found.doubts() { p.bad { "INVALID: what bounds the rate may not be the server: " (doubt) } }
-                h2 { "Response time against rate, ms" }
-                (rates(&probes).plot(&latencies, Scale::Log))
-                h2 { "Done against due, per second" }
-                (rates(&probes).plot(&done, Scale::Linear))
-                h2 { "All that was tried" }
-                (table(&probes))
-                p { "Again: " code { (search.command) } }
+    let doubt = |doubt| format!("what bounds the rate may not be the server: {doubt}");
+    let doubts = Vec::from_iter(search.found.doubts().into_iter().map(doubt));
+    let is_found = search.found.rate.is_some() && doubts.is_empty();
+    let reasons = [cluster.reasons.clone(), doubts].concat();
+    let bracket = bracket(search);
+    let head = Head {
+        kind: "bench",
+        system: &visible(search.target),
+        verdict: Some(cluster.verdict.max(if is_found { Conclusion::Valid } else { Conclusion::Unknown })),
+        sentence: &visible(reasons.first().unwrap_or(&bracket)),
+        remarks: reasons.first().map(|_| bracket.clone()).into_iter().collect(),
+        facts: vec![("rates tried", probes.len().to_string()), ("machine", machine(search.machine))],
+        command: search.command,
+        sections: vec![("curves", "Curves"), ("rates", "Rates")],
+    };
+    head.page(&html! {
+        (problems(reasons.iter().skip(1).map(String::as_str)))
+        section #curves {
+            h2 { "Curves" }
+            div.figures {
+                (rates(&probes).plot("Response time against rate, ms", &latencies, Scale::Log))
+                (rates(&probes).plot("Done against due, per second", &done, Scale::Linear))
             }
         }
-    };
-    page.into_string()
+        section #rates { h2 { "Rates" } div.wide { (table(&probes)) } }
+    })
 }
 
-fn verdict(search: &Search<'_>) -> String {
+fn bracket(search: &Search<'_>) -> String {
     let broken =
         search.found.broken_at.map_or("nothing that was tried".to_owned(), |rate| format!("{rate:.0}/s"));
     match search.found.rate {
-        Some(rate) => format!("{rate:.0}/s keeps it, {broken} breaks it"),
-        None => format!("No rate keeps it; {broken} breaks it"),
+        Some(rate) => format!("Objective {}: {rate:.0}/s keeps it, {broken} breaks it", search.slo),
+        None => format!("Objective {}: no rate keeps it; {broken} breaks it", search.slo),
     }
 }
 
@@ -80,7 +91,7 @@ fn rates(probes: &[&Probe]) -> Across {
 
 fn table(probes: &[&Probe]) -> Markup {
     html! {
-        table {
+        table.numbers {
             tr { @for name in ["due /s", "done /s", "p50 ms", "p99 ms", "p99.9 ms", "max ms", "errors", "objective"] { th { (name) } } }
             @for probe in probes {
                 @let q = &probe.response;
@@ -112,9 +123,9 @@ mod tests {
             Search { target: "a <store>", slo: "p99<10ms", command: "assay bench", machine, found: &found };
         let page = curve_html(&search);
         assert!(page.contains("2000/s keeps it, 2040/s breaks it") && page.contains("a &lt;store&gt;"));
-        assert_eq!(page.matches("<svg").count(), 2);
+        assert_eq!(page.matches("<figure").count(), 2);
         assert!(!page.contains("NaN") && !page.contains("src="));
         let none = Found::default();
-        assert!(curve_html(&Search { found: &none, ..search }).contains("No rate keeps it"));
+        assert!(curve_html(&Search { found: &none, ..search }).contains("no rate keeps it"));
     }
 }

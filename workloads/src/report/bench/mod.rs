@@ -2,7 +2,6 @@
 
 mod curve;
 mod dashboard;
-mod figure;
 mod judged;
 mod metrics;
 mod page;
@@ -16,6 +15,7 @@ pub use page::bench_html;
 pub(crate) use screen::judged_screen;
 pub use text::bench_text;
 pub(crate) use {
+    curve::judged_curve_html,
     judged::{JudgedBench, OBJECTIVE},
     page::judged_html,
     text::judged_text,

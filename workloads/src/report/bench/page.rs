@@ -1,100 +1,121 @@
 //! The results of a benchmark as one self-contained HTML page.
 
-use super::{figure::Across, judged::JudgedBench};
+use super::judged::JudgedBench;
 use crate::{
-    load::{BenchResults, OpSummary, Quantiles, Row, Usage},
-    report::chart::{Axis, HEIGHT, Line, Scale, label},
+    load::{BenchResults, Machine, OpSummary, Quantiles, Row, Usage},
+    report::{
+        chart::{Axis, HEIGHT, Line, Scale, label},
+        page::{Across, Head},
+    },
 };
-use maud::{DOCTYPE, Markup, PreEscaped, html};
-
-pub(super) const STYLE: &str = "body{font:15px/1.45 system-ui,sans-serif;max-width:1060px;margin:2em auto;padding:0 1em;color:#222}\
-h1{font-size:1.4em}h2{font-size:1.1em;margin-top:1.8em}figure{position:relative;height:210px;margin:1em 2em 2em 4em}\
-svg{width:100%;height:100%}path{fill:none;stroke-width:1.6;stroke-linecap:round}path,line{vector-effect:non-scaling-stroke}\
-figure span{position:absolute;font-size:11px;color:#666;white-space:nowrap}\
-.ymark{right:100%;transform:translate(-6px,-50%)}.tick{top:100%;transform:translate(-50%,4px)}\
-.a{stroke:#1b6ca8;color:#1b6ca8}.b{stroke:#d1495b;color:#d1495b}.c{stroke:#2e8b57;color:#2e8b57}\
-.d{stroke:#8d6cab;color:#8d6cab}.e{stroke:#777;color:#777}.grid{stroke:#ddd}\
-.heat{fill:#1b6ca8}.band{fill:#d1495b;fill-opacity:.13}.legend span{margin-right:1.2em}table{border-collapse:collapse}td,th{padding:.15em .7em;text-align:right}\
-td:first-child,th:first-child{text-align:left}.bad{color:#b00020;font-weight:600}code{background:#f3f3f3;padding:.1em .3em}";
+use checker::render::visible;
+use maud::{Markup, html};
 
 /// Renders the page.
 pub fn bench_html(results: &BenchResults) -> String {
-    page(results, &html! {})
+    page(results, Head { sentence: "These figures have no verdict.", ..Head::default() }, &[], &[])
 }
 
 /// The same with the verdict.
 pub(crate) fn judged_html(judged: &JudgedBench) -> String {
-    let verdict = html! {
-        p { strong { "Verdict: " (judged.verdict.to_string()) } " \u{2014} " (judged.sentence) }
-        @if let Some((outcome, misses)) = judged.objective() {
-            p { strong { "Objective " (outcome) } }
-            @for miss in misses { p.bad { (miss) } }
-        }
-        @for note in &judged.notes { p { "Note: " (note) } }
+    let objective = judged.objective().map(|(outcome, _)| format!("The objective {outcome}."));
+    let left_out = judged.left_out.iter().map(|part| format!("Not tested: {}", visible(part)));
+    let head = Head {
+        verdict: Some(judged.verdict),
+        sentence: &visible(&judged.sentence),
+        remarks: objective.into_iter().chain(left_out).collect(),
+        ..Head::default()
     };
-    page(&judged.figures, &verdict)
+    page(&judged.figures, head, &judged.reasons, &judged.notes)
 }
 
-fn page(results: &BenchResults, verdict: &Markup) -> String {
-    let page = html! {
-        (DOCTYPE)
-        html lang="en" {
-            head {
-                meta charset="utf-8";
-                title { "bench: " (results.target) }
-                style { (PreEscaped(STYLE)) }
-            }
-            body {
-                h1 { (results.target) }
-                p { (results.started) ", " (results.machine.cpu) ", " (results.machine.cores) " cores, Linux " (results.machine.kernel) }
-                (verdict)
-                @for reason in &results.invalid { p.bad { "INVALID: " (reason) } }
-                @if results.partial { p.bad { "partial: the run was interrupted" } }
-                (numbers(results))
-                (check_and_faults(results))
-                (over_time(results))
-                h2 { "Latency by percentile" }
-                (curve(results))
-                (servers(results))
-                h2 { "Settings" }
-                table { @for (name, value) in &results.config { tr { td { (name) } td { (value) } } } }
-                p { "Again: " code { (results.command) } }
-            }
-        }
+/// `verdict` has the parts of the header that the figures do not give.
+fn page(results: &BenchResults, verdict: Head<'_>, reasons: &[String], notes: &[String]) -> String {
+    let rate = match results.target_per_s {
+        Some(rate) => format!("{:.0}/s of {rate:.0}/s due", results.per_s),
+        None => format!("{:.0}/s in a closed loop", results.per_s),
     };
-    page.into_string()
+    let response = &results.all.response;
+    let mut sections = vec![("latency", "Latency"), ("over-time", "Over time")];
+    sections.extend((!results.faults.is_empty()).then_some(("faults", "Faults")));
+    sections.extend((!results.servers.is_empty()).then_some(("servers", "Servers")));
+    sections.push(("settings", "Settings"));
+    let head = Head {
+        kind: "bench",
+        system: &visible(&results.target),
+        facts: vec![
+            ("throughput", rate),
+            ("response time", format!("p50 {:.2} ms, p99 {:.2} ms", response.p50_ms, response.p99_ms)),
+            ("failed", results.all.failed.to_string()),
+            ("backlog", format!("at most {}", results.backlog_max)),
+            ("started", results.started.clone()),
+            ("measured", format!("{:.1} s", results.measured_s)),
+        ],
+        command: &results.command,
+        sections,
+        ..verdict
+    };
+    let is_new = |text: &&String| !reasons.iter().any(|reason| reason.contains(*text));
+    let invalid =
+        results.invalid.iter().filter(is_new).map(|reason| format!("the figures are invalid: {reason}"));
+    let mut all =
+        Vec::from_iter(reasons.iter().filter(|reason| **reason != head.sentence).cloned().chain(invalid));
+    all.extend(results.partial.then(|| "the figures are partial: the run was interrupted".to_owned()));
+    all.extend(results.shortfall());
+    for (name, op) in &results.ops {
+        all.extend(op.errors.iter().map(|(kind, count)| format!("{count} \u{d7} {name}: {kind}")));
+    }
+    all.extend(results.error.iter().map(|error| format!("last error: {error}")));
+    head.page(&html! {
+        (problems(all.iter().map(String::as_str)))
+        (latency(results))
+        (over_time(results))
+        (check_and_faults(results))
+        (servers(results))
+        (settings(results))
+        @if !notes.is_empty() { section #notes { h2 { "Notes" } ul { @for note in notes { li { (visible(note)) } } } } }
+    })
 }
 
-fn numbers(results: &BenchResults) -> Markup {
-    let generator = &results.generator;
-    html! {
-        p {
-            strong { (format!("{:.0}/s", results.per_s)) }
-            @match results.target_per_s {
-                Some(rate) => { (format!(" of {rate:.0}/s due")) }
-                None => { " in a closed loop" }
-            }
-            (format!(", {} failed, backlog at most {}", results.all.failed, results.backlog_max))
-        }
-        table {
+pub(super) fn problems<'a>(texts: impl Iterator<Item = &'a str>) -> Markup {
+    let mut texts = texts.peekable();
+    html! { @if texts.peek().is_some() {
+        section #problems { h2 { "Problems" } ul { @for text in texts { li { (visible(text)) } } } }
+    } }
+}
+
+pub(super) fn machine(machine: &Machine) -> String {
+    format!("{}, {} cores, Linux {}", machine.cpu, machine.cores, machine.kernel)
+}
+
+fn latency(results: &BenchResults) -> Markup {
+    html! { section #latency {
+        h2 { "Latency" }
+        p.note { "The response time counts from when an operation was due, and the service time from when it was sent." }
+        div.wide { table.numbers {
             tr { th { "ms" } @for name in ["count", "mean", "p50", "p90", "p99", "p99.9", "p99.99", "max"] { th { (name) } } }
             @for (name, op) in &results.ops { (op_rows(name, op)) }
             @if results.ops.len() > 1 { (op_rows("all", &results.all)) }
-        }
-        @for (name, op) in &results.ops {
-            @for (kind, count) in &op.errors { p.bad { (count) " \u{d7} " (name) ": " (kind) } }
-        }
-        @if let Some(error) = &results.error { p.bad { "last error: " (error) } }
-        @if let Some(text) = results.shortfall() { p.bad { (text) } }
+        } }
+        div.figures { (curve(results)) (heat(&results.rows, &time_axis(results))) }
+    } }
+}
+
+fn settings(results: &BenchResults) -> Markup {
+    let generator = &results.generator;
+    html! { section #settings {
+        h2 { "Settings" }
         p {
+            "Machine: " (machine(&results.machine)) ". "
             (format!(
                 "Generator: {} client, {} worker(s), {:.2} \u{b5}s of CPU an operation, lag p99 {:.3} ms.",
                 generator.client, generator.workers, generator.cpu_us_per_op, generator.lag.p99_ms
             ))
             @if let Some(cpu) = results.server_cpu_us_per_op { (format!(" Servers: {cpu:.1} \u{b5}s an operation.")) }
-            @if let Some(share) = results.others_share { (format!(" Others took {:.0} % of the machine.", share * 100.0)) }
+            @if let Some(share) = results.others_share { (format!(" Other programs took {:.0} % of the machine.", share * 100.0)) }
         }
-    }
+        dl { @for (name, value) in &results.config { div { dt { (name) } dd { (value) } } } }
+    } }
 }
 
 /// Section with the impact of faults and the result of the history check.
@@ -104,11 +125,11 @@ fn check_and_faults(results: &BenchResults) -> Markup {
         @if let Some(check) = &results.check {
             h2 { "Check: " (check.verdict) }
             p { (check.operations) " operations on " @if check.keys > 0 { (check.keys) } @else { "all" } " keys were recorded." }
-            @for reason in &check.reasons { p.bad { (reason) } }
+            @for reason in &check.reasons { p { (visible(reason)) } }
         }
         @if !results.faults.is_empty() {
-            h2 { "Faults" }
-            table {
+            h2 #faults { "Faults" }
+            div.wide { table.numbers {
                 tr { @for name in ["fault", "from s", "to s", "silent s", "lost operations", "recovery s"] { th { (name) } } }
                 @for fault in &results.faults {
                     tr {
@@ -120,7 +141,7 @@ fn check_and_faults(results: &BenchResults) -> Markup {
                         td { (seconds(fault.recovery_s)) }
                     }
                 }
-            }
+            } }
         }
     }
 }
@@ -175,18 +196,20 @@ fn over_time(results: &BenchResults) -> Markup {
     let bands = html! {
         @for fault in &results.faults {
             @let to_s = fault.end_s.unwrap_or(across.end).max(fault.start_s);
-            rect.band x=(label(fault.start_s)) width=(label(to_s - fault.start_s)) height=(HEIGHT) {
+            rect.fault x=(label(fault.start_s)) width=(label(to_s - fault.start_s)) height=(HEIGHT) {
                 title { (fault.fault) " from " (label(fault.start_s)) " to " (label(to_s)) " s" }
             }
         }
     };
     html! {
-        h2 { "Operations per second" }
-        (across.plot_over(&bands, &rates, &Axis::over(&rates, Scale::Linear)))
-        @if !results.faults.is_empty() { p { "Red bands are faults." } }
-        h2 { "Response time, ms" }
-        (heat(&results.rows, &across))
-        (across.plot_over(&bands, &times, &Axis::over(&times, Scale::Log)))
+        section #over-time {
+            h2 { "Over time" }
+            @if !results.faults.is_empty() { p.note { "Grey bands are faults." } }
+            div.figures {
+                (across.plot_over("Operations per second", &bands, &rates, &Axis::over(&rates, Scale::Linear)))
+                (across.plot_over("Response time, ms", &bands, &times, &Axis::over(&times, Scale::Log)))
+            }
+        }
     }
 }
 
@@ -207,7 +230,7 @@ fn heat(rows: &[Row], across: &Across) -> Markup {
             }
         }
     };
-    across.plot_over(&cells, &[], &y)
+    across.plot_over("All response times, ms; a stronger colour means more", &cells, &[], &y)
 }
 
 /// The usual percentile plot: the horizontal axis counts the nines of the percentile.
@@ -224,7 +247,8 @@ fn curve(results: &BenchResults) -> Markup {
         label: |nines| format!("{:.*}%", (nines - 2.0) as usize, 100.0 - 100.0 / 10f64.powf(nines)),
     };
     across.plot(
-        &[line("response, ms", "a", &results.curve), line("service, ms", "d", &results.service_curve)],
+        "Latency by percentile, ms",
+        &[line("response", "a", &results.curve), line("service", "d", &results.service_curve)],
         Scale::Log,
     )
 }
@@ -238,7 +262,7 @@ fn servers(results: &BenchResults) -> Markup {
     // A restart resets the counters, so the rate across it is unknown.
     let per_s =
         |grown: f64, before: &Usage, after: &Usage| (grown >= 0.0).then(|| grown / (after.t_s - before.t_s));
-    let plot = |value: &dyn Fn(&Usage, &Usage) -> Option<f64>| {
+    let plot = |title: &str, value: &dyn Fn(&Usage, &Usage) -> Option<f64>| {
         let drawn: Vec<Line<'_>> = results
             .servers
             .iter()
@@ -254,22 +278,22 @@ fn servers(results: &BenchResults) -> Markup {
                     .collect(),
             })
             .collect();
-        time_axis(results).plot(&drawn, Scale::Linear)
+        let has_values = drawn.iter().flat_map(|line| &line.points).any(|(_, value)| value.is_some());
+        html! { @if has_values { (time_axis(results).plot(title, &drawn, Scale::Linear)) } }
     };
     html! {
-        @if !results.servers.is_empty() {
-            h2 { "CPU of the servers, cores" }
-            (plot(&|before, after| per_s(after.cpu_s - before.cpu_s, before, after)))
-            h2 { "Memory, MiB" }
-            (plot(&|_, after| Some(after.memory_mib)))
-            h2 { "Written to disks, MiB/s" }
-            (plot(&|before, after| per_s(after.written_mib - before.written_mib, before, after)))
-            h2 { "Flushes of the log, ms each" }
-            (plot(&|before, after| {
-                let count = after.fsyncs - before.fsyncs;
-                (count > 0.0).then(|| (after.fsync_s - before.fsync_s) * 1000.0 / count)
-            }))
-        }
+        @if !results.servers.is_empty() { section #servers {
+            h2 { "Servers" }
+            div.figures {
+                (plot("CPU, cores", &|before, after| per_s(after.cpu_s - before.cpu_s, before, after)))
+                (plot("Memory, MiB", &|_, after| Some(after.memory_mib)))
+                (plot("Written to disks, MiB/s", &|before, after| per_s(after.written_mib - before.written_mib, before, after)))
+                (plot("Flushes of the log, ms each", &|before, after| {
+                    let count = after.fsyncs - before.fsyncs;
+                    (count > 0.0).then(|| (after.fsync_s - before.fsync_s) * 1000.0 / count)
+                }))
+            }
+        } }
     }
 }
 
@@ -303,9 +327,9 @@ mod tests {
         results.servers.insert("n1".into(), vec![Usage::default(), Usage { t_s: 1.0, ..Usage::default() }]);
         let page = bench_html(&results);
         assert!(page.starts_with("<!DOCTYPE html>") && page.ends_with("</html>"));
-        assert!(page.contains("a &lt;b&gt; store") && page.contains("INVALID: too late"));
+        assert!(page.contains("a &lt;b&gt; store") && page.contains("invalid: too late"));
         assert!(page.contains("Check: anomaly") && page.contains("&lt;n1&gt;"));
-        assert!(!page.contains("NaN") && !page.contains("src=") && !page.contains("href="), "{page}");
-        assert!(page.matches("<svg").count() >= 7);
+        assert!(!page.contains("NaN") && !page.contains("src=") && !page.contains("://"), "{page}");
+        assert!(page.matches("<figure").count() >= 7);
     }
 }

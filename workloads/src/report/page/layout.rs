@@ -4,12 +4,11 @@ use super::super::results::{self, Results};
 use super::super::summary::{self, percent};
 use super::super::{folder, junit, series::Series};
 use super::data::{Data, Histories};
-use super::tables::{faults, mark, nodes, workloads};
-use super::{evidence::anomalies, roles::roles, stack::stack};
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use super::tables::{faults, nodes, workloads};
+use super::{evidence::anomalies, frame::Head, roles::roles, stack::stack};
+use maud::{Markup, PreEscaped, html};
 use std::path::Path;
 
-const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
 const REASONS_MAX: usize = 50;
 
@@ -22,32 +21,20 @@ pub(in crate::report) fn page(
     let first_of_phase = histories.iter().filter(|(index, _)| is_first_of_phase(results, *index));
     let roles = roles(first_of_phase.map(|(_, history)| history));
     let data = Data::of(results, histories, &roles, dir, end_s(results, series));
-    let title = format!("{} {}: assay, {}", mark(results.verdict), results.verdict, results.run.system);
-    let page = html! {
-        (DOCTYPE)
-        html lang="en" {
-            head {
-                meta charset="utf-8";
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                // Without an icon link, browsers request one from the server.
-                link rel="icon" href="data:,";
-                title { (title) }
-                style { (PreEscaped(STYLE)) }
-            }
-            body {
-                (head(results))
-                (anomalies(results, histories, &roles, dir))
-                (stack(results, series, &roles, &data))
-                (faults(results))
-                (workloads(results))
-                (nodes(results, dir))
-                (footer(results))
-                script #data type="application/json" { (PreEscaped(data.json())) }
-                script { (PreEscaped(SCRIPT)) }
-            }
+    head(results, &results.sentence()).page(&html! {
+        (reasons(results))
+        (anomalies(results, histories, &roles, dir))
+        (stack(results, series, &roles, &data))
+        (faults(results))
+        (workloads(results))
+        (nodes(results, dir))
+        @if !results.notes.is_empty() {
+            section #notes { h2 { "Notes" } ul { @for note in &results.notes { li { (note) } } } }
         }
-    };
-    page.into_string()
+        (footer(results))
+        script #data type="application/json" { (PreEscaped(data.json())) }
+        script { (PreEscaped(SCRIPT)) }
+    })
 }
 
 /// Whether this is the first workload of its phase. All histories of a phase have the same faults and observations.
@@ -63,39 +50,53 @@ fn end_s(results: &Results, series: &Series) -> f64 {
     series_end.max(last_fault).max(1.0)
 }
 
-fn head(results: &Results) -> Markup {
-    let (run, total) = (&results.run, results.total());
+fn head<'a>(results: &'a Results, sentence: &'a str) -> Head<'a> {
+    let run = &results.run;
+    let total = results.total();
     // The page of `assay check` has only a history.
     let is_run = !run.command.is_empty();
-    let proved = results.faults.iter().filter(|fault| fault.is_proved()).count();
+    let faults = match results.faults.len() {
+        0 => "none".to_owned(),
+        all => format!("{} of {all} proved", results.faults.iter().filter(|fault| fault.is_proved()).count()),
+    };
+    let operations = format!("{}: {} ok, {} fail, {} info", total.total(), total.ok, total.fail, total.info);
+    let facts = [
+        (is_run, "cluster", format!("{}, {} nodes", run.cluster, results.nodes.len())),
+        (true, "operations", operations),
+        (true, "faults", faults),
+        (results.availability.due > 0, "availability", percent(results.availability.share())),
+        (is_run, "seed", run.seed.to_string()),
+        (is_run, "started", run.started.clone()),
+        (is_run, "took", format!("{:.1} s", run.duration_s)),
+    ];
+    let sections = [
+        (results.anomalies().next().is_some(), "evidence", "Evidence"),
+        (true, "timeline", "Timeline"),
+        (!results.faults.is_empty(), "faults", "Faults"),
+        (true, "workloads", "Workloads"),
+        (true, "logs", "Logs"),
+        (!results.notes.is_empty(), "notes", "Notes"),
+    ];
+    Head {
+        kind: if is_run { "run" } else { "check" },
+        system: &run.system,
+        verdict: Some(results.verdict),
+        sentence,
+        remarks: crate::report::losses::all(results).into_iter().collect(),
+        facts: facts
+            .into_iter()
+            .filter_map(|(is_shown, name, value)| is_shown.then_some((name, value)))
+            .collect(),
+        command: &run.command,
+        sections: sections
+            .into_iter()
+            .filter_map(|(is_shown, id, title)| is_shown.then_some((id, title)))
+            .collect(),
+    }
+}
+
+fn reasons(results: &Results) -> Markup {
     html! {
-        header class=(results.verdict.to_string()) {
-            h1 { (mark(results.verdict)) " " (results.verdict) }
-            p.sentence { (results.sentence()) }
-            @for losses in crate::report::losses::all(results) { p { (losses) } }
-            dl {
-                @if is_run {
-                    div { dt { "system" } dd { (run.system) } }
-                    div { dt { "cluster" } dd { (run.cluster) ", " (results.nodes.len()) " nodes" } }
-                }
-                div { dt { "operations" } dd { (total.total()) ": " (total.ok) " ok, " (total.fail) " fail, " (total.info) " info" } }
-                div { dt { "faults" } dd {
-                    @if results.faults.is_empty() { "none" } @else { (proved) " of " (results.faults.len()) " proved" }
-                } }
-                @if results.availability.due > 0 { div { dt { "availability" } dd { (percent(results.availability.share())) } } }
-                @if is_run {
-                    div { dt { "seed" } dd { (run.seed) } }
-                    div { dt { "started" } dd { (run.started) ", took " (format!("{:.1} s", run.duration_s)) } }
-                }
-            }
-            @if is_run { p.repeat { "Repeat: " code { (run.command) } } }
-            nav {
-                @if results.anomalies().next().is_some() { a href="#evidence" { "Evidence" } " " }
-                a href="#timeline" { "Timeline" } " "
-                @if !results.faults.is_empty() { a href="#faults" { "Faults" } " " }
-                a href="#workloads" { "Workloads" } " " a href="#logs" { "Logs" }
-            }
-        }
         @if !results.doubts.is_empty() {
             section #doubts {
                 h2 { "Doubts" }
@@ -112,7 +113,6 @@ fn head(results: &Results) -> Markup {
                 ul { @for reason in others.iter().take(REASONS_MAX) { li { (reason) } } }
             }
         }
-        @for note in &results.notes { p.note { "Note: " (note) } }
     }
 }
 

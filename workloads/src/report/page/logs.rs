@@ -4,7 +4,7 @@ use super::{
     super::{progress::plain, results::Results, time},
     budget::{LOG_LINE_CHARS, LOG_TAIL_BYTES, LOGS_BYTES, cut, json_bytes},
 };
-use crate::cluster::testbed::log_arrivals;
+use crate::cluster::{testbed::log_arrivals, without_colours};
 use checker::sort::SharedSort;
 use serde::Serialize;
 use std::{
@@ -68,6 +68,7 @@ impl<R: BufRead> Lines<R> {
         let mut untimed: VecDeque<String> = VecDeque::new();
         while self.input.by_ref().take(1 << 20).read_until(b'\n', &mut buffer)? > 0 {
             let line = String::from_utf8_lossy(&buffer);
+            let line = without_colours(&line);
             let arrived = self.arrivals[..self.arrivals.partition_point(|(from, _)| *from <= offset)].last();
             let arrived = arrived.map(|(_, time)| time.as_secs_f64() - self.start);
             let own = arrived.or_else(|| stamp(&line).map(|stamp| stamp.after(self.start)));
@@ -88,7 +89,7 @@ impl<R: BufRead> Lines<R> {
     }
 }
 
-pub(super) fn shown(line: &str) -> String {
+pub(crate) fn shown(line: &str) -> String {
     cut(&short(line.trim_end()), LOG_LINE_CHARS)
 }
 
@@ -194,7 +195,7 @@ pub(super) fn tail(path: &Path) -> String {
         file.seek(SeekFrom::Start(from))?;
         let mut bytes = Vec::new();
         file.take(LOG_TAIL_BYTES as u64).read_to_end(&mut bytes)?;
-        Ok((String::from_utf8_lossy(&bytes).into_owned(), from > 0))
+        Ok((without_colours(&String::from_utf8_lossy(&bytes)).into_owned(), from > 0))
     };
     match read() {
         Ok((text, true)) => text.split_once('\n').map_or(text.clone(), |(_, rest)| rest.to_string()),

@@ -3,13 +3,16 @@
 //! The verdict and its evidence are plain HTML, readable without scripts, without colour and on paper. A script adds
 //! the interactive parts: the operations of every process, zooming, and the log lines of the visible time span. Its
 //! data is embedded as JSON. The limits in [`budget`] keep the page below 10 MB for any run; the page says what was
-//! left out.
+//! left out. The pages of searches and benches use the same [`frame`] and [`figure`].
 
 mod budget;
 mod cause;
 mod data;
 mod evidence;
 mod excerpt;
+mod figure;
+mod focus;
+mod frame;
 mod layout;
 mod logs;
 mod operations;
@@ -20,4 +23,7 @@ mod tables;
 
 pub(crate) use budget::cut;
 pub(crate) use excerpt::log_excerpt;
+pub(crate) use figure::Across;
+pub(crate) use frame::{Head, badge, document, mark};
 pub(super) use layout::page;
+pub(crate) use logs::shown as shown_line;

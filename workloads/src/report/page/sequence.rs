@@ -8,7 +8,7 @@ use maud::{Markup, html};
 use program::Fate;
 
 /// A pause between two events is named from this length on, in s.
-const PAUSE_MIN_S: f64 = 0.1;
+const PAUSE_MIN_S: f64 = 0.5;
 
 pub(super) fn sequence(Cause { events, unjournaled, hidden }: &Cause) -> Markup {
     let columns = columns(events);
@@ -25,7 +25,8 @@ pub(super) fn sequence(Cause { events, unjournaled, hidden }: &Cause) -> Markup 
             }
         }
         p.note {
-            "These are the events that are nearest to the operations, or that mention their values. The folder "
+            "These are the events that are nearest to the operations, or that mention their values, and the "
+            "last change of leader before them. The folder "
             code { "nodes" } " has all logs and messages."
             @match hidden {
                 Some(0) if *unjournaled == 0 => " During each operation, its node sent and got no other message.",

@@ -1,9 +1,9 @@
 //! Tables of workloads, checks, faults and nodes.
 
-use super::super::results::{Check, Conclusion, Results, WorkloadResult};
+use super::super::results::{Check, Results, WorkloadResult};
 use super::super::{progress::describe, proof::proof_text, summary::percent};
 use super::budget::{FAULTS_MAX, cut};
-use super::logs::tail;
+use super::{frame::badge, logs::tail};
 use maud::{Markup, html};
 use std::path::Path;
 
@@ -68,19 +68,6 @@ fn checks(checks: &[Check]) -> Markup {
                 }
             }
         } }
-    }
-}
-
-pub(super) fn badge(verdict: Conclusion) -> Markup {
-    html! { span class={ "badge " (verdict) } { (mark(verdict)) " " (verdict) } }
-}
-
-/// A symbol that distinguishes verdicts without colour.
-pub(super) fn mark(verdict: Conclusion) -> &'static str {
-    match verdict {
-        Conclusion::Valid => "✓",
-        Conclusion::Unknown => "?",
-        Conclusion::Anomaly => "✗",
     }
 }
 

@@ -1,0 +1,22 @@
+//! Takes the arguments of a run, and the text of its files, apart.
+
+use std::path::Path;
+
+/// The flags of a plan that have a value.
+pub(super) fn with_values(arguments: &[String]) -> impl Iterator<Item = (&str, &str)> {
+    arguments.iter().enumerate().filter(|(_, word)| word.starts_with("--")).filter_map(|(at, word)| {
+        word.split_once('=').or_else(|| Some((word.as_str(), arguments.get(at + 1)?.as_str())))
+    })
+}
+
+/// The words of a text that may be paths.
+pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split(|letter: char| !letter.is_alphanumeric() && !"./_-".contains(letter));
+    words.map(|word| word.trim_start_matches("PWD/")).filter(|word| !word.is_empty())
+}
+
+/// Whether a file has source code, and no settings or commands of a shell.
+pub(super) fn is_source(path: &Path) -> bool {
+    const ENDINGS: [&str; 9] = ["py", "js", "mjs", "ts", "rb", "go", "rs", "java", "c"];
+    path.extension().is_some_and(|ending| ENDINGS.iter().any(|known| ending == *known))
+}
