@@ -41,8 +41,7 @@ outputs:
     value: ${{ steps.run.outputs.verdict }}
   folder:
     description: >-
-      The folder with results.json, junit.xml and summary.md. A run adds report.html, and a search the run folders of its
-      findings.
+      The folder with report.html, results.json, junit.xml and summary.md. A search adds the run folders of its findings.
     value: ${{ steps.run.outputs.folder }}
 runs:
   using: composite
@@ -126,5 +125,8 @@ runs:
       uses: actions/upload-artifact@v4
       with:
         name: ${{ steps.run.outputs.artifact }}
-        path: ${{ steps.run.outputs.folder }}
+        # An upload would read all 4 GiB of each sparse disk image.
+        path: |
+          ${{ steps.run.outputs.folder }}
+          !${{ steps.run.outputs.folder }}/**/*.disk.img
         if-no-files-found: ignore
