@@ -46,7 +46,10 @@ fn column(number: usize) -> Vec<String> {
 #[test]
 fn manual_lists_the_parts() {
     let (_, rows) = nightly(&["--list"], &[]);
-    assert!(read("docs/contributing.md").contains(&format!("---|\n{rows}\n")), "docs/contributing.md needs these rows:\n{rows}");
+    assert!(
+        read("docs/contributing.md").contains(&format!("---|\n{rows}\n")),
+        "docs/contributing.md needs these rows:\n{rows}"
+    );
 }
 
 #[test]

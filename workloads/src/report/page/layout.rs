@@ -1,8 +1,8 @@
 //! Layout of the page: the verdict and its reasons, the evidence, the timeline, and then the details.
 
-use super::super::results::{self, Results};
+use super::super::results::{self, Results, UNTESTED};
 use super::super::summary::{self, percent};
-use super::super::{folder, junit, series::Series};
+use super::super::{folder, junit, losses, series::Series};
 use super::data::{Data, Histories};
 use super::tables::{faults, nodes, workloads};
 use super::{evidence::anomalies, frame::Head, roles::roles, stack::stack};
@@ -77,12 +77,13 @@ fn head<'a>(results: &'a Results, sentence: &'a str) -> Head<'a> {
         (true, "logs", "Logs"),
         (!results.notes.is_empty(), "notes", "Notes"),
     ];
+    let untested = results.notes.iter().filter(|note| note.starts_with(UNTESTED)).cloned();
     Head {
         kind: if is_run { "run" } else { "check" },
         system: &run.system,
         verdict: Some(results.verdict),
         sentence,
-        remarks: crate::report::losses::all(results).into_iter().collect(),
+        remarks: losses::all(results).chain(untested).collect(),
         facts: facts
             .into_iter()
             .filter_map(|(is_shown, name, value)| is_shown.then_some((name, value)))
