@@ -237,12 +237,13 @@ fn client_of_a_kept_cluster_sees_the_disk_of_its_node() {
         return crate::skip("disks need root and loop devices");
     }
     let folder = crate::folder::Folder::new();
+    let client = r#"ls "$DATA/up" adapter.py /proc/self/exe"#;
     // A wrong echo makes the run fail, so that its cluster stays.
     folder.write("adapter.py", &ADAPTER.replace(r#"body.get("echo")"#, "0"));
-    folder.write("store.toml", &format!("{SERVER}client = 'ls \"$DATA/up\" adapter.py /proc/self/exe'"));
+    folder.write("store.toml", &format!("{SERVER}client = '{client}'\nenvironment.VERSION = '1'"));
     let mut command = folder.command(
         "run --system-file store.toml -w echo --nodes 1 --cluster netns --faults disk-power-loss --time-limit 3s \
-         --env VERSION=1 --keep-cluster 2m",
+         --keep-cluster 2m",
     );
     let mut run = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(run.stderr.take().unwrap()).lines().map(Result::unwrap);

@@ -194,8 +194,8 @@ fn over_time(results: &BenchResults) -> Markup {
     ];
     let across = time_axis(results);
     let bands = html! {
-        @for fault in &results.faults {
-            @let to_s = fault.end_s.unwrap_or(across.end).max(fault.start_s);
+        @for fault in results.faults.iter().filter(|fault| fault.start_s <= across.end) {
+            @let to_s = fault.end_s.unwrap_or(across.end).min(across.end).max(fault.start_s);
             rect.fault x=(label(fault.start_s)) width=(label(to_s - fault.start_s)) height=(HEIGHT) {
                 title { (fault.fault) " from " (label(fault.start_s)) " to " (label(to_s)) " s" }
             }
