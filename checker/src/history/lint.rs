@@ -19,6 +19,10 @@ pub fn check(history: &History, shared: bool) -> Vec<Problem> {
     if history.origin().is_foreign() && history.spec() == Spec::Register {
         return Vec::new();
     }
+    // Only a model knows the answers of its empty store.
+    if history.header().scenario == "model" {
+        return Vec::new();
+    }
     // An empty counter shows 0, and the check finds every other early answer.
     if history.spec().is_counter() {
         return Vec::new();
