@@ -72,7 +72,11 @@ fn contents(finding: &Finding<'_>) -> Vec<String> {
     let remedy = |name: &str| format!("; if you may share it, add --reveal {}", quote(name));
     for (name, lack) in &finding.files.lacking {
         let name = name.to_string_lossy();
-        let remedy = if *lack == Lack::Secret { remedy(&name) } else { String::new() };
+        let remedy = match lack {
+            Lack::Secret => remedy(&name),
+            Lack::Gone => "; run `assay share` in the working folder of the run".to_owned(),
+            Lack::NoText | Lack::Outside => String::new(),
+        };
         lines.push(format!("lacks    {name}, because {}{remedy}", lack.reason()));
     }
     let hidden = finding.hidden_variables().into_iter();
