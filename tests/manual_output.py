@@ -104,6 +104,7 @@ class Reader:
         self.options = options
         self.home = self.folder = temporary / "assay"
         shutil.copytree(ROOT / "examples", self.home / "examples", ignore=shutil.ignore_patterns("__pycache__"))
+        (self.home / ".ci").symlink_to(ROOT / ".ci")
         (temporary / "bin").mkdir()
         (temporary / "bin" / "assay").symlink_to(options.assay)
         # Servers that run as another user must be able to enter.
