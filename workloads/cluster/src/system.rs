@@ -121,7 +121,7 @@ impl System {
         match self {
             System::Assay { .. } => "give the path of a program built from this repository".to_owned(),
             System::Etcd { dir } => format!(
-                "put a release of etcd that runs on this machine into {}, or name its folder with --etcd-bin",
+                "put a release of etcd that runs on this machine into {}, or name another folder",
                 dir.display()
             ),
         }

@@ -220,7 +220,13 @@ impl Endpoint {
         let mut client = AuthClient::new(self.channel()?);
         let answer = tokio::time::timeout(CONNECT_LIMIT * 5, client.authenticate(request)).await;
         let answer = answer.map_err(|_| format!("{}: no answer to the authentication", self.url))?;
-        let answer = answer.map_err(|status| format!("{}: {name}: {}", self.url, status.message()))?;
+        let answer = answer.map_err(|status| {
+            format!(
+                "{}: {name}: {}; correct --user, or leave it out if the store has no users",
+                self.url,
+                status.message()
+            )
+        })?;
         self.peer.token = Some(answer.into_inner().token);
         Ok(())
     }

@@ -63,8 +63,9 @@ impl Workload {
     /// A text for the user that names the file and the line or setting.
     pub fn read(path: &Path) -> Result<Workload, String> {
         let name = path.display();
-        let text =
-            checker::text_file::read_configuration(path).map_err(|error| format!("{name}: {error}"))?;
+        let text = checker::text_file::read_configuration(path).map_err(|error| {
+            format!("{name}: {error}; name a TOML file, or a workload of `--workload list`")
+        })?;
         let file: File = toml::from_str(&text).map_err(|error| format!("{name}: {error}"))?;
         let stem =
             path.file_stem().map_or_else(|| name.to_string(), |stem| stem.to_string_lossy().into_owned());

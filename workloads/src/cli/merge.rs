@@ -79,11 +79,16 @@ pub(super) fn merged(shards: &[Shard]) -> Result<(Shard, Vec<String>), String> {
     for shard in shards {
         let same = |shard: &Shard| (shard.version.clone(), shard.first, shard.count, shard.shard.1);
         if same(shard) != same(first) {
-            return Err(format!("{:?} and {:?} are not of one simulation", same(shard), same(first)));
+            return Err(format!(
+                "{:?} and {:?} are not of one simulation; name shards with the same version, --first, \
+                 --seeds and number of shards",
+                same(shard),
+                same(first)
+            ));
         }
         let (this, of) = shard.shard;
         if !there.insert(this) {
-            return Err(format!("shard {this}/{of} is there twice"));
+            return Err(format!("shard {this}/{of} is there twice; name each file once"));
         }
         if shard.seeds < shard.size() {
             missing.push(format!("shard {this}/{of} ended after {} of {} seeds", shard.seeds, shard.size()));

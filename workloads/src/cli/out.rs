@@ -22,7 +22,9 @@ const SAME_SECOND_MAX: u32 = 1000;
 pub(super) fn make(out: Option<&Path>, name: &str) -> Result<PathBuf, Failure> {
     match out {
         Some(out) => {
-            let usage = |error: io::Error| Failure::Usage(format!("--out {}: {error}", out.display()));
+            let usage = |error: io::Error| {
+                Failure::Usage(format!("--out {}: {error}; name another folder", out.display()))
+            };
             fs::create_dir_all(out).map_err(usage)?;
             if fs::read_dir(out).map_err(usage)?.next().is_some() {
                 let text = format!("--out {}: the folder is not empty; name another", out.display());

@@ -60,7 +60,7 @@ impl RemoteArgs {
             (ClusterArg::Ssh | ClusterArg::Auto, false) => {
                 survey(SshHosts::survey(&self.hosts, self.ssh_config.as_deref()))
             }
-            (_, false) => usage("--hosts belongs to --cluster ssh"),
+            (_, false) => usage("--hosts belongs to --cluster ssh; leave out --hosts or --cluster"),
             (ClusterArg::Kubernetes, true) => match &self.image {
                 Some(image) => survey(self.pods(image)),
                 None => usage(

@@ -173,7 +173,9 @@ fn one(args: &SimArgs, seed: u64) -> Result<u8, Failure> {
     let full = plan(args, seed);
     let faults = full.faults.len();
     if let Some(number) = args.without.iter().find(|number| !(1..=faults).contains(number)) {
-        return Err(Failure::Usage(format!("--without {number}: seed {seed} has {faults} faults")));
+        return Err(Failure::Usage(format!(
+            "--without {number}: seed {seed} has {faults} faults; name them by their numbers, from 1"
+        )));
     }
     let less = Less { without: args.without.clone(), changes: args.changes.clone() };
     let plan = less.of(&full);

@@ -71,8 +71,12 @@ impl StopAt {
             StopAt::Call(_) => Some(operation.invoked.t),
             _ => Some(operation.ended()?.t),
         });
-        time.map(Duration::from_nanos)
-            .ok_or_else(|| usage(&format!("{} has no such event of #{number}", workload.name)))
+        time.map(Duration::from_nanos).ok_or_else(|| {
+            usage(&format!(
+                "{} has no such event of #{number}; name another operation, or a time",
+                workload.name
+            ))
+        })
     }
 }
 
@@ -97,7 +101,10 @@ pub(crate) async fn stop_replay(
     let started_ms = (report::parse_time(&results.run.started).unwrap_or_default() * 1e3).round();
     let start = Duration::from_millis(started_ms as u64).saturating_sub(supervisor::EPOCH);
     if time.as_secs_f64() >= results.run.duration_s {
-        return Err(usage(&format!("the run took only {:.3} s", results.run.duration_s)));
+        return Err(usage(&format!(
+            "the run took only {:.3} s; name an earlier time",
+            results.run.duration_s
+        )));
     }
     let execution = Execution { spec, plan, folder: &spec.out, stop };
     let mut child = execution.start(Some(start + time))?;

@@ -15,7 +15,7 @@ type Rule = (bool, &'static str, &'static str);
 /// The reason for each flag, by its name without dashes.
 type Reasons<'a> = BTreeMap<&'a str, &'static str>;
 
-const FIXED: &str = "a --suite has fixed settings";
+const FIXED: &str = "a --suite has fixed settings; leave it out";
 
 fn has(flags: &str, flag: &str) -> bool {
     flags.split(' ').any(|other| other == flag)
@@ -91,11 +91,15 @@ impl BenchArgs {
                 "faults",
                 "it needs a store that the benchmark starts",
             ),
-            (is_remote && !self.starts_store(), "cluster hosts", "the store is already running"),
+            (
+                is_remote && !self.starts_store(),
+                "cluster hosts",
+                "the store is already running; leave it out",
+            ),
             (
                 is_remote && adapters,
                 "cluster hosts",
-                "a benchmark starts only etcd and Assay's server on other machines",
+                "a benchmark starts only etcd and Assay's server on other machines; leave it out",
             ),
             (
                 places_server && (!starts_server || self.cluster == ClusterArg::Compose),
@@ -107,11 +111,11 @@ impl BenchArgs {
                 "cluster",
                 "network namespaces would hide --endpoints, --metrics and containers; use local",
             ),
-            (!self.of_program.compose_file.is_empty(), "nodes", "--nodes-from names the nodes"),
-            (adapters, "target-leader txn-ops", "it needs etcd's API"),
-            (adapters, "prefix key-size", "the keys of adapters are integers"),
-            (adapters && self.client == ClientArg::Tonic, "client", "an adapter has one pipe"),
-            (adapters && self.threads > 1, "threads", "an adapter has one pipe"),
+            (!self.of_program.compose_file.is_empty(), "nodes", "--nodes-from names the nodes; leave it out"),
+            (adapters, "target-leader txn-ops", "it needs etcd's API; leave it out"),
+            (adapters, "prefix key-size", "the keys of adapters are integers; leave it out"),
+            (adapters && self.client == ClientArg::Tonic, "client", "an adapter has one pipe; leave it out"),
+            (adapters && self.threads > 1, "threads", "an adapter has one pipe; leave it out"),
             (
                 self.own_workload().is_some() && !systems.is_empty(),
                 "vs",

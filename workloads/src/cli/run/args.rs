@@ -368,8 +368,8 @@ impl RunArgs {
     fn system_in_image(&self) -> Result<System, Failure> {
         match (self.server(), &self.etcd_bin, &self.plant) {
             (_, Some(_), _) => Err(Failure::Usage(
-                "--etcd-bin: --cluster compose takes etcd out of an image; name one in ETCD_IMAGE, or make one with \
-                 `.docker/build-images etcd DIR`"
+                "--etcd-bin: --cluster compose takes etcd out of an image; leave out --etcd-bin, and name one in \
+                 ETCD_IMAGE, or make one with `.docker/build-images etcd DIR`"
                     .into(),
             )),
             (SystemArg::Etcd, None, _) => Ok(System::Etcd { dir: PathBuf::new() }),

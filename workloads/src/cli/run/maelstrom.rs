@@ -139,8 +139,12 @@ impl RunArgs {
         }
         let mut names = Vec::new();
         if let Some(path) = self.maelstrom.nodes_file.take() {
-            let text = text_file::read_configuration(&path)
-                .map_err(|error| Failure::Usage(format!("--nodes-file: {}: {error}", path.display())))?;
+            let text = text_file::read_configuration(&path).map_err(|error| {
+                Failure::Usage(format!(
+                    "--nodes-file: {}: {error}; name a file with the names of the nodes",
+                    path.display()
+                ))
+            })?;
             names.extend(text.split_whitespace().map(str::to_owned));
         }
         if let Some(Nodes::Names(listed)) = &self.nodes {

@@ -65,7 +65,8 @@ fn missing(program: &str, error: &std::io::Error) -> ClusterError {
     ClusterError::Docker {
         doing: format!("running {program}"),
         message: error.to_string(),
-        remedy: "install docker and compose (Debian: docker.io, docker-compose), or use another --cluster"
+        remedy: "install docker and compose (Debian: docker.io, docker-compose), or use another --cluster \
+                 if you have no --compose-file"
             .to_owned(),
     }
 }
@@ -92,7 +93,8 @@ impl Compose {
                     message,
                     remedy:
                         "start the docker daemon (systemctl start docker), see that this user may use it \
-                             (group docker), or use another --cluster; podman: systemctl --user start podman.socket"
+                             (group docker), or use another --cluster if you have no --compose-file; \
+                             podman: systemctl --user start podman.socket"
                             .to_owned(),
                 },
                 other => other,
@@ -106,7 +108,9 @@ impl Compose {
         Err(ClusterError::Docker {
             doing: "looking for compose".to_owned(),
             message: "neither `docker compose` nor `docker-compose` is there".to_owned(),
-            remedy: "install one of them (Debian: docker-compose), or use another --cluster".to_owned(),
+            remedy: "install one of them (Debian: docker-compose), or use another --cluster if you have no \
+                     --compose-file"
+                .to_owned(),
         })
     }
 

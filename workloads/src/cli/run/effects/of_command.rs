@@ -124,7 +124,10 @@ const HOSTS: &[Rule] = &[
                 || args.remote.is_named(args.cluster)
                 || !args.endpoints.is_empty()
         })
-        .because("it needs processes that the run starts on this machine, not containers or other hosts"),
+        .because(
+            "it needs processes that the run starts on this machine, not containers or other hosts; \
+             leave it out",
+        ),
     Rule::impossible("--virtual-time")
         .when(|_| !cfg!(target_arch = "x86_64"))
         .because("it needs an x86-64 processor; leave it out"),
@@ -136,7 +139,7 @@ const HOSTS: &[Rule] = &[
         .because("Assay cannot place these nodes; leave it out, or describe the store in a system file"),
     Rule::impossible("--nodes --node-count")
         .when(|args| !args.of_program.compose_file.is_empty())
-        .because("each container is a node; change --nodes-from"),
+        .because("each container is a node; leave it out, and change --nodes-from"),
     Rule::harmless("--node-count")
         .when(|args| args.pods.statefulset.is_some())
         .because("each pod is a node; change the number of replicas"),
@@ -180,7 +183,7 @@ const OTHER_FLAGS: &[Rule] = &[
         })
         .because(
             "it is for servers that the run starts from a system file, and for etcd and \
-             Assay's server outside of compose",
+             Assay's server outside of compose; leave it out",
         ),
     Rule::impossible("--keep-cluster")
         .when(|args| args.virtual_time || matches!(args.profile, Some(Profile::Soak | Profile::Regression)))

@@ -143,10 +143,10 @@ const RULES: &[Rule] = &[
         ),
     Rule::impossible("--generator")
         .when(|run| !run.lacks(|_| true))
-        .because("a built-in workload has its own requests"),
+        .because("a built-in workload has its own requests; leave it out"),
     Rule::misleading("--level --load")
         .when(|run| run.lacks(|_| true))
-        .because("a model has its own guarantee, and takes `settings` from its table"),
+        .because("a model has its own guarantee, and takes `settings` from its table; leave it out"),
     Rule::impossible("--level")
         .when(|run| run.args.of_program.model.is_some() && run.has_model(Model::replaces_checks))
         .because("--model replaces the checks that have levels; add --keep-checks"),
