@@ -107,7 +107,7 @@ mod tests {
             // A library runs behind our own server, so users have no server, configuration or cluster of it.
             let is_library = store.files.iter().any(|(name, _)| name.starts_with("server."));
             let of_servers = ["[server]", "[endpoints]", "CONFIG_TEXT"].into_iter().filter(|_| !is_library);
-            for part in of_servers.chain(["[[requires]]", "\nclaim = ", "\nclient = ", "\nuser = "]) {
+            for part in of_servers.chain(["\ninstall", "\nclaim = ", "\nclient = ", "\nuser = "]) {
                 let has_part = store.files.iter().any(|(_, text)| text.contains(part));
                 assert!(has_part, "{} lacks {part}", store.name);
             }

@@ -1,6 +1,7 @@
 //! Assembles events into operations, faults, observations and phases.
 
 use std::any::Any;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::io::BufRead;
@@ -180,6 +181,16 @@ impl History {
 
     pub(super) fn operations_mut(&mut self) -> &mut [Operation] {
         &mut self.operations
+    }
+
+    /// The history with timeouts in place of the late answers. It measures the service, for which a late answer is too late.
+    #[doc(hidden)]
+    pub fn as_clients_saw_it(&self) -> Cow<'_, History> {
+        let mut history = Cow::Borrowed(self);
+        for operation in self.timed_out.iter().rev() {
+            history.to_mut().operations_mut()[operation.id.index()] = operation.clone();
+        }
+        history
     }
 
     /// Returns the name or number of an operation's client in the file; `None` if the file names no client.

@@ -1,14 +1,11 @@
 //! Answers that arrived after their client had given up.
 //!
 //! The client records a timeout, and goes on. If the answer still comes, an observation `late` names the operation and its
-//! real outcome. A [`History`] has that outcome in place of the timeout, so every check judges it.
-
-use std::borrow::Cow;
+//! real outcome. A [`History`](super::History) has that outcome in place of the timeout, so every check judges it.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::History;
 use super::clients::process_apart;
 use super::event::{OpError, What};
 use super::operation::{Moment, Operation, Outcome};
@@ -74,21 +71,10 @@ pub(super) fn apply(
     Some(timed_out)
 }
 
-impl History {
-    /// The history with timeouts in place of the late answers. It measures the service, for which a late answer is too late.
-    #[doc(hidden)]
-    pub fn as_clients_saw_it(&self) -> Cow<'_, History> {
-        let mut history = Cow::Borrowed(self);
-        for operation in self.timed_out.iter().rev() {
-            history.to_mut().operations_mut()[operation.id.index()] = operation.clone();
-        }
-        history
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::History;
     use crate::history::event::{Event, Header};
     use crate::{Options, check};
     use serde_json::json;

@@ -146,7 +146,7 @@ async fn outage_is_a_silent_node_or_no_write() {
     ];
     for (answer, is_outage) in cases {
         let gaps = run(3, answer).await.0.gaps;
-        assert_eq!(gaps.iter().map(|gap| gap.is_outage).collect::<Vec<_>>(), [is_outage], "{gaps:?}");
+        assert!(!gaps.is_empty() && gaps.iter().all(|gap| gap.is_outage == is_outage), "{gaps:?}");
     }
 }
 

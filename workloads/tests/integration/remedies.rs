@@ -25,6 +25,7 @@ for line in sys.stdin:
         answer = {"type": "error", "code": 22}
     elif kind != "init":
         values[key] = body["to" if kind == "cas" else "value"]
+        print("stored", key, file=sys.stderr, flush=True)
     text = json.dumps({"src": message["dest"], "dest": message["src"], "body": {**answer, "in_reply_to": body["msg_id"]}})
     delay = 0.6 if trouble == "slow" and kind in ("write", "cas") else 0
     threading.Timer(delay, os.write, (1, text.encode() + b"\n")).start()
@@ -62,9 +63,9 @@ fn situation(kind: DoubtKind) -> Option<Situation> {
             1,
         ),
         DoubtKind::FaultWithoutEffect => (
-            "--rate 60 --faults none --rough 1s",
-            "name some with --faults",
-            "--rate 60 --faults pause --rough 1s --deadline 20s",
+            "--rate 60 --faults pause --fault-at log:never",
+            "compare it with the nodes' logs",
+            "--rate 60 --faults pause --fault-at log:stored --deadline 20s",
             0,
         ),
         DoubtKind::Interrupted | DoubtKind::HarnessError => return None,

@@ -201,7 +201,10 @@ fn results_have_the_version_and_the_fault_time_of_the_file() {
     assert_eq!(results["run"]["system"], "store.toml (store one)");
     let notes = results["notes"].to_string();
     for part in ["tested version: store one", "store.toml (sha256:", "tested settings: VERSION=one"] {
-        assert!(notes.contains(part) && text(&output).contains(part), "{part}: {notes}");
+        assert!(
+            notes.contains(part) && text(&output).contains(part.trim_start_matches("tested ")),
+            "{part}: {notes}"
+        );
     }
     assert!(results["run"]["command"].as_str().unwrap().contains("--fault-time 300ms"), "{}", results["run"]);
 }

@@ -71,7 +71,7 @@ fn workload_of_a_model_is_judged_in_runs_and_benchmarks() {
     dir.run(&format!("{RUN} --nodes 2 --out run")).exits(1).says("not-linearizable");
     assert!(dir.join("run/model/witness-1.svg").is_file());
     let bench = "bench --model m.py --check all --program @single_node.py --rate 200 --time-limit 1s --warmup 0s --nodes 2";
-    dir.run(bench).exits(1).says("model: linearizable");
+    dir.run(bench).exits(1).says("not-linearizable in model");
     for (method, part) in [
         ("def init(self): return 7", "refuses its first answers"),
         ("def final_reads(self): return []", "no final reads"),
@@ -187,7 +187,7 @@ fn replaced_checks_are_named_and_can_be_kept() {
 
     write_judge("Anomaly('the model objects', history[-1])");
     dir.write("w.toml", "[lin-kv]\nmodel = 'm.py'\nkeep-checks = true");
-    dir.run(&format!("{run} --workload-file w.toml"))
+    dir.run(&format!("{run} --workload-file w.toml -v"))
         .exits(1)
         .says("the model objects")
         .says("found by linearizable");

@@ -32,7 +32,7 @@ fn of_protocol(name: WorkloadName) -> u32 {
             workload.on_ok(&request, &Value::Null);
             all.extend(workload.revisit(&mut rng).into_iter().chain([request]));
         }
-        all.extend(workload.final_reads().into_iter().chain([workload.last_write()]));
+        all.extend(workload.final_reads().into_iter().chain([workload.any_write()]));
     }
     hash(all.into_iter().map(|request| request.body.into()))
 }
