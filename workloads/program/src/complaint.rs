@@ -120,19 +120,19 @@ impl Complaints {
     }
 }
 
-/// Shortens a text, and makes control characters visible.
+/// Leaves out the middle of a long text, since a log ends with its reason. Makes control characters visible.
 fn quote(text: &str) -> String {
-    let text = text.trim_end();
+    let mut chars: Vec<char> = text.trim_end().chars().collect();
+    if chars.len() > QUOTE_CHARS {
+        chars.splice(QUOTE_CHARS / 2..chars.len() - QUOTE_CHARS / 2, ['.'; 3]);
+    }
     let mut quoted = String::new();
-    for char in text.chars().take(QUOTE_CHARS) {
+    for char in chars {
         if char.is_control() {
             quoted.extend(char.escape_default());
         } else {
             quoted.push(char);
         }
-    }
-    if text.chars().nth(QUOTE_CHARS).is_some() {
-        quoted.push_str("...");
     }
     quoted
 }

@@ -8,7 +8,7 @@ pub(super) const TEMPORARY: &str = "/run/tmp";
 /// Variables of a shell, a login, a job or the namespaces. `*` stands for any ending.
 const OF_SESSION: &str = "_ SHLVL PWD OLDPWD TERM* COLORTERM COLUMNS LINES LS_COLORS DISPLAY WINDOWID STY GPG_TTY TMUX* SSH_* \
     SUDO_* XDG_SESSION_* DBUS_* GNOME_* KONSOLE_* KITTY_* VSCODE_* INVOCATION_ID JOURNAL_STREAM GITHUB_* RUNNER_* CI_* \
-    ASSAY_NETNS ASSAY_GROUPS";
+    ASSAY_NETNS ASSAY_OUTER_PID ASSAY_GROUPS";
 
 pub(super) fn variables() -> BTreeMap<OsString, OsString> {
     let is_of_session = |name: &str| {

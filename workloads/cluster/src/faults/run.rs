@@ -248,7 +248,7 @@ impl Shared {
         let (name, nodes) = (planned.fault, self.testbed.nodes());
         let failed = |error: FaultError| {
             let error = rename::text(nodes, &error.to_string());
-            tracing::warn!(fault, %name, error, "a fault failed");
+            tracing::debug!(fault, %name, error, "a fault failed");
             (self.sink)(What::NemesisError { f: f.clone(), fault, error: error.clone() });
             FaultResult::Failed { error }
         };
