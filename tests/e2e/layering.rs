@@ -164,7 +164,8 @@ fn modules_use_only_what_lies_below_them() {
 fn only_the_command_line_knows_flags() {
     let source = root().join("workloads/src");
     for file in sources(&source) {
-        if file.starts_with(source.join("cli")) || file.ends_with("main.rs") {
+        // The fields of a request are also the flags of a run.
+        if ["cli", "request", "main.rs"].iter().any(|place| file.starts_with(source.join(place))) {
             continue;
         }
         let text = fs::read_to_string(&file).expect("a readable source");

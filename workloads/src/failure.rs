@@ -15,7 +15,8 @@ pub(crate) const UNKNOWN: u8 = 3;
 
 /// Why a command ended without a verdict.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Failure {
+#[non_exhaustive]
+pub enum Failure {
     /// An error that the user must fix.
     Usage(String),
     /// The command failed, or its result is unknown.
@@ -38,6 +39,8 @@ impl fmt::Display for Failure {
         f.write_str(text)
     }
 }
+
+impl std::error::Error for Failure {}
 
 impl From<ClusterError> for Failure {
     fn from(error: ClusterError) -> Failure {

@@ -1,5 +1,5 @@
 //! The program `assay`: runs workloads against clusters under faults, and reports the verdict. Its interface for users
-//! is the command line; as a library, use `assay-checker` or `assay-harness`.
+//! is the command line. A Rust program runs a [`request::Request`], or uses `assay-checker` or `assay-harness`.
 
 mod bench;
 mod catalogue;
@@ -10,10 +10,13 @@ mod gallery;
 mod machine_load;
 #[cfg(feature = "plant")]
 mod mutants;
+mod replay;
 pub mod report;
+pub mod request;
 pub mod runner;
 mod search;
 mod series;
+mod setup;
 mod share;
 mod shrink;
 mod suites;

@@ -5,8 +5,9 @@ mod joined;
 mod maelstrom;
 mod map;
 
-use super::{Failure, colour, interrupt, level, levels, print, print_json, user_model};
+use super::{Failure, colour, interrupt, levels, print, print_json};
 use crate::report::{self, Conclusion, Results, WorkloadResult};
+use crate::request::model;
 use crate::runner;
 use checker::history::file::{ReadError, ReadErrorKind};
 use checker::history::import::{Mapping, file::Form};
@@ -46,10 +47,10 @@ pub(super) struct CheckArgs {
     initial: Option<serde_json::Value>,
     /// Consistency level to check against, such as serializable or read-after-write. --explain describes the levels
     /// [default: the level of the run that recorded the history, or else strict-serializable].
-    #[arg(long, value_name = "LEVEL",  value_parser = level)]
+    #[arg(long, value_name = "LEVEL", value_parser = checker::isolation::levels::parse)]
     level: Option<&'static str>,
     /// Your own guarantee: a program or command that judges the histories in place of the built-in checks.
-    #[arg(long, value_name = "PROGRAM", value_parser = user_model::model)]
+    #[arg(long, value_name = "PROGRAM", value_parser = model::model)]
     model: Option<Model>,
     /// Run the built-in checks beside the --model.
     #[arg(long, requires = "model")]
@@ -181,7 +182,7 @@ fn check_model(args: &CheckArgs) -> Result<(), Failure> {
     } else if args.keep_checks && args.files.iter().any(is_stream) {
         "--keep-checks reads each history twice, which a pipe does not allow; save it in a file"
     } else {
-        return user_model::tried(model).map(drop);
+        return model::tried(model).map(drop);
     };
     Err(Failure::Usage(refusal.to_owned()))
 }

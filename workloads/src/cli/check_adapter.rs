@@ -1,10 +1,12 @@
 //! `assay check-adapter`: checks how an adapter handles the failures of its server.
 
-use super::{ANOMALY, ClusterArg, Failure, UNKNOWN, log, out, print, run, stores};
+use super::{ANOMALY, Failure, UNKNOWN, log, out, print};
 use crate::{
     catalogue::Entry,
     cluster::{Kind, netns},
+    request::{self, Cluster, stores},
     runner::Stop,
+    setup,
 };
 use checker::render::visible;
 use cluster::task::WaitFor;
@@ -33,7 +35,7 @@ pub(super) struct CheckAdapterArgs {
     #[arg(long, value_name = "FILE")]
     system_file: Option<PathBuf>,
     /// Replace a variable in the [environment] of the --store or --system-file.
-    #[arg(long, value_name = "NAME=VALUE", conflicts_with = "compose_file", value_parser = run::variable)]
+    #[arg(long, value_name = "NAME=VALUE", conflicts_with = "compose_file", value_parser = request::variable)]
     env: Vec<(String, String)>,
     /// Number of nodes [default: as in the system file].
     #[arg(long, conflicts_with = "compose_file")]
@@ -70,7 +72,7 @@ impl CheckAdapterArgs {
             let subject = Builder::new_current_thread().enable_all().build()?.wait_for(survey);
             return subject.map_err(|error| Failure::Usage(error.to_string()));
         };
-        let subject = run::system(file, name, &self.env, ClusterArg::Auto, self.nodes, &mut Vec::new())?;
+        let subject = setup::system(file, name, &self.env, Cluster::Auto, self.nodes, &mut Vec::new())?;
         let checked = subject.system_file().map(|(file, _)| file.check_machine(subject.members()));
         checked.transpose().map_err(|error| Failure::Usage(format!("{}: {error}", subject.name())))?;
         Ok(subject)

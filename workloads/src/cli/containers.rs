@@ -4,6 +4,7 @@ use super::Failure;
 use crate::{
     cluster::{System, compose},
     report,
+    request::Request,
 };
 use cluster::task::WaitFor;
 use std::{
@@ -13,13 +14,14 @@ use std::{
 };
 
 /// Runs the same command in a container on the nodes' network, and returns its exit status.
-pub(super) fn front(system: &System, nodes: usize, store: &Path, program: &str) -> Result<u8, Failure> {
+pub(super) fn front(request: &Request, system: System, nodes: usize, program: &str) -> Result<u8, Failure> {
     super::log();
+    let store = request.output.out.as_deref().unwrap_or(Path::new(super::out::STORE));
     let built = std::env::current_exe().and_then(|program| program.metadata()?.modified());
     let front = compose::Front {
-        arguments: std::env::args_os().skip(1).collect(),
+        arguments: request.command().into_iter().map(Into::into).collect(),
         program: program.into(),
-        system: system.clone(),
+        system,
         nodes,
         store: PathBuf::from(store),
         built: built.ok().map(crate::report::rfc3339),

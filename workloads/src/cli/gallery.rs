@@ -1,9 +1,10 @@
 //! `assay gallery`: finds published bugs of etcd and of the ready stores again.
 
-use super::{Failure, Format, interrupt, out, print, print_json, stores};
+use super::{Failure, Format, interrupt, out, print, print_json};
 use crate::{
     gallery::{self, Case, Effort, Row},
     report::file_stamp,
+    request::stores,
 };
 use std::{
     io::{self, Write},
@@ -122,16 +123,14 @@ impl GalleryArgs {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{catalogue::STORES, cli::parse_arguments, cluster::faults::FaultSet};
+    use crate::{catalogue::STORES, cluster::faults::FaultSet};
 
     #[test]
     fn cases_have_valid_command_lines() {
         let cases = gallery::of_etcd(Path::new("releases"), true);
         for case in cases.into_iter().chain(STORES.iter().flat_map(gallery::of_store)) {
             for variant in case.affected.iter().chain([&case.control]) {
-                let words = [&["assay".to_owned(), "run".to_owned()], &variant.words[..]].concat();
-                assert_eq!(parse_arguments(&words), Ok(()), "{}", case.name);
-                let faults = variant.value("--faults").unwrap();
+                let faults = variant.request.faults.names.as_deref().unwrap();
                 assert!(FaultSet::parse(faults, &[], |_| None).is_ok(), "{}", case.name);
             }
         }

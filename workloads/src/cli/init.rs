@@ -1,8 +1,9 @@
 //! `assay init`: writes a system file with a small example.
 
-use super::{Failure, print, stores};
+use super::{Failure, print};
 use crate::{
     catalogue::{Entry, STORES},
+    request::stores,
     words::quote,
 };
 use clap::ValueEnum as _;

@@ -1,13 +1,8 @@
-//! Finds and explains consistency levels.
+//! Explains consistency levels.
 
 use checker::isolation::{examples, levels};
 use checker::quorum_levels::QuorumLevel;
 use std::fmt::Write as _;
-
-/// Finds a consistency level by its name.
-pub(super) fn level(text: &str) -> Result<&'static str, String> {
-    levels::parse(text)
-}
 
 /// Describes a level, with a history that violates it.
 ///

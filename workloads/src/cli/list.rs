@@ -1,11 +1,12 @@
 //! `assay list`: shows the available stores, workloads, faults and clusters.
 
-use super::run::{self, Profile, StoreUnderTest};
-use super::{ClusterArg, Failure, Format, print, stores};
+use super::{Failure, Format, print};
 use crate::catalogue::{Entry, STORES};
 use crate::cluster::faults::{Family, Fault, FaultSet};
 use crate::cluster::{Kind, netns};
+use crate::request::{Cluster, Profile, stores};
 use crate::scenario::{Scenario, WorkloadName};
+use crate::setup::{self, StoreUnderTest};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -30,7 +31,7 @@ pub(super) struct ListArgs {
     nodes: Option<usize>,
     /// Its kind of cluster, as in `assay run`.
     #[arg(long, value_enum, value_name = "KIND", default_value = "auto", requires = "described")]
-    cluster: ClusterArg,
+    cluster: Cluster,
     /// Output format.
     #[arg(long, value_enum, default_value_t)]
     format: Format,
@@ -102,7 +103,7 @@ fn of_store(
     name: &Path,
     args: &ListArgs,
 ) -> Result<Vec<(&'static str, Vec<Item>)>, Failure> {
-    let tested = run::system(file, name, &[], args.cluster, args.nodes, &mut Vec::new())?;
+    let tested = setup::system(file, name, &[], args.cluster, args.nodes, &mut Vec::new())?;
     let (met, mut left_out) = tested.possible(tested.parse_faults("*").expect("`*` is known"));
     left_out.extend(met.iter().filter_map(|fault| Some((fault, tested.too_small(fault)?))));
     let possible: FaultSet = met.iter().filter(|fault| tested.too_small(*fault).is_none()).collect();

@@ -2,16 +2,13 @@
 //!
 //! Exit status: 0 valid, 1 anomaly, 2 usage or configuration, 3 unknown.
 
-mod access;
 mod bench;
 mod check;
 mod check_adapter;
 mod clean;
-mod cluster_arg;
 mod compare;
 mod containers;
 mod gallery;
-mod given;
 mod help;
 mod init;
 mod interrupt;
@@ -24,31 +21,25 @@ mod mutants;
 mod out;
 mod output;
 mod rare;
-mod remote;
-mod replay;
 mod report;
 mod requirements;
 mod run;
 mod serve;
-mod settings;
 mod share;
 mod shrink;
 mod sim;
-mod stores;
-mod user_model;
 mod validate;
-mod workers;
 
 use crate::{
-    cluster::compose,
+    cluster::{compose, remote},
     failure::{ANOMALY, Failure, UNKNOWN, USAGE},
-    virtual_time,
+    replay,
+    request::{Format, RunArgs, model::rename_levels},
+    trial, virtual_time, workers,
 };
 use checker::render::visible;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
-use cluster_arg::ClusterArg;
-use levels::level;
-use output::{Format, colour, log, print, print_json};
+use output::{colour, log, print, print_json};
 use std::{
     ffi::OsString,
     io::{self, Write},
@@ -64,7 +55,7 @@ struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
-    run: run::RunArgs,
+    run: RunArgs,
 }
 
 #[derive(Debug, Subcommand)]
@@ -72,7 +63,7 @@ enum Command {
     /// Start a store, run workloads under faults, and check its answers.
     Run {
         #[command(flatten)]
-        args: Box<run::RunArgs>,
+        args: Box<RunArgs>,
         /// Arguments for a --program.
         #[arg(last = true, value_name = "ARGUMENT", requires = "program", help_heading = "Arguments")]
         words: Vec<String>,
@@ -129,6 +120,9 @@ enum Command {
         #[arg(long)]
         wait: bool,
     },
+    /// Do the run whose request is on standard input, as JSON.
+    #[command(hide = true, name = trial::SUBCOMMAND)]
+    Requested { out: PathBuf },
     /// Run as a machine of a compose cluster.
     #[command(hide = true)]
     Machine,
@@ -156,10 +150,13 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Err(Replay::Arguments(error)) => return refuse(&error),
         Err(Replay::Folder(text)) => return fail(&text, USAGE),
     };
+    let run =
+        |parsed: Result<_, Failure>| parsed.and_then(|(request, given)| run::run(request, &given, &program));
     let outcome = match cli.command {
-        None => run::run(&cli.run, &program),
-        Some(Command::Run { args, words }) => run::run(&args.with_arguments(words), &program),
-        Some(Command::Test(args)) => args.into_run().and_then(|args| run::run(&args, &program)),
+        None => run(cli.run.into_request()),
+        Some(Command::Run { args, words }) => run(args.with_arguments(&words).into_request()),
+        Some(Command::Test(args)) => run(args.into_request()),
+        Some(Command::Requested { out }) => run::requested(out, &program),
         Some(Command::Search(args)) => run::search(&args, &program),
         Some(Command::Init(args)) => init::init(&args),
         Some(Command::Requirements(args)) => requirements::requirements(&args),
@@ -181,12 +178,15 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Mutants(args)) => mutants::mutants(&args),
         Some(Command::Completions { shell }) => help::completions(definition(), shell),
         Some(Command::Manual) => help::manual(definition()),
-        Some(Command::Agent { wait }) => remote::agent(wait),
+        Some(Command::Agent { wait }) => {
+            let served = if wait { remote::wait_for_agent() } else { remote::serve() };
+            served.map(|()| 0).map_err(|error| Failure::Unknown(error.to_string()))
+        }
         Some(Command::Machine) => containers::machine(),
         Some(Command::Supervise { folder, seed, stop_at_ns }) => {
             virtual_time::supervise(&folder, seed, stop_at_ns)
         }
-        Some(Command::Worker) => workers::worker(),
+        Some(Command::Worker) => workers::serve().map(|()| 0),
         Some(Command::Watchdog { compose, project }) => containers::watch(&compose, &project),
     };
     match outcome {
@@ -209,7 +209,7 @@ pub fn parse_arguments<T: Into<OsString> + Clone>(args: &[T]) -> Result<(), Stri
 }
 
 fn parse(mut args: Vec<OsString>) -> Result<Cli, clap::Error> {
-    user_model::rename_levels(&mut args);
+    rename_levels(&mut args);
     let mut command = definition();
     let matches = command.try_get_matches_from_mut(args)?;
     Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
@@ -226,12 +226,12 @@ enum Replay {
 /// With `--replay`, uses the arguments of the earlier run. Additional arguments are appended, and take precedence.
 fn again(cli: Cli, args: &[OsString]) -> Result<Cli, Replay> {
     let folder = match &cli.command {
-        None => cli.run.replay.clone(),
-        Some(Command::Run { args, .. }) => args.replay.clone(),
+        None => cli.run.replay(),
+        Some(Command::Run { args, .. }) => args.replay(),
         Some(_) => None,
     };
     let Some(folder) = folder else { return Ok(cli) };
-    let file = replay::plan_file(&folder).map_err(|error| Replay::Folder(format!("--replay: {error}")))?;
+    let file = replay::plan_file(folder).map_err(|error| Replay::Folder(format!("--replay: {error}")))?;
     let own = args.iter().skip(1).skip_while(|word| *word == "run").cloned();
     // Under its released name, the recorded store would take precedence over an additional --store.
     let recorded = file.header.args.iter().map(|word| if word == "--system" { "--store" } else { word });

@@ -2,7 +2,7 @@
 
 use super::Failure;
 use crate::report;
-use clap::ValueEnum;
+use checker::render::visible;
 use std::io::{self, IsTerminal, Write};
 use tracing_subscriber::{
     Layer as _,
@@ -10,16 +10,6 @@ use tracing_subscriber::{
     layer::SubscriberExt as _,
     util::SubscriberInitExt as _,
 };
-
-/// Output formats.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub(super) enum Format {
-    /// Text for people.
-    #[default]
-    Text,
-    /// One JSON document on stdout.
-    Json,
-}
 
 /// Enables logging to stderr: warnings, or the levels in `ASSAY_LOG` (`debug`, or `cluster=debug,warn`).
 pub(super) fn log() {
@@ -52,5 +42,12 @@ pub(super) fn colour() -> bool {
 pub(super) fn tell_ci(summary: &str) {
     if let Err(error) = report::tell_ci(summary, |name| std::env::var(name).ok()) {
         let _ = writeln!(std::io::stderr(), "assay: the summary is not on the job's page: {error}");
+    }
+}
+
+/// Shows notes before the start, when the user can still correct the command.
+pub(super) fn print_notes(notes: &[String]) {
+    for note in notes {
+        let _ = writeln!(io::stderr(), "note: {}", visible(note));
     }
 }

@@ -1,7 +1,11 @@
 //! `assay requirements`: prints the commands that install what ready stores need.
 
-use super::{Failure, print, run, stores};
-use crate::gallery;
+use super::{Failure, print};
+use crate::{
+    gallery,
+    request::{self, stores},
+    setup,
+};
 
 /// Arguments of `assay requirements`.
 #[derive(Debug, clap::Args)]
@@ -14,7 +18,7 @@ pub(super) struct RequirementsArgs {
     #[arg(long)]
     gallery: bool,
     /// Replace a variable of the stores, such as VERSION=16.
-    #[arg(long, value_name = "NAME=VALUE", conflicts_with = "gallery", value_parser = run::variable)]
+    #[arg(long, value_name = "NAME=VALUE", conflicts_with = "gallery", value_parser = request::variable)]
     env: Vec<(String, String)>,
 }
 
@@ -25,7 +29,7 @@ pub(super) fn requirements(args: &RequirementsArgs) -> Result<u8, Failure> {
             gallery::install_commands(store, &gallery::of_store(store))?
         } else {
             let mut file = store.system_file();
-            run::set_variables(&mut file, &args.env)?;
+            setup::set_variables(&mut file, &args.env)?;
             let missing = file.missing();
             if missing.is_empty() {
                 file.check_programs().map_err(|error| Failure::Usage(format!("{}: {error}", store.name)))?;

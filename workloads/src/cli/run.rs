@@ -1,91 +1,92 @@
 //! `assay run`: tests a cluster with workloads and faults.
 
-mod args;
-mod baseline;
-mod bench;
-mod counts;
-mod effects;
-mod etcd;
-mod faults;
-mod maelstrom;
-mod open;
-mod program;
-mod program_args;
-mod protocol;
-mod repeat;
-mod rights;
 mod search;
 mod series;
-mod setting;
-mod space;
-mod statefulset;
-mod store;
-mod swarm;
 mod test;
+#[cfg(test)]
+mod tests;
 mod typed;
-mod workloads;
 
-use super::{Failure, Format, colour, containers, log, out, output::tell_ci, print, print_json};
+use super::{
+    Failure, Format, colour, containers, log, out,
+    output::{print_notes, tell_ci},
+    print, print_json,
+};
 use crate::{
     cluster::compose,
     report::{self, Conclusion, Results},
+    request::{Given, Profile, Request},
     runner::{self, Kept, RunError, Stop},
+    setup::{self, Instead, Resolved, Run, Setting},
     virtual_time,
+    workers::Site,
 };
-pub(super) use args::{Profile, RunArgs};
-pub(super) use bench::SharedFlags;
 use cluster::task::WaitFor;
-pub(super) use effects::print_notes;
-pub(super) use etcd::EtcdApi;
-use open::{fresh_number, open};
-pub(super) use open::{kind, own_prefix, set_variables, system};
-pub(super) use program_args::{ProgramArgs, variable};
 pub(super) use search::{SearchArgs, as_in_search, search};
-use setting::Run;
-pub(super) use setting::Setting;
 use std::{
-    io::Write,
+    io::{self, Write},
     path::{Path, PathBuf},
 };
-pub(super) use store::StoreUnderTest;
 pub(super) use test::{TestArgs, as_in_maelstrom};
 
-pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
-    let mut unused = effects::check_command(args)?;
-    let mut args = args.clone().in_plain_flags()?;
-    args.bounds()?;
-    args.choose_rights_of_pods(false)?;
-    if let Some(site) = args.of_workers.site(&args.remote)? {
-        effects::print_notes(&unused);
-        return series::soak_on_workers(&args, &site, program);
+/// Does the run of a parent process, whose request is on standard input.
+pub(super) fn requested(out: PathBuf, program: &str) -> Result<u8, Failure> {
+    let mut request: Request = serde_json::from_reader(io::stdin().lock()).map_err(|error| {
+        Failure::Usage(format!(
+            "the request cannot be read: {error}; use a program of the same version as the library"
+        ))
+    })?;
+    request.output.out = Some(out);
+    request.series.is_child = true;
+    let given = Given::of(&request);
+    run(request, &given, program)
+}
+
+/// `given` has the flags that the user named.
+pub(super) fn run(request: Request, given: &Given, program: &str) -> Result<u8, Failure> {
+    let mut unused = setup::check_command(&request, given)?;
+    let mut request = request.resolved()?;
+    request.bounds()?;
+    request.choose_rights_of_pods(false)?;
+    if let Some(site) = Site::of(request.series.on.as_ref(), &request.hosts.remote)? {
+        print_notes(&unused);
+        return series::soak_on_workers(&request, &site, program);
     }
     // The link `latest` will point to the new run.
-    if let Some(path) = args.replay.as_ref().and_then(|path| path.canonicalize().ok()) {
+    if let Some(path) = request.replay.as_ref().and_then(|path| path.canonicalize().ok()) {
         let folder = std::env::current_dir().unwrap_or_default();
-        args.replay = Some(path.strip_prefix(&folder).map(Path::to_owned).unwrap_or(path));
+        request.replay = Some(path.strip_prefix(&folder).map(Path::to_owned).unwrap_or(path));
     }
-    let args = &args;
-    let (baseline, mut notes) = (args.baseline()?, Vec::new());
-    if args.virtual_time {
+    let request = &request;
+    let (baseline, mut notes) = (request.baseline()?, Vec::new());
+    if request.clock.virtual_time {
         cluster::virtual_time::choose();
     }
-    let tested = open(args, &mut notes)?;
-    let (faults, _) = args.faults(&*tested, &mut Vec::new())?;
-    unused.extend(effects::Resolved::of_run(args, &*tested, faults.clone())?.check()?);
-    if let Some(status) = tested.enter(args, &faults, program)? {
-        return Ok(status);
+    let tested = setup::open(request, &mut notes)?;
+    let (faults, _) = request.faults(&*tested, &mut Vec::new())?;
+    unused.extend(Resolved::of_run(request, &*tested, faults.clone())?.check(given)?);
+    match tested.enter(request, &faults)? {
+        Some(Instead::InContainers { system, nodes }) => {
+            return containers::front(request, system, nodes, program);
+        }
+        Some(Instead::DryRun { plan, rights }) => {
+            print(&plan)?;
+            rights?;
+            return print("The cluster allows that. Nothing was changed.\n").map(|()| 0);
+        }
+        None => {}
     }
-    if args.virtual_time && supervisor::is_supervised() {
-        return supervised(args, &Setting { tested, notes, baseline, program: program.to_owned() });
+    if request.clock.virtual_time && supervisor::is_supervised() {
+        return supervised(request, &Setting { tested, notes, baseline, program: program.to_owned() });
     }
-    effects::print_notes(&unused);
+    print_notes(&unused);
     notes.append(&mut unused);
     let setting = Setting { tested, notes, baseline, program: containers::program(program) };
-    let seed = args.seed.unwrap_or_else(|| fresh_number() % 1_000_000_000);
-    let outcome = match args.profile {
-        None | Some(Profile::Smoke) => repeated(args, &setting, seed),
-        Some(Profile::Regression) => series::regression(args, &setting),
-        Some(Profile::Soak) => series::soak(args, &setting, seed),
+    let seed = request.seed.unwrap_or_else(setup::fresh_seed);
+    let outcome = match request.series.profile {
+        None | Some(Profile::Smoke) => repeated(request, &setting, seed),
+        Some(Profile::Regression) => series::regression(request, &setting),
+        Some(Profile::Soak) => series::soak(request, &setting, seed),
     };
     if compose::inside() {
         containers::leave();
@@ -94,20 +95,29 @@ pub(super) fn run(args: &RunArgs, program: &str) -> Result<u8, Failure> {
 }
 
 /// Does the one run that the process above the supervisor has planned, and has made the folder and the notes for.
-fn supervised(args: &RunArgs, setting: &Setting) -> Result<u8, Failure> {
-    let mut run = setting.run(args, args.seed.unwrap_or_default(), args.out.clone().unwrap_or_default())?;
+fn supervised(request: &Request, setting: &Setting) -> Result<u8, Failure> {
+    let mut run = setting.run(
+        request,
+        request.seed.unwrap_or_default(),
+        request.output.out.clone().unwrap_or_default(),
+    )?;
     run.spec.notes.clear();
     log();
     with_runtime(async |stop| carry_out(run, stop, None).await.map(|_| 0))
 }
 
 /// Does the run as often as `--test-count` says, or until it is not valid.
-fn repeated(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, Failure> {
-    let (count, mut status) = (args.maelstrom.test_count, 0);
+fn repeated(request: &Request, setting: &Setting, seed: u64) -> Result<u8, Failure> {
+    let count = request.series.test_count.unwrap_or(1);
+    let mut status = 0;
     for number in 1..=count {
-        let out =
-            args.out.as_ref().map(|out| if count > 1 { out.join(number.to_string()) } else { out.clone() });
-        status = once(&RunArgs { out, ..args.clone() }, setting, seed.wrapping_add(number - 1))?;
+        let mut one = request.clone();
+        if let Some(out) = &mut one.output.out
+            && count > 1
+        {
+            out.push(number.to_string());
+        }
+        status = once(&one, setting, seed.wrapping_add(number - 1))?;
         if status != 0 {
             break;
         }
@@ -116,13 +126,16 @@ fn repeated(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, Failure>
 }
 
 /// Does the run, or one for each workload if the store takes one at a time.
-fn once(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, Failure> {
+fn once(request: &Request, setting: &Setting, seed: u64) -> Result<u8, Failure> {
     // All runs are checked before any folder is created.
     let mut runs = Vec::new();
-    for one in setting.tested.runs(args)? {
+    for one in setting.tested.runs(request)? {
         runs.push((setting.tested.folder_name(&one)?, setting.run(&one, seed, PathBuf::new())?));
     }
-    let top = args.out.as_deref().filter(|_| runs.len() > 1);
+    if request.series.is_child && runs.len() > 1 {
+        return Err(Failure::Usage("this store gets a run for each workload; name one workload".to_owned()));
+    }
+    let top = request.output.out.as_deref().filter(|_| runs.len() > 1);
     let (are_several, mut all, mut verdicts) = (runs.len() > 1, Results::default(), Vec::new());
     log();
     with_runtime(async |stop| {
@@ -131,26 +144,29 @@ fn once(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, Failure> {
                 verdicts.push((name, Conclusion::Unknown));
                 continue;
             }
-            let dir = out::make(top.map(|top| top.join(&name)).as_deref().or(args.out.as_deref()), &name)?;
+            let dir = out::make(
+                top.map(|top| top.join(&name)).as_deref().or(request.output.out.as_deref()),
+                &name,
+            )?;
             run.spec.out.clone_from(&dir);
-            let _ = writeln!(std::io::stderr(), "seed {seed}, results in {}", dir.display());
-            if let Some((earlier, event)) = args.replay.as_ref().zip(args.stop_at) {
+            let _ = writeln!(io::stderr(), "seed {seed}, results in {}", dir.display());
+            if let Some((earlier, event)) = request.replay.as_ref().zip(request.clock.stop_at) {
                 return virtual_time::stop_replay(&*run.store, &run.spec, earlier, event, &stop).await;
             }
             let mut kept = None;
-            let results = if args.virtual_time {
-                virtual_time::run(&*run.store, &run.spec, args.replay.as_deref(), &stop).await?
+            let results = if request.clock.virtual_time {
+                virtual_time::run(&*run.store, &run.spec, request.replay.as_deref(), &stop).await?
             } else {
-                carry_out(run, stop.clone(), args.keep_cluster.map(|_| &mut kept)).await?
+                carry_out(run, stop.clone(), request.output.keep_cluster.map(|_| &mut kept)).await?
             };
             tell_ci(&report::summary(&results));
-            print_results(args, &results, &dir)?;
+            print_results(request, &results, &dir)?;
             verdicts.push((name, results.verdict));
             if let Some(top) = top {
                 add(&mut all, results);
-                std::fs::write(top.join(report::JUNIT), report::junit(&all).map_err(std::io::Error::other)?)?;
+                std::fs::write(top.join(report::JUNIT), report::junit(&all).map_err(io::Error::other)?)?;
             }
-            if let Some((kept, time)) = kept.zip(args.keep_cluster) {
+            if let Some((kept, time)) = kept.zip(request.output.keep_cluster) {
                 kept.hold(time, &stop).await;
             }
         }
@@ -158,7 +174,7 @@ fn once(args: &RunArgs, setting: &Setting, seed: u64) -> Result<u8, Failure> {
     })?;
     if are_several {
         let all: Vec<String> = verdicts.iter().map(|(name, verdict)| format!("{name} {verdict}")).collect();
-        let _ = writeln!(std::io::stderr(), "\nall workloads: {}", all.join(", "));
+        let _ = writeln!(io::stderr(), "\nall workloads: {}", all.join(", "));
     }
     Ok(verdicts.into_iter().map(|(_, verdict)| verdict).max().unwrap_or(Conclusion::Unknown).exit_code())
 }
@@ -177,16 +193,16 @@ fn add(all: &mut Results, run: Results) {
 }
 
 /// Prints the results of the run in the folder `dir`.
-fn print_results(args: &RunArgs, results: &report::Results, dir: &Path) -> Result<(), Failure> {
-    match args.format {
-        Format::Text if args.is_terse() => print(&report::screen(results, dir, colour())),
+fn print_results(request: &Request, results: &report::Results, dir: &Path) -> Result<(), Failure> {
+    match request.output.format {
+        Format::Text if !request.output.verbose => print(&report::screen(results, dir, colour())),
         Format::Text => print(&report::text(results, dir, colour())),
         Format::Json => print_json(results),
     }
 }
 
 /// Runs asynchronous work that Ctrl-C can stop.
-pub(super) fn with_runtime<T>(work: impl AsyncFnOnce(Stop) -> Result<T, Failure>) -> Result<T, Failure> {
+pub(crate) fn with_runtime<T>(work: impl AsyncFnOnce(Stop) -> Result<T, Failure>) -> Result<T, Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.wait_for(async {
         let stop = Stop::default();
@@ -196,7 +212,7 @@ pub(super) fn with_runtime<T>(work: impl AsyncFnOnce(Stop) -> Result<T, Failure>
             } else {
                 "still cleaning up; this takes a few seconds"
             };
-            let _ = writeln!(std::io::stderr(), "\nassay: {text}");
+            let _ = writeln!(io::stderr(), "\nassay: {text}");
         })?;
         work(stop).await
     })
@@ -204,7 +220,7 @@ pub(super) fn with_runtime<T>(work: impl AsyncFnOnce(Stop) -> Result<T, Failure>
 
 /// Executes one run.
 async fn carry_out(
-    Run { store, spec }: Run,
+    Run { store, spec, .. }: Run,
     stop: Stop,
     keep: Option<&mut Option<Kept>>,
 ) -> Result<report::Results, Failure> {
@@ -219,16 +235,4 @@ async fn carry_out(
         }
         RunError::Report(_) => Failure::Unknown(error.to_string()),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use std::collections::BTreeSet;
-
-    #[test]
-    fn fresh_numbers_differ() {
-        let numbers: BTreeSet<u64> = (0..100).map(|_| fresh_number()).collect();
-        assert!(numbers.len() > 90, "{}", numbers.len());
-    }
 }

@@ -1,9 +1,11 @@
 //! `assay share`: writes a finding up for the maintainers of the store.
 
-use super::{Failure, interrupt, print, replay};
+use super::{Failure, interrupt, print};
 use crate::{
     cluster::faults::PlanFile,
+    replay,
     report::{self, Results},
+    request::Request,
     runner::Stop,
     search::Outcome,
     share::{Finding, Lack},
@@ -48,10 +50,13 @@ pub(super) fn share(args: &ShareArgs) -> Result<u8, Failure> {
     for run in &runs {
         let results = &report::read(run).map_err(|error| refuse(&error.to_string()))?;
         let plan = &replay::plan_file(run).map_err(Failure::Usage)?;
-        let finding =
-            Finding::of(run, results, plan, &args.reveal).ok_or_else(|| refuse("the run has no anomaly"))?;
-        let frequency =
-            Replays { run, results, count: args.replays, stop: &stop }.frequency(&finding, plan)?;
+        let request = &Request::of_command(&plan.header.args)?;
+        let finding = Finding::of(run, results, plan, request, &args.reveal)
+            .ok_or_else(|| refuse("the run has no anomaly (a crash is one only with --must-recover)"))?;
+        // Writing a page must not put load on a cluster that Assay did not start.
+        let is_live = !request.running.endpoints.is_empty() || request.pods.statefulset.is_some();
+        let count = if is_live { 0 } else { args.replays };
+        let frequency = Replays { run, results, count, stop: &stop }.frequency(&finding, plan)?;
         let [page, archive] = finding.write(&frequency)?;
         let mut lines = vec![
             frequency,
@@ -94,13 +99,10 @@ struct Replays<'a> {
 impl Replays<'_> {
     /// Replays the run as a maintainer would, so that an archive which lacks something is noticed before it is sent.
     fn frequency(&self, finding: &Finding<'_>, plan: &PlanFile) -> Result<String, Failure> {
-        // Writing a page must not put load on a cluster that Assay did not start.
-        if self.count == 0
-            || plan.header.args.iter().any(|word| ["--endpoints", "--statefulset"].contains(&word.as_str()))
-        {
+        if self.count == 0 {
             return Ok("The run was not replayed.".to_owned());
         }
-        let mut archive = String::new();
+        let mut is_archive_tried = false;
         if finding.files.lacking.is_empty() {
             let folder = tempfile::tempdir_in(self.run)?;
             let shared = finding.unpack(folder.path())?;
@@ -112,9 +114,12 @@ impl Replays<'_> {
             if failures > 0 || self.stop.is_stopped() {
                 return Ok(format!("It came again in {failures} of {replays} replays of the archive."));
             }
-            archive = " It did not come with the files of the archive alone.".to_owned();
+            is_archive_tried = true;
         }
         let (failures, replays) = self.count_failures(plan, "the run")?;
+        let lacks_something = is_archive_tried && failures > 0;
+        let archive =
+            if lacks_something { " It did not come with the files of the archive alone." } else { "" };
         Ok(format!("It came again in {failures} of {replays} replays with the original files.{archive}"))
     }
 

@@ -1,8 +1,9 @@
 //! `assay shrink`: reduces a failing run to the parts that are needed for the failure.
 
-use super::{Failure, interrupt, print, replay};
+use super::{Failure, interrupt, print};
 use crate::{
     cluster::faults::PlanFile,
+    replay,
     report::{self, Conclusion},
     shrink::run::{self, Effort},
     trial,
@@ -48,9 +49,10 @@ pub(super) fn shrink(args: &ShrinkArgs) -> Result<u8, Failure> {
     let mut file = replay::plan_file(&args.dir).map_err(Failure::Usage)?;
     if file.lines.is_empty() && !results.faults.is_empty() {
         // An earlier version wrote no plan, so the run is repeated to get one.
-        let (words, again) = (["--replay".to_owned(), args.dir.display().to_string()], folder.join("0"));
+        let again = folder.join("0");
         let limit = Duration::from_secs_f64(results.run.time_limit_s) + trial::OVERHEAD;
-        trial::run(&words, &again, limit).map_err(|failure| Failure::Unknown(failure.to_string()))?;
+        trial::run(replay::request(&args.dir)?, &again, limit)
+            .map_err(|failure| Failure::Unknown(failure.to_string()))?;
         file = PlanFile::read(&again).map_err(Failure::Unknown)?;
     }
     let on_smaller =

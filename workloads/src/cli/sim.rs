@@ -1,10 +1,8 @@
 //! `assay sim`: simulates clusters, one per seed.
 
-use super::{
-    ANOMALY, Failure, UNKNOWN, interrupt, merge, print, rare::RareCounts, remote::RemoteArgs,
-    workers::WorkerArgs,
-};
+use super::{ANOMALY, Failure, UNKNOWN, interrupt, merge, print, rare::RareCounts};
 use crate::report::{Conclusion, Progress};
+use crate::request::{On, Remote};
 use crate::shrink::simulation::{Change, Less, shrink};
 use crate::sim::{EVENTS_SHOWN, Outcome, Plan, WORKLOADS, run, run_showing};
 use crate::workers::{self, Crew, Ending, Site};
@@ -33,10 +31,11 @@ pub(super) struct SimArgs {
     /// Simulate only every Nth seed, starting at the Ith (from 1): `I/N`.
     #[arg(long, value_name = "I/N", default_value = "1/1", conflicts_with = "on")]
     shard: Shard,
+    /// Divide the load or the seeds among workers: local:N processes, one on each host of ssh:A,B,C, or kubernetes:N pods.
+    #[arg(long, value_name = "WORKERS")]
+    on: Option<On>,
     #[command(flatten)]
-    of_workers: WorkerArgs,
-    #[command(flatten)]
-    remote: RemoteArgs,
+    remote: Remote,
     /// Number of failures after which the simulation ends.
     #[arg(long, hide = true, default_value_t = FAILURES_MAX)]
     failures_max: usize,
@@ -121,7 +120,7 @@ pub(super) fn sim(args: &SimArgs) -> Result<u8, Failure> {
     }
     // A failed assertion panics in the server, and is a finding here.
     std::panic::set_hook(Box::new(|_| {}));
-    match (args.seed, args.of_workers.site(&args.remote)?) {
+    match (args.seed, Site::of(args.on.as_ref(), &args.remote)?) {
         (Some(seed), _) => one(args, seed),
         (None, Some(site)) => on_workers(args, &site),
         (None, None) => many(args),

@@ -2,6 +2,7 @@
 
 use super::sign::Sign;
 use crate::report::{Anomaly, Results};
+use crate::request::Request;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
@@ -31,8 +32,7 @@ pub(crate) struct Variant {
     pub(super) release: String,
     /// The arguments that a control adds.
     pub(super) change: String,
-    /// All arguments of `assay run`. If a flag occurs twice, the later one takes precedence.
-    pub(crate) words: Vec<String>,
+    pub(crate) request: Request,
 }
 
 /// How a finding relates to its source.
@@ -52,18 +52,6 @@ pub(super) enum Kind {
 pub(super) struct RareCrash {
     issue: u32,
     logged: String,
-}
-
-impl Variant {
-    pub(crate) fn value(&self, flag: &str) -> Option<&str> {
-        self.words.windows(2).rfind(|pair| pair[0] == flag).map(|pair| &*pair[1])
-    }
-
-    /// The values of `--env`.
-    pub(super) fn variables(&self) -> Vec<(&str, &str)> {
-        let flags = self.words.windows(2).filter(|pair| pair[0] == "--env");
-        flags.filter_map(|pair| pair[1].split_once('=')).collect()
-    }
 }
 
 impl Case {

@@ -4,7 +4,7 @@ use super::{
     case::{Case, Kind, RareCrash, Variant},
     sign::Sign,
 };
-use crate::{catalogue::Entry, words::unquote};
+use crate::{catalogue::Entry, request::Request, words::unquote};
 use serde::{Deserialize, de::IgnoredAny};
 use std::path::Path;
 
@@ -60,7 +60,11 @@ fn read(text: &str, name_prefix: &str, select: &dyn Fn(&str) -> Vec<String>) -> 
     let Findings { finding, rare_crash } = toml::from_str(text).expect("a test reads all findings");
     let case = |finding: Finding| {
         let variant = |release: String, change: String| Variant {
-            words: [select(&release), unquote(&finding.run), unquote(&change)].concat(),
+            // Of two equal flags, the later one takes precedence.
+            request: Request::of_command(
+                &[vec!["run".into()], select(&release), unquote(&finding.run), unquote(&change)].concat(),
+            )
+            .expect("a test reads all findings"),
             release,
             change,
         };
@@ -89,7 +93,11 @@ mod tests {
     #[test]
     fn every_control_differs_from_the_affected_releases() {
         for case in of_etcd(Path::new("."), true) {
-            assert!(case.affected.iter().all(|variant| variant.words != case.control.words), "{}", case.name);
+            assert!(
+                case.affected.iter().all(|variant| variant.request != case.control.request),
+                "{}",
+                case.name
+            );
         }
     }
 
@@ -128,7 +136,7 @@ mod tests {
                     case.name
                 );
                 assert!(!case.shown_by.is_empty() && case.source.starts_with("https://"), "{}", case.name);
-                for (name, value) in case.control.variables() {
+                for (name, value) in &case.control.request.store.env {
                     assert_eq!(file.set(name, value), Ok(()), "{}", case.name);
                 }
             }

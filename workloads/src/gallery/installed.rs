@@ -1,6 +1,6 @@
 //! Checks that this machine has the servers that cases need.
 
-use super::case::{Case, Variant};
+use super::case::Case;
 use crate::{catalogue::Entry, cluster::System, failure::Failure};
 use std::path::Path;
 
@@ -21,9 +21,9 @@ pub(crate) fn install_commands(store: &Entry, cases: &[Case]) -> Result<Vec<Stri
     let failure = |error: program::SystemError| Failure::Unknown(error.to_string());
     let mut commands = Vec::new();
     let variants = cases.iter().flat_map(|case| case.affected.iter().chain([&case.control]));
-    for variables in std::iter::once(Vec::new()).chain(variants.map(Variant::variables)) {
+    for variables in std::iter::once(&Vec::new()).chain(variants.map(|variant| &variant.request.store.env)) {
         let mut file = store.system_file();
-        variables.into_iter().try_for_each(|(name, value)| file.set(name, value)).map_err(failure)?;
+        variables.iter().try_for_each(|(name, value)| file.set(name, value)).map_err(failure)?;
         for (_, command) in file.missing() {
             if !commands.contains(&command) {
                 commands.push(command);

@@ -9,7 +9,6 @@ use crate::{
     report::Conclusion,
     trial::{self, Trial},
 };
-use harness::duration;
 use std::{
     path::{Path, PathBuf},
     time::Duration,
@@ -35,9 +34,9 @@ impl Variant {
         let parts = [&*name, if row.control { "control" } else { "" }, &self.release, &row.tries.to_string()];
         let folder =
             out.join(parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("-"));
-        let words = [&self.words[..], &["--seed".to_owned(), seed.to_string()]].concat();
-        let time = self.value("--time-limit").and_then(|time| duration::parse(time).ok());
-        let trial = trial::run(&words, &folder, time.unwrap_or(Duration::from_secs(60)) + trial::OVERHEAD)?;
+        let request = self.request.with(|request| request.seed = Some(seed));
+        let time = self.request.load.time_limit.unwrap_or(Duration::from_secs(60));
+        let trial = trial::run(request, &folder, time + trial::OVERHEAD)?;
         if self.release.is_empty() {
             row.release = self.label(version(&trial.results.run.system));
         }
@@ -57,7 +56,6 @@ fn version(text: &str) -> &str {
 
 impl Case {
     fn row(&self, variant: &Variant, control: bool) -> Row {
-        let value = |flag| variant.value(flag).unwrap_or_default().to_owned();
         Row {
             bug: self.name.clone(),
             what: self.what.clone(),
@@ -66,8 +64,8 @@ impl Case {
             script: self.script.clone(),
             release: variant.label(&variant.release),
             control,
-            workload: value("--workload"),
-            faults: value("--faults"),
+            workload: variant.request.load.workload.clone().unwrap_or_default(),
+            faults: variant.request.faults.names.clone().unwrap_or_default(),
             ..Row::default()
         }
     }

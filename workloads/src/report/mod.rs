@@ -9,6 +9,7 @@ mod baseline;
 mod bench;
 mod chart;
 mod doubt;
+mod fact;
 pub(crate) mod figures;
 mod folder;
 mod html;
@@ -39,6 +40,7 @@ pub use bench::{BenchMetrics, Dashboard, Search, bench_html, bench_text, curve_h
 pub(crate) use bench::{JudgedBench, OBJECTIVE, judged_curve_html, judged_html, judged_screen, judged_text};
 pub(crate) use chart::{Axis, HEIGHT, Line};
 pub use doubt::{Doubt, DoubtKind};
+pub(crate) use fact::{Fact, UNTESTED};
 pub use folder::{PAGE, tell_ci, write_all};
 pub use html::html;
 pub use junit::{FILE as JUNIT, junit};
@@ -46,7 +48,6 @@ pub use latency::Percentiles;
 pub(crate) use page::{Across, Head, badge, cut, document, log_excerpt, mark, shown_line};
 pub(crate) use progress::describe as describe_fault;
 pub use progress::{Progress, Tally, Watched};
-pub(crate) use results::{AT_LEVEL, BY_MODEL, TESTED, UNTESTED};
 pub use results::{
     Anomaly, Check, Conclusion, Counts, FILE as RESULTS, FaultResult, NodeResult, Results, Run, VERSION,
     WorkloadResult, read, write,

@@ -20,14 +20,6 @@ use std::{
 pub const VERSION: u32 = 1;
 /// Name of the file in a run's folder.
 pub const FILE: &str = "results.json";
-/// The start of the notes that name the tested version, image, files and settings.
-pub(crate) const TESTED: &str = "tested ";
-/// The start of the one among them that names a model.
-pub(crate) const BY_MODEL: &str = "tested guarantee: the model ";
-/// The start of the notes that name what a reader could take for tested.
-pub(crate) const UNTESTED: &str = "not tested: ";
-/// The middle of the notes that name a consistency level.
-pub(crate) const AT_LEVEL: &str = " are checked against the level ";
 /// The `cluster` of a run with `--virtual-time`.
 const VIRTUAL: &str = "virtual time";
 

@@ -1,11 +1,11 @@
 //! The results of a run on one screen: the verdict and its reason, what was covered, and where the rest is.
 
 use super::{
+    fact::{Fact, UNTESTED},
     figures,
     inert::inert,
     losses,
-    page::cut,
-    results::{Conclusion, Results, TESTED, UNTESTED},
+    results::{Conclusion, Results},
     served::during_faults,
     text::{paint, reasons, verdict_line},
 };
@@ -38,9 +38,11 @@ impl Screen {
         self.0.extend(lines.into_iter().map(|line| (priority, line)));
     }
 
-    /// Of a long witness, the lines up to its wrong answer, which is marked with `>`.
+    /// Of a long witness, the lines up to its wrong answer, which is marked with `>`. Of a log, the last lines.
     pub(crate) fn add_witness(&mut self, witness: &str) {
-        let culprit = witness.lines().position(|line| line.trim_start().starts_with('>')).unwrap_or(0);
+        let first_with = |mark: char| witness.lines().position(|line| line.trim_start().starts_with(mark));
+        let last = witness.lines().count().saturating_sub(1);
+        let culprit = first_with('>').or(first_with('#')).unwrap_or(last);
         let shown =
             witness.lines().skip((culprit + 1).saturating_sub(WITNESS_LINES_MAX)).take(WITNESS_LINES_MAX);
         self.add(Priority::High, shown.map(|line| format!("  {line}")));
@@ -62,9 +64,18 @@ impl Screen {
             }
         }
         for (_, line) in self.0.iter_mut().filter(|(priority, _)| *priority != Priority::Always) {
-            *line = cut(line, LINE_CHARS);
+            *line = without_middle(line, LINE_CHARS);
         }
     }
+}
+
+/// The end of a line often has the remedy, or the last words of a log.
+fn without_middle(line: &str, chars_max: usize) -> String {
+    let chars: Vec<char> = line.chars().collect();
+    if chars.len() <= chars_max {
+        return line.to_owned();
+    }
+    chars[..chars_max / 2].iter().chain(&['…']).chain(&chars[chars.len() - chars_max / 2..]).collect()
 }
 
 pub(crate) fn screen(results: &Results, dir: &Path, colour: bool) -> String {
@@ -94,10 +105,25 @@ pub(crate) fn screen(results: &Results, dir: &Path, colour: bool) -> String {
         Priority::High,
         coverage.into_iter().filter_map(|(label, text)| Some(format!("{label:10}{}", text?))),
     );
-    let (tested, others): (Vec<_>, Vec<_>) = results.notes.iter().partition(|note| note.starts_with(TESTED));
-    let notes = others.iter().filter(|note| !note.starts_with(UNTESTED)).map(|note| format!("note: {note}"));
+    let mut notes = Vec::new();
+    let mut tested = Vec::new();
+    for fact in results.facts() {
+        match fact {
+            Fact::Tested { .. } | Fact::Files(_) | Fact::Model { .. } => tested.push(fact.to_string()),
+            Fact::Exactness { .. } | Fact::Level { .. } | Fact::Remark(_) => {
+                notes.push(format!("note: {fact}"))
+            }
+            Fact::Untested(_) => {}
+        }
+    }
     screen.add(Priority::Low, notes);
-    screen.add(Priority::Low, tested.iter().map(|note| format!("{TESTED:10}{}", &note[TESTED.len()..])));
+    screen.add(
+        Priority::Low,
+        tested
+            .iter()
+            .filter_map(|note| note.split_once(' '))
+            .map(|(label, rest)| format!("{label:10}{rest}")),
+    );
     screen.always("");
     screen.always(format!("report    {}", dir.join(super::PAGE).display()));
     screen.always(format!("repeat    {}", results.run.command));

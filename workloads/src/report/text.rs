@@ -92,7 +92,8 @@ pub(super) fn verdict_line(results: &Results, colour: bool) -> String {
     let total = outcomes(results.total());
     let Run { system, cluster, duration_s, .. } = &results.run;
     let proved = results.faults.iter().filter(|fault| fault.is_proved()).count();
-    format!("{verdict}  {total}, {proved} faults, {system} on {cluster}, {duration_s:.1} s")
+    let faults = if proved == 1 { "fault" } else { "faults" };
+    format!("{verdict}  {total}, {proved} {faults}, {system} on {cluster}, {duration_s:.1} s")
 }
 
 pub(super) fn outcomes(counts: Counts) -> String {

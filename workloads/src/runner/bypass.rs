@@ -1,6 +1,5 @@
 //! Notices an adapter that turns to other servers. Its answers do not show that its own server serves after a restart.
 
-use crate::report::UNTESTED;
 use checker::History;
 
 /// The families whose faults end a server and start it again.
@@ -18,9 +17,11 @@ pub(super) fn note(history: &History) -> Option<String> {
                 && operation.invoked > fault.start
                 && operation.returned().is_some_and(|at| at.t < down_until)
         });
-        let node = served.find_map(|operation| operation.node.as_ref().filter(|node| hit.iter().any(|one| one == *node)))?;
+        let node = served.find_map(|operation| {
+            operation.node.as_ref().filter(|node| hit.iter().any(|one| one == *node))
+        })?;
         Some(format!(
-            "{UNTESTED}whether {node}'s server serves after its restart: its adapter turns to other servers; give the \
+            "whether {node}'s server serves after its restart: its adapter turns to other servers; give the \
              system file a `ready` script that sends a request to this server"
         ))
     })

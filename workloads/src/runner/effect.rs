@@ -3,7 +3,7 @@
 use super::{cause::lack_of_service, collected::Collected, spec::RunSpec};
 use crate::{
     cluster::faults::{self, DiskTrouble, Family, Fault, FaultSet, PowerLoss, Reach},
-    report::{Conclusion, Doubt, DoubtKind, FaultResult, NodeResult, Results, UNTESTED},
+    report::{Conclusion, Doubt, DoubtKind, Fact, FaultResult, NodeResult, Results},
 };
 use checker::{History, history::Operation, sort::SharedSort};
 use std::ops::Range;
@@ -191,7 +191,7 @@ pub(super) fn report(spec: &RunSpec, collected: &Collected, results: &mut Result
         if is_doubt {
             results.doubt(Doubt::new(DoubtKind::FaultWithoutEffect, text))
         } else {
-            results.notes.push(format!("{UNTESTED}{text}"))
+            results.state(&Fact::Untested(&text))
         }
     };
     let planned = spec.faults_to_inject().into_iter().collect::<FaultSet>().families();
@@ -226,7 +226,8 @@ pub(super) fn report(spec: &RunSpec, collected: &Collected, results: &mut Result
             format!("no fault of the kind {family} took effect; {why}"),
         );
     }
-    if !is_strict && planned.is_empty() {
+    // Shrinking may have removed all faults from the plan of a replay.
+    if !is_strict && planned.is_empty() && spec.replay.is_none() {
         report(true, "a rough run needs a fault; name some with --faults".to_owned());
     }
     let is_untold = |fault: &Fault| !proved.contains(*fault) && !missing.contains(&fault.family());

@@ -2,7 +2,7 @@
 
 use crate::{
     cluster::testbed::Testbed,
-    report::{TESTED, rfc3339},
+    report::{Fact, rfc3339},
 };
 use program::Identity;
 use ring::digest::{SHA256, digest};
@@ -35,21 +35,24 @@ pub(super) async fn notes(identity: Identity, testbed: Option<&Testbed>) -> Vec<
     let describe = move || {
         files
             .iter()
-            .filter_map(|(name, path)| Some(format!("{} ({})", name.display(), fingerprint(path)?)))
+            .filter_map(|(name, path)| Some((name.display().to_string(), fingerprint(path)?)))
             .collect()
     };
-    let files: Vec<String> = tokio::task::spawn_blocking(describe).await.unwrap_or_default();
+    let files: Vec<(String, String)> = tokio::task::spawn_blocking(describe).await.unwrap_or_default();
     let settings: BTreeSet<String> =
         identity.settings.iter().map(|(name, value)| setting(name, value)).collect();
+    let tested = |part, values: Vec<String>| {
+        (!values.is_empty()).then(|| Fact::Tested { part, value: &values.join(", ") }.to_string())
+    };
+    let files: Vec<_> = files.iter().map(|(name, fingerprint)| (&**name, &**fingerprint)).collect();
     let facts = [
-        ("version", by_value(&identity.versions)),
-        ("image", by_value(&identity.images)),
-        ("files", files),
-        ("settings", Vec::from_iter(settings)),
+        tested("version", by_value(&identity.versions)),
+        tested("image", by_value(&identity.images)),
+        (!files.is_empty()).then(|| Fact::Files(files).to_string()),
+        tested("settings", settings.into_iter().collect()),
     ];
-    let known = facts.into_iter().filter(|(_, values)| !values.is_empty());
     let failures = identity.failures.iter().map(|why| format!("the store's version is unknown: {why}"));
-    known.map(|(fact, values)| format!("{TESTED}{fact}: {}", values.join(", "))).chain(failures).collect()
+    facts.into_iter().flatten().chain(failures).collect()
 }
 
 /// Each value once, with its nodes if they differ.

@@ -3,7 +3,7 @@
 use super::spec::{Recorded, RunSpec};
 use super::store::Store;
 use crate::{
-    report::{Anomaly, BY_MODEL, Check, Conclusion, Doubt, DoubtKind, Results, WorkloadResult},
+    report::{Anomaly, Check, Conclusion, Doubt, DoubtKind, Fact, Results, WorkloadResult},
     scenario::WorkloadName,
 };
 use checker::{CheckReport, History, Options, Verdict, history::Operation, render};
@@ -91,8 +91,7 @@ pub(super) fn name_checks(store: &dyn Store, spec: &RunSpec, results: &mut Resul
     {
         let usual = format!("the usual checks of {}", workload.name);
         let name = model.text();
-        let others = if model.keeps_checks() { format!("and {usual}") } else { "alone".to_owned() };
-        results.notes.push(format!("{BY_MODEL}{name} {others}"));
+        results.state(&Fact::Model { name, beside: model.keeps_checks().then_some(workload.name) });
         if model.replaces_checks() {
             results
                 .left_out

@@ -8,7 +8,7 @@ use super::{assertions, identity, kept::Kept};
 use crate::cluster::faults::{Fault, Plan, Planned, Target};
 use crate::cluster::{Crash, testbed::Testbed};
 use crate::report::{
-    AT_LEVEL, Doubt, DoubtKind, FaultResult, NodeResult, Progress, Results, UNTESTED, WorkloadResult, figures,
+    Doubt, DoubtKind, Fact, FaultResult, NodeResult, Progress, Results, WorkloadResult, figures,
 };
 use async_trait::async_trait;
 use checker::{History, Options, history::Outcome as OpOutcome, online::Check, sort::SharedSort};
@@ -148,9 +148,8 @@ impl Store for ProtocolStore {
         }
         if self.subject.system_file().is_some_and(|(file, _)| !file.asks_servers())
             && let Some(note) = super::bypass::note(history)
-            && !results.notes.contains(&note)
         {
-            results.notes.push(note);
+            results.state(&Fact::Untested(&note));
         }
         let has_writes = results.doubts.iter().all(|doubt| doubt.kind != DoubtKind::HardlyAnyWrite);
         if let Some(missing) = never_succeeded(workload, spec).filter(|_| has_writes) {
@@ -161,12 +160,12 @@ impl Store for ProtocolStore {
         let what =
             if chosen.built_in().is_some_and(|name| name.has_levels()) { "transactions" } else { "reads" };
         if chosen.has_built_in_checks() {
-            results.notes.extend(chosen.levels.iter().map(|level| format!("{what}{AT_LEVEL}{level}")));
+            chosen.levels.iter().for_each(|level| results.state(&Fact::Level { of: what, level }));
         }
         let kills_some = at == 0 && spec.faults.iter().any(|fault| self.fault_name(fault) == "kill");
         if kills_some && !spec.faults.contains(Fault::Kill(Target::All)) && self.subject.members() > 1 {
             let remedy = "`--faults kill-all` tells whether the data survives that";
-            results.notes.push(format!("{UNTESTED}`kill` never hits all nodes; {remedy}"));
+            results.state(&Fact::Untested(&format!("`kill` never hits all nodes; {remedy}")));
         }
     }
 }
@@ -372,7 +371,9 @@ fn first_crash(history: &History, is_program: bool) -> Option<String> {
     let (node, f) = (operation.node.as_deref()?, &operation.f);
     let text: String = error.text.chars().take(CRASH_CHARS_MAX).collect();
     let log = if is_program { "log" } else { "adapter.log" };
-    Some(format!("the first `crash` was {node}'s answer to `{f}`: {text:?}; see nodes/{node}.{log}"))
+    Some(format!(
+        "the first error with code 13 (outcome unknown) was {node}'s answer to `{f}`: {text:?}; see nodes/{node}.{log}"
+    ))
 }
 
 fn doubt_kind(kind: ComplaintKind) -> DoubtKind {

@@ -19,16 +19,17 @@ use crate::{
     cluster::faults::PlanFile,
     failure::Failure,
     report::{self, DoubtKind, StatusLine},
+    request::Request,
     runner::Stop,
     shrink::run::{Effort, Shrinker},
     trial::{self, Order, Pool, Width},
-    virtual_time::{exactness, plan_folder},
+    virtual_time::plan_folder,
 };
 use doubt::NoVerdict;
 use named::Named;
 use outcome::Finding;
 pub(crate) use outcome::Outcome;
-pub(crate) use space::{Space, Workload};
+pub(crate) use space::{Choice, Space, Workload};
 use std::{
     io::{self, Write},
     path::PathBuf,
@@ -45,6 +46,8 @@ const LENGTH_MIN: Duration = Duration::from_secs(4);
 const REPLAYS: u32 = 8;
 
 pub(crate) struct Search {
+    /// The user's settings, which hold for every round.
+    pub(crate) request: Request,
     pub(crate) space: Space,
     pub(crate) time_limit: Duration,
     /// For all findings together.
@@ -73,9 +76,15 @@ impl Search {
     pub(crate) fn run(mut self, outcome: &mut Outcome) -> Result<(), Failure> {
         let start = Instant::now();
         say("trying the store without faults");
-        let surveyed =
-            Survey { space: &mut self.space, outcome, out: &self.out, width: self.width, stop: &self.stop }
-                .run();
+        let surveyed = Survey {
+            request: &self.request,
+            space: &mut self.space,
+            outcome,
+            out: &self.out,
+            width: self.width,
+            stop: &self.stop,
+        }
+        .run();
         outcome.named = Named::of(&self.space);
         match surveyed {
             Ok(()) if outcome.findings.is_empty() || self.keeps_going => self.rounds(outcome, start),
@@ -90,12 +99,12 @@ impl Search {
             }
             if self.hands_over && !self.stop.is_stopped() {
                 say(&format!("looking for {} on virtual time, where it would repeat exactly", finding.kind));
-                handover::hand_over(
-                    finding,
-                    &self.out,
-                    Pool::new(self.width.on_virtual_time(), &self.stop),
-                    budget / 2,
-                );
+                let pool = Pool::new(self.width.on_virtual_time(), &self.stop);
+                if let Err(failure) = handover::hand_over(finding, &self.out, pool, budget / 2) {
+                    let why = failure.to_string();
+                    finding.exactness =
+                        Some(format!("not exact: {}", why.lines().next().unwrap_or_default()));
+                }
             }
         }
         self.note_gaps(outcome);
@@ -173,11 +182,16 @@ impl Search {
         } else {
             outcome.named.due(round.number, &outcome.coverage.faults)
         };
-        let (words, length) =
-            space.draw(outcome.seed.wrapping_add(round.number), round.ease, round.longest, &due);
+        let request = space.draw(
+            &self.request,
+            outcome.seed.wrapping_add(round.number),
+            round.ease,
+            round.longest,
+            &due,
+        );
         let attempt = if round.ease > 0 { format!("-{}", round.ease + 1) } else { String::new() };
         let out = self.out.join(format!("round-{:04}{attempt}", round.number));
-        Order { words, out, limit: length + trial::OVERHEAD, tag: round }
+        Order { limit: request.time_limit() + trial::OVERHEAD, request, out, tag: round }
     }
 
     fn shrink(&self, finding: &mut Finding, budget: Duration) -> Result<(), Failure> {
@@ -192,7 +206,7 @@ impl Search {
         let effort = Effort { tries: 2, budget, width: self.width };
         let mut shrinker = Shrinker::new(&results, &file, first.join("shrink"), effort, &self.stop);
         shrinker.status = Some(StatusLine::default());
-        (finding.came_again, finding.replays) = match exactness(&results) {
+        (finding.came_again, finding.replays) = match results.exactness() {
             // The round has replayed itself.
             Some((true, _)) => (1, 1),
             Some((false, _)) | None => shrinker.count_failures(REPLAYS)?,

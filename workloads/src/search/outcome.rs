@@ -5,7 +5,6 @@ use super::named::{Counts, Named};
 use crate::{
     report::{self, Check, Conclusion, Results, figures},
     runner::ASSERTIONS,
-    virtual_time::exactness,
 };
 use serde::{Deserialize, Serialize};
 use std::{
@@ -267,7 +266,7 @@ impl Finding {
             smallest: folder,
             replays: 0,
             came_again: 0,
-            exactness: exactness(results).map(|(_, note)| note.to_owned()),
+            exactness: results.exactness().map(|(_, note)| note),
             exact: None,
             faults_at_first: faults.len(),
             faults,

@@ -7,7 +7,9 @@ use crate::cluster::{
     faults::{Family, Fault, FaultSet},
     testbed::Need,
 };
-use harness::duration;
+use crate::generator::Rate;
+use crate::request::{Concurrency, Latencies, Nodes, Request, Settings};
+use program::Overrides;
 use rand::{RngExt, SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 use std::{collections::BTreeMap, time::Duration};
@@ -28,24 +30,20 @@ const LOAD: [(&str, &[u32]); 4] = [
 ];
 pub(super) const VALUE_BYTES: &str = "value-bytes";
 /// Mostly low, since the CPU time of the load limits the number of faults in a search.
-const RATES: [u32; 8] = [50, 50, 50, 80, 80, 80, 150, 400];
+const RATES: [u64; 8] = [50, 50, 50, 80, 80, 80, 150, 400];
+/// The deadline of a round that is tried again more gently.
+const EASED_DEADLINE: Duration = Duration::from_secs(5);
 
 /// The choices of a search. A value that a list has twice is twice as likely.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Space {
-    /// The user's flags for `assay run`.
-    pub(crate) flags: Vec<String>,
-    /// Flags with their values. The user's flags take precedence.
-    pub(crate) choices: Vec<(&'static str, Vec<String>)>,
-    /// Further flags of runs with faults.
-    pub(crate) of_faults: Vec<String>,
+    /// Each round draws one value of each list.
+    pub(crate) choices: Vec<Vec<Choice>>,
     pub(crate) workloads: Vec<Workload>,
     /// Whether nothing tells which of the workloads the store serves.
     pub(crate) guesses_workloads: bool,
     /// Whether a flag or a file of the user lists the workloads.
     pub(crate) names_workloads: bool,
-    /// The user's value of `--load`.
-    pub(crate) load: Option<String>,
     pub(crate) faults: FaultSet,
     /// The names of faults and families that the user gave. Each needs a turn with one of its faults.
     pub(crate) named_faults: BTreeMap<String, FaultSet>,
@@ -76,8 +74,53 @@ impl Workload {
     }
 }
 
-pub(super) fn flag(name: &str, value: impl ToString) -> [String; 2] {
-    [format!("--{name}"), value.to_string()]
+/// A value that a round may get.
+#[derive(Clone, Debug)]
+pub(crate) enum Choice {
+    Deadline(Duration),
+    Concurrency(Concurrency),
+    Latency(Latencies),
+    /// The name and the value of a variable of the store.
+    Variable(String, String),
+    /// Random settings of etcd or Assay's server.
+    Swarm,
+}
+
+impl Choice {
+    /// Sets the value in the `round`, unless the user's request has its own.
+    pub(super) fn apply(&self, user: &Request, round: &mut Request) {
+        match self.clone() {
+            Choice::Deadline(time) => round.load.deadline = user.load.deadline.or(Some(time)),
+            Choice::Concurrency(count) => round.load.concurrency = user.load.concurrency.or(Some(count)),
+            Choice::Latency(latency) => {
+                round.network.latency = user.network.latency.clone().or(Some(latency))
+            }
+            Choice::Variable(name, _) if user.store.env.iter().any(|(set, _)| *set == name) => {}
+            Choice::Variable(name, value) => round.store.env.push((name, value)),
+            Choice::Swarm => round.server.settings = user.server.settings.clone().or(Some(Settings::Swarm)),
+        }
+    }
+}
+
+/// A run of the user's store under one workload, without faults.
+pub(super) fn calm(user: &Request, workload: &Workload, length: Duration, seed: u64) -> Request {
+    user.with(|run| {
+        run.series.is_of_search = true;
+        run.seed = Some(seed);
+        run.load.workload = Some(workload.name.clone());
+        run.load.time_limit = Some(length);
+        run.faults.names = Some("none".to_owned());
+        run.faults.rough = None;
+        run.faults.fault_time = None;
+        run.faults.fault_at = None;
+    })
+}
+
+/// Adds one of the settings in [`LOAD`].
+pub(super) fn set_load(run: &mut Request, name: &str, value: u32) {
+    let given = run.load.overrides.map(|given| given.load_text() + ",").unwrap_or_default();
+    run.load.overrides =
+        Some(Overrides::of_load(&format!("{given}{name}={value}")).expect("it is a valid setting"));
 }
 
 impl Space {
@@ -100,15 +143,16 @@ impl Space {
         (!faults.is_empty()).then(|| Space { faults, ..self.clone() })
     }
 
-    /// The arguments of a round, and the time of its load. With each step of `ease`, faults are rarer and the load is longer.
+    /// The request of a round. With each step of `ease`, faults are rarer and the load is longer.
     /// The named faults that are `due` take the place of the drawn ones.
     pub(super) fn draw(
         &self,
+        user: &Request,
         seed: u64,
         ease: u32,
         longest: Duration,
         due: &[&str],
-    ) -> (Vec<String>, Duration) {
+    ) -> Request {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(STREAM);
         // In turn, so that a short search has each.
@@ -128,33 +172,24 @@ impl Space {
         let length =
             (gap * GAPS).clamp(LENGTH[0], LENGTH[1]).max(gap * GAPS_MIN).min(longest) * (2 + ease) / 2;
 
-        let chosen = self.choices.iter().filter_map(|(name, values)| Some(flag(name, values.choose(rng)?)));
-        let mut words: Vec<String> = chosen.flatten().collect();
+        let mut round = calm(user, workload, length, seed);
+        for choice in self.choices.iter().filter_map(|values| values.choose(rng)) {
+            choice.apply(user, &mut round);
+        }
         if ease > 0 {
-            words.extend(flag("deadline", "5s"));
+            Choice::Deadline(EASED_DEADLINE).apply(user, &mut round);
         }
-        words.extend_from_slice(&self.flags);
-        words.extend(self.draw_load(workload, ease, rng));
-        words.extend(size.into_iter().flat_map(|size| flag("nodes", size)));
-        if faults.is_empty() {
-            words.extend(flag("faults", "none"));
-        } else {
-            words.extend(
-                [
-                    flag("faults", faults.names().join(",")),
-                    flag("overlap", overlap),
-                    flag("rough", duration::format(gap * (1 + ease))),
-                ]
-                .concat(),
-            );
-            if ease > 0 {
-                words.extend(flag("fault-time", duration::format(gap)));
-            }
-            words.extend_from_slice(&self.of_faults);
+        draw_load(&mut round, workload, ease, rng);
+        round.hosts.nodes = size.map(Nodes::Count).or(round.hosts.nodes);
+        round.checks.must_recover = true;
+        if !faults.is_empty() {
+            round.faults.names = Some(faults.names().join(","));
+            round.faults.overlap = Some(overlap);
+            round.faults.rough = Some(gap * (1 + ease));
+            round.faults.fault_time = user.faults.fault_time.or((ease > 0).then_some(gap));
+            round.faults.fault_at.clone_from(&user.faults.fault_at);
         }
-        words.extend([flag("time-limit", duration::format(length)), flag("seed", seed)].concat());
-        words.push("--must-recover".to_owned());
-        (words, length)
+        round
     }
 
     /// One of the faults that a name stands for, if the workload can have any.
@@ -205,25 +240,17 @@ impl Space {
         let sure = all.iter().find(|fault| fault.needs().is_empty()).or(all.iter().next());
         chosen.into_iter().chain(sure.filter(|_| ease > 0)).collect()
     }
+}
 
-    fn draw_load(&self, workload: &Workload, ease: u32, rng: &mut ChaCha8Rng) -> Vec<String> {
-        let mut words = flag("workload", &workload.name).to_vec();
-        if workload.open.contains(&"rate") {
-            words.extend(flag(
-                "rate",
-                if ease > 0 { RATES[0] } else { RATES[rng.random_range(0..RATES.len())] },
-            ));
+fn draw_load(round: &mut Request, workload: &Workload, ease: u32, rng: &mut ChaCha8Rng) {
+    if workload.open.contains(&"rate") {
+        round.load.rate =
+            Rate::new(if ease > 0 { RATES[0] } else { RATES[rng.random_range(0..RATES.len())] });
+    }
+    for (name, values) in LOAD.iter().filter(|(name, _)| ease == 0 && workload.open.contains(name)) {
+        if let Some(&value @ 1..) = values.choose(rng) {
+            set_load(round, name, value);
         }
-        let mut load = Vec::from_iter(self.load.clone());
-        for (name, values) in LOAD.iter().filter(|(name, _)| ease == 0 && workload.open.contains(name)) {
-            load.extend(
-                values.choose(rng).filter(|value| **value > 0).map(|value| format!("{name}={value}")),
-            );
-        }
-        if !load.is_empty() {
-            words.extend(flag("load", load.join(",")));
-        }
-        words
     }
 }
 
@@ -256,8 +283,7 @@ mod tests {
     #[test]
     fn rounds_stay_within_the_space_and_cover_it() {
         let space = Space {
-            flags: flag("deadline", "7s").to_vec(),
-            choices: vec![("deadline", vec!["1s".into()])],
+            choices: vec![vec![Choice::Deadline(Duration::from_secs(1))]],
             workloads: vec![Workload { name: "lin-kv".into(), ..Workload::default() }],
             faults: FaultSet::parse("kill-one,partition-ring,message", &[], |_| None).unwrap(),
             sizes: vec![3, 5],
@@ -266,14 +292,15 @@ mod tests {
             ..Space::default()
         };
         let mut seen = BTreeSet::new();
+        let user = Request::default().with(|user| user.load.deadline = Some(Duration::from_secs(7)));
         for seed in 0..200 {
-            let draw = || space.draw(seed, seed as u32 % 3, Duration::MAX, &[]).0;
-            let words = draw();
-            let value = |flag: &str| &words.windows(2).rfind(|pair| pair[0] == flag).unwrap()[1];
-            assert_eq!(words, draw(), "seed {seed}");
-            assert_eq!([value("--overlap"), value("--deadline")], ["1", "7s"], "seed {seed}");
-            assert!(value("--nodes") == "5" || !value("--faults").contains("ring"), "seed {seed}");
-            seen.extend(value("--faults").split(',').map(str::to_owned));
+            let draw = || space.draw(&user, seed, seed as u32 % 3, Duration::MAX, &[]);
+            let round = draw();
+            assert_eq!(round, draw(), "seed {seed}");
+            assert_eq!((round.overlap(), round.deadline()), (1, user.deadline()), "seed {seed}");
+            let faults = round.faults.names.as_deref().unwrap();
+            assert!(round.nodes() == 5 || !faults.contains("ring"), "seed {seed}");
+            seen.extend(faults.split(',').map(str::to_owned));
         }
         assert_eq!(seen, space.faults.names().into_iter().collect());
     }
@@ -290,8 +317,8 @@ mod tests {
             ..Space::default()
         };
         for seed in 0..20 {
-            let line = space.draw(seed, 0, Duration::MAX, &["pause", "partition-ring"]).0.join(" ");
-            assert!(line.contains("--nodes 5 --faults pause-one,partition-ring "), "{line}");
+            let round = space.draw(&Request::default(), seed, 0, Duration::MAX, &["pause", "partition-ring"]);
+            assert_eq!((round.nodes(), round.faults.names.as_deref()), (5, Some("pause-one,partition-ring")));
         }
     }
 }

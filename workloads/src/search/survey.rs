@@ -4,17 +4,17 @@
 use super::{
     doubt::malformed,
     outcome::Outcome,
-    space::{Space, VALUE_BYTES, flag},
+    space::{Choice, Space, VALUE_BYTES, calm, set_load},
 };
 use crate::{
     cluster::faults::{Family, Fault, Target},
     failure::Failure,
     report::{Conclusion, DoubtKind, Results, figures},
+    request::{Nodes, Request},
     runner::Stop,
     trial::{self, Order, Pool, Width},
 };
 use checker::sort::SharedSort;
-use harness::duration;
 use std::{
     collections::{BTreeSet, VecDeque},
     fs,
@@ -30,6 +30,7 @@ const GUESS_TIMES: u32 = 3;
 const VARIANT_EXTRA: Duration = Duration::from_secs(10);
 
 pub(super) struct Survey<'a> {
+    pub(super) request: &'a Request,
     pub(super) space: &'a mut Space,
     pub(super) outcome: &'a mut Outcome,
     pub(super) out: &'a Path,
@@ -63,20 +64,13 @@ impl Survey<'_> {
         // A run would wait long for the final answers to a workload that the program lacks.
         let limit =
             if self.space.guesses_workloads { length * GUESS_TIMES } else { length + trial::OVERHEAD };
-        let own = [
-            flag("workload", &self.space.workloads[workload].name),
-            flag("faults", "none"),
-            flag("time-limit", duration::format(length)),
-            flag("seed", self.outcome.seed),
-        ];
-        let variables = self.space.choices.iter().filter(|(name, _)| *name == "env");
-        let words = [
-            variables.flat_map(|(name, values)| flag(name, &values[0])).collect(),
-            self.space.flags.clone(),
-            own.concat(),
-        ]
-        .concat();
-        Order { words, out: self.out.join(format!("calm-{name}")), limit, tag }
+        let mut request = calm(self.request, &self.space.workloads[workload], length, self.outcome.seed);
+        for values in &self.space.choices {
+            if let [variable @ Choice::Variable(..), ..] = &values[..] {
+                variable.apply(self.request, &mut request);
+            }
+        }
+        Order { request, out: self.out.join(format!("calm-{name}")), limit, tag }
     }
 
     /// Runs the first workload, or each if they are guessed. Returns the time of load that the store needed.
@@ -179,12 +173,13 @@ impl Survey<'_> {
         let mut waiting = VecDeque::new();
         for size in BTreeSet::from_iter(space.sizes.iter().copied().filter(|size| *size != space.sizes[0])) {
             let mut order = self.order(&format!("{size}-nodes"), 0, length, Variant::Size(size));
-            order.words.extend(flag("nodes", size));
+            order.request.hosts.nodes = Some(Nodes::Count(size));
             // Some protocols recover only with the help of other nodes.
             if size == 1 && space.faults.contains(Fault::Kill(Target::One)) {
-                order.words.extend(
-                    [flag("faults", "kill-one"), flag("rough", "1m"), flag("fault-time", "10ms")].concat(),
-                );
+                let faults = &mut order.request.faults;
+                faults.names = Some("kill-one".to_owned());
+                faults.rough = Some(Duration::from_secs(60));
+                faults.fault_time = Some(Duration::from_millis(10));
             }
             waiting.push_back(order);
         }
@@ -193,7 +188,7 @@ impl Survey<'_> {
         {
             let mut order =
                 self.order(&format!("{}-strings", workload.name), at, length, Variant::Strings(at));
-            order.words.extend(flag("load", format!("{VALUE_BYTES}=12")));
+            set_load(&mut order.request, VALUE_BYTES, 12);
             waiting.push_back(order);
         }
         let mut pool = Pool::new(self.width, self.stop);

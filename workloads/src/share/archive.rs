@@ -24,7 +24,7 @@ pub(super) fn write(finding: &Finding<'_>, path: &Path) -> io::Result<()> {
             io::Error::new(error.kind(), format!("{}: {error}", run.join(file).display()))
         })?;
     }
-    for (name, text) in finding.ready_store().iter().flat_map(|store| store.files) {
+    for (name, text) in finding.request.store.ready_store().iter().flat_map(|store| store.files) {
         create(&folder.join("store").join(name))?.write_all(text.as_bytes())?;
     }
     fs::copy(run.join(PAGE), folder.join(PAGE))?;

@@ -2,8 +2,10 @@
 
 use super::{
     secrets::Secrets,
-    split::{is_source, with_values, words},
+    split::{is_source, words},
 };
+use crate::request::Request;
+use program::Model;
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs, io,
@@ -12,13 +14,6 @@ use std::{
 
 /// The folder within the archive in which a replay runs.
 pub(super) const FOLDER: &str = "files";
-/// Flags that name one file. A later flag replaces an earlier one.
-const SINGLE: [&str; 6] =
-    ["--program", "--system-file", "--adapter", "--workload-file", "--model", "--generator"];
-/// Flags whose words may name files.
-const OF_WORDS: [&str; 5] = ["--compose-file", "--model", "--generator", "--arg", "--env"];
-/// Flags that name files which are no part of the store's description.
-const ELSEWHERE: [&str; 4] = ["--etcd-bin", "--upgrade-from", "--cert", "--key"];
 /// Programs in these folders come from packages.
 const INSTALLED: [&str; 3] = ["/usr", "/bin", "/sbin"];
 const FILES_MAX: usize = 200;
@@ -55,28 +50,49 @@ pub(crate) struct Files {
 
 impl Files {
     /// `base` is the working folder of the run. The files with `revealed` names are packed even if they hold secrets.
-    pub(super) fn find(arguments: &[String], base: &Path, secrets: &Secrets, revealed: &[String]) -> Files {
+    pub(super) fn find(request: &Request, base: &Path, secrets: &Secrets, revealed: &[String]) -> Files {
         let mut files = Files::default();
         // The name in the archive, and the source.
         let mut pending: Vec<(PathBuf, PathBuf)> = Vec::new();
-        for (flag, value) in with_values(arguments) {
-            let source = base.join(value);
-            if SINGLE.contains(&flag) && source.is_file() {
-                let name = inner(Path::new(value)).or_else(|| files.move_in(flag, &source));
+        let Request { store, guarantee, .. } = request;
+        let [model, generator] =
+            [&guarantee.model, &guarantee.generator].map(|model| model.as_ref().map(Model::text));
+        // Texts whose words may name files. A model may be a command.
+        let mut texts: Vec<String> = Vec::new();
+        for (flag, path, may_be_text) in [
+            ("--program", store.program.as_deref(), false),
+            ("--system-file", store.system_file.as_deref(), false),
+            ("--adapter", store.adapter.as_deref(), false),
+            ("--workload-file", request.load.workload_file.as_deref(), false),
+            ("--model", model.map(Path::new), true),
+            ("--generator", generator.map(Path::new), true),
+        ] {
+            let Some(path) = path else { continue };
+            let source = base.join(path);
+            if source.is_file() {
+                let name = inner(path).or_else(|| files.move_in(flag, &source));
                 pending.extend(name.map(|name| (name, source)));
-            } else if OF_WORDS.contains(&flag) {
-                pending.extend(words(value).filter_map(|word| files.place(Path::new(""), base, word)));
-            } else if SINGLE.contains(&flag) && value.contains(['/', '.']) {
-                files.lacking.insert(value.into(), Lack::Gone);
-            } else if ELSEWHERE.contains(&flag) {
-                files.lacking.insert(value.into(), Lack::Outside);
-            }
-            // Compose reads this file unasked.
-            if flag == "--compose-file" {
-                let variables = Path::new(value).with_file_name(".env");
-                pending.extend(files.place(Path::new(""), base, &variables.to_string_lossy()));
+            } else if may_be_text {
+                texts.push(path.display().to_string());
+            } else if path.to_string_lossy().contains(['/', '.']) {
+                files.lacking.insert(path.to_owned(), Lack::Gone);
             }
         }
+        // Compose reads `.env` unasked.
+        let of_compose =
+            store.compose_file.iter().flat_map(|file| [file.clone(), file.with_file_name(".env")]);
+        texts.extend(of_compose.map(|file| file.display().to_string()));
+        texts.extend(store.env.iter().map(|(_, value)| value).chain(&request.maelstrom.arguments).cloned());
+        pending.extend(
+            texts
+                .iter()
+                .flat_map(|text| words(text))
+                .filter_map(|word| files.place(Path::new(""), base, word)),
+        );
+        // These are no part of the store's description.
+        let Request { server, running, .. } = request;
+        let elsewhere = [&server.etcd_bin, &server.upgrade_from, &running.access.cert, &running.access.key];
+        files.lacking.extend(elsewhere.into_iter().flatten().map(|path| (path.clone(), Lack::Outside)));
         let mut seen = BTreeSet::new();
         while let Some((name, source)) = pending.pop().filter(|_| seen.len() < FILES_MAX) {
             if !seen.insert(name.clone()) {
@@ -222,7 +238,12 @@ mod tests {
         }
         let words = format!("run --system-file {}/db/store.toml --model m.py", folder.path().display());
         let find = |revealed: &[String]| {
-            Files::find(&crate::words::unquote(&words), folder.path(), &Secrets::default(), revealed)
+            Files::find(
+                &Request::of_command(&crate::words::unquote(&words)).unwrap(),
+                folder.path(),
+                &Secrets::default(),
+                revealed,
+            )
         };
         let files = find(&[]);
         let packed = ["db/adapter.py", "db/lib/client.py", "db/store.toml", "m.py"];

@@ -11,7 +11,8 @@ mod split;
 use crate::{
     catalogue::Entry,
     cluster::faults::PlanFile,
-    report::{Anomaly, Check, Results, TESTED},
+    report::{Anomaly, Check, Results},
+    request::Request,
 };
 use checker::History;
 use files::Files;
@@ -39,6 +40,8 @@ pub(crate) struct Finding<'a> {
     history: Option<History>,
     secrets: Secrets,
     /// Without secrets.
+    request: Request,
+    /// Without secrets.
     plan: PlanFile,
     pub(crate) files: Files,
 }
@@ -49,27 +52,28 @@ impl<'a> Finding<'a> {
         run: &'a Path,
         results: &'a Results,
         plan: &PlanFile,
+        request: &Request,
         revealed: &[String],
     ) -> Option<Self> {
         let (workload, check, anomaly) = results.clearest_anomaly()?;
-        let arguments = &plan.header.args;
         let text = |word: std::ffi::OsString| word.to_string_lossy().into_owned();
         let variables = std::env::vars_os().map(|(name, value)| (text(name), text(value)));
-        let mut secrets = Secrets::gather(arguments, variables, revealed);
-        let base = working_folder(results, arguments);
-        let files = Files::find(arguments, &base, &secrets, revealed);
+        let mut secrets = Secrets::gather(request, variables, revealed);
+        let base = working_folder(results, request);
+        let files = Files::find(request, &base, &secrets, revealed);
         secrets.add_files(
-            tested_files(results).map(PathBuf::from).chain(files.packed.values().cloned()).collect(),
+            results.tested_files().map(PathBuf::from).chain(files.packed.values().cloned()).collect(),
         );
         let mut plan = plan.clone();
-        plan.header.args = secrets.hide_in_arguments(arguments, &|word| base.join(word).is_file());
+        let request = secrets.hide_in_request(request, &|word| base.join(word).is_file());
+        plan.header.args = request.command();
         // The rest of an outcome may quote the store, and a replay does not read it.
         for line in plan.lines.iter_mut().filter(|line| !line.outcome.is_null()) {
             line.outcome = json!({ "result": line.outcome["result"] });
         }
         let own = results.workloads.iter().find(|one| one.name == workload).or(results.workloads.first());
         let history = own.and_then(|own| History::load(&run.join(&own.history)).ok());
-        Some(Finding { run, results, workload, check, anomaly, history, secrets, plan, files })
+        Some(Finding { run, results, workload, check, anomaly, history, secrets, request, plan, files })
     }
 
     /// Copies the packed files into `folder`, and returns the plan with which a maintainer would replay the run there.
@@ -82,9 +86,8 @@ impl<'a> Finding<'a> {
 
     /// The variables of `--env` whose values the archive lacks.
     pub(crate) fn hidden_variables(&self) -> Vec<&str> {
-        let hidden = split::with_values(&self.plan.header.args)
-            .filter(|(flag, value)| *flag == "--env" && value.contains(secrets::HIDDEN));
-        hidden.filter_map(|(_, value)| Some(value.split_once('=')?.0)).collect()
+        let hidden = self.request.store.env.iter().filter(|(_, value)| value.contains(secrets::HIDDEN));
+        hidden.map(|(name, _)| name.as_str()).collect()
     }
 
     /// Returns the two files, which are in the run's folder. `frequency` is a sentence about the replays.
@@ -95,38 +98,28 @@ impl<'a> Finding<'a> {
         Ok([page, archive])
     }
 
-    fn flag(&self, name: &str) -> Option<&str> {
-        split::with_values(&self.plan.header.args).find(|(flag, _)| *flag == name).map(|(_, value)| value)
-    }
-
-    fn ready_store(&self) -> Option<&'static Entry> {
-        Entry::named(self.flag("--store")?)
-    }
-
     /// The claim of the system file, unless a flag has made the run check something else.
     fn promise(&self) -> Option<String> {
-        if ["--level", "--consistency-models", "--model"].iter().any(|flag| self.flag(flag).is_some()) {
+        let Request { store, guarantee, maelstrom, .. } = &self.request;
+        if guarantee.level.is_some() || guarantee.model.is_some() || !maelstrom.consistency_models.is_empty()
+        {
             return None;
         }
         let own = || {
-            let base = working_folder(self.results, &self.plan.header.args);
-            SystemFile::read(&base.join(self.flag("--system-file")?)).ok()
+            SystemFile::read(&working_folder(self.results, &self.request).join(store.system_file.as_ref()?))
+                .ok()
         };
-        self.ready_store().map(Entry::system_file).or_else(own)?.claim
+        store.ready_store().map(Entry::system_file).or_else(own)?.claim
     }
 }
 
-fn tested_files(results: &Results) -> impl Iterator<Item = &Path> {
-    let lists = results.notes.iter().filter_map(|note| note.strip_prefix(TESTED)?.strip_prefix("files: "));
-    lists.flat_map(|list| list.split("), ")).filter_map(|file| Some(Path::new(file.rsplit_once(" (")?.0)))
-}
-
 /// The folder to which the run's flags are relative. The results have the full path of the system file, which tells it.
-fn working_folder(results: &Results, arguments: &[String]) -> PathBuf {
+fn working_folder(results: &Results, request: &Request) -> PathBuf {
     let of_system_file = || {
-        let (_, named) = split::with_values(arguments).find(|(flag, _)| *flag == "--system-file")?;
-        let named = Path::new(named.trim_start_matches("./"));
-        let full = tested_files(results)
+        let named = request.store.system_file.as_deref()?;
+        let named = named.strip_prefix(".").unwrap_or(named);
+        let full = results
+            .tested_files()
             .find(|file| named.is_relative() && file.ends_with(named) && file.is_file())?;
         Some(full.ancestors().nth(named.components().count())?.to_owned())
     };

@@ -1,9 +1,10 @@
 //! The page of a finding, in Markdown.
 
-use super::{ARCHIVE, FOLDER, Finding, files, secrets::HIDDEN, split::with_values};
+use super::{ARCHIVE, FOLDER, Finding, files, secrets::HIDDEN};
 use crate::{
     cluster::without_colours,
-    report::{self, AT_LEVEL, BY_MODEL, FaultResult, TESTED, escape_markdown, fenced},
+    report::{self, Fact, FaultResult, escape_markdown, fenced},
+    request::flags_of,
     runner::ASSERTIONS,
     words::quote,
 };
@@ -27,22 +28,25 @@ pub(super) fn render(finding: &Finding<'_>, frequency: &str) -> String {
     let errors = errors(finding);
     let source = quoted(finding, &errors);
     let hide_quotes = |text: &str| secrets.hide_quotes(&without_colours(text), &source);
-    let tested = results.notes.iter().filter(|note| !note.starts_with(BY_MODEL));
-    let tested = tested.filter_map(|note| note.strip_prefix(TESTED)?.split_once(": "));
-    let facts = tested
-        .filter(|(name, _)| *name != "files")
-        .map(|(name, value)| format!("{name}: {}", secrets.hide(value)));
+    let facts = results.facts().filter_map(|fact| match fact {
+        Fact::Tested { part, value } => Some(format!("{part}: {}", secrets.hide(value))),
+        _ => None,
+    });
     let facts = facts.chain([
         format!("cluster: {}; nodes: {}", results.run.cluster, results.nodes.len()),
         format!("found by: Assay {}", env!("CARGO_PKG_VERSION")),
     ]);
-    let named = finding.flag("--system-file").or(finding.flag("--program"));
+    let store = &finding.request.store;
+    let named = store.system_file.as_ref().or(store.program.as_ref()).and_then(|path| path.to_str());
     let folder = named.and_then(|path| Some(&path[..=path.rfind('/')?]));
     let system = results.run.system.trim_start_matches(folder.unwrap_or_default());
     let mut parts = vec![
         format!(
             "# {}: {}",
-            prose(&secrets.hide_quotes(system, &results.notes.concat())),
+            prose(
+                &secrets
+                    .hide_quotes(system, &results.facts().map(|fact| fact.to_string()).collect::<String>())
+            ),
             prose(&hide_quotes(&anomaly.kind))
         ),
         Vec::from_iter(facts.map(|fact| format!("- {}", prose(&fact)))).join("\n"),
@@ -156,10 +160,11 @@ fn replay(finding: &Finding<'_>) -> Vec<String> {
     let hidden = finding.hidden_variables().into_iter();
     let hidden = hidden
         .map(|name| format!("the value of {name}; if the store needs the real one, add --env {name}=VALUE"));
-    let others = with_values(&finding.plan.header.args)
-        .filter(|(flag, value)| *flag != "--env" && value.contains(HIDDEN));
-    let others = others
-        .map(|(flag, _)| format!("the hidden part of {flag}; put it into the first line of faults.jsonl"));
+    let others = flags_of(&finding.request.with(|request| request.store.env.clear())).into_iter();
+    let others =
+        others.filter(|flag| flag.value.as_ref().is_some_and(|value| value.contains(HIDDEN))).map(|flag| {
+            format!("the hidden part of --{}; put it into the first line of faults.jsonl", flag.name)
+        });
     let needs = Vec::from_iter(lacking.chain(hidden).chain(others).map(|need| format!("- {}", prose(&need))));
     if !needs.is_empty() {
         parts.extend(["The replay needs these parts, which the archive lacks:".to_owned(), needs.join("\n")]);
@@ -211,20 +216,25 @@ fn expected(finding: &Finding<'_>) -> String {
     let Finding { results, workload, check, history, secrets, .. } = finding;
     let name = workload.parse::<WorkloadName>().ok();
     let noun = if name.is_some_and(WorkloadName::has_levels) { "transactions" } else { "reads" };
-    let levels = results.notes.iter().filter_map(|note| note.strip_prefix(noun)?.strip_prefix(AT_LEVEL));
-    let levels =
-        Vec::from_iter(levels.filter(|_| history.as_ref().is_none_or(|history| history.level().is_some())));
-    let model = results.notes.iter().find_map(|note| note.strip_prefix(BY_MODEL));
+    let has_level = history.as_ref().is_none_or(|history| history.level().is_some());
+    let mut levels = Vec::new();
+    let mut model = None;
+    for fact in results.facts() {
+        match fact {
+            Fact::Level { of, level } if of == noun && has_level => levels.push(level),
+            Fact::Model { name, beside } => model = Some((name, beside)),
+            _ => {}
+        }
+    }
     let guarantee = match model {
         _ if check.name == ASSERTIONS => Some("the store's own assertions hold".to_owned()),
         _ if check.name == MEMBERS => {
             Some("no node ends by itself, and the store serves again after the faults".to_owned())
         }
         _ if results.workloads.iter().all(|one| one.name != *workload) => None,
-        Some(note) if note.ends_with(" alone") || check.decided_by.ends_with("the model") => {
-            let model =
-                note.rsplit_once(" and the usual ").map_or(note.trim_end_matches(" alone"), |(name, _)| name);
-            let model = finding.flag("--model").map_or_else(|| secrets.hide(model), str::to_owned);
+        Some((name, beside)) if beside.is_none() || check.decided_by.ends_with("the model") => {
+            let named = finding.request.guarantee.model.as_ref();
+            let model = named.map_or_else(|| secrets.hide(name), |model| model.text().to_owned());
             Some(format!("the model {model} allows every answer"))
         }
         _ if !levels.is_empty() => {

@@ -2,8 +2,10 @@
 
 use super::escapes::Unescaped;
 use super::forms::{CHARS_MIN, Forms};
-use super::split::{is_source, with_values, words};
+use super::split::{is_source, words};
+use crate::request::{Request, flags_of};
 use crate::runner::may_be_secret;
+use program::Model;
 use regex_lite::{Captures, Regex};
 use serde_json::Value;
 use std::{
@@ -19,8 +21,6 @@ const SWITCHES: [&str; 7] = ["no", "yes", "on", "off", "nil", "true", "false"];
 /// The places in a line of a history that hold Assay's own words. A weak password may equal one.
 const OWN_WORDS: [&str; 8] =
     ["/type", "/f", "/node", "/scenario", "/clock", "/level", "/value/fault", "/error/kind"];
-/// The flags whose values may hold secrets. The others have paths, numbers and Assay's own words.
-const FREE_FLAGS: [&str; 6] = ["--env", "--arg", "--user", "--endpoints", "--model", "--generator"];
 /// From this length on, letters and digits without a break may be a key.
 const KEY_CHARS_MIN: usize = 20;
 /// From this length on, the value of any variable is hidden.
@@ -64,41 +64,45 @@ pub(super) struct Secrets {
 }
 
 impl Secrets {
-    /// Searches the arguments of a run, the files that they name, the files that those name, and the environment. The variables
+    /// Searches the request of a run, the files that it names, the files that those name, and the environment. The variables
     /// with `revealed` names are no secrets.
     pub(super) fn gather(
-        arguments: &[String],
+        request: &Request,
         variables: impl Iterator<Item = (String, String)>,
         revealed: &[String],
     ) -> Secrets {
         let mut secrets = Secrets::default();
-        let public = with_values(arguments).filter(|(flag, _)| !FREE_FLAGS.contains(flag));
-        let public = Vec::from_iter(public.map(|(_, value)| value)).join(" ");
+        let public =
+            flags_of(&with_free_texts(request, &|_| String::new())).into_iter().filter_map(|flag| flag.value);
+        let public = public.collect::<Vec<_>>().join(" ");
+        let command = request.command();
         for (name, value) in variables.filter(|(name, _)| !revealed.contains(name)) {
             // These two are no passwords, despite their names.
             let is_folder = ["PWD", "OLDPWD"].contains(&&*name) && value.starts_with('/');
             if !is_folder && is_suspect(&name, &value) {
                 secrets.add(&value);
             } else if value.len() >= VARIABLE_CHARS_MIN
-                && !arguments.contains(&value)
+                && !command.contains(&value)
                 && !public.contains(&value)
             {
                 spellings(&value).for_each(|text| secrets.possible.add(&text));
             }
             matches(&IN_TEXT, &value).for_each(|secret| secrets.add(secret));
         }
-        let is_revealed = |word: &&String| {
-            word.split_once('=').is_some_and(|(name, _)| revealed.iter().any(|one| one == name))
-        };
-        let arguments = Vec::from_iter(arguments.iter().filter(|word| !is_revealed(word)).cloned());
-        for (flag, value) in with_values(&arguments) {
-            match (flag, value.split_once(['=', ':'])) {
-                ("--user", Some((_, password))) => secrets.add(password),
-                ("--env", Some((name, value))) if is_suspect(name, value) => secrets.add(value),
-                _ => {}
-            }
+        let mut request = request.clone();
+        request.store.env.retain(|(name, _)| !revealed.contains(name));
+        if let Some((_, password)) =
+            request.running.access.user.as_deref().and_then(|user| user.split_once(':'))
+        {
+            secrets.add(password);
         }
-        let line = arguments.join(" ").replace(" --arg=", " ");
+        for (_, value) in request.store.env.iter().filter(|(name, value)| is_suspect(name, value)) {
+            secrets.add(value);
+        }
+        // A flag of the program and its value must stand side by side.
+        let of_program = std::mem::take(&mut request.maelstrom.arguments);
+        let arguments = [request.command(), of_program].concat();
+        let line = arguments.join(" ");
         matches(&IN_TEXT, &line).for_each(|secret| secrets.add(secret));
         let paths = arguments.iter().flat_map(|word| word.split('=')).map(PathBuf::from);
         secrets.add_files(paths.chain(named_in(&line, Path::new("."))).collect());
@@ -151,22 +155,9 @@ impl Secrets {
         hide(&self.possible, text, &|word| is_plain(word) && !source.contains(word) || is_number(word))
     }
 
-    /// The arguments of a run, without likely secrets in the values of [`FREE_FLAGS`]. The name of a file stays.
-    pub(super) fn hide_in_arguments(
-        &self,
-        arguments: &[String],
-        is_file: &dyn Fn(&str) -> bool,
-    ) -> Vec<String> {
-        let hidden = |value: &str| self.likely.replace(value, HIDDEN, &|_| is_file(value));
-        let before = std::iter::once("").chain(arguments.iter().map(String::as_str));
-        let words = before.zip(arguments).map(|(before, word)| match word.split_once('=') {
-            Some((name, value)) if before == "--env" || name == "--arg" => {
-                format!("{name}={}", hidden(value))
-            }
-            _ if FREE_FLAGS.contains(&before) && word.contains([' ', ':']) => hidden(word),
-            Some(_) | None => word.clone(),
-        });
-        words.collect()
+    /// The request without likely secrets. The name of a file stays.
+    pub(super) fn hide_in_request(&self, request: &Request, is_file: &dyn Fn(&str) -> bool) -> Request {
+        with_free_texts(request, &|text| self.likely.replace(text, HIDDEN, &|_| is_file(text)))
     }
 
     /// Changes only strings, and none that give a line its structure, so that a history can still be checked.
@@ -225,6 +216,25 @@ fn in_file<'a>(path: &Path, text: &'a str) -> Vec<&'a str> {
     all
 }
 
+/// Changes the texts of a request that may hold secrets. The others are paths, numbers, names and Assay's own words.
+fn with_free_texts(request: &Request, change: &dyn Fn(&str) -> String) -> Request {
+    let is_compound = |text: &str| text.contains([' ', ':']);
+    request.with(|Request { store, maelstrom, running, guarantee, .. }| {
+        let values = store.env.iter_mut().map(|(_, value)| value).chain(&mut maelstrom.arguments);
+        let addresses =
+            running.endpoints.iter_mut().chain(&mut running.access.user).filter(|text| is_compound(text));
+        values.chain(addresses).for_each(|text| *text = change(text));
+        for model in guarantee
+            .model
+            .iter_mut()
+            .chain(&mut guarantee.generator)
+            .filter(|model| is_compound(model.text()))
+        {
+            *model = Model::new(&change(model.text()), Path::new(""));
+        }
+    })
+}
+
 /// The words of a text that are as long as a key.
 fn keys(text: &str) -> impl Iterator<Item = &str> {
     text.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| word.len() >= KEY_CHARS_MIN)
@@ -273,6 +283,10 @@ fn named_in(text: &str, folder: &Path) -> BTreeSet<PathBuf> {
 mod tests {
     use super::*;
 
+    fn request(line: &str) -> Request {
+        Request::of_command(&crate::words::unquote(line)).unwrap()
+    }
+
     #[test]
     fn secrets_of_every_source_are_hidden() {
         let folder = tempfile::tempdir().unwrap();
@@ -286,7 +300,7 @@ mod tests {
         );
         let variables = [("ANY", "a \"long\" value"), ("MY_KEY", "ferns"), ("SHLVL", "1")];
         let secrets = Secrets::gather(
-            &crate::words::unquote(&command),
+            &request(&command),
             variables.into_iter().map(|(name, value)| (name.into(), value.into())),
             &[],
         );
@@ -308,11 +322,10 @@ mod tests {
                     --env DIR=/home/ci/job --env SHOWN_TOKEN=ash --env TOKEN=elder --arg=--password --arg=birch";
         let variables =
             [("JOB", "partition"), ("PWD", "/home/ci/job"), ("PASSWORD", "lin-kv"), ("TOKEN", "stale")];
-        let arguments = crate::words::unquote(line);
         let variables = variables.into_iter().map(|(name, value)| (name.into(), value.into()));
-        let secrets = Secrets::gather(&arguments, variables, &["SHOWN_TOKEN".into()]);
+        let secrets = Secrets::gather(&request(line), variables, &["SHOWN_TOKEN".into()]);
         let want = line.replace("elder", HIDDEN).replace("birch", HIDDEN);
-        assert_eq!(secrets.hide_in_arguments(&arguments, &|_| false), crate::words::unquote(&want));
+        assert_eq!(secrets.hide_in_request(&request(line), &|_| false), request(&want));
         assert_eq!(
             secrets.hide_quotes(
                 "a stale read of elder with token: 7 after the partition",
@@ -332,8 +345,11 @@ mod tests {
     #[test]
     fn weak_secrets_are_hidden_and_histories_keep_their_structure() {
         let variables = ["ok", "read", "value", "12", "x7!", "db://u:p%40ss@h", "no"];
-        let secrets =
-            Secrets::gather(&[], variables.into_iter().map(|value| ("PASSWORD".into(), value.into())), &[]);
+        let secrets = Secrets::gather(
+            &Request::default(),
+            variables.into_iter().map(|value| ("PASSWORD".into(), value.into())),
+            &[],
+        );
         assert_eq!(secrets.hide("no token for x7! or p@ss"), "no token for <hidden> or <hidden>");
         assert_eq!(secrets.hide("Authorization: Basic dTpw"), "Authorization: Basic <hidden>");
         let line = r#"{"type":"ok","f":"read","key":"12","value":[1.10,18446744073709551617,{"x7!":"x7!"}]}"#;

@@ -1,13 +1,6 @@
-//! Takes the arguments of a run, and the text of its files, apart.
+//! Takes the text of the files of a run apart.
 
 use std::path::Path;
-
-/// The flags of a plan that have a value.
-pub(super) fn with_values(arguments: &[String]) -> impl Iterator<Item = (&str, &str)> {
-    arguments.iter().enumerate().filter(|(_, word)| word.starts_with("--")).filter_map(|(at, word)| {
-        word.split_once('=').or_else(|| Some((word.as_str(), arguments.get(at + 1)?.as_str())))
-    })
-}
 
 /// The words of a text that may be paths.
 pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {

@@ -9,10 +9,12 @@ use crate::report::StatusLine;
 use crate::{
     cluster::faults::{PlanFile, PlanLine},
     failure::Failure,
+    generator::Rate,
+    replay,
     report::{Conclusion, DoubtKind, Results, WorkloadResult},
+    request::Concurrency,
     runner::Stop,
     trial::{self, Order, Pool, Width},
-    virtual_time::exactness,
 };
 use harness::duration;
 use std::{
@@ -161,7 +163,7 @@ impl Shrinker {
         stop: &Stop,
     ) -> Shrinker {
         let whole = whole(results, file);
-        let is_exact = results.is_virtual() && exactness(results).is_none_or(|(is_exact, _)| is_exact);
+        let is_exact = results.is_virtual() && results.exactness().is_none_or(|(is_exact, _)| is_exact);
         let failing = results.workloads.iter().filter(|workload| workload.verdict == Conclusion::Anomaly);
         Shrinker {
             tries: if is_exact { 1 } else { effort.tries },
@@ -312,7 +314,7 @@ impl Shrinker {
         candidates: &[Candidate],
         tries: u32,
         until: Instant,
-    ) -> io::Result<impl Iterator<Item = Order<usize>> + use<>> {
+    ) -> Result<impl Iterator<Item = Order<usize>> + use<>, Failure> {
         let mut all = Vec::new();
         for (at, candidate) in candidates.iter().enumerate() {
             let plan = self.folder.join("plans").join(at.to_string());
@@ -320,15 +322,13 @@ impl Shrinker {
             let mut file = PlanFile::new(self.header.clone());
             file.lines.clone_from(&candidate.lines);
             file.write(&plan)?;
-            let words = vec![
-                format!("--replay={}", plan.display()),
-                format!("--workload={}", candidate.workloads.join("+")),
-                format!("--time-limit={}", duration::format(candidate.time)),
-                format!("--rate={}", candidate.rate),
-                format!("--concurrency={}", candidate.processes),
-                "--round".to_owned(),
-            ];
-            all.push((at, words, candidate.time + trial::OVERHEAD));
+            let mut request = replay::request(&plan)?;
+            request.series.is_of_search = true;
+            request.load.workload = Some(candidate.workloads.join("+"));
+            request.load.time_limit = Some(candidate.time);
+            request.load.rate = Some(Rate::new(candidate.rate).unwrap_or(Rate::ZERO));
+            request.load.concurrency = Some(Concurrency::InAll(candidate.processes as usize));
+            all.push((at, request, candidate.time + trial::OVERHEAD));
         }
         let (folder, earlier) = (self.folder.clone(), self.trials);
         let turns = all
@@ -336,8 +336,8 @@ impl Shrinker {
             .cycle()
             .take(candidates.len() * tries as usize)
             .take_while(move |_| Instant::now() < until);
-        Ok(turns.zip(1..).map(move |((tag, words, limit), turn)| Order {
-            words,
+        Ok(turns.zip(1..).map(move |((tag, request, limit), turn)| Order {
+            request,
             out: folder.join(format!("{earlier}-{turn}")),
             limit,
             tag,

@@ -1,19 +1,25 @@
-//! `assay run` as a child process.
+//! A run as a child process, which reads its request from standard input.
 
 use crate::cluster::netns;
 use crate::failure::{Failure, USAGE};
 use crate::report::{self, Results};
+use crate::request::Request;
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::fs::{self, File};
+use std::io::{self, Seek, Write};
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{self, Command, Stdio};
 use std::time::{Duration, Instant};
-use std::{io, os::unix::process::CommandExt};
 
 /// Time in which an interrupted command must heal its faults and end its nodes. Then it is killed.
 pub(crate) const GRACE: Duration = Duration::from_secs(60);
+/// The hidden subcommand of a child.
+pub(crate) const SUBCOMMAND: &str = "requested";
+/// It stays valid if the file is replaced.
+pub(super) const THIS_PROGRAM: &str = "/proc/self/exe";
 
 pub(super) struct Child {
     process: process::Child,
@@ -23,12 +29,24 @@ pub(super) struct Child {
 }
 
 impl Child {
-    pub(super) fn start(words: &[String], out: &Path, shows_progress: bool) -> io::Result<Child> {
+    pub(super) fn start(
+        program: &Path,
+        request: &Request,
+        out: &Path,
+        shows_progress: bool,
+    ) -> io::Result<Child> {
         fs::create_dir_all(out.parent().unwrap_or(Path::new(".")))?;
-        let mut command = Command::new("/proc/self/exe");
-        command.arg0(std::env::args_os().next().unwrap_or_else(|| "assay".into()));
-        command.args(["run", "--out"]).arg(out).args(words);
-        command.stdin(Stdio::null()).stdout(Stdio::null());
+        let mut command = Command::new(program);
+        if program == Path::new(THIS_PROGRAM) {
+            // The results name the program in the command that repeats the run.
+            command.arg0(std::env::args_os().next().unwrap_or_else(|| "assay".into()));
+        }
+        command.args([SUBCOMMAND, "--"]).arg(out);
+        // Unlike a pipe, a file never makes the parent wait. It has no name, since the request may hold a password.
+        let mut input = tempfile::tempfile()?;
+        input.write_all(&serde_json::to_vec(request)?)?;
+        input.rewind()?;
+        command.stdin(input).stdout(Stdio::null());
         if !shows_progress {
             command.stderr(File::create(log_path(out))?);
         }

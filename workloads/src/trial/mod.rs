@@ -4,9 +4,9 @@
 mod child;
 mod machine;
 
-use crate::{failure::Failure, report::Results, runner::Stop};
-use child::Child;
-pub(crate) use child::{GRACE, end_with_this_thread, remove};
+use crate::{failure::Failure, report::Results, request::Request, runner::Stop};
+use child::{Child, THIS_PROGRAM};
+pub(crate) use child::{GRACE, SUBCOMMAND, end_with_this_thread, remove};
 use machine::Machine;
 pub(crate) use machine::Width;
 use std::{
@@ -22,8 +22,7 @@ const POLL: Duration = Duration::from_millis(20);
 /// A run to execute.
 #[derive(Debug)]
 pub(crate) struct Order<T> {
-    /// Arguments of `assay run`.
-    pub(crate) words: Vec<String>,
+    pub(crate) request: Request,
     pub(crate) out: PathBuf,
     /// The run is interrupted after this time.
     pub(crate) limit: Duration,
@@ -74,7 +73,12 @@ impl<T> Pool<T> {
             }
             let has_room = self.machine.has_room(self.running.iter().map(|(child, _)| child.age()));
             match (has_room && !is_stopped).then(&mut source).flatten() {
-                Some(order) => match Child::start(&order.words, &order.out, self.shows_progress) {
+                Some(order) => match Child::start(
+                    Path::new(THIS_PROGRAM),
+                    &order.request,
+                    &order.out,
+                    self.shows_progress,
+                ) {
                     Ok(child) => self.running.push((child, Some(order))),
                     Err(error) => {
                         let text = format!("a run into {} cannot begin: {error}", order.out.display());
@@ -123,9 +127,30 @@ impl<T> Drop for Pool<T> {
 ///
 /// # Errors
 /// If the run leaves no results.
-pub(crate) fn run(words: &[String], out: &Path, limit: Duration) -> Result<Trial, Failure> {
-    let mut order = Some(Order { words: words.to_vec(), out: out.to_owned(), limit, tag: () });
+pub(crate) fn run(request: Request, out: &Path, limit: Duration) -> Result<Trial, Failure> {
+    let mut order = Some(Order { request, out: out.to_owned(), limit, tag: () });
     let (_, trial) =
         Pool::new(Width::ONE, &Stop::default()).next(|| order.take()).expect("nothing stops this pool");
     trial
+}
+
+impl Request {
+    /// Does the run in a child process, and waits for its results. `assay` is the program, of the same version as this library. The
+    /// histories and the report go into the folder `out`, which must be empty or missing, and the progress into `OUT.log`.
+    ///
+    /// An anomaly is no error: see [`Results::verdict`].
+    ///
+    /// # Errors
+    /// If the request needs a change, or the run leaves no results.
+    pub fn run(&self, assay: &Path, out: &Path) -> Result<Results, Failure> {
+        // The parser knows the bounds of the values, and the fields that exclude each other.
+        Request::of_command(&self.command())?;
+        // The child would refuse the folder, and leave the results of an earlier run in it.
+        if out.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
+            return Err(Failure::Usage(format!("{}: the folder is not empty; name another", out.display())));
+        }
+        let cannot_start =
+            |error| Failure::Usage(format!("{} cannot run into {}: {error}", assay.display(), out.display()));
+        Child::start(assay, self, out, false).map_err(cannot_start)?.results()
+    }
 }

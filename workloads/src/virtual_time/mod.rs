@@ -17,10 +17,9 @@ use crate::{
     runner::{self, RunSpec, Stop, Store},
 };
 use execution::Execution;
-pub(crate) use proof::exactness;
 pub(crate) use record::plan_folder;
 use std::path::Path;
-pub(crate) use stop_at::{StopAt, stop_replay};
+pub(crate) use stop_at::stop_replay;
 pub(crate) use supervise::supervise;
 
 /// Does a complete run, and writes its results and its report. `replayed` is the folder of `--replay`.
@@ -43,14 +42,14 @@ pub(crate) async fn run(
     }
     if !stop.is_stopped() {
         let is_candidate = spec.is_round && replayed.is_some();
-        let note = match replayed.filter(|earlier| record::has_plan(earlier, &plan)) {
+        let proof = match replayed.filter(|earlier| record::has_plan(earlier, &plan)) {
             Some(earlier) => Some(proof::compare(&spec.out, &results, earlier, "the replayed run")),
             None if results.verdict == Conclusion::Anomaly && !is_candidate => {
                 proof::repeat(&execution, &results).await
             }
             None => None,
         };
-        results.notes.splice(..0, note);
+        results.notes.splice(..0, proof.map(|proof| proof.note()));
     }
     runner::write_results(spec, &results, stop)?;
     Ok(results)

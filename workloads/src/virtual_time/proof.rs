@@ -4,7 +4,10 @@ use super::{
     execution::Execution,
     record::{FOLDER, Record, TRACE},
 };
-use crate::{cluster::virtual_time::node_at, report::Results};
+use crate::{
+    cluster::virtual_time::node_at,
+    report::{Fact, Results},
+};
 use std::{
     collections::BTreeSet,
     fs::{self, File},
@@ -13,33 +16,40 @@ use std::{
 };
 use supervisor::Event;
 
-const EXACT: &str = "exact: ";
-const NOT_EXACT: &str = "not exact: ";
-
-/// Whether a run is proved to repeat exactly, with the note that says so; `None` if it was executed once.
-pub(crate) fn exactness(results: &Results) -> Option<(bool, &str)> {
-    let note = results.notes.iter().find(|note| note.starts_with(EXACT) || note.starts_with(NOT_EXACT))?;
-    Some((note.starts_with(EXACT), note))
+/// The outcome of a comparison of two executions.
+pub(super) struct Proof {
+    pub(super) is_exact: bool,
+    evidence: String,
 }
 
-/// Executes the run again, and returns the note; `None` after an interruption. A second run that differs stays.
-pub(super) async fn repeat(first: &Execution<'_>, results: &Results) -> Option<String> {
+impl Proof {
+    fn failed(evidence: String) -> Proof {
+        Proof { is_exact: false, evidence }
+    }
+
+    pub(super) fn note(&self) -> String {
+        Fact::Exactness { is_exact: self.is_exact, evidence: &self.evidence }.to_string()
+    }
+}
+
+/// Executes the run again; `None` after an interruption. A second run that differs stays.
+pub(super) async fn repeat(first: &Execution<'_>, results: &Results) -> Option<Proof> {
     let _ = writeln!(io::stderr(), "running the seed again, to see whether it repeats exactly");
     let folder = &first.folder.join(FOLDER).join("again");
-    let note = match (Execution { folder, ..*first }).complete().await {
+    let proof = match (Execution { folder, ..*first }).complete().await {
         _ if first.stop.is_stopped() => None,
         Ok(_) => Some(compare(first.folder, results, folder, "a second run")),
-        Err(failure) => Some(format!("{NOT_EXACT}a second run failed: {failure}")),
+        Err(failure) => Some(Proof::failed(format!("a second run failed: {failure}"))),
     };
-    if note.as_ref().is_none_or(|note| note.starts_with(EXACT)) {
+    if proof.as_ref().is_none_or(|proof| proof.is_exact) {
         crate::trial::remove(folder);
     }
-    note
+    proof
 }
 
-/// The note for `run`. `name` is that of the `other` one.
-pub(super) fn compare(run: &Path, results: &Results, other: &Path, name: &str) -> String {
-    let note = || -> io::Result<String> {
+/// `name` is that of the `other` run.
+pub(super) fn compare(run: &Path, results: &Results, other: &Path, name: &str) -> Proof {
+    let proof = || -> io::Result<Proof> {
         let [own, earlier] = [Record::read(run)?, Record::read(other)?];
         let mut differences = Vec::new();
         if own.outcome.hash != earlier.outcome.hash {
@@ -55,18 +65,15 @@ pub(super) fn compare(run: &Path, results: &Results, other: &Path, name: &str) -
         }
         if differences.is_empty() {
             let supervisor::Outcome { calls, hash, .. } = own.outcome;
-            return Ok(format!(
-                "{EXACT}{name} has the same history and the same {calls} system calls (hash {hash:016x})"
-            ));
+            let evidence =
+                format!("{name} has the same history and the same {calls} system calls (hash {hash:016x})");
+            return Ok(Proof { is_exact: true, evidence });
         }
-        Ok(format!(
-            "{NOT_EXACT}{name} first differs {}; {}",
-            differences.join(", and "),
-            likely_cause(&own, &earlier)
-        ))
+        let cause = likely_cause(&own, &earlier);
+        Ok(Proof::failed(format!("{name} first differs {}; {cause}", differences.join(", and "))))
     };
-    note().unwrap_or_else(|error| {
-        format!("{NOT_EXACT}{name} in {} cannot be compared: {error}", other.display())
+    proof().unwrap_or_else(|error| {
+        Proof::failed(format!("{name} in {} cannot be compared: {error}", other.display()))
     })
 }
 

@@ -9,44 +9,18 @@ use crate::{
     cluster::virtual_time::node_at,
     failure::Failure,
     report::{self, Results},
+    request::StopAt,
     runner::{self, RunSpec, Stop, Store},
     words::quote,
 };
 use checker::render::visible;
-use harness::duration;
 use std::{
     collections::BTreeMap,
     fs,
     io::{self, Write},
     path::Path,
-    str::FromStr,
     time::Duration,
 };
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum StopAt {
-    /// The last event of the witness.
-    Anomaly,
-    /// Of the operation with this number.
-    Call(usize),
-    Answer(usize),
-    Time(Duration),
-}
-
-impl FromStr for StopAt {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<StopAt, Self::Err> {
-        let number = |text: &str| text.trim_start_matches('#').parse().ok();
-        let event = match text.split_once(':') {
-            Some(("call", operation)) => number(operation).map(StopAt::Call),
-            Some(("answer", operation)) => number(operation).map(StopAt::Answer),
-            _ if text == "anomaly" => Some(StopAt::Anomaly),
-            _ => duration::parse(text).ok().map(StopAt::Time),
-        };
-        event.ok_or("write `anomaly`, call:N or answer:N for the operation #N, or a time such as 4.25s")
-    }
-}
 
 impl StopAt {
     /// On the clock of the run's histories.

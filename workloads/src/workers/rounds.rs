@@ -14,11 +14,11 @@ const OUT: &str = "search";
 pub(crate) fn rounds(
     crew: &mut Crew,
     words: &[String],
+    ends_at_anomaly: bool,
     (seed, out): (u64, &Path),
     outcome: &mut Outcome,
     stop: &AtomicBool,
 ) -> Result<(), Failure> {
-    let ends_at_anomaly = !words.iter().any(|word| word == "--keep-going");
     let endings = search_until(crew, ("search", OUT), seeded(words, seed), stop, ends_at_anomaly)?;
     for failure in crew.fetch(out, |_| vec![OUT.into()]).into_values() {
         outcome.doubt(failure.to_string());

@@ -3,76 +3,14 @@
 use crate::cluster::kubernetes::{Kubectl, Namespace};
 use crate::cluster::remote::{RemoteError, Shell};
 use crate::failure::Failure;
+use crate::request::{On, Remote, Request};
 use futures_util::future::try_join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::{fmt, str::FromStr};
 use tokio::process::Command;
 
 /// The hidden subcommand.
 const WORKER: &str = "worker";
-const WORKERS_MAX: usize = 1000;
-
-/// The value of `--on`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum On {
-    /// This many child processes.
-    Local(usize),
-    /// One worker for each name. A host may be named several times.
-    Ssh(Vec<String>),
-    /// This many pods of an Indexed Job.
-    Kubernetes(usize),
-}
-
-impl On {
-    /// The further machines with workers; `None` if they are not known in advance.
-    pub(crate) fn hosts(&self) -> Option<Vec<String>> {
-        match self {
-            On::Local(_) => Some(Vec::new()),
-            On::Ssh(hosts) => Some(hosts.clone()),
-            On::Kubernetes(_) => None,
-        }
-    }
-
-    pub(crate) fn count(&self) -> usize {
-        match self {
-            On::Local(count) | On::Kubernetes(count) => *count,
-            On::Ssh(hosts) => hosts.len(),
-        }
-    }
-
-    pub(crate) fn is_local(&self) -> bool {
-        matches!(self, On::Local(_))
-    }
-}
-
-impl FromStr for On {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<On, String> {
-        let on = match text.split_once(':') {
-            Some(("local", count)) => count.parse().ok().map(On::Local),
-            Some(("kubernetes", count)) => count.parse().ok().map(On::Kubernetes),
-            Some(("ssh", hosts)) if !hosts.split(',').any(str::is_empty) => {
-                Some(On::Ssh(hosts.split(',').map(str::to_owned).collect()))
-            }
-            Some(_) | None => None,
-        };
-        on.filter(|on| (1..=WORKERS_MAX).contains(&on.count())).ok_or_else(|| {
-            format!("write local:N, ssh:HOST,HOST or kubernetes:N, for 1 to {WORKERS_MAX} workers")
-        })
-    }
-}
-
-impl fmt::Display for On {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            On::Local(count) => write!(f, "local:{count}"),
-            On::Ssh(hosts) => write!(f, "ssh:{}", hosts.join(",")),
-            On::Kubernetes(count) => write!(f, "kubernetes:{count}"),
-        }
-    }
-}
 
 /// The place of the workers, with the settings that reach it.
 #[derive(Clone, Debug)]
@@ -126,4 +64,36 @@ async fn over_ssh(hosts: &[String], config: Option<&Path>) -> Result<Commands, R
         (host.clone(), shell.command([program, WORKER]).into())
     };
     Ok(hosts.iter().map(command).collect())
+}
+
+impl Site {
+    /// `None` without `--on`.
+    pub(crate) fn of(on: Option<&On>, remote: &Remote) -> Result<Option<Site>, Failure> {
+        let Some(on) = on.cloned() else { return Ok(None) };
+        Ok(Some(match (on, remote.context.clone().zip(remote.image.clone())) {
+            (On::Local(count), _) => Site::Local { count },
+            (On::Ssh(hosts), _) => Site::Ssh { hosts, config: remote.ssh_config.clone() },
+            (On::Kubernetes(count), Some((context, image))) => Site::Kubernetes { count, context, image },
+            (On::Kubernetes(_), None) => {
+                let text = "--on kubernetes:N needs --context NAME, and an --image with `assay` on its PATH";
+                return Err(Failure::Usage(text.into()));
+            }
+        }))
+    }
+}
+
+impl Request {
+    /// The request that each worker gets, without a seed.
+    pub(crate) fn of_worker(&self) -> Result<Request, Failure> {
+        if self.hosts.remote.is_named(self.hosts.cluster) || self.pods.statefulset.is_some() {
+            let text = "--on: each worker starts the nodes on its own machine; leave out --cluster, --hosts and --statefulset";
+            return Err(Failure::Usage(text.into()));
+        }
+        Ok(self.with(|request| {
+            request.series.on = None;
+            request.hosts.remote = Remote::default();
+            request.seed = None;
+            request.output.out = None;
+        }))
+    }
 }

@@ -17,6 +17,7 @@ mod maelstrom;
 mod program;
 mod ready_stores;
 mod remedies;
+mod request;
 mod run;
 mod search;
 mod share;

@@ -1,14 +1,11 @@
 //! The arguments of `assay bench`, and their validation.
 
-use crate::cli::given::Given;
-use crate::cli::{
-    ClusterArg, Failure, Format, access::AccessArgs, compare::share, remote::RemoteArgs, run::ProgramArgs,
-    stores::StoreArg, workers::WorkerArgs,
-};
+use crate::cli::{Failure, Format, compare::share};
 use crate::load::{
     Adapters, Arrivals, Bench, Client, Distribution, Kind, Load, Mix, Plan, Shape, Size, Slo, Watching,
     Workload,
 };
+use crate::request::{self, Access, Cluster, Given, Guarantee, Network, On, Remote, StoreName};
 use clap::ValueEnum;
 use clap::builder::{StringValueParser, TypedValueParser};
 use harness::duration;
@@ -22,7 +19,7 @@ const STORE: &str = "The store: assay (the default), etcd, or a ready store of `
 #[derive(Clone, Debug, PartialEq, clap::Args)]
 #[command(mut_group("subject", |group| group.conflicts_with_all(["system", "endpoints", "suite"])))]
 #[command(mut_arg("level", |arg| arg.help("Consistency level for --check, such as read-after-write [default: what the system file promises for lin-kv, or linearizable]")))]
-#[command(mut_arg("store", |arg| arg.help(STORE).value_parser(StringValueParser::new().map(StoreArg::named))))]
+#[command(mut_arg("store", |arg| arg.help(STORE).value_parser(StringValueParser::new().map(StoreName::named))))]
 pub(in crate::cli) struct BenchArgs {
     #[command(flatten)]
     pub(super) given: Given,
@@ -36,10 +33,17 @@ pub(in crate::cli) struct BenchArgs {
     #[arg(long, value_name = "URLS", value_delimiter = ',', conflicts_with_all = ["system", "etcd_bin", "nodes"])]
     pub(super) endpoints: Vec<String>,
     #[command(flatten)]
-    pub(super) of_program: ProgramArgs,
+    pub(super) store: request::Store,
+    #[command(flatten)]
+    pub(super) network: Network,
+    #[command(flatten)]
+    pub(super) guarantee: Guarantee,
+    /// TOML file with a table for each workload that sets its mix of requests, keys, values and rate.
+    #[arg(long, value_name = "FILE")]
+    pub(super) workload_file: Option<PathBuf>,
     /// Where the nodes run, as in `assay run`. Only etcd and Assay's server can run on other machines.
     #[arg(long, value_enum, default_value = "auto")]
-    pub(super) cluster: ClusterArg,
+    pub(super) cluster: Cluster,
     /// Number of nodes to start [default: 3, or as in the system file].
     #[arg(long, value_name = "N")]
     pub(super) nodes: Option<usize>,
@@ -75,10 +79,11 @@ pub(in crate::cli) struct BenchArgs {
     /// Number of threads that generate the load; with --on, in each worker.
     #[arg(long, value_name = "N", default_value_t = 1, alias = "workers")]
     pub(super) threads: usize,
+    /// Divide the load or the seeds among workers: local:N processes, one on each host of ssh:A,B,C, or kubernetes:N pods.
+    #[arg(long, value_name = "WORKERS")]
+    pub(super) on: Option<On>,
     #[command(flatten)]
-    pub(super) of_workers: WorkerArgs,
-    #[command(flatten)]
-    pub(super) remote: RemoteArgs,
+    pub(super) remote: Remote,
     /// Maximum number of in-flight calls in an open loop. Further due operations wait in the backlog.
     #[arg(long, value_name = "N", default_value_t = 100_000)]
     pub(super) in_flight: usize,
@@ -123,7 +128,7 @@ pub(in crate::cli) struct BenchArgs {
     #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
     pub(super) compact_every: Option<Duration>,
     #[command(flatten)]
-    pub(super) access: AccessArgs,
+    pub(super) access: Access,
     /// Leave the load's keys in a running store, instead of removing them at the end.
     #[arg(long)]
     pub(super) keep_keys: bool,

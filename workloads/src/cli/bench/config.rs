@@ -2,8 +2,9 @@
 
 use super::args::{BenchArgs, ClientArg};
 use crate::{
-    cli::{ClusterArg, compare::flag_of},
+    cli::compare::flag_of,
     load::{Load, Workload},
+    request::{Cluster, Flag, flags_of},
     words::Words,
 };
 use clap::{Parser, ValueEnum};
@@ -16,7 +17,7 @@ impl BenchArgs {
         let all = [
             (self.target_leader, "--target-leader"),
             (self.access.insecure_skip_tls_verify, "--insecure-skip-tls-verify"),
-            (self.of_program.keep_checks, "--keep-checks"),
+            (self.guarantee.keep_checks, "--keep-checks"),
             (self.keep_keys, "--keep-keys"),
         ];
         all.into_iter().filter(|(given, _)| *given).map(|(_, flag)| flag).collect()
@@ -61,9 +62,14 @@ impl BenchArgs {
             ("watch", workload.watching.map(|watching| watching.to_string())),
             ("compact-every", workload.compact_every.map(duration::format)),
             ("faults", self.faults.clone()),
-            ("latency", self.of_program.latency.word().filter(|_| self.delays_servers())),
+            (
+                "latency",
+                self.network.other_latency().filter(|_| self.delays_servers()).map(ToString::to_string),
+            ),
+            ("model", self.guarantee.model.as_ref().map(|model| model.text().to_owned())),
+            ("generator", self.guarantee.generator.as_ref().map(|model| model.text().to_owned())),
             ("check", self.check.clone()),
-            ("on", self.of_workers.on.as_ref().map(ToString::to_string)),
+            ("on", self.on.as_ref().map(ToString::to_string)),
             ("fault-time", self.fault_time.map(duration::format)),
             ("require", self.require.as_ref().map(ToString::to_string)),
         ];
@@ -71,14 +77,15 @@ impl BenchArgs {
             .into_iter()
             .filter_map(|(name, value)| Some((name, value?)))
             .for_each(|(name, value)| set(name, value));
-        if let Some(cluster) = self.cluster.to_possible_value().filter(|_| self.cluster != ClusterArg::Auto) {
+        if let Some(cluster) = self.cluster.to_possible_value().filter(|_| self.cluster != Cluster::Auto) {
             set("cluster", cluster.get_name().to_owned());
         }
-        self.remote
-            .words()
-            .chain(self.of_program.words_of_model())
-            .for_each(|(name, value)| set(name, value));
-        self.access.flags().into_iter().for_each(|(name, value)| set(name, value));
+        for Flag { name, value } in
+            [flags_of(&self.remote), flags_of(&self.access.without_password())].concat()
+        {
+            // The switches have a list of their own.
+            value.into_iter().for_each(|value| set(&name, value));
+        }
         set("seed", self.seed.to_string());
         if self.own_workload().is_some() {
             config.retain(|name, _| !OF_MIX.contains(&name.as_str()));

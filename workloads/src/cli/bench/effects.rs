@@ -2,11 +2,11 @@
 
 use super::args::{BenchArgs, ClientArg, Suite};
 use crate::{
-    cli::{ClusterArg, Failure, run::ProgramArgs},
+    cli::Failure,
     load::{Action, Adapters, Kind, Workload},
-    workers::On,
+    request::{self, Cluster, On},
 };
-use program::{Conditions, Model};
+use program::Model;
 use std::{collections::BTreeMap, io::IsTerminal};
 
 /// A condition, the flags that have no effect if it holds, and the reason.
@@ -33,11 +33,11 @@ impl BenchArgs {
                 "tui" => args.tui = false,
                 "target-leader" => args.target_leader = false,
                 "faults" => args.faults = None,
-                "latency" => args.of_program.latency = Conditions::default().latency.into(),
+                "latency" => args.network.latency = None,
                 _ => {}
             }
         }
-        if args.of_workers.on.is_some() {
+        if args.on.is_some() {
             args.refuse_for_workers(&args.workload()?)?;
         }
         Ok(args)
@@ -73,8 +73,8 @@ impl BenchArgs {
         }
     }
 
-    fn any_store(&self, has: fn(&ProgramArgs) -> bool) -> Result<bool, Failure> {
-        Ok(self.second_flags()?.iter().chain([&self.of_program]).any(has))
+    fn any_store(&self, has: fn(&request::Store) -> bool) -> Result<bool, Failure> {
+        Ok(self.second_store()?.iter().chain([&self.store]).any(has))
     }
 
     fn refusals_of_store(&self) -> Result<Vec<Rule>, Failure> {
@@ -83,7 +83,7 @@ impl BenchArgs {
         let is_remote = self.remote.is_named(self.cluster);
         let starts_server = systems.iter().any(|text| !text.starts_with("endpoints:"));
         let places_server =
-            self.cluster != ClusterArg::Auto && !self.any_store(ProgramArgs::has_system_file)?;
+            self.cluster != Cluster::Auto && !self.any_store(request::Store::has_system_file)?;
         Ok(vec![
             (adapters && self.check.is_none(), "level", "it belongs to --check"),
             (
@@ -102,16 +102,16 @@ impl BenchArgs {
                 "a benchmark starts only etcd and Assay's server on other machines; leave it out",
             ),
             (
-                places_server && (!starts_server || self.cluster == ClusterArg::Compose),
+                places_server && (!starts_server || self.cluster == Cluster::Compose),
                 "cluster",
                 "it is for a --system-file, or for etcd and Assay's server outside of compose",
             ),
             (
-                places_server && self.cluster == ClusterArg::Netns && self.needs_own_network()?,
+                places_server && self.cluster == Cluster::Netns && self.needs_own_network()?,
                 "cluster",
                 "network namespaces would hide --endpoints, --metrics and containers; use local",
             ),
-            (!self.of_program.compose_file.is_empty(), "nodes", "--nodes-from names the nodes; leave it out"),
+            (!self.store.compose_file.is_empty(), "nodes", "--nodes-from names the nodes; leave it out"),
             (adapters, "target-leader txn-ops", "it needs etcd's API; leave it out"),
             (adapters, "prefix key-size", "the keys of adapters are integers; leave it out"),
             (adapters && self.client == ClientArg::Tonic, "client", "an adapter has one pipe; leave it out"),
@@ -134,7 +134,7 @@ impl BenchArgs {
         vec![
             (ignores_model, "model", "it belongs to --check"),
             (
-                self.of_program.model.is_some() && !self.of_program.keep_checks,
+                self.guarantee.model.is_some() && !self.guarantee.keep_checks,
                 "level",
                 "--model replaces the checks that have levels; add --keep-checks",
             ),
@@ -160,9 +160,9 @@ impl BenchArgs {
         let systems = self.systems_with_etcd_api()?;
         let has_running = systems.iter().any(|text| text.starts_with("endpoints:"));
         let has_tls = systems.iter().any(|text| text.contains("https://"));
-        let has_ssh = !self.remote.hosts.is_empty() || matches!(self.of_workers.on, Some(On::Ssh(_)));
-        let in_pods = self.cluster == ClusterArg::Kubernetes;
-        let has_pods = in_pods || matches!(self.of_workers.on, Some(On::Kubernetes(_)));
+        let has_ssh = !self.remote.hosts.is_empty() || matches!(self.on, Some(On::Ssh(_)));
+        let in_pods = self.cluster == Cluster::Kubernetes;
+        let has_pods = in_pods || matches!(self.on, Some(On::Kubernetes(_)));
         let lacks_faults = self.faults.as_deref().is_none_or(|names| names == "none");
         Ok(vec![
             (!self.has_adapters(), "level", "it belongs to --check of a program or an adapter"),
@@ -175,7 +175,7 @@ impl BenchArgs {
             (!has_tls, "cacert cert key insecure-skip-tls-verify", "no endpoint begins with https://"),
             (has_running, "faults", "the running store cannot get them, and both stores need the same"),
             (!self.starts_store(), "nodes", "the store is already running"),
-            (self.cluster == ClusterArg::Netns, "metrics", "network namespaces hide it; use --cluster local"),
+            (self.cluster == Cluster::Netns, "metrics", "network namespaces hide it; use --cluster local"),
             (
                 self.delays_servers() && (self.remote.is_named(self.cluster) || self.needs_own_network()?),
                 "latency",
@@ -185,12 +185,12 @@ impl BenchArgs {
             (!has_pods, "context image", "it belongs to --cluster kubernetes or --on kubernetes"),
             (!in_pods, "storage-class", "it belongs to --cluster kubernetes"),
             (
-                self.of_program.compose_file.is_empty(),
+                self.store.compose_file.is_empty(),
                 "nodes-from targets adapter data-folder",
                 "it belongs to --compose-file",
             ),
             (
-                self.of_program.subject().is_none(),
+                self.store.subject().is_none(),
                 "env",
                 "it belongs to --program, --system-file or a ready store",
             ),

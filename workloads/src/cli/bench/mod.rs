@@ -18,7 +18,7 @@ mod workers;
 
 pub(super) use args::BenchArgs;
 
-use super::{Failure, Format, colour, log, print, print_json, run::print_notes};
+use super::{Failure, Format, colour, log, output::print_notes, print, print_json};
 use crate::{load::Workload, report};
 use program::WorkloadName;
 use session::Session;

@@ -3,64 +3,78 @@
 use super::args::BenchArgs;
 use crate::{
     catalogue::Entry,
-    cli::{Failure, run::ProgramArgs, stores::StoreArg},
+    cli::Failure,
     load::{Adapters, Size, Workload},
+    request::{self, Request, StoreName},
 };
 use program::{Chosen, SystemFile, WorkloadName};
 use std::path::PathBuf;
 
 impl BenchArgs {
-    /// The flags of the second system, if `--vs` names a program or a file.
-    pub(super) fn second_flags(&self) -> Result<Option<ProgramArgs>, Failure> {
+    /// The flags that mean the same in `assay run`.
+    pub(super) fn request(&self) -> Request {
+        Request::default().with(|request| {
+            request.series.is_of_bench = true;
+            request.store.clone_from(&self.store);
+            request.network.clone_from(&self.network);
+            request.guarantee.clone_from(&self.guarantee);
+            request.load.workload_file.clone_from(&self.workload_file);
+            request.load.time_limit = Some(self.time_limit);
+            request.load.deadline = Some(self.deadline);
+            request.faults.names = Some(self.faults.clone().unwrap_or_else(|| "none".to_owned()));
+            request.faults.fault_time = self.fault_time;
+        })
+    }
+
+    /// The second store, if `--vs` names a program or a file.
+    pub(super) fn second_store(&self) -> Result<Option<request::Store>, Failure> {
         let Some((kind, rest)) = self.vs.as_deref().and_then(|text| text.split_once(':')) else {
             return Ok(None);
         };
-        let (mut flags, file) = (self.of_program.clone(), PathBuf::from(rest));
+        let mut store = self.store.clone();
+        let file = PathBuf::from(rest);
         let needs =
             |flag| Err(Failure::Usage(format!("--vs {kind}:{rest} needs {flag} for the first system")));
         match kind {
-            "env" if !flags.has_system_file() => return needs("--system-file"),
-            "env" => flags.env.extend(variables(rest)?),
-            "compose-file" if flags.compose_file.is_empty() => return needs("--compose-file"),
-            "compose-file" => flags.compose_file = vec![file],
+            "env" if !store.has_system_file() => return needs("--system-file"),
+            "env" => store.env.extend(variables(rest)?),
+            "compose-file" if store.compose_file.is_empty() => return needs("--compose-file"),
+            "compose-file" => store.compose_file = vec![file],
             "store" | "system-file" | "program" => {
-                flags.store = None;
-                (flags.program, flags.system_file, flags.adapter, flags.data_folder) = Default::default();
-                (flags.compose_file, flags.nodes_from, flags.targets, flags.env) = Default::default();
+                store = request::Store::default();
                 match kind {
-                    "store" => flags.store = Some(StoreArg::Ready(ready_store(rest)?)),
-                    "program" => flags.program = Some(file),
-                    _ => flags.system_file = Some(file),
+                    "store" => store.name = Some(StoreName::named(ready_store(rest)?.name.to_owned())),
+                    "program" => store.program = Some(file),
+                    _ => store.system_file = Some(file),
                 }
             }
             _ => return Ok(None),
         }
-        Ok(Some(flags))
+        Ok(Some(store))
     }
 
     /// Whether a system of this command speaks the protocol.
     pub(super) fn has_adapters(&self) -> bool {
-        self.of_program.subject().is_some() || matches!(self.second_flags(), Ok(Some(_)))
+        self.store.subject().is_some() || matches!(self.second_store(), Ok(Some(_)))
     }
 
     /// The workload of the protocol that `--workload` names, if it applies.
     pub(super) fn own_workload(&self) -> Option<Chosen> {
         // A mistake in a file is reported when the store is set up.
-        let tables = system_file(&self.of_program).and_then(|file| self.of_program.tables(file.as_ref()));
-        self.of_program
-            .choose(&tables.unwrap_or_default(), self.workload_name())
-            .filter(|_| self.has_adapters())
+        let request = self.request();
+        let tables = system_file(&self.store).and_then(|file| request.tables(file.as_ref()));
+        request.choose(&tables.unwrap_or_default(), self.workload_name()).filter(|_| self.has_adapters())
     }
 
     /// Without `--workload`, chooses the first workload of a file that has none for `lin-kv`.
     pub(super) fn with_workload_of_file(&self) -> Result<BenchArgs, Failure> {
         let mut args = self.clone();
-        if args.workload.is_none() && args.of_program.subject().is_some() {
-            let file = system_file(&args.of_program)?;
-            let mut names = args.of_program.tables(file.as_ref())?.names();
+        if args.workload.is_none() && args.store.subject().is_some() {
+            let file = system_file(&args.store)?;
+            let mut names = self.request().tables(file.as_ref())?.names();
             names.extend(file.iter().flat_map(|file| file.promises.keys()).map(|name| name.name()));
             let of_file = names.first().copied().filter(|_| !names.contains(&WorkloadName::LinKv.name()));
-            args.workload = args.of_program.workload_of_model()?.or(of_file).map(str::to_owned);
+            args.workload = self.request().workload_of_model()?.or(of_file).map(str::to_owned);
         }
         Ok(args)
     }
@@ -81,8 +95,8 @@ impl BenchArgs {
         let is_running = |system: &str| system.starts_with("endpoints:");
         let mut needs = self.metrics.is_some() || is_running(&self.first_system());
         needs |= self.vs.as_deref().is_some_and(is_running);
-        for flags in std::iter::once(self.of_program.clone()).chain(self.second_flags()?) {
-            needs |= has_containers(&flags)?;
+        for store in std::iter::once(self.store.clone()).chain(self.second_store()?) {
+            needs |= has_containers(&store)?;
         }
         Ok(needs)
     }
@@ -95,12 +109,12 @@ fn ready_store(name: &str) -> Result<&'static Entry, Failure> {
 }
 
 /// Reads the system file, before the kind of its hosts is known.
-fn system_file(flags: &ProgramArgs) -> Result<Option<SystemFile>, Failure> {
-    Ok(flags.read_system_file()?.map(|(file, _)| file))
+fn system_file(store: &request::Store) -> Result<Option<SystemFile>, Failure> {
+    Ok(store.read_system_file()?.map(|(file, _)| file))
 }
 
-pub(super) fn has_containers(flags: &ProgramArgs) -> Result<bool, Failure> {
-    Ok(!flags.compose_file.is_empty() || system_file(flags)?.is_some_and(|file| file.image.is_some()))
+pub(super) fn has_containers(store: &request::Store) -> Result<bool, Failure> {
+    Ok(!store.compose_file.is_empty() || system_file(store)?.is_some_and(|file| file.image.is_some()))
 }
 
 /// Parses `NAME=VALUE,NAME=VALUE`. A value may contain commas.

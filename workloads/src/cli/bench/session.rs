@@ -6,7 +6,10 @@ use crate::cli::{Failure, out};
 use crate::load::{BenchResults, Endpoint, Load, Machine, Row, Workload};
 use crate::report::{self, BenchMetrics, Dashboard, StatusLine};
 use crate::runner::{Started, Stop};
-use crate::{bench, workers::Team};
+use crate::{
+    bench,
+    workers::{Site, Team},
+};
 use cluster::task::WaitFor;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -39,7 +42,7 @@ impl<'a> Session<'a> {
         let workload = args.workload()?;
         let load = args.load()?;
         let checked_keys = args.check_keys(&workload)?;
-        let site = args.of_workers.site(&args.remote)?;
+        let site = Site::of(args.on.as_ref(), &args.remote)?;
         let (first, second) = args.setups()?;
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let is_stopped = Arc::default();

@@ -2,13 +2,14 @@
 
 use super::{args::BenchArgs, protocol::has_containers};
 use crate::bench::access;
-use crate::cli::run::{self, EtcdApi, ProgramArgs, SharedFlags, StoreUnderTest};
-use crate::cli::{ClusterArg, Failure, access::greet};
 use crate::cluster::{Ability, Kind, System, etcd_dir, faults::Fault, remote::Site, testbed::Need};
+use crate::failure::Failure;
 use crate::load::{self, Endpoint};
+use crate::request::{self, Cluster, Flag, Nodes, Request, flags_of};
 use crate::runner::{Deployment, Member, Recorded, RunSpec, Started, Stop, Store};
+use crate::setup::{self, EtcdApi, Run, Setting, StoreUnderTest, greet};
 use cluster::task::WaitFor;
-use program::{Conditions, Placement, WorkloadName};
+use program::{Placement, WorkloadName};
 use std::path::{Path, PathBuf};
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -23,7 +24,7 @@ pub(super) struct Setup {
     /// Follows the name of a store that the benchmark starts.
     details: Option<String>,
     /// The settings that select the store.
-    selection: Vec<(&'static str, String)>,
+    selection: Vec<(String, String)>,
     store: Arc<dyn Store>,
     spec: RunSpec,
 }
@@ -49,10 +50,7 @@ impl Setup {
         for (at, (flag, value)) in pairs.iter().enumerate() {
             // A repeated flag has a number after its name.
             let count = pairs[..=at].iter().filter(|(other, _)| other == flag).count();
-            config.insert(
-                if count == 1 { (*flag).to_owned() } else { format!("{flag} {count}") },
-                value.clone(),
-            );
+            config.insert(if count == 1 { flag.clone() } else { format!("{flag} {count}") }, value.clone());
         }
         config
     }
@@ -63,17 +61,17 @@ impl BenchArgs {
     pub(super) fn setups(&self) -> Result<(Setup, Option<Setup>), Failure> {
         let faults = self.faults.as_deref().unwrap_or("none");
         let site = self.remote.for_faults(faults, self.delays_servers(), None).site(self.cluster)?;
-        if let Some((site, on)) = site.as_ref().zip(self.of_workers.on.as_ref()) {
+        if let Some((site, on)) = site.as_ref().zip(self.on.as_ref()) {
             site.admit(on.hosts());
         }
-        let first = match self.of_program.subject() {
-            Some(_) => self.behind_protocol(self.of_program.clone())?,
+        let first = match self.store.subject() {
+            Some(_) => self.behind_protocol(self.store.clone())?,
             // The store is in this process, so there is nothing to start.
             None if self.workload()?.kind == load::Kind::Store => self.running(&[])?,
             None => self.with_etcd_api("--store", &self.first_system(), site.clone())?,
         };
-        let second = match (self.second_flags()?, &self.vs) {
-            (Some(flags), _) => self.behind_protocol(flags)?,
+        let second = match (self.second_store()?, &self.vs) {
+            (Some(store), _) => self.behind_protocol(store)?,
             (None, Some(text)) => self.with_etcd_api("--vs", text, site)?,
             (None, None) => return Ok((first, None)),
         };
@@ -93,7 +91,7 @@ impl BenchArgs {
 
     pub(super) fn first_system(&self) -> String {
         if self.endpoints.is_empty() {
-            self.of_program.store_with_etcd_api().unwrap_or(&self.system).to_owned()
+            self.store.store_with_etcd_api().unwrap_or(&self.system).to_owned()
         } else {
             format!("endpoints:{}", self.endpoints.join(","))
         }
@@ -101,8 +99,8 @@ impl BenchArgs {
 
     /// The systems of this command that need no adapter, as `--store` names them.
     pub(super) fn systems_with_etcd_api(&self) -> Result<Vec<String>, Failure> {
-        let first = self.of_program.subject().is_none().then(|| self.first_system());
-        let second = if self.second_flags()?.is_none() { self.vs.clone() } else { None };
+        let first = self.store.subject().is_none().then(|| self.first_system());
+        let second = if self.second_store()?.is_none() { self.vs.clone() } else { None };
         Ok(first.into_iter().chain(second).collect())
     }
 
@@ -112,25 +110,25 @@ impl BenchArgs {
 
     /// Whether `--latency` applies to servers. After `--program` it applies only to programs.
     pub(super) fn delays_servers(&self) -> bool {
-        self.of_program.latency.word().is_some() && self.of_program.program.is_none()
+        self.network.other_latency().is_some() && self.store.program.is_none()
     }
 
     fn setup(
         &self,
         tested: Arc<dyn StoreUnderTest>,
         workload: &'static str,
-        flags: ProgramArgs,
+        mut request: Request,
         notes: Vec<String>,
     ) -> Result<Setup, Failure> {
-        let mut of_program = flags;
         let is_program = tested.properties().is_program;
         if !is_program && !self.delays_servers() {
-            of_program.latency = Conditions::default().latency.into();
+            request.network.latency = None;
         }
-        let BenchArgs { fault_time, time_limit, deadline, seed, .. } = *self;
-        let faults = self.faults.clone().unwrap_or_else(|| "none".to_owned());
-        let shared = SharedFlags { of_program, workload, faults, fault_time, time_limit, deadline, seed };
-        let (store, mut spec) = shared.set_up(Arc::clone(&tested), notes)?;
+        request.load.workload = Some(workload.to_owned());
+        let setting = Setting { tested: Arc::clone(&tested), notes, baseline: None, program: String::new() };
+        let Run { store, mut spec, .. } =
+            setting.run(&tested.runs(&request)?[0], self.seed, PathBuf::new())?;
+        tested.enter(&request, &spec.faults)?;
         spec.notes.extend_from_slice(&self.notes);
         spec.recorded = if self.check.is_some() { Recorded::Sample } else { Recorded::Nothing };
         let cuts_clients = |fault: Fault| fault.needs().contains(&Need::Hosts(Ability::ClientLinks));
@@ -151,17 +149,20 @@ impl BenchArgs {
         Ok(Setup { tested, guest: None, details: None, selection: Vec::new(), store, spec })
     }
 
-    fn behind_protocol(&self, flags: ProgramArgs) -> Result<Setup, Failure> {
+    fn behind_protocol(&self, store: request::Store) -> Result<Setup, Failure> {
         let is_local =
-            self.cluster == ClusterArg::Auto && !has_containers(&flags)? && self.needs_own_network()?;
+            self.cluster == Cluster::Auto && !has_containers(&store)? && self.needs_own_network()?;
+        let mut request = Request { store, ..self.request() };
+        request.hosts.cluster = if is_local { Cluster::Local } else { self.cluster };
+        request.hosts.nodes = self.nodes.map(Nodes::Count);
         let mut notes = Vec::new();
-        let subject =
-            flags.open(if is_local { ClusterArg::Local } else { self.cluster }, self.nodes, &mut notes)?;
-        let variables: String = flags.env.iter().map(|(name, value)| format!(" {name}={value}")).collect();
+        let subject = request.open_here(&mut notes)?;
+        let variables: String =
+            request.store.env.iter().map(|(name, value)| format!(" {name}={value}")).collect();
         let details = Some(format!("{variables}, {} node(s), {}", subject.members(), subject.hosts_name()));
-        let selection = flags.words(&subject);
+        let selection = selection(&request, &subject);
         let workload = self.own_workload().map_or(WorkloadName::LinKv.name(), |own| own.name());
-        Ok(Setup { details, selection, ..self.setup(Arc::new(subject), workload, flags, notes)? })
+        Ok(Setup { details, selection, ..self.setup(Arc::new(subject), workload, request, notes)? })
     }
 
     fn with_etcd_api(&self, flag: &str, text: &str, site: Option<Arc<dyn Site>>) -> Result<Setup, Failure> {
@@ -184,8 +185,8 @@ impl BenchArgs {
         let mut notes = Vec::new();
         let placement = match site {
             Some(site) => Placement::Remote(site),
-            None if self.cluster == ClusterArg::Auto && needs_links || self.cluster == ClusterArg::Netns => {
-                Placement::ThisMachine(run::kind(self.cluster, &mut notes)?)
+            None if self.cluster == Cluster::Auto && needs_links || self.cluster == Cluster::Netns => {
+                Placement::ThisMachine(setup::kind(self.cluster, &mut notes)?)
             }
             None => Placement::ThisMachine(Kind::Local),
         };
@@ -208,15 +209,15 @@ impl BenchArgs {
         };
         let site = placement.site().map(Site::name);
         let hosts = site.map_or("this machine".to_owned(), |site| format!("other machines ({site})"));
-        let mut selection = vec![("system", name), ("nodes", nodes.to_string())];
-        selection.extend(site.map(|site| ("cluster", site.to_owned())));
+        let mut selection = vec![("system".to_owned(), name), ("nodes".to_owned(), nodes.to_string())];
+        selection.extend(site.map(|site| ("cluster".to_owned(), site.to_owned())));
         let setup = self.deploy(Deployment::Start { placement, system, nodes }, notes)?;
         Ok(Setup { details: Some(format!(", {nodes} node(s) on {hosts}")), selection, ..setup })
     }
 
     fn deploy(&self, deployment: Deployment, notes: Vec<String>) -> Result<Setup, Failure> {
         let tested = Arc::new(EtcdApi { deployment, upgrade_from: None });
-        self.setup(tested, ONE_PHASE, self.of_program.clone(), notes)
+        self.setup(tested, ONE_PHASE, self.request(), notes)
     }
 
     /// Parses `assay`, `assay:PROGRAM`, `etcd` or `etcd:FOLDER`.
@@ -244,9 +245,9 @@ impl BenchArgs {
     fn running(&self, urls: &[String]) -> Result<Setup, Failure> {
         // This machine need not reach the store of distant workers. So the load removes its keys itself.
         let members = if self.has_distant_workers() { Vec::new() } else { reach(&self.endpoints_at(urls)?)? };
-        let prefix = run::own_prefix();
+        let prefix = setup::own_prefix();
         let guest = (!urls.is_empty()).then(|| (urls.to_vec(), prefix.clone()));
-        let selection = guest.iter().map(|(urls, _)| ("endpoints", urls.join(","))).collect();
+        let selection = guest.iter().map(|(urls, _)| ("endpoints".to_owned(), urls.join(","))).collect();
         let deployment = Deployment::Running { members, prefix, keep_keys: true, may_compact: false };
         Ok(Setup { guest, selection, ..self.deploy(deployment, Vec::new())? })
     }
@@ -255,6 +256,19 @@ impl BenchArgs {
         let usage = |error| Failure::Usage(format!("--endpoints: {error}"));
         urls.iter().map(|url| Endpoint::secure(url, &self.access.security()).map_err(usage)).collect()
     }
+}
+
+/// The flags that name a store behind the protocol again, each with its value.
+fn selection(request: &Request, tested: &dyn StoreUnderTest) -> Vec<(String, String)> {
+    let named = Request::default().with(|named| {
+        named.store.clone_from(&request.store);
+        named.network.clone_from(&request.network);
+        named.network.latency = request.network.other_latency().cloned();
+        named.load.workload_file.clone_from(&request.load.workload_file);
+        named.guarantee.level = request.guarantee.level;
+        tested.pin(named);
+    });
+    flags_of(&named).into_iter().filter_map(|Flag { name, value }| Some((name, value?))).collect()
 }
 
 /// Checks that each endpoint accepts connections, and that the TLS flags match it.

@@ -4,19 +4,20 @@ use super::args::{BenchArgs, ClientArg};
 use crate::{
     cli::Failure,
     load::{Kind, Workload},
-    workers::{On, Store},
+    request::On,
+    workers::Store,
 };
 use std::{fs, path::PathBuf};
 
 impl BenchArgs {
     /// Whether the load comes from other machines. Then this one need not reach a running store.
     pub(super) fn has_distant_workers(&self) -> bool {
-        self.of_workers.on.as_ref().is_some_and(|on| !on.is_local())
+        self.on.as_ref().is_some_and(|on| !on.is_local())
     }
 
     /// Refuses the loads that cannot be divided.
     pub(super) fn refuse_for_workers(&self, workload: &Workload) -> Result<(), Failure> {
-        let Some(count) = self.of_workers.on.as_ref().map(On::count) else { return Ok(()) };
+        let Some(count) = self.on.as_ref().map(On::count) else { return Ok(()) };
         let refusals = [
             (self.has_adapters(), "workers speak only etcd's API, and start no adapters; leave it out"),
             (self.client == ClientArg::Tonic, "workers have only --client raw"),

@@ -1,6 +1,6 @@
 //! Reads the workload, levels and results from the folder of a run of Maelstrom or Jepsen.
 
-use crate::cli::levels::level;
+use checker::isolation::levels;
 use checker::{
     CheckReport, CheckResult, History, Options, Verdict, Why,
     history::import::{Elements, Notation},
@@ -40,7 +40,7 @@ pub(super) struct Run {
 impl Run {
     /// Checks the history against each consistency model of the run, unless the options name one. The worst report counts.
     pub(super) fn check(&self, history: &History, options: &Options) -> CheckReport {
-        let check = |name: &String| match level(name) {
+        let check = |name: &String| match levels::parse(name) {
             Ok(model) => checker::check(history, &Options { model: Some(model), ..options.clone() }),
             Err(why) => {
                 let empty = CheckReport {

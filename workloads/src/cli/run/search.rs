@@ -1,17 +1,16 @@
 //! `assay search`: many short and rough runs of one store.
 
-use super::{
-    RunArgs,
-    effects::{Resolved, check_search, print_notes},
-    open::{fresh_number, open},
-    repeat,
-    space::{space, width},
-    typed::{self, OF_COORDINATOR, without},
-};
+use super::typed;
 use crate::{
-    cli::{Failure, Format, colour, interrupt, log, out, output::tell_ci, print, print_json},
+    cli::{
+        Failure, Format, colour, interrupt, log, out,
+        output::{print_notes, tell_ci},
+        print, print_json,
+    },
+    request::{Given, Request, RunArgs},
     search::{Outcome, Search},
-    workers::{self, Crew},
+    setup::{self, Resolved},
+    workers::{self, Crew, Site},
 };
 use clap::Arg;
 use harness::duration;
@@ -22,9 +21,6 @@ use std::{
 };
 
 const TIME_LIMIT: Duration = Duration::from_secs(300);
-/// Flags with a value that a run does not get as they are.
-const NOT_OF_RUNS: [&str; 7] =
-    ["--vary", "--jobs", "--shrink-time", "--out", "--rough", "--fault-at", "--fault-time"];
 /// The flags of `run` that the help shows, each with its text here.
 const SHOWN: [(&str, &str); 15] = [
     ("program", "Search a program that speaks Maelstrom's protocol"),
@@ -50,21 +46,21 @@ const SHOWN: [(&str, &str); 15] = [
 /// Arguments of `assay search`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "The other flags of `assay run` work too, and hold for every round.")]
-pub(in crate::cli) struct SearchArgs {
+pub(crate) struct SearchArgs {
     #[command(flatten)]
-    pub(super) run: RunArgs,
+    run: RunArgs,
     /// Let each round draw the value of a variable of the store; may be repeated.
     #[arg(long, value_name = "NAME=A,B", value_parser = values, help_heading = "Search")]
-    pub(super) vary: Vec<(String, Vec<String>)>,
+    pub(crate) vary: Vec<(String, Vec<String>)>,
     /// Go on after a finding, and group the findings by kind.
     #[arg(long, help_heading = "Search")]
-    pub(super) keep_going: bool,
+    pub(crate) keep_going: bool,
     /// Most rounds side by side [default: as cores and memory allow].
     #[arg(long, value_name = "N", help_heading = "Search")]
-    pub(super) jobs: Option<NonZeroUsize>,
+    pub(crate) jobs: Option<NonZeroUsize>,
     /// Further time to replay and shrink the findings.
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = duration::parse, help_heading = "Search")]
-    pub(super) shrink_time: Duration,
+    pub(crate) shrink_time: Duration,
     /// Arguments for a --program.
     #[arg(last = true, value_name = "ARGUMENT", requires = "program", help_heading = "Search")]
     words: Vec<String>,
@@ -85,50 +81,62 @@ pub(in crate::cli) fn as_in_search(arg: Arg) -> Arg {
     }
 }
 
+impl SearchArgs {
+    pub(crate) fn request(&self) -> Result<(Request, Given), Failure> {
+        let (request, given) = self.run.clone().with_arguments(&self.words).into_request()?;
+        Ok((request.resolved()?, given))
+    }
+
+    /// The flags that a run does not have.
+    fn own_flags(&self) -> Vec<String> {
+        let varied = self.vary.iter().map(|(name, values)| format!("--vary={name}={}", values.join(",")));
+        varied
+            .chain(self.keep_going.then(|| "--keep-going".to_owned()))
+            .chain(self.jobs.map(|jobs| format!("--jobs={jobs}")))
+            .chain([format!("--shrink-time={}", duration::format(self.shrink_time))])
+            .collect()
+    }
+}
+
 pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Failure> {
     let start = Instant::now();
-    let mut run = args.run.clone().in_plain_flags()?;
-    run.bounds()?;
-    run.choose_rights_of_pods(true)?;
-    let run = &run;
-    let unused = check_search(run)?;
-    let typed = typed::flags("search")?;
-    let seed = run.seed.unwrap_or_else(|| fresh_number() % 1_000_000_000);
-    let mut outcome = Outcome::new(repeat::command(program, &typed::with_seed("search", &typed, seed)), seed);
+    let (mut request, given) = args.request()?;
+    request.bounds()?;
+    request.choose_rights_of_pods(true)?;
+    let request = &request;
+    let unused = setup::check_search(request, &given)?;
+    let seed = request.seed.unwrap_or_else(setup::fresh_seed);
+    let mut outcome = Outcome::new(setup::command(program, &typed::with_seed("search", seed)?), seed);
     log();
     let out;
-    if let Some(site) = run.of_workers.site(&run.remote)? {
-        run.refuse_other_hosts()?;
+    if let Some(site) = Site::of(request.series.on.as_ref(), &request.hosts.remote)? {
+        let flags = [request.of_worker()?.flags(), args.own_flags()].concat();
         print_notes(&unused);
         let stop = interrupt::flag()?;
         let mut crew = Crew::start(&site, &stop)?;
-        out = out::make(run.out.as_deref(), "search")?;
-        workers::rounds(&mut crew, &without(&typed, &OF_COORDINATOR), (seed, &out), &mut outcome, &stop)?;
+        out = out::make(request.output.out.as_deref(), "search")?;
+        workers::rounds(&mut crew, &flags, !args.keep_going, (seed, &out), &mut outcome, &stop)?;
     } else {
-        if run.virtual_time {
+        if request.clock.virtual_time {
             cluster::virtual_time::choose();
         }
-        let tested = open(run, &mut Vec::new())?;
-        let mut space = space(run, &*tested, &args.vary)?;
-        print_notes(&[unused, Resolved::of_search(run, &*tested, &space)?.check()?].concat());
-        let flags = without(&typed, &NOT_OF_RUNS).into_iter().take_while(|word| word != "--");
-        space.flags = flags.filter(|word| word != "--keep-going").collect();
-        space
-            .flags
-            .extend(args.words.iter().map(|word| format!("--arg={word}")).chain(["--round".to_owned()]));
-        let width = width(run, &*tested, args.jobs.map(usize::from))?;
+        let tested = setup::open(request, &mut Vec::new())?;
+        let space = setup::space(request, &*tested, &args.vary)?;
+        print_notes(&[unused, Resolved::of_search(request, &*tested, &space)?.check(&given)?].concat());
+        let width = setup::width(request, &*tested, args.jobs.map(usize::from))?;
         let stop = interrupt::catch(|_| {
             drop(writeln!(io::stderr(), "\nassay: interrupted; ending the rounds first"))
         })?;
-        out = out::make(run.out.as_deref(), "search")?;
+        out = out::make(request.output.out.as_deref(), "search")?;
         let _ = writeln!(io::stderr(), "seed {seed}, results in {}", out.display());
-        let time_limit = run.time_limit.unwrap_or(TIME_LIMIT);
+        let time_limit = request.load.time_limit.unwrap_or(TIME_LIMIT);
         Search {
+            request: request.clone(),
             space,
             time_limit,
             shrink_time: args.shrink_time,
             keeps_going: args.keep_going,
-            hands_over: !run.virtual_time && tested.properties().runs_side_by_side,
+            hands_over: !request.clock.virtual_time && tested.properties().runs_side_by_side,
             width,
             out: out.clone(),
             stop,
@@ -139,8 +147,8 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
     outcome.conclude();
     let written = outcome.write(&out, program);
     tell_ci(&outcome.summary(&out, program));
-    match run.format {
-        Format::Text => print(&outcome.screen(&out, program, colour()).text(run.verbose))?,
+    match request.output.format {
+        Format::Text => print(&outcome.screen(&out, program, colour()).text(request.output.verbose))?,
         Format::Json => print_json(&outcome)?,
     }
     written?;

@@ -1,9 +1,6 @@
 //! `assay test`: a run with the command line and the defaults of `maelstrom test`.
 
-use super::{
-    RunArgs,
-    counts::{Concurrency, Nodes},
-};
+use crate::request::{Concurrency, Given, Nodes, Request, RunArgs};
 use crate::{cli::Failure, generator::Rate};
 use clap::Arg;
 use program::Latency;
@@ -27,7 +24,7 @@ const SHOWN: [(&str, &str); 12] = [
 
 /// Arguments of `assay test`.
 #[derive(Debug, clap::Args)]
-pub(in crate::cli) struct TestArgs {
+pub(crate) struct TestArgs {
     #[command(flatten)]
     run: RunArgs,
     /// Arguments for the program. Put `--` before them if one begins with `-`.
@@ -62,49 +59,49 @@ pub(in crate::cli) fn as_in_maelstrom(arg: Arg) -> Arg {
 }
 
 impl TestArgs {
-    /// The same run in the flags of `assay run`.
-    pub(in crate::cli) fn into_run(self) -> Result<RunArgs, Failure> {
-        let mut args = self.run.with_arguments(self.words);
-        args.maelstrom.is_strict = true;
-        let mut args = args.in_plain_flags()?;
-        args.nodes.get_or_insert(Nodes::Count(5));
-        args.time_limit.get_or_insert(Duration::from_secs(60));
-        args.rate = args.rate.or(Rate::new(5));
-        args.concurrency.get_or_insert(Concurrency::PerNode(1));
-        args.maelstrom.nemesis_interval.get_or_insert(Duration::from_secs(10));
+    /// The request with the defaults of Maelstrom, and the flags that the command line has.
+    pub(crate) fn into_request(self) -> Result<(Request, Given), Failure> {
+        let (mut request, given) = self.run.with_arguments(&self.words).into_request()?;
+        request.maelstrom.is_strict = true;
+        if request.given_nodes().is_none() {
+            request.hosts.nodes = Some(Nodes::Count(5));
+        }
+        request.load.time_limit.get_or_insert(Duration::from_secs(60));
+        request.load.rate = request.load.rate.or(Rate::new(5));
+        request.load.concurrency.get_or_insert(Concurrency::PerNode(1));
+        request.maelstrom.nemesis_interval.get_or_insert(Duration::from_secs(10));
         let (Latency::Constant(mean) | Latency::Uniform(mean) | Latency::Exponential(mean)) =
-            args.of_program.latency.base;
-        args.deadline.get_or_insert(match args.workload.as_str() {
+            request.network.latency().base;
+        let deadline = match request.workload() {
             "lin-kv" => (mean * 10).max(Duration::from_secs(1)),
             _ => Duration::from_secs(5),
-        });
+        };
+        request.load.deadline.get_or_insert(deadline);
         // Maelstrom's check takes every error for a wrong echo.
-        if args.workload == "echo" {
-            args.maelstrom.availability.get_or_insert(1.0);
+        if request.workload() == "echo" {
+            request.maelstrom.availability.get_or_insert(1.0);
         }
-        Ok(args)
+        Ok((request.resolved()?, given))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{
-        super::{open::open, repeat},
-        *,
-    };
+    use super::*;
     use crate::cli::{Command, parse};
+    use crate::setup::open;
 
-    fn run(line: &str) -> RunArgs {
+    fn run(line: &str) -> Request {
         let words = ["assay"].into_iter().chain(line.split(' ')).map(Into::into).collect();
         match parse(words).unwrap_or_else(|error| panic!("{line}: {error}")).command {
-            Some(Command::Test(args)) => args.into_run().unwrap(),
-            Some(Command::Run { args, .. }) => args.in_plain_flags().unwrap(),
+            Some(Command::Test(args)) => args.into_request().unwrap().0,
+            Some(Command::Run { args, .. }) => args.into_request().unwrap().0,
             _ => panic!("{line} is no run"),
         }
     }
 
-    fn repeated(args: &RunArgs) -> String {
-        repeat::words(args, &*open(args, &mut Vec::new()).unwrap(), 7).join(" ")
+    fn repeated(request: &Request) -> String {
+        request.pinned(&*open(request, &mut Vec::new()).unwrap(), 7).command().join(" ")
     }
 
     #[test]

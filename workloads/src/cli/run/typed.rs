@@ -1,30 +1,21 @@
-//! The command line as the user typed it, for commands that pass it on to rounds or workers.
+//! The command line as the user typed it.
 
 use crate::cli::Failure;
 
-/// Flags that workers do not get.
-pub(super) const OF_COORDINATOR: [&str; 6] =
-    ["--on", "--ssh-config", "--context", "--image", "--seed", "--out"];
-
-/// The words after the subcommand.
-pub(super) fn flags(subcommand: &str) -> Result<Vec<String>, Failure> {
+/// The words that repeat this command with a seed, and into a new folder.
+pub(super) fn with_seed(subcommand: &str, seed: u64) -> Result<Vec<String>, Failure> {
+    let text = |word: std::ffi::OsString| {
+        word.into_string()
+            .map_err(|word| Failure::Usage(format!("{} is not UTF-8; rename it", word.display())))
+    };
     let words = std::env::args_os().skip(1).skip_while(|word| word == subcommand);
-    words
-        .map(|word| {
-            word.into_string()
-                .map_err(|word| Failure::Usage(format!("{} is not UTF-8; rename it", word.display())))
-        })
-        .collect()
-}
-
-/// The words that repeat a command.
-pub(super) fn with_seed(subcommand: &str, flags: &[String], seed: u64) -> Vec<String> {
-    [vec![subcommand.into(), "--seed".into(), seed.to_string()], without(flags, &["--seed", "--out"])]
-        .concat()
+    let words: Vec<String> = words.map(text).collect::<Result<_, _>>()?;
+    Ok([vec![subcommand.into(), "--seed".into(), seed.to_string()], without(&words, &["--seed", "--out"])]
+        .concat())
 }
 
 /// The words without these flags and their values.
-pub(super) fn without(words: &[String], flags: &[&str]) -> Vec<String> {
+fn without(words: &[String], flags: &[&str]) -> Vec<String> {
     let (mut words, mut kept) = (words.iter(), Vec::new());
     while let Some(word) = words.next() {
         match word.split_once('=') {
@@ -35,4 +26,16 @@ pub(super) fn without(words: &[String], flags: &[&str]) -> Vec<String> {
         }
     }
     kept
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_and_arguments_of_programs_are_no_flags() {
+        let typed: Vec<_> =
+            "--env A=--out --out=x -v --seed 7 -- --out x".split(' ').map(String::from).collect();
+        assert_eq!(without(&typed, &["--seed", "--out"]).join(" "), "--env A=--out -v -- --out x");
+    }
 }

@@ -5,8 +5,9 @@ use super::{
     text::{QUANTILES_HEAD, quantiles, throughput},
 };
 use crate::report::{
-    PAGE, paint,
-    results::UNTESTED,
+    PAGE,
+    fact::UNTESTED,
+    paint,
     screen::{Priority, Screen},
 };
 use checker::render::visible;

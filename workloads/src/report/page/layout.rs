@@ -1,6 +1,7 @@
 //! Layout of the page: the verdict and its reasons, the evidence, the timeline, and then the details.
 
-use super::super::results::{self, Results, UNTESTED};
+use super::super::fact::UNTESTED;
+use super::super::results::{self, Results};
 use super::super::summary::{self, percent};
 use super::super::{folder, junit, losses, series::Series};
 use super::data::{Data, Histories};

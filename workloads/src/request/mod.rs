@@ -1,0 +1,58 @@
+//! A run as data: its store, hosts, load, faults, checks and clock.
+//!
+//! The command line makes a [`Request`]. Searches, shrinking, soaks and the gallery change one, and pass it to a child process as
+//! JSON. Each field is also the flag of `assay run` with the same name, and a field that is not set has that flag's default.
+//!
+//! ```no_run
+//! use std::{path::Path, time::Duration};
+//! use workloads::{report::Conclusion, request::Request};
+//!
+//! let mut request = Request::default();
+//! request.store.program = Some("./node.py".into());
+//! request.load.workload = Some("lin-kv".into());
+//! request.load.time_limit = Some(Duration::from_secs(10));
+//! request.faults.names = Some("kill,partition".into());
+//! let results = request.run(Path::new("assay"), Path::new("results"))?;
+//! assert_eq!(results.verdict, Conclusion::Valid, "{:?}", results.reasons);
+//! # Ok::<(), workloads::request::Failure>(())
+//! ```
+
+mod checks;
+mod command;
+mod counts;
+mod flags;
+mod given;
+mod hosts;
+mod latency;
+mod load;
+mod maelstrom;
+pub(crate) mod model;
+mod on;
+mod series;
+mod server;
+mod settings;
+mod stop_at;
+mod store;
+pub(crate) mod stores;
+mod text;
+mod whole;
+
+pub use crate::failure::Failure;
+pub use checks::{Checks, Guarantee};
+pub(crate) use command::{Flag, flags_of};
+pub use counts::{Concurrency, Nodes};
+pub(crate) use flags::RunArgs;
+pub(crate) use given::Given;
+pub use hosts::{Clock, Cluster, Hosts, Network, Remote};
+pub use latency::Latencies;
+pub use load::{Faults, Load};
+pub use maelstrom::Maelstrom;
+pub(crate) use on::On;
+pub(crate) use series::{Format, Output, Profile, Series};
+pub use server::{Access, Rewrites, Running, Server, Transactions};
+pub(crate) use settings::Settings;
+pub(crate) use stop_at::StopAt;
+pub use store::{Pods, Store};
+pub use stores::StoreName;
+pub(crate) use text::variable;
+pub use whole::Request;
