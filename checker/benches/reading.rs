@@ -94,7 +94,8 @@ fn case(name: &str, mut next: impl FnMut(u64, &mut ChaCha8Rng) -> Call, line: fn
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join(name);
     let mut file = BufWriter::new(File::create(&path).expect("a file"));
-    let (mut rng, mut open) = (ChaCha8Rng::seed_from_u64(1), vec![None; CLIENTS]);
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
+    let mut open = vec![None; CLIENTS];
     let (mut number, mut time) = (0, 0);
     for index in 0..2 * OPERATIONS {
         let process = rng.random_range(0..CLIENTS);

@@ -1,7 +1,10 @@
 //! Checks histories from files: `cargo run -p assay-checker --example judge -- FILE...`
 
-use checker::{Options, check, history::import::file, render};
-use std::{env, path::Path, process::ExitCode};
+use checker::history::import::file;
+use checker::{Options, check, render};
+use std::env;
+use std::path::Path;
+use std::process::ExitCode;
 
 fn main() -> ExitCode {
     let mut status = ExitCode::SUCCESS;

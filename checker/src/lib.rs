@@ -78,6 +78,8 @@ pub mod workloads;
 pub use check::check;
 pub use history::History;
 #[cfg(feature = "models")]
-pub use model::{self as models, raft_invariants};
+pub use model::raft_invariants;
+#[cfg(feature = "models")]
+pub use model::{self as models};
 pub use options::{Cancel, Engine, Options};
 pub use verdict::{Anomaly, AnomalyKind, CheckReport, CheckResult, Verdict, Why, Witness};

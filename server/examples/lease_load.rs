@@ -9,14 +9,11 @@
 //! PID is the process id of the server whose processor time and memory are measured. To compare two servers, run it
 //! against each on the same machine.
 
-use server::proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, RangeRequest, kv_client::KvClient,
-    lease_client::LeaseClient,
-};
-use std::{
-    error::Error,
-    time::{Duration, Instant},
-};
+use server::proto::etcdserverpb::kv_client::KvClient;
+use server::proto::etcdserverpb::lease_client::LeaseClient;
+use server::proto::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, RangeRequest};
+use std::error::Error;
+use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 use tonic::transport::{Channel, Endpoint};
 
@@ -47,7 +44,8 @@ where
     let mut tasks = JoinSet::new();
     let workers = channels.len() * CALLS;
     for worker in 0..workers {
-        let (channel, call) = (channels[worker % channels.len()].clone(), call.clone());
+        let channel = channels[worker % channels.len()].clone();
+        let call = call.clone();
         tasks.spawn(async move {
             for id in (1 + worker as i64..=leases).step_by(workers) {
                 call(channel.clone(), id).await?;

@@ -10,15 +10,14 @@
 //! that no watch receives an event. PID is the process id of the server whose processor time and memory are measured.
 //! To compare two servers, run it against each on the same machine.
 
-use server::proto::etcdserverpb::{
-    PutRequest, WatchCreateRequest, WatchRequest, kv_client::KvClient, watch_client::WatchClient,
-    watch_request::RequestUnion,
-};
-use std::{
-    error::Error,
-    time::{Duration, Instant},
-};
-use tokio::{sync::mpsc, task::JoinSet};
+use server::proto::etcdserverpb::kv_client::KvClient;
+use server::proto::etcdserverpb::watch_client::WatchClient;
+use server::proto::etcdserverpb::watch_request::RequestUnion;
+use server::proto::etcdserverpb::{PutRequest, WatchCreateRequest, WatchRequest};
+use std::error::Error;
+use std::time::{Duration, Instant};
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Endpoint;
 

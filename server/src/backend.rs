@@ -3,23 +3,19 @@
 
 pub use crate::lease::LeaseTime;
 
-use crate::{
-    auth::Principal,
-    cluster::Roster,
-    error::ApiError,
-    proto::internal::command::Request,
-    runtime,
-    state_machine::{Response, StateMachine},
-    watch::Hub,
-};
+use crate::auth::Principal;
+use crate::cluster::Roster;
+use crate::error::ApiError;
+use crate::proto::internal::command::Request;
+use crate::runtime;
+use crate::state_machine::{Response, StateMachine};
+use crate::watch::Hub;
 use raft::types::{LogIndex, Membership, NodeId, Role, Term};
-use std::{
-    future::Future,
-    ops::Deref,
-    pin::Pin,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::future::Future;
+use std::ops::Deref;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 /// The state of a member, including its view of Raft.

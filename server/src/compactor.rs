@@ -1,6 +1,7 @@
 //! Automatic compaction: decides when to compact, and up to which revision. Only the leader compacts.
 
-use std::{collections::VecDeque, time::Duration};
+use std::collections::VecDeque;
+use std::time::Duration;
 
 /// Maximum time between two compactions with [`Mode::Periodic`]. As in etcd.
 const PERIOD_MAX: Duration = Duration::from_secs(60 * 60);

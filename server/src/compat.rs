@@ -1,6 +1,7 @@
 //! Released names that no other code uses. `net::Receiver::vouched` is one too, but a method has to stay in its trait.
 
-use crate::{api::App, backend::Backend};
+use crate::api::App;
+use crate::backend::Backend;
 
 impl<B: Backend> App<B> {
     /// The old name of [`monitoring_only`](Self::monitoring_only).

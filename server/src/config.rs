@@ -1,18 +1,18 @@
 //! The server's settings, parsed once into a valid [`Config`], so that no other code has to check them.
 
-use crate::{
-    api,
-    cluster::{self, Roster},
-    compactor::Mode,
-    disk::IDENTITY,
-    duration,
-    flags::{CATCH_UP_ENTRIES, Flags, SNAPSHOT_COUNT},
-    telemetry::Logging,
-    tls::TlsVersions,
-};
-pub use crate::{api::tokens::JwtFiles, url::Url};
+pub use crate::api::tokens::JwtFiles;
+use crate::cluster::{self, Roster};
+use crate::compactor::Mode;
+use crate::disk::IDENTITY;
+use crate::flags::{CATCH_UP_ENTRIES, Flags, SNAPSHOT_COUNT};
+use crate::telemetry::Logging;
+use crate::tls::TlsVersions;
+pub use crate::url::Url;
+use crate::{api, duration};
 use raft::types::NodeId;
-use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
 pub use transport::{Certificate, Transport};
 pub use values::AuthToken;
 
@@ -294,7 +294,8 @@ fn connection_limits(flags: &Flags) -> api::ConnectionLimits {
 }
 
 fn check_numbers(flags: &Flags, mistakes: &mut Mistakes) {
-    let (heartbeat, election) = (flags.heartbeat_interval, flags.election_timeout);
+    let heartbeat = flags.heartbeat_interval;
+    let election = flags.election_timeout;
     mistakes.check("heartbeat-interval", heartbeat > 0, "must be at least 1 (milliseconds)");
     if election / 5 < heartbeat {
         let problem = format!(

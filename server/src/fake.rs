@@ -3,26 +3,23 @@
 //! It has no log, no disk and no other members. Errors can be injected, and leases expire only when the test advances
 //! the time.
 
-use crate::{
-    auth::Principal,
-    backend::{Backend, LeaseTime, NodeStatus},
-    cluster::{Member, Roster},
-    error::ApiError,
-    lease::{Lessor, Renewal},
-    proto::internal::{Command, LeaseExpire, command::Request},
-    replica::command,
-    state_machine::{Outcome, Response, StateMachine},
-    watch::Hub,
-};
+use crate::auth::Principal;
+use crate::backend::{Backend, LeaseTime, NodeStatus};
+use crate::cluster::{Member, Roster};
+use crate::error::ApiError;
+use crate::lease::{Lessor, Renewal};
+use crate::proto::internal::command::Request;
+use crate::proto::internal::{Command, LeaseExpire};
+use crate::replica::command;
+use crate::state_machine::{Outcome, Response, StateMachine};
+use crate::watch::Hub;
 use parking_lot::{Mutex, RwLock};
 use prost::Message as _;
 use raft::types::{LogIndex, Membership, NodeId, Role, Term};
-use std::{
-    collections::VecDeque,
-    ops::Deref,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::collections::VecDeque;
+use std::ops::Deref;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 /// Id of the only member.

@@ -7,7 +7,8 @@ pub use connection::ConnectionFlags;
 pub use peer::PeerFlags;
 
 use clap::Parser;
-use std::{path::PathBuf, time::Duration};
+use std::path::PathBuf;
+use std::time::Duration;
 
 /// Default of `--snapshot-count`.
 pub(crate) const SNAPSHOT_COUNT: u64 = 10_000;

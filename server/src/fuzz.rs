@@ -26,10 +26,8 @@ pub fn backup(bytes: &[u8]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use proptest::{
-        prelude::*,
-        test_runner::{Config, RngAlgorithm, TestRng, TestRunner},
-    };
+    use proptest::prelude::*;
+    use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
     /// Valid input that is then changed in a few places, truncated or duplicated.
     fn damaged(samples: Vec<Vec<u8>>) -> impl Strategy<Value = Vec<u8>> {

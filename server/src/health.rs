@@ -2,12 +2,10 @@
 //!
 //! A check uses the same path as a client's read, so a member that passes can serve reads.
 
-use crate::{
-    api::{Api, Caller},
-    backend::Backend,
-    error::ApiError,
-    proto::etcdserverpb::{AlarmType, RangeRequest},
-};
+use crate::api::{Api, Caller};
+use crate::backend::Backend;
+use crate::error::ApiError;
+use crate::proto::etcdserverpb::{AlarmType, RangeRequest};
 use bytes::Bytes;
 
 /// A single health check.

@@ -1,20 +1,15 @@
 //! Joins a running cluster: a new member asks an existing one for the list of members.
 
-use crate::{
-    cluster::{Origin, Roster},
-    config::Config,
-    disk::{Birth, Identity},
-    net::{self, Address, Party, Settings},
-    node::questions::{MembersAnswer, Question},
-    tls::PeerTls,
-};
+use crate::cluster::{Origin, Roster};
+use crate::config::Config;
+use crate::disk::{Birth, Identity};
+use crate::net::{self, Address, Party, Settings};
+use crate::node::questions::{MembersAnswer, Question};
+use crate::tls::PeerTls;
 use raft::types::{Membership, NodeId};
-use std::{
-    fmt, io,
-    sync::Arc,
-    thread,
-    time::{Duration, Instant},
-};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use std::{fmt, io, thread};
 
 /// How long to keep asking, because the other members may just be restarting.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(5);

@@ -34,8 +34,11 @@ pub mod trace;
 mod url;
 pub mod watch;
 
+pub use held_port;
+pub use http2;
+pub use proto::{self, error};
 pub use run::run;
 #[cfg(feature = "plant")]
 pub use store::plant;
 pub use store::{alarm, auth, backup, cluster, codec, lease, mvcc, state_machine};
-pub use {held_port, http2, proto, proto::error, tls};
+pub use tls;

@@ -1,6 +1,8 @@
 //! Keeps planted bugs out of the way of readers: a bug is one line with `planted!`, not a block behind a `cfg`.
 
-use std::{collections::BTreeMap, fs, path::Path};
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
 
 /// The files that name the feature outside of planted modules, and how often.
 const EXCEPTIONS: [(&str, usize); 13] = [

@@ -1,26 +1,26 @@
 //! Runs a complete server in this process.
 
-use crate::{
-    api::{
-        self, Encryption,
-        tokens::{self, Tokens},
-    },
-    backend::Backend,
-    cluster::{Origin, Roster},
-    compactor::{Compactor, Mode},
-    config::{AuthToken, Config, InitialCluster},
-    disk::{Birth, DataDir, Identity, Lock, OpenError, Opened, RealFiles},
-    error::ApiError,
-    join::{JoinError, join},
-    metrics::Metrics,
-    node::{Node, Options, Running, StartError, corruption, startup},
-    proto::{etcdserverpb::CompactionRequest, internal::command::Request},
-    tls::{PeerTls, Tls, TlsError},
-};
+use crate::api::tokens::{self, Tokens};
+use crate::api::{self, Encryption};
+use crate::backend::Backend;
+use crate::cluster::{Origin, Roster};
+use crate::compactor::{Compactor, Mode};
+use crate::config::{AuthToken, Config, InitialCluster};
+use crate::disk::{Birth, DataDir, Identity, Lock, OpenError, Opened, RealFiles};
+use crate::error::ApiError;
+use crate::join::{JoinError, join};
+use crate::metrics::Metrics;
+use crate::node::{Node, Options, Running, StartError, corruption, startup};
+use crate::proto::etcdserverpb::CompactionRequest;
+use crate::proto::internal::command::Request;
+use crate::tls::{PeerTls, Tls, TlsError};
 use listen::{ClientPort, Schemes};
 use raft::types::Role;
-use std::{fmt, future::Future, io, sync::Arc};
-use tokio::{sync::watch, task::JoinSet};
+use std::future::Future;
+use std::sync::Arc;
+use std::{fmt, io};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
 
 mod etcd_data;
 mod listen;
@@ -249,7 +249,8 @@ async fn compact(node: Node, mode: Mode) {
     let mut checks = tokio::time::interval(mode.look_every());
     loop {
         checks.tick().await;
-        let (revision, leads) = (node.state().kv().revision(), node.status().role == Role::Leader);
+        let revision = node.state().kv().revision();
+        let leads = node.status().role == Role::Leader;
         let Some(revision) = compactor.look(begun.elapsed(), revision, leads) else { continue };
         let request = CompactionRequest { revision, physical: false };
         match node.propose(Request::Compaction(request)).await {

@@ -1,20 +1,17 @@
 //! The server's log: one line per event, as text or as JSON in etcd's format.
 
 use serde_json::Value;
-use std::{fmt, fs::File, io, path::PathBuf, sync::Arc};
-use tracing::{
-    Event, Subscriber,
-    field::{Field, Visit},
-};
-use tracing_subscriber::{
-    filter::LevelFilter,
-    fmt::{
-        FmtContext, FormatEvent, FormatFields,
-        format::Writer,
-        time::{FormatTime, SystemTime},
-    },
-    registry::LookupSpan,
-};
+use std::fs::File;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::{fmt, io};
+use tracing::field::{Field, Visit};
+use tracing::{Event, Subscriber};
+use tracing_subscriber::filter::LevelFilter;
+use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
+use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
+use tracing_subscriber::registry::LookupSpan;
 
 /// The log level, with etcd's names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

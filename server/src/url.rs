@@ -42,7 +42,8 @@ impl Url {
         if !good {
             return Err(format!("{text:?} is not http://HOST:PORT"));
         }
-        let (text, address) = (format!("{scheme}://{address}"), address.to_string());
+        let text = format!("{scheme}://{address}");
+        let address = address.to_string();
         Ok(Url { text, address, unix: false, tls: scheme == "https" })
     }
 }

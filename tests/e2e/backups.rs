@@ -109,7 +109,8 @@ fn data_of_etcd_moves_here_and_back() {
     let Some(mut pair) = Pair::start("data_of_etcd_moves_here_and_back") else { return };
     let dir = TempDir::new().expect("a temporary folder");
     fill(&pair, &pair.etcd.endpoint);
-    let (want, hashed) = (look(&pair, &pair.etcd.endpoint), hash(&pair, &pair.etcd));
+    let want = look(&pair, &pair.etcd.endpoint);
+    let hashed = hash(&pair, &pair.etcd);
     let ours = Ours::restored(&save(&pair, &pair.etcd.endpoint, &dir, "etcd"), &[]);
     assert_eq!(look(&pair, &ours.endpoint), want);
     let back = Etcd::restored(&pair, &save(&pair, &ours.endpoint, &dir, "ours"));

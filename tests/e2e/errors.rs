@@ -7,7 +7,8 @@ use workloads::driver::{Certainty, DriverError};
 
 /// Sends a request to the JSON gateway. Returns the response, or the error as the driver would classify it.
 fn call(endpoint: &str, token: &str, path: &str, body: &Value) -> Result<Value, DriverError> {
-    let (url, authorization) = (format!("{endpoint}/v3/{path}"), format!("Authorization: {token}"));
+    let url = format!("{endpoint}/v3/{path}");
+    let authorization = format!("Authorization: {token}");
     // The body goes through a pipe, since arguments are limited to 128 KiB.
     let output = curl(&[&url, "-H", &authorization, "--data-binary", "@-"], &body.to_string()).stdout;
     let (text, _http_status) = output.rsplit_once('\n').expect("curl adds the status");
@@ -51,7 +52,9 @@ fn definite_errors_leave_the_store_as_it_was() {
     let Some(pair) = Pair::start("definite_errors_leave_the_store_as_it_was") else { return };
     for endpoint in [&pair.etcd.endpoint, &pair.ours.endpoint] {
         let accepted = |path: &str, body: Value| call(endpoint, "", path, &body).expect(path);
-        let (k, new, value) = (bytes("k"), bytes("new"), bytes("v"));
+        let k = bytes("k");
+        let new = bytes("new");
+        let value = bytes("v");
         for _ in 0..3 {
             accepted("kv/put", json!({"key": k, "value": value}));
         }

@@ -4,11 +4,13 @@
 use crate::pair::{Pair, assert_alike};
 use crate::transcript::{PATIENCE, Store, Watch, pair, prefix_end, put, revision, text};
 use server::proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use server::proto::etcdserverpb::request_op::Request;
+use server::proto::etcdserverpb::watch_create_request::FilterType;
+use server::proto::etcdserverpb::watch_request::RequestUnion;
 use server::proto::etcdserverpb::{
     Compare, DeleteRangeRequest, LeaseKeepAliveRequest, LeaseLeasesRequest, LeaseRevokeRequest,
     LeaseTimeToLiveRequest, PutRequest, RangeRequest, RequestOp, TxnRequest, WatchCancelRequest,
-    WatchCreateRequest, WatchProgressRequest, request_op::Request, watch_create_request::FilterType,
-    watch_request::RequestUnion,
+    WatchCreateRequest, WatchProgressRequest,
 };
 use server::proto::v3electionpb::{
     CampaignRequest, LeaderKey, LeaderRequest, ProclaimRequest, ResignRequest,

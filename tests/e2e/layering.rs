@@ -5,11 +5,9 @@
 
 mod imports;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs,
-    path::{Path, PathBuf},
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
 
 /// For each module, words that its sources must not contain outside of tests, and why.
 const FORBIDDEN: &[(&str, &[&str], &str)] = &[
@@ -107,8 +105,8 @@ fn arrows() -> BTreeMap<String, BTreeSet<String>> {
     for row in section.lines().filter(|line| line.starts_with("| `")) {
         let cells: Vec<&str> = row.trim_matches('|').split('|').collect();
         let [folder, name, _, uses] = cells[..] else { panic!("not four cells: {row}") };
-        let (folder, name) =
-            (code(folder).pop_first().expect("a folder"), code(name).pop_first().expect("a name"));
+        let folder = code(folder).pop_first().expect("a folder");
+        let name = code(name).pop_first().expect("a name");
         let manifest =
             fs::read_to_string(root().join(&folder).join("Cargo.toml")).expect("a readable manifest");
         assert!(manifest.contains(&format!("name = \"{name}\"")), "{folder} does not hold {name}");

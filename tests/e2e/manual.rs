@@ -3,7 +3,9 @@
 
 use crate::layering::root;
 use clap::Parser as _;
-use std::{collections::BTreeSet, fs, path::PathBuf};
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::PathBuf;
 
 /// Folders whose paths must exist if they are mentioned in the text.
 const SOURCES: [&str; 5] = ["checker/", "server/", "tests/", "workloads/", ".ci/"];
@@ -89,7 +91,9 @@ fn command_lines(text: &str) -> Vec<String> {
 
 /// Splits a command into words as a shell does, up to a comment, a pipe, a redirection or `&`.
 fn words(command: &str) -> Vec<String> {
-    let (mut words, mut word, mut quote) = (Vec::new(), None::<String>, None);
+    let mut words = Vec::new();
+    let mut word = None::<String>;
+    let mut quote = None;
     for c in command.chars() {
         match (quote, c) {
             (Some(open), _) if open == c => quote = None,
@@ -230,7 +234,7 @@ fn examples_of_the_libraries_are_parts_of_doc_tests() {
     let read = |path| fs::read_to_string(root().join(path)).expect("a readable file");
     let page = read("docs/libraries.md");
     let examples: Vec<&str> = page.split("```").filter_map(|block| block.strip_prefix("rust\n")).collect();
-    let sources = ["checker/src/lib.rs", "workloads/harness/src/lib.rs"];
+    let sources = ["workloads/src/request/mod.rs", "checker/src/lib.rs", "workloads/harness/src/lib.rs"];
     assert_eq!(examples.len(), sources.len());
     for (example, source) in examples.into_iter().zip(sources) {
         assert!(read(source).replace("//! ", "").contains(example), "{source} lacks:\n{example}");

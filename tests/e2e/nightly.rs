@@ -1,6 +1,9 @@
 //! `.ci/nightly`: its list drives the workflow and the manual, and each part gets its own result.
 
-use std::{env, fs, os::unix::fs::PermissionsExt, path::Path, process::Command};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::Command;
+use std::{env, fs};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// Stands in for `assay`. Only `sim` fails, which is not the last step of the part `simulation`.
@@ -31,7 +34,7 @@ fn nightly(arguments: &[&str], variables: &[(&str, &str)]) -> (i32, String) {
 /// The lines of the summary, without their seconds.
 fn summary(output: &str) -> Vec<String> {
     let without_seconds = |line: &str| {
-        let words = Vec::from_iter(line.split_whitespace());
+        let words: Vec<_> = line.split_whitespace().collect();
         assert!(words[2].parse::<u64>().is_ok() && words[3] == "s", "{line}");
         [&words[..2], &words[4..]].concat().join(" ")
     };
@@ -85,7 +88,7 @@ fn workflow_runs_the_parts() {
 #[test]
 fn failure_ends_only_its_own_part() {
     let (status, output) = nightly(&["simulation", "soak"], &[]);
-    let calls = Vec::from_iter(output.lines().filter_map(|line| line.strip_prefix("called ")));
+    let calls: Vec<_> = output.lines().filter_map(|line| line.strip_prefix("called ")).collect();
     assert_eq!(calls, ["sim", "run"]);
     assert_eq!(summary(&output), ["FAILED simulation exit status 1", "passed soak"]);
     assert_eq!(status, 1);

@@ -4,20 +4,21 @@
 
 use clap::Parser as _;
 use serde_json::Value;
-use server::{cli::Flags, config::Config, held_port::HeldPort};
-use std::{
-    env,
-    fs::File,
-    io::{self, BufRead as _, BufReader, Read as _, Write as _},
-    net::TcpStream,
-    path::{Path, PathBuf},
-    process::{Child, ChildStdin, Command, ExitCode, Stdio},
-    sync::mpsc::{self, Receiver},
-    thread::{self, JoinHandle},
-    time::{Duration, Instant},
-};
+use server::cli::Flags;
+use server::config::Config;
+use server::held_port::HeldPort;
+use std::env;
+use std::fs::File;
+use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
+use std::net::TcpStream;
+use std::path::{Path, PathBuf};
+use std::process::{Child, ChildStdin, Command, ExitCode, Stdio};
+use std::sync::mpsc::{self, Receiver};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
 use tempfile::TempDir;
-use tokio::{runtime::Runtime, sync::oneshot};
+use tokio::runtime::Runtime;
+use tokio::sync::oneshot;
 
 /// Environment variable with the folder of `etcd` and `etcdctl`.
 const BIN: &str = "ASSAY_ETCD_BIN";

@@ -1,15 +1,19 @@
 //! Keeps poor habits from spreading. Lower a limit when its count has fallen.
 
-use std::{collections::BTreeSet, fs};
+use std::collections::BTreeSet;
+use std::fs;
 
 use crate::layering::{root, sources};
 
 /// The parts that a line with the habit has in this order, the most such lines, and the better way.
-const HABITS: [(&[&str], usize, &str); 5] = [
-    (&["Result<", ", String>"], 348, "give the error a type"),
-    (&["let (", ") = ("], 1112, "write one `let` for each variable"),
-    (&["PoisonError::into_inner"], 93, "use the locks of `parking_lot`"),
-    (&["  true =>"], 89, "write `if`"),
+const HABITS: [(&[&str], usize, &str); 8] = [
+    (&["Result<", ", String>"], 344, "give the error a type"),
+    (&["let (", ") = ("], 724, "write one `let` for each variable"),
+    (&["PoisonError::into_inner"], 68, "use the locks of `parking_lot`"),
+    (&["  true =>"], 13, "write `if`"),
+    (&[".filter(|_|"], 336, "write `if`"),
+    (&["Vec::from_iter"], 125, "call `collect`"),
+    (&["use ", "::{", "::"], 9, "write one `use` for each module"),
     (&["\"SKIPPED"], 0, "call `skip` of tests/skip.rs"),
 ];
 

@@ -1,15 +1,21 @@
 //! Records the responses of a store to a script of gRPC calls, one line each, without store-specific values.
 
 use bytes::Bytes;
+use server::proto::etcdserverpb::kv_client::KvClient;
+use server::proto::etcdserverpb::lease_client::LeaseClient;
+use server::proto::etcdserverpb::response_op::Response;
+use server::proto::etcdserverpb::watch_client::WatchClient;
+use server::proto::etcdserverpb::watch_request::RequestUnion;
 use server::proto::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, PutRequest, RangeRequest, ResponseHeader,
-    TxnRequest, TxnResponse, WatchRequest, WatchResponse, kv_client::KvClient, lease_client::LeaseClient,
-    response_op::Response, watch_client::WatchClient, watch_request::RequestUnion,
+    TxnRequest, TxnResponse, WatchRequest, WatchResponse,
 };
 use server::proto::mvccpb::{Event, KeyValue};
-use server::proto::{v3electionpb::election_client::ElectionClient, v3lockpb::lock_client::LockClient};
+use server::proto::v3electionpb::election_client::ElectionClient;
+use server::proto::v3lockpb::lock_client::LockClient;
 use std::time::Duration;
-use tokio::{sync::mpsc, task::JoinHandle};
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Status, Streaming};

@@ -77,7 +77,9 @@ impl Entry {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::{collections::BTreeSet, fs, path::Path};
+    use std::collections::BTreeSet;
+    use std::fs;
+    use std::path::Path;
 
     fn names(folder: &Path) -> BTreeSet<String> {
         let all =

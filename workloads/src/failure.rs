@@ -44,10 +44,7 @@ impl std::error::Error for Failure {}
 
 impl From<ClusterError> for Failure {
     fn from(error: ClusterError) -> Failure {
-        match error.is_usage() {
-            true => Failure::Usage(error.to_string()),
-            false => Failure::Unknown(error.to_string()),
-        }
+        if error.is_usage() { Failure::Usage(error.to_string()) } else { Failure::Unknown(error.to_string()) }
     }
 }
 

@@ -1,7 +1,9 @@
 //! The `assay` program. If it is called by the name of a server, it runs as that server, so a single program is enough
 //! for a run.
 
-use std::{env, path::Path, process::ExitCode};
+use std::env;
+use std::path::Path;
+use std::process::ExitCode;
 
 fn main() -> ExitCode {
     if is_server_name(env::args_os().next().as_deref().map(Path::new)) {

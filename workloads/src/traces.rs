@@ -2,17 +2,13 @@
 
 use bytes::Bytes;
 use model::raft_invariants::Observer;
-use raft::{
-    Message, Raft,
-    ready::{Mark, Saved, Storage, Write},
-};
+use raft::ready::{Mark, Saved, Storage, Write};
+use raft::{Message, Raft};
 use server::trace::{Reader, Record, Start, TraceError, digest};
-use std::{
-    collections::BTreeMap,
-    convert::Infallible,
-    panic::{AssertUnwindSafe, catch_unwind},
-    path::Path,
-};
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
 
 /// The result for the traces of a cluster.
 #[derive(Debug, Default)]
@@ -211,7 +207,8 @@ fn saw(core: &Core, observer: &mut Observer, look: Look) -> Result<(), Stop> {
 mod tests {
     use super::*;
     use raft::{Body, Config, Durable, Input, LogIndex, Membership, NodeId, Term};
-    use server::{replica::Recorder as _, trace::Writer};
+    use server::replica::Recorder as _;
+    use server::trace::Writer;
     use std::fs;
 
     /// The complete trace of a single-member cluster that writes `command`.

@@ -42,7 +42,10 @@ pub(crate) fn quote(word: &str) -> String {
 
 /// Splits a line whose words were quoted by [`quote`].
 pub(crate) fn unquote(line: &str) -> Vec<String> {
-    let (mut words, mut word, mut quoted, mut escaped) = (Vec::new(), None::<String>, false, false);
+    let mut words = Vec::new();
+    let mut word = None::<String>;
+    let mut quoted = false;
+    let mut escaped = false;
     for letter in line.chars() {
         match letter {
             _ if escaped => {

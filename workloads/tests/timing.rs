@@ -1,10 +1,9 @@
 //! Tests whose results depend on precise timing. They are in a separate program, so that no other test uses the CPU at
 //! the same time. If the generator reports that it was late, the run is repeated.
 
-use std::{
-    sync::{Mutex, PoisonError, atomic::AtomicBool},
-    time::Duration,
-};
+use parking_lot::Mutex;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 use workloads::load::{
     Behaviour, Bench, BenchResults, Client, Endpoint, Load, NullServer, Plan, Probe, Workload, search,
 };
@@ -42,7 +41,7 @@ fn measure(behaviour: Behaviour, per_s: f64, duration: Duration, in_flight_max: 
 /// shows this, but a tenth of the response times do.
 #[test]
 fn response_time_shows_what_service_time_omits() {
-    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    let _alone = ALONE.lock();
     let stall = Behaviour::Stall { after: Duration::from_secs(4), lasts: Duration::from_secs(1) };
     let results = measure(stall, 1000.0, Duration::from_secs(10), 8);
     let put = &results.ops["put"];
@@ -62,7 +61,7 @@ fn response_time_shows_what_service_time_omits() {
 #[ignore = "takes a minute; run by .ci/nightly"]
 fn the_knee_of_a_server_is_found_under_real_load() {
     const KNEE_PER_S: f64 = 1000.0;
-    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    let _alone = ALONE.lock();
     let server = Behaviour::Queue { per_s: KNEE_PER_S, saved: Duration::from_secs(1) };
     let slo = "p50<50ms,errors<0.1%".parse().unwrap();
     let found = search(&slo, 0.8 * KNEE_PER_S, 1e5, |rate, longer| {

@@ -1,15 +1,14 @@
 //! The states that the store may have, given the calls so far.
 
-use super::{
-    facts::Facts,
-    pattern::fits,
-    record::{BEHIND_COMPACTION, Call, Caller, Turn},
-    reference::{Input, Prediction, State, alarm_after, withdrawal},
-    refusal::Refusal,
-};
+use super::facts::Facts;
+use super::pattern::fits;
+use super::record::{BEHIND_COMPACTION, Call, Caller, Turn};
+use super::reference::{Input, Prediction, State, alarm_after, withdrawal};
+use super::refusal::Refusal;
 use crate::sort::SharedSort;
 use serde_json::Value;
-use std::{cmp::Reverse, collections::VecDeque};
+use std::cmp::Reverse;
+use std::collections::VecDeque;
 
 /// Maximum number of candidates. The workload limits its writes of unknown outcome so that a few dozen are usual.
 const CANDIDATES_MAX: usize = 5_000;
@@ -151,7 +150,9 @@ impl Candidates {
         if !call.is_answered() {
             return Ok(before.to_vec());
         }
-        let (mut after, mut right, mut is_changed) = (Vec::new(), Vec::new(), false);
+        let mut after = Vec::new();
+        let mut right = Vec::new();
+        let mut is_changed = false;
         for Candidate { state: old, left } in before {
             let mut state = old.clone();
             let prediction = state.predict(self.input(call));

@@ -1,11 +1,9 @@
 //! Values that the reference cannot predict, but that must agree from answer to answer: headers, hashes, and the names
 //! of members. They do not depend on which writes of unknown outcome took effect.
 
-use super::{
-    json::{list, signed, unsigned},
-    record::{Call, Scope},
-    refusal::Refusal,
-};
+use super::json::{list, signed, unsigned};
+use super::record::{Call, Scope};
+use super::refusal::Refusal;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -104,7 +102,8 @@ impl Facts {
     fn note_hash(&mut self, asked: i64, response: &Value) -> Result<(), String> {
         let newest = signed(&response["header"]["revision"]);
         require(asked <= newest, || "the refusal of a future revision".into())?;
-        let (at, hash) = (if asked == 0 { newest } else { asked }, unsigned(&response["hash"]));
+        let at = if asked == 0 { newest } else { asked };
+        let hash = unsigned(&response["hash"]);
         let compacted = signed(&response["compact_revision"]);
         require(compacted <= at && compacted != 0, || format!("a compact_revision of -1, or up to {at}"))?;
         // For the revisions of its last compactions, etcd repeats the hashes that it calculated then.
@@ -126,7 +125,8 @@ impl Facts {
     }
 
     fn note_whole_hash(&mut self, response: &Value) -> Result<(), String> {
-        let (revision, hash) = (signed(&response["header"]["revision"]), unsigned(&response["hash"]));
+        let revision = signed(&response["header"]["revision"]);
+        let hash = unsigned(&response["hash"]);
         let earlier = self.whole_hash.replace((revision, hash, self.compacted));
         // etcd hashes its file, which may lack the latest revisions.
         let earlier = earlier.filter(|earlier| self.scope.simulated && earlier.0 != revision);

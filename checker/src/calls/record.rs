@@ -1,6 +1,7 @@
 //! Calls as they are recorded in a history.
 
-use super::{json::text, refusal::Refusal};
+use super::json::text;
+use super::refusal::Refusal;
 use crate::spec::kv_types::is_default;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -14,7 +14,8 @@ fn failed(method: &str, request: Value, text: &str) -> Value {
 
 /// Judges one turn for each episode.
 fn judge(episodes: &[&[&Value]]) -> Result<(), Objection> {
-    let (mut candidates, scope) = (Candidates::default(), json!({ "own_store": true, "alone": true }));
+    let mut candidates = Candidates::default();
+    let scope = json!({ "own_store": true, "alone": true });
     (0..).zip(episodes).try_for_each(|(number, calls)| {
         let turn = json!({ "number": number, "episode": number, "scope": scope, "calls": calls });
         candidates.follow(&serde_json::from_value::<Turn>(turn).unwrap())

@@ -98,7 +98,8 @@ impl<'a> Ledger<'a> {
         };
         let mut ends: Vec<u64> = acknowledged.iter().filter_map(|transfer| transfer.returned).collect();
         ends.shared_sort();
-        let (begun, finished) = (sums(|call| Some(call.invoked)), sums(|call| call.returned));
+        let begun = sums(|call| Some(call.invoked));
+        let finished = sums(|call| call.returned);
         Ledger { bank, acknowledged, unanswered, ends, begun, finished }
     }
 
@@ -140,7 +141,8 @@ impl<'a> Ledger<'a> {
         };
         for read in reads {
             context.budget.go_on()?;
-            let (change, open) = (self.change(window(read)), self.open(window(read), SELECTED_MAX));
+            let change = self.change(window(read));
+            let open = self.open(window(read), SELECTED_MAX);
             let (kept, rejected): (Vec<_>, Vec<_>) =
                 starts.into_iter().partition(|start| explains(start, &change, open.as_deref(), &read.op));
             if kept.is_empty() {
@@ -185,7 +187,8 @@ impl<'a> Ledger<'a> {
     /// Returns for each account how the transfers may have changed it.
     fn change(&self, window: Window) -> Vec<Range> {
         let range = |(begun, finished): (&Sums, &Sums)| {
-            let (begun, finished) = (begun.before(window.until), finished.before(window.from));
+            let begun = begun.before(window.until);
+            let finished = finished.before(window.from);
             (begun.0 + finished.1, begun.1 + finished.0)
         };
         self.begun.iter().zip(&self.finished).map(range).collect()

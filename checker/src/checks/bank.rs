@@ -27,7 +27,9 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     if reads == 0 {
         return Ok(builder.end("totals", not_observed("a single read of all accounts")));
     }
-    let (mut verdict, mut uncompared, mut bounded) = (Verdict::of(wrong_totals(context, &banks)), 0, 0);
+    let mut verdict = Verdict::of(wrong_totals(context, &banks));
+    let mut uncompared = 0;
+    let mut bounded = 0;
     for bank in banks.iter().filter(|bank| !bank.reads.is_empty()) {
         if !is_comparable(bank) {
             uncompared += bank.transfers.len();
@@ -108,20 +110,22 @@ fn compare(context: Context<'_>, bank: &Bank, ledger: &Ledger<'_>) -> Result<Ver
     };
     let anomaly = old.or(refused.map(|(transfer, least)| untrue_refusal(context, transfer, least)));
     if let Some(anomaly) = anomaly.filter(|_| context.options.model != Some(SERIALIZABLE)) {
-        return Ok(match is_strict || has_final_reads {
-            true => Verdict::of(vec![anomaly]),
-            false => not_observed(format!(
+        return Ok(if is_strict || has_final_reads {
+            Verdict::of(vec![anomaly])
+        } else {
+            not_observed(format!(
                 "whether answers may be old, as --level {SERIALIZABLE} allows. With --level {STRONGEST}, {}",
                 anomaly.sentence
-            )),
+            ))
         });
     }
     let is_initial = |(read, initial): (&Read, i64)| read.balances.iter().all(|balance| *balance == initial);
     let what = "whether transfers were kept: every account ends at its initial balance, and only unanswered transfers \
                 explain that";
-    Ok(match has_final_reads && ledger.changes_a_balance() && final_reads(bank).all(is_initial) {
-        true => doubt(context, Verdict::Valid, what.to_owned()),
-        false => Verdict::Valid,
+    Ok(if has_final_reads && ledger.changes_a_balance() && final_reads(bank).all(is_initial) {
+        doubt(context, Verdict::Valid, what.to_owned())
+    } else {
+        Verdict::Valid
     })
 }
 
@@ -130,7 +134,8 @@ fn explain(
     bank: &Bank,
     Unexplained { read, first, account }: &Unexplained<'_>,
 ) -> Anomaly {
-    let (by, end) = (context.mention(read.id), if read.op.initial.is_some() { " at the end" } else { "" });
+    let by = context.mention(read.id);
+    let end = if read.op.initial.is_some() { " at the end" } else { "" };
     let since = first.map(|first| format!(", given what {first} read")).unwrap_or_default();
     let finding = match *account {
         Some((account, (least, most))) => format!(

@@ -8,7 +8,8 @@ use crate::verdict::{AnomalyKind, CheckResult};
 use crate::witness::aside;
 
 pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
-    let (mut builder, operations) = (ResultBuilder::new("echo"), context.history.operations());
+    let mut builder = ResultBuilder::new("echo");
+    let operations = context.history.operations();
     if let Some(other) = operations.iter().find(|operation| operation.f != "echo") {
         return Err(unknown_function(other));
     }

@@ -8,8 +8,7 @@ use crate::linearizability::{Call, Part};
 use crate::sort::SharedSort;
 use crate::spec::log::{Log, LogAction, LogOp};
 use crate::spec::members::{Members, MembersAction, MembersOp};
-use crate::verdict::Anomaly;
-use crate::verdict::AnomalyKind as Kind;
+use crate::verdict::{Anomaly, AnomalyKind as Kind};
 use crate::witness::Shrunk;
 
 /// Names anomalies with the help of the operations that certainly failed.
@@ -156,9 +155,10 @@ fn missing(
     missed_by: OpId,
     later: bool,
 ) -> Anomaly {
-    let (kind, rest) = match later {
-        true => (Kind::StaleElement, ", although a later operation found it"),
-        false => (Kind::LostElement, ""),
+    let (kind, rest) = if later {
+        (Kind::StaleElement, ", although a later operation found it")
+    } else {
+        (Kind::LostElement, "")
     };
     let sentence = format!(
         "missing element: {element} is missing: {} was acknowledged, and then {}{rest}",

@@ -253,8 +253,9 @@ impl Log {
         let mut committed: Vec<_> =
             self.committed.iter().filter_map(|(id, offset)| Some((*id, (*offset)?))).collect();
         committed.shared_sort_by_key(|(id, _)| context.operation(*id).returned());
-        let (mut commits, mut begun, mut found) =
-            (self.commits.iter().peekable(), BTreeMap::new(), Vec::new());
+        let mut commits = self.commits.iter().peekable();
+        let mut begun = BTreeMap::new();
+        let mut found = Vec::new();
         for (id, offset) in &committed {
             let returned = context.operation(*id).returned();
             while let Some((id, offset)) =

@@ -182,9 +182,9 @@ fn explain<S: SequentialSpec>(
 /// The anomaly of a part with so many operations, of which `ids` have no order that explains the response to `failing`.
 fn no_order(context: Context<'_>, part: Option<&str>, of: usize, ids: &[OpId], failing: OpId) -> Anomaly {
     let failing = context.operation(failing);
-    let (key, when) =
-        (part.map(|name| format!(" of key {name}")).unwrap_or_default(), when(context.history, failing));
-    let others = Vec::from_iter(ids.iter().map(|id| context.operation(*id)));
+    let key = part.map(|name| format!(" of key {name}")).unwrap_or_default();
+    let when = when(context.history, failing);
+    let others: Vec<_> = ids.iter().map(|id| context.operation(*id)).collect();
     let sentence = match overwritten(context.history, &others, failing) {
         Some(Overwritten { key, has_source, newer: write }) => {
             let finding = if has_source { "stale read" } else { "stale read or lost write" };

@@ -230,7 +230,8 @@ impl LockReport<'_> {
         // Among the earlier elements, the holder that wrote last and the one that began last.
         let (mut written, mut begun) = (None::<(i64, OpId)>, None::<(u64, OpId)>);
         for (element, holder) in longest.iter().filter_map(|element| Some((element, *asked?.get(element)?))) {
-            let (operation, rev) = (context.operation(holder), wrote.get(element).copied());
+            let operation = context.operation(holder);
+            let rev = wrote.get(element).copied();
             let by_revision =
                 written.filter(|(last, _)| rev.is_some_and(|rev| rev < *last)).map(|(_, id)| id);
             let by_time = begun

@@ -145,8 +145,9 @@ fn ring(context: Context<'_>, reads: &[&(OpId, Seen)]) -> Option<Anomaly> {
             }
         }
     }
-    let (mut read, mut path, mut places) =
-        (waits.iter().position(|waits| *waits > 0)?, Vec::new(), FxHashMap::default());
+    let mut read = waits.iter().position(|waits| *waits > 0)?;
+    let mut path = Vec::new();
+    let mut places = FxHashMap::default();
     while !places.contains_key(&read) {
         let (key, before) = with(read, true).find_map(|key| Some((key, *keys[key].1.first()?)))?;
         places.insert(read, path.len());

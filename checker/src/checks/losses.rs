@@ -77,7 +77,9 @@ pub(super) fn count(context: Context<'_>, results: &mut [CheckResult]) {
     let is_weak = context.options.model.is_some_and(|level| level != STRONGEST) && has_final_reads(context);
     let broken = results.iter().position(|result| !result.verdict.anomalies().is_empty());
     let Some(result) = broken.or(is_weak.then_some(0)).and_then(|at| results.get_mut(at)) else { return };
-    let (mut losses, mut vanished, mut latest_shown) = (Losses::default(), Vec::new(), None);
+    let mut losses = Losses::default();
+    let mut vanished = Vec::new();
+    let mut latest_shown = None;
     let null = context.history.codes().number(&Value::Null);
     for (key, Object { writes, found }) in objects(context) {
         let Some(found) = found else { continue };

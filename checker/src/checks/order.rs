@@ -14,7 +14,8 @@ pub(super) fn sessions(context: Context<'_>, stamps: &[Stamp]) -> CheckResult {
     let mut found = revision::sessions(stamps);
     found.retain(|backwards| !restarted_between(context, backwards));
     let verdict = conclude(&found, |OrderViolation { first, then }| {
-        let (before, after) = (context.operation(first.id), context.operation(then.id));
+        let before = context.operation(first.id);
+        let after = context.operation(then.id);
         let sentence = format!(
             "revision went back: {} was answered with \
              revision {} and then, to `{}`, with revision {} {}",
@@ -42,7 +43,8 @@ const ENDS_NO_PROCESS: [&str; 5] = ["pause", "partition", "client", "packet", "c
 /// Returns whether the member may have been restarted in between. It may then serve stale reads from an older state,
 /// which is a gap in the session and not an anomaly.
 fn restarted_between(context: Context<'_>, backwards: &OrderViolation) -> bool {
-    let (first, then) = (context.operation(backwards.first.id), context.operation(backwards.then.id));
+    let first = context.operation(backwards.first.id);
+    let then = context.operation(backwards.then.id);
     if !backwards.then.stale_allowed {
         return false;
     }
@@ -78,7 +80,8 @@ pub(super) fn real_time(context: Context<'_>, stamps: &[Stamp]) -> CheckResult {
 }
 
 fn claimed_twice(context: Context<'_>, DuplicateRevision { first, then }: &DuplicateRevision) -> Anomaly {
-    let (one, other) = (context.operation(first.id), context.operation(then.id));
+    let one = context.operation(first.id);
+    let other = context.operation(then.id);
     let sentence = format!(
         "duplicate revision: {} and {} were both acknowledged with revision {} {}",
         call_of(one),
@@ -90,7 +93,8 @@ fn claimed_twice(context: Context<'_>, DuplicateRevision { first, then }: &Dupli
 }
 
 fn went_back(context: Context<'_>, OrderViolation { first, then }: &OrderViolation) -> Anomaly {
-    let (before, after) = (context.operation(first.id), context.operation(then.id));
+    let before = context.operation(first.id);
+    let after = context.operation(then.id);
     let place = |stamp: &Stamp| {
         if stamp.write {
             format!("made revision {}", stamp.rev)

@@ -43,7 +43,8 @@ impl Highest {
 
 /// `failed` has the requests that certainly had no effect. Returns `None` if none of their errors can be judged.
 pub(super) fn check(context: Context<'_>, failed: &[(OpId, Request)]) -> Option<CheckResult> {
-    let (history, mut builder) = (context.history, ResultBuilder::new("refusals"));
+    let history = context.history;
+    let mut builder = ResultBuilder::new("refusals");
     let operations = || history.operations().iter();
     let base = history.base_revision().map(|base| (0, base));
     let acknowledged =

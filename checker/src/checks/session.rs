@@ -8,7 +8,9 @@ use crate::verdict::{CheckResult, Verdict};
 
 pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let mut builder = ResultBuilder::new("reference");
-    let (mut requests, mut events, mut anomalies) = (0, 0, Vec::new());
+    let mut requests = 0;
+    let mut events = 0;
+    let mut anomalies = Vec::new();
     for operation in context.history.operations().iter().filter(|operation| operation.f != calls::FUNCTION) {
         if operation.f != "session" {
             return Err(unknown_function(operation));

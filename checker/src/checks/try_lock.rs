@@ -11,7 +11,8 @@ use super::context::{Context, ResultBuilder, conclude, not_observed, wrong_value
 use super::linearizable::exact_named;
 use super::queue::asked;
 use super::tokens::Tokens;
-use crate::decode::{self, lock::is_refused};
+use crate::decode;
+use crate::decode::lock::is_refused;
 use crate::history::lint::Problem;
 use crate::history::{OpId, Operation};
 use crate::sort::SharedSort;
@@ -38,10 +39,8 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let operations = context.history.operations();
     let mut locks: BTreeMap<_, BTreeMap<i64, Holder<'_>>> = BTreeMap::new();
     for operation in operations {
-        let (holders, name) = (
-            locks.entry(&operation.key).or_default(),
-            context.history.codes().number(&operation.value.read()),
-        );
+        let holders = locks.entry(&operation.key).or_default();
+        let name = context.history.codes().number(&operation.value.read());
         match (operation.f.as_str(), holders.get_mut(&name)) {
             ("acquire", None) => {
                 _ = holders.insert(name, Holder { acquire: operation, releases: Vec::new() })

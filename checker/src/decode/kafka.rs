@@ -144,7 +144,8 @@ fn add(log: &mut Log, operation: &Operation) -> Result<(), ProblemKind> {
             log.send(id, message, answer.map(|answer| parse(operation, answer)).transpose()?);
         }
         (f @ ("poll" | "poll_to_end"), Some(answer)) => {
-            let (from, found) = (parse(operation, &operation.value)?, messages(parse(operation, answer)?));
+            let from = parse(operation, &operation.value)?;
+            let found = messages(parse(operation, answer)?);
             log.polls.push(Poll { id, from, after: None, found, whole: f == "poll_to_end" });
         }
         ("commit_offsets", _) => log.commit(operation, parse(operation, &operation.value)?),

@@ -19,14 +19,12 @@ mod whole_sets;
 use serde_json::Value;
 
 pub use append::append;
-pub(crate) use append::lists;
-pub(crate) use append::steps_of;
+pub(crate) use append::{lists, steps_of};
 pub(crate) use conditional::conditional;
 pub use counter::counter;
 pub(crate) use counter::{additions, totals};
 pub use kv::kv;
-pub(crate) use kv::kv_op;
-pub(crate) use kv::serializable as is_serializable;
+pub(crate) use kv::{kv_op, serializable as is_serializable};
 pub use objects::{log, members, multi_register, mutex, queue, strings};
 pub(crate) use objects::{multi_register_from, repeats_steps};
 pub(crate) use refusal::Refusal;

@@ -55,7 +55,9 @@ pub(super) fn missing(history: &History, ok_min: u64) -> Vec<Problem> {
         return Vec::new();
     }
     let spec = history.spec();
-    let (mut all, mut writes, mut shows) = (Count::default(), Count::default(), Count::default());
+    let mut all = Count::default();
+    let mut writes = Count::default();
+    let mut shows = Count::default();
     // The invocation of the first write that did not fail, and the latest return of the reads that began before it.
     let (mut first_write, mut early_read) = (None, 0);
     for operation in history.operations() {
@@ -124,7 +126,8 @@ fn reads_what_was_written(history: &History, spec: Spec) -> bool {
     if !WITH_KEYS.contains(&spec) && !spec.is_conditional() {
         return true;
     }
-    let (mut read, mut written) = (FxHashSet::<String>::default(), FxHashSet::<String>::default());
+    let mut read = FxHashSet::<String>::default();
+    let mut written = FxHashSet::<String>::default();
     for operation in history.operations().iter().filter(|operation| !operation.is_fail()) {
         let mut add = |name: &str, Effect { writes, shows }: Effect| {
             if writes {

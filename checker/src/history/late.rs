@@ -74,9 +74,8 @@ pub(super) fn apply(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::History;
     use crate::history::event::{Event, Header};
-    use crate::{Options, check};
+    use crate::{History, Options, check};
     use serde_json::json;
 
     fn invoke(p: u64, f: &str, value: Value) -> What {
@@ -125,7 +124,8 @@ mod tests {
 
     #[test]
     fn late_outcome_of_a_write_binds_later_reads() {
-        let (done, refused) = (ok(0, "write", Value::Null), fail(0, "write", "unavailable"));
+        let done = ok(0, "write", Value::Null);
+        let refused = fail(0, "write", "unavailable");
         for (late, found, want) in
             [(&done, 2, "valid"), (&done, 1, "anomaly"), (&refused, 1, "valid"), (&refused, 2, "anomaly")]
         {

@@ -5,11 +5,10 @@ use std::fmt;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::History;
 use super::event::ProcessId;
-use super::evidence;
 use super::json::Json;
 use super::operation::{OpId, Operation};
+use super::{History, evidence};
 use crate::workloads::{self, Spec};
 
 /// Checks that the history starts with an empty store: no response that arrived before the first write began may show

@@ -7,12 +7,13 @@
 //! meaning of the events is defined in [`crate::history`].
 
 use super::event::{Event, Header, HeaderLine, What};
+use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, RecvTimeoutError, Sender, SyncSender};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
-use std::{fs::File, thread::JoinHandle};
 
 /// Maximum time that a line stays in the recorder's buffer.
 pub const FLUSH_EVERY: Duration = Duration::from_millis(100);

@@ -439,7 +439,8 @@ impl TransactionView {
             // The longer read also shows the place of the transaction's own appends.
             (rows[row].1.from, rows[row].1.len) = (from, len);
         } else if touched.read.is_none() {
-            let (before, appends) = (len - number(touched.own.len()), !touched.own.is_empty());
+            let before = len - number(touched.own.len());
+            let appends = !touched.own.is_empty();
             rows.push((key, ExternalRead { txn, before, appends, from, len }));
             touched.row = Some(row);
         }
@@ -632,7 +633,8 @@ impl ListInspector<'_> {
             if row.turn > *turn
                 && let Some(before) = appended(self.lists.txns.steps(row.txn), self.key).nth(*turn as usize)
             {
-                let (writer, reader) = (self.lists.txns.id(row.txn), self.lists.txns.id(reader));
+                let writer = self.lists.txns.id(row.txn);
+                let reader = self.lists.txns.id(reader);
                 wrong.push(VersionAnomaly::OwnOrder { writer, key: self.key, before, element, reader });
             }
             *turn = (row.turn + 1).max(*turn);
@@ -646,7 +648,8 @@ impl ListInspector<'_> {
             && !row.last
             && row.txn != read.txn
         {
-            let (reader, writer) = (self.lists.txns.id(read.txn), self.lists.txns.id(row.txn));
+            let reader = self.lists.txns.id(read.txn);
+            let writer = self.lists.txns.id(row.txn);
             wrong.push(VersionAnomaly::Intermediate { reader, key: self.key, value: element, writer });
         }
     }
@@ -659,7 +662,8 @@ impl ListInspector<'_> {
         for read in reads.iter().filter(|read| read.appends) {
             let next = writers.get(read.before as usize).unwrap_or_else(|| last.get_or_insert(read.txn));
             if ![read.txn, NOBODY].contains(next) {
-                let (one, other) = (self.lists.txns.id(*next), self.lists.txns.id(read.txn));
+                let one = self.lists.txns.id(*next);
+                let other = self.lists.txns.id(read.txn);
                 wrong.push(VersionAnomaly::LostUpdate { key: self.key, one, other });
             }
         }

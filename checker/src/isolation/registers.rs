@@ -473,7 +473,9 @@ impl<'a> VersionCollector<'a> {
         if written.rev == 0 {
             written.rev = rev;
         }
-        let (known, last, by) = (written.rev, written.last, self.registers.txns.id(writer));
+        let known = written.rev;
+        let last = written.last;
+        let by = self.registers.txns.id(writer);
         if rev > 0 && rev != known {
             self.versions.wrong.push(VersionAnomaly::OtherRevision {
                 reader,

@@ -133,7 +133,8 @@ fn search(mut state: State, keys: &Finals, tries: &mut usize, budget: &Budget) -
         }
         match search(next, keys, tries, budget) {
             Serial::No { .. } => {
-                let (one, other) = (finals[one as usize].writer, finals[other as usize].writer);
+                let one = finals[one as usize].writer;
+                let other = finals[other as usize].writer;
                 no = Serial::No { key, one, other };
             }
             found => return found,
@@ -212,7 +213,8 @@ impl State {
                 if at % PAIRS_PER_LOOK == 0 {
                     budget.go_on().map_err(|stop| Serial::Unknown(Some(stop)))?;
                 }
-                let (first, second) = (&keys[&key][one as usize], &keys[&key][other as usize]);
+                let first = &keys[&key][one as usize];
+                let second = &keys[&key][other as usize];
                 let done = match (self.may_put(first, second), self.may_put(second, first)) {
                     (true, true) => {
                         self.open.push((key, one, other));

@@ -70,9 +70,10 @@ pub(crate) fn commit_order(
     // Lower is sooner: a step that is safe, a start that overlaps others, a commit against an anti-dependency.
     let priority = |node: Node, waits: &[u32]| {
         let txn = node % nodes;
-        let risk = match node >= nodes {
-            true => u8::from(is_unordered[txn as usize] && waits[txn as usize] > 1),
-            false => 2 * u8::from(waits[node as usize] > 0),
+        let risk = if node >= nodes {
+            u8::from(is_unordered[txn as usize] && waits[txn as usize] > 1)
+        } else {
+            2 * u8::from(waits[node as usize] > 0)
         };
         let time = if node >= nodes || (txn < txns && risk > 0) { returned(txn) } else { 0 };
         Reverse((risk, time, node))

@@ -107,7 +107,8 @@ fn run(mut search: Search<'_>, states_max: usize, budget: &Budget) -> Result<Opt
 
 impl<'a> Search<'a> {
     fn new(registers: &'a Registers, versions: &Versions) -> Search<'a> {
-        let (mut uses, mut readers) = (Vec::new(), vec![0; registers.txns.keys.len()]);
+        let mut uses = Vec::new();
+        let mut readers = vec![0; registers.txns.keys.len()];
         for version in versions.versions.iter().filter(|version| version.last) {
             uses.extend(
                 version.readers.iter().map(|reader| (*reader, version.key, Use::Read(version.writer))),

@@ -238,7 +238,8 @@ impl Lists {
         let room = &mut self.elements[newest.from as usize..][..newest.capacity as usize];
         let agrees = room[..newest.len as usize].iter().zip(found).all(|(stored, found)| stored == found);
         if !agrees || len > newest.capacity {
-            let (from, capacity) = (self.elements.len(), if agrees { 2 * found.len() } else { found.len() });
+            let from = self.elements.len();
+            let capacity = if agrees { 2 * found.len() } else { found.len() };
             self.elements.extend_from_slice(found);
             self.elements.resize(from + capacity, 0);
             *newest = StoredList { from: number(from), len, capacity: number(capacity) };

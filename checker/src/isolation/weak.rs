@@ -516,7 +516,8 @@ mod tests {
             let mut writers = vec![vec![count]; keys as usize];
             let mut sessions = Sessions::new(keys as usize);
             for txn in 0..count {
-                let (read, written) = (rng.random_range(0..keys), rng.random_range(0..keys));
+                let read = rng.random_range(0..keys);
+                let written = rng.random_range(0..keys);
                 let recent = writers[read as usize].iter().rev().take(rng.random_range(1..4)).next_back();
                 sessions.push(rng.random_range(0..12), recent.map(|writer| (read, *writer)), [written]);
                 writers[written as usize].push(txn);

@@ -59,7 +59,8 @@ impl<Window> Backtrack<Window> {
         let now = moment.done;
         self.moments.push(moment);
         for index in (1..self.moments.len().saturating_sub(1)).rev() {
-            let (before, after) = (self.moments[index - 1].done, self.moments[index + 1].done);
+            let before = self.moments[index - 1].done;
+            let after = self.moments[index + 1].done;
             if after - before <= now - after {
                 self.moments.remove(index);
             }

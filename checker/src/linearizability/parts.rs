@@ -6,10 +6,9 @@ use std::thread;
 
 use rustc_hash::FxHashMap;
 
-use super::SequentialSpec;
 use super::call::Call;
 use super::search::{DeadEnd, Decision, search};
-use super::unique;
+use super::{SequentialSpec, unique};
 use crate::budget::Budget;
 use crate::sort::SharedSort;
 

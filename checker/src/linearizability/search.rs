@@ -264,7 +264,8 @@ impl<'a> Search<'a> {
     /// # Errors
     /// If the configurations come to a dead end, or the budget ends.
     fn run(&mut self, mut frontier: Frontier) -> Result<Frontier, End> {
-        let (mut open, mut spare) = (Frontier::new(self.layout), Frontier::new(self.layout));
+        let mut open = Frontier::new(self.layout);
+        let mut spare = Frontier::new(self.layout);
         let mut window = Window::default();
         let (mut event, mut done) = (0, 0);
         while event < self.events.len() {
@@ -485,7 +486,8 @@ impl<'a> Search<'a> {
 
     /// Completes the known configurations that have linearized the returning call or can do so in one step.
     fn finish_known(&mut self, open: &Frontier, from: usize, returns: usize, after: &mut Frontier) {
-        let (bit, class) = (self.bits[returns], self.transitions.problem().class(returns));
+        let bit = self.bits[returns];
+        let class = self.transitions.problem().class(returns);
         for index in (from..open.len()).filter(|index| open.is_alive(*index)) {
             let state = open.state(index);
             let next =

@@ -193,9 +193,10 @@ impl KeyValues {
             return None;
         }
         let old = of_the_past(&op.request);
-        let given = match write || !may_mutate(&op.request) || !self.store.may_change(&op.request) {
-            true => self.store.apply(&op.request),
-            false => self.store.clone().apply(&op.request),
+        let given = if write || !may_mutate(&op.request) || !self.store.may_change(&op.request) {
+            self.store.apply(&op.request)
+        } else {
+            self.store.clone().apply(&op.request)
         };
         match given {
             Ok(reply) if reply.rev == rev && (old || reply.response == answer.response) => None,

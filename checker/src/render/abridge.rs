@@ -13,7 +13,7 @@ const SHOWN: usize = 6;
 /// Copies of the operations in which each long list or set that was read is a short text. The text shows how the answer differs
 /// from the other reads of its key and from the writes among the operations.
 pub(super) fn abridged(operations: &[Operation]) -> Vec<Operation> {
-    let all = Vec::from_iter(operations.iter().flat_map(accesses));
+    let all: Vec<_> = operations.iter().flat_map(accesses).collect();
     let mut copies = operations.to_vec();
     for copy in &mut copies {
         let Outcome::Ok { value, .. } = &mut copy.outcome else { continue };
@@ -84,7 +84,7 @@ fn of_list(list: &[String], others: &Others) -> String {
 
 /// Shows the elements that were written, or else those that not all reads have: `[301, 200 more] without 302`.
 fn of_set(set: &[String], others: &Others) -> String {
-    let reads = Vec::from_iter(others.reads.iter().map(FxHashSet::from_iter));
+    let reads: Vec<_> = others.reads.iter().map(FxHashSet::from_iter).collect();
     let disputed =
         others.reads.iter().flatten().filter(|element| !reads.iter().all(|read| read.contains(element)));
     let disputed = disputed.filter(|_| others.written.is_empty());
@@ -97,7 +97,7 @@ fn of_set(set: &[String], others: &Others) -> String {
     if has.is_empty() && lacks.is_empty() {
         return excerpt(set, set.len());
     }
-    let shown = Vec::from_iter(twice.into_iter().chain(has).take(SHOWN).map(String::as_str));
+    let shown: Vec<_> = twice.into_iter().chain(has).take(SHOWN).map(String::as_str).collect();
     let mut text = match shown.len() {
         0 => format!("[{} elements]", set.len()),
         count => format!("[{}, {} more]", shown.join(", "), set.len() - count),

@@ -56,9 +56,10 @@ impl Canvas {
 /// The start of a text, at most so many characters as it is shown.
 pub(super) fn clipped(text: &str, chars: usize) -> String {
     let text = visible(text);
-    match text.chars().count() > chars {
-        true => text.chars().take(chars.saturating_sub(1)).chain(['…']).collect(),
-        false => text.into_owned(),
+    if text.chars().count() > chars {
+        text.chars().take(chars.saturating_sub(1)).chain(['…']).collect()
+    } else {
+        text.into_owned()
     }
 }
 

@@ -29,7 +29,9 @@ struct Node<'a> {
 
 /// `None` if there is no edge, or one that leaves the witness.
 pub(super) fn draw(witness: &Witness, edges: &[Edge<'_>]) -> Option<Canvas> {
-    let (mut nodes, mut top, short) = (Vec::new(), 10.0, abridged(&witness.operations));
+    let mut nodes = Vec::new();
+    let mut top = 10.0;
+    let short = abridged(&witness.operations);
     for edge in edges {
         let at = witness.operations.iter().position(|operation| operation.id == edge.from)?;
         nodes.push(Node::new(&witness.operations[at], &short[at], edges, top));
@@ -49,7 +51,8 @@ pub(super) fn draw(witness: &Witness, edges: &[Edge<'_>]) -> Option<Canvas> {
         }
     }
     for (at, edge) in edges.iter().enumerate() {
-        let (from, to) = (&nodes[at], nodes.iter().find(|node| node.operation.id == edge.to)?);
+        let from = &nodes[at];
+        let to = nodes.iter().find(|node| node.operation.id == edge.to)?;
         let lines = causes(edge, from, to);
         for (node, line) in [from, to].into_iter().zip(lines).filter(|(_, line)| *line > 0) {
             canvas.rect(
@@ -92,7 +95,8 @@ fn causes(edge: &Edge<'_>, from: &Node<'_>, to: &Node<'_>) -> [usize; 2] {
         };
         writer.on(key, false).any(|(_, write)| has(&write[2]))
     };
-    let (first_write, last_write) = (to.on(key, false).next(), from.on(key, false).last());
+    let first_write = to.on(key, false).next();
+    let last_write = from.on(key, false).last();
     let steps = match edge.dependency {
         Dependency::WriteWrite => [last_write, first_write],
         Dependency::WriteRead => [last_write, to.on(key, true).find(|(_, read)| shows(read, from))],
@@ -113,8 +117,9 @@ impl<'a> Node<'a> {
             steps
         };
         let line = |step: &Value| {
-            let (name, key, value) =
-                (plain(&step[0]), plain(&step[1]), step[2].get("value").unwrap_or(&step[2]));
+            let name = plain(&step[0]);
+            let key = plain(&step[1]);
+            let value = step[2].get("value").unwrap_or(&step[2]);
             let text = match (name.as_str(), value) {
                 ("r", _) if !operation.is_ok() => format!("read {key}"),
                 ("r", Value::Null) => format!("read {key}: nothing"),

@@ -100,7 +100,8 @@ fn is_nameless(error: &OpError) -> bool {
 
 /// Formats an operation in one line: identifier, process, call, response and time.
 pub fn line(operation: &Operation) -> String {
-    let (from, to) = (operation.invoked.t, operation.ended().map_or(0, |at| at.t));
+    let from = operation.invoked.t;
+    let to = operation.ended().map_or(0, |at| at.t);
     let when = match operation.ended() {
         // The history has no times.
         _ if (from, to) == (0, 0) => String::new(),

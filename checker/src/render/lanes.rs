@@ -23,13 +23,15 @@ const BREAK_TIMES: u64 = 20;
 const TEXT_CHARS: usize = ((WIDTH - 20.0) / CHAR) as usize;
 
 pub(super) fn draw(witness: &Witness) -> Canvas {
-    let (operations, scale) = (abridged(&witness.operations), Scale::new(&witness.operations));
+    let operations = abridged(&witness.operations);
+    let scale = Scale::new(&witness.operations);
     let top = 10.0 + LINE * witness.faults.len() as f64;
     let bottom = top + ROW * operations.len() as f64;
     let legend = legend(witness);
     let mut canvas = Canvas::new(WIDTH, bottom + 40.0 + LINE * legend.len() as f64);
     for (row, fault) in witness.faults.iter().enumerate() {
-        let (from, to) = (scale.x(fault.start.i), fault.end.map_or(WIDTH, |end| scale.x(end.i)));
+        let from = scale.x(fault.start.i);
+        let to = fault.end.map_or(WIDTH, |end| scale.x(end.i));
         canvas.rect("open pale", [from, 0.0], [(to - from).max(2.0), bottom]);
         fitted(
             &mut canvas,

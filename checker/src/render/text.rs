@@ -7,8 +7,7 @@ use super::describe::{line, moment};
 use super::visible;
 use crate::history::Fault;
 use crate::isolation::levels::Levels;
-use crate::verdict::CheckReport;
-use crate::verdict::{Anomaly, Verdict};
+use crate::verdict::{Anomaly, CheckReport, Verdict};
 
 /// Maximum number of operations printed for one witness.
 const LINES_MAX: usize = 24;

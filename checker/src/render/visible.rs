@@ -10,10 +10,7 @@ pub fn visible(text: &str) -> Cow<'_, str> {
     }
     let mut shown = String::with_capacity(text.len());
     for letter in text.chars() {
-        match is_unsafe(letter) {
-            true => shown.extend(letter.escape_default()),
-            false => shown.push(letter),
-        }
+        if is_unsafe(letter) { shown.extend(letter.escape_default()) } else { shown.push(letter) }
     }
     shown.into()
 }

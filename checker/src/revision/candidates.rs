@@ -263,8 +263,8 @@ impl<'a> Candidates<'a> {
         let seen = self.evidence.of(revision);
         let mut possible: Vec<usize> = Vec::new();
         let mut add = |key: &str, steps: &[usize]| {
-            let (written, deleted) =
-                (!self.evidence.excludes_write(key, revision), !self.evidence.excludes_delete(key, revision));
+            let written = !self.evidence.excludes_write(key, revision);
+            let deleted = !self.evidence.excludes_delete(key, revision);
             // The list is in order of invocation.
             let begun = steps.partition_point(|index| self.began_before(*index, position));
             possible.extend(steps[..begun].iter().filter(|index| match &*self.steps[**index].request {

@@ -381,7 +381,8 @@ impl Candidates<'_> {
             for &index in free.filter(|index| self.plan.allows(**index, revision)) {
                 let window = self.plan.window(index);
                 let (before, turn) = window.map_or((due, 0), |window| (window.before.min(due), window.turn));
-                let (due, rank) = (Reverse((before, turn)), first.rank(self.invoked(index)));
+                let due = Reverse((before, turn));
+                let rank = first.rank(self.invoked(index));
                 places.heap.push(ListEntry { due, rank, index, list, place: None, kind });
             }
         }

@@ -166,7 +166,9 @@ impl<'a> PlanSearch<'a> {
         let Some(here) = self.rooms[gap].get(room) else {
             return missing == 0 && self.solve_gap(gap + 1, used);
         };
-        let (after, before, begun_before) = (here.after, here.before, here.begun_before);
+        let after = here.after;
+        let before = here.before;
+        let begun_before = here.begun_before;
         if missing > 0 && size > 0 {
             for (at, candidate) in self.unplaced.iter().enumerate() {
                 if used & (1 << at) != 0 || candidate.invoked >= begun_before || !candidate.link.finds(holds)

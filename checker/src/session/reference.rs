@@ -80,7 +80,8 @@ impl Reference {
             Some(ValueOrder::None | ValueOrder::Ascend) => pairs.shared_sort_by(|a, b| a.value.cmp(&b.value)),
             Some(ValueOrder::Descend) => pairs.shared_sort_by(|a, b| b.value.cmp(&a.value)),
         }
-        let (count, more) = (pairs.len() as i64, range.limit > 0 && pairs.len() > range.limit);
+        let count = pairs.len() as i64;
+        let more = range.limit > 0 && pairs.len() > range.limit;
         if more {
             pairs.truncate(range.limit);
         }

@@ -84,7 +84,9 @@ impl<'a> Log<'a> {
                         Change::Put { value, .. } => (EventKind::Put, Some(*value)),
                         Change::Delete { .. } => (EventKind::Delete, None),
                     };
-                    let (rev, key, told_by) = (*rev, act.key(), write.id);
+                    let rev = *rev;
+                    let key = act.key();
+                    let told_by = write.id;
                     rows.push((0, Entry { rev, key, kind, value, told_by, version: 0 }));
                 }
             }

@@ -2,7 +2,8 @@
 //! watch event before the break, so long as the revision is in the history window". So a watch from a revision must
 //! begin there, and may be refused only if that revision was compacted.
 
-use super::{Log, StopReason, Watch, WatchViolation, reliable::first_missing};
+use super::reliable::first_missing;
+use super::{Log, StopReason, Watch, WatchViolation};
 use crate::anomaly_kind::AnomalyKind;
 
 pub(super) fn check(watch: &Watch<'_>, log: &Log<'_>) -> Option<WatchViolation> {

@@ -75,7 +75,7 @@ fn earliest<S: SequentialSpec>(
     mut stuck: DeadEnd<S::State>,
     budget: &Budget,
 ) -> DeadEnd<S::State> {
-    let mut returns = Vec::from_iter(calls.iter().filter_map(|call| Some((call.returned?, call.id))));
+    let mut returns: Vec<_> = calls.iter().filter_map(|call| Some((call.returned?, call.id))).collect();
     returns.sort_unstable();
     let place = |id: OpId| returns.iter().position(|(_, other)| *other == id).unwrap_or(returns.len());
     let mut open = 0..if stuck.shown_by.is_empty() { 0 } else { place(stuck.id) };

@@ -110,7 +110,7 @@ pub(crate) fn overwritten<'a>(
     reader: &Operation,
 ) -> Option<Overwritten<'a>> {
     let object = Object::of(history).filter(|object| *object == Object::Register)?;
-    let writes = Vec::from_iter(others.iter().flat_map(|other| writes_of(history, other)));
+    let writes: Vec<_> = others.iter().flat_map(|other| writes_of(history, other)).collect();
     reads(reader).into_iter().find_map(|(key, found)| {
         let Comparison { key, source, missed } = compare(history, object, (reader, key, &found), &writes);
         Some(Overwritten { key, has_source: source.is_some(), newer: missed.last()?.by })
@@ -200,7 +200,7 @@ impl<'a> Completion<'a> {
         let is_single = all.len() == 1;
         let mut since = None;
         for (reader, Comparison { key, source, missed }) in all.into_iter().take(LISTED_MAX) {
-            let mut missed = Vec::from_iter(missed.iter().map(|write| write.by.id));
+            let mut missed: Vec<_> = missed.iter().map(|write| write.by.id).collect();
             missed.dedup();
             self.ids.extend(
                 source.iter().map(|write| write.by.id).chain(missed.iter().copied().take(LISTED_MAX)),
@@ -224,9 +224,8 @@ impl<'a> Completion<'a> {
     fn add_disputed(&mut self, anomaly: &Anomaly) {
         let number = |value: &Value| self.history.codes().number(value);
         let found = anomaly.witness.culprits.iter().flat_map(|id| reads(self.history.operation(*id)));
-        let found = Vec::from_iter(
-            found.map(|(key, found)| (key, Vec::from_iter(elements(&found).iter().map(number)))),
-        );
+        let found: Vec<_> =
+            found.map(|(key, found)| (key, Vec::from_iter(elements(&found).iter().map(number)))).collect();
         for (key, one) in &found {
             let mut disputed = Vec::new();
             for (_, other) in found.iter().filter(|(other, _)| other == key) {
@@ -268,7 +267,7 @@ impl<'a> Completion<'a> {
         let witness = &anomaly.witness;
         let is_shown = |write: &Write<'_>| witness.operations.iter().any(|one| one.id == write.by.id);
         let comparisons = self.comparisons(witness).into_iter();
-        let mut suspects = Vec::from_iter(comparisons.flat_map(|(_, one)| one.missed).filter(is_shown));
+        let mut suspects: Vec<_> = comparisons.flat_map(|(_, one)| one.missed).filter(is_shown).collect();
         if self.object == Object::List && is_cycle(witness) {
             let committed =
                 witness.culprits.iter().map(|id| self.history.operation(*id)).filter(|one| one.is_ok());
@@ -362,7 +361,7 @@ impl<'a> Completion<'a> {
                 because.insert(0, format!("{} earlier operations are not listed", early.len()));
                 old.legal_prefix.retain(|id| early.iter().all(|one| one.id != *id));
             }
-            let ids = Vec::from_iter(late.iter().map(|one| one.id).chain(self.ids));
+            let ids: Vec<_> = late.iter().map(|one| one.id).chain(self.ids).collect();
             let new = witness(self.history, &ids, &old.culprits, Vec::new());
             because.extend(Vec::from_iter(new.because.into_iter().filter(|name| !because.contains(name))));
             (old.operations, old.faults) = (new.operations, new.faults);

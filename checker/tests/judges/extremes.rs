@@ -21,7 +21,9 @@ fn span(at: u32, process: u64, invoked: u64, returned: u64) -> Span {
 /// without adjacent anti-dependencies, and following them would use up all steps.
 #[test]
 fn snapshot_violation_is_found_despite_many_dead_ends() {
-    let (last, first, chain) = (0, 1, 2..300_002);
+    let last = 0;
+    let first = 1;
+    let chain = 2..300_002;
     let mut builder = Builder::new(chain.end as usize);
     builder.edge(last, first, WW);
     builder.edge(first, chain.start, RW);

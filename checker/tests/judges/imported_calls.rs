@@ -2,7 +2,8 @@
 
 use checker::AnomalyKind::*;
 
-use crate::imported_histories::{Want::*, compare, judge, load};
+use crate::imported_histories::Want::*;
+use crate::imported_histories::{compare, judge, load};
 
 /// A line for each whole call, one after the other.
 fn sequence(all: &[&str]) -> String {

@@ -3,7 +3,8 @@
 use checker::AnomalyKind::*;
 use serde_json::json;
 
-use crate::imported_histories::{Want::*, calls};
+use crate::imported_histories::Want::*;
+use crate::imported_histories::calls;
 use crate::imported_mappings::{judge, load};
 
 /// Formats calls that do not overlap. Spaces separate the rows.

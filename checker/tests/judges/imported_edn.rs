@@ -4,7 +4,8 @@ use checker::AnomalyKind::*;
 use checker::history::import::{Elements, Notation};
 use serde_json::{Value, json};
 
-use crate::imported_histories::{Want::*, calls, judge, load};
+use crate::imported_histories::Want::*;
+use crate::imported_histories::{calls, judge, load};
 
 fn values(edn: &str) -> Value {
     let text = format!("{{:v [{edn}]}}");

@@ -60,7 +60,9 @@ impl Store {
 
     /// Serves the `n`th request, and returns it with its response.
     fn serve(&mut self, n: i64, rng: &mut ChaCha8Rng) -> (Value, Value) {
-        let (key, now, lease) = (KEYS[rng.random_range(0..KEYS.len())], self.revision(), 1 + n / 8);
+        let key = KEYS[rng.random_range(0..KEYS.len())];
+        let now = self.revision();
+        let lease = 1 + n / 8;
         let txn = |conditions: Value, step: Value, otherwise: Value| json!({"Type": "txn", "Txn": {"Conditions": conditions, "OperationsOnSuccess": [step], "OperationsOnFailure": otherwise}});
         let put = |lease| json!({"Type": "put-operation", "Put": {"Key": key, "Value": {"Value": n.to_string()}, "LeaseID": lease}});
         let results = |failure, result| json!({"Txn": {"Failure": failure, "Results": [result]}});
@@ -84,9 +86,10 @@ impl Store {
             14..16 => {
                 let modified =
                     |at: i64| self.states[at.max(1) as usize - 1].get(key).map_or(0, |pair| pair.modified);
-                let (expected, get) =
-                    (modified(now - 2), json!([{"Type": "range-operation", "Range": {"Start": key}}]));
-                let (failure, found) = (expected != modified(now), self.found(now, key, "", 0));
+                let expected = modified(now - 2);
+                let get = json!([{"Type": "range-operation", "Range": {"Start": key}}]);
+                let failure = expected != modified(now);
+                let found = self.found(now, key, "", 0);
                 if !failure {
                     self.put(key, n.to_string(), 0);
                 }
@@ -102,9 +105,10 @@ impl Store {
             }
             _ => {
                 let at = (now - 5).max(1);
-                let output = match at > self.compacted {
-                    true => json!({"Compact": {}, "Revision": -1}),
-                    false => json!({"ClientError": "mvcc: required revision has been compacted"}),
+                let output = if at > self.compacted {
+                    json!({"Compact": {}, "Revision": -1})
+                } else {
+                    json!({"ClientError": "mvcc: required revision has been compacted"})
                 };
                 self.compacted = self.compacted.max(at);
                 return (json!({"Type": "compact", "Compact": {"Revision": at}}), output);
@@ -131,7 +135,8 @@ fn calls(seed: u64, count: i64) -> Vec<Value> {
                 store.compacted = before.1;
             }
         }
-        let (start, end) = (100 + 10 * n - rng.random_range(1..25), 100 + 10 * n + rng.random_range(1..25));
+        let start = 100 + 10 * n - rng.random_range(1..25);
+        let end = 100 + 10 * n + rng.random_range(1..25);
         calls.push(json!({"ClientId": n as usize % CLIENTS, "Input": input, "Call": start, "Output": output, "Return": end}));
     }
     calls

@@ -3,7 +3,8 @@
 use checker::AnomalyKind::*;
 use checker::{Options, check};
 
-use crate::imported_histories::{Want::*, calls, judge, load};
+use crate::imported_histories::Want::*;
+use crate::imported_histories::{calls, judge, load};
 
 #[test]
 fn completions_are_judged_without_real_time() {

@@ -5,7 +5,8 @@ use std::path::Path;
 use checker::AnomalyKind::*;
 use checker::history::import::file::read_plain;
 
-use crate::imported_histories::{Want::*, calls, compare, judge};
+use crate::imported_histories::Want::*;
+use crate::imported_histories::{calls, compare, judge};
 
 /// The text before a message: in the file, on the console, and with the defaults of logging libraries.
 const LAYOUTS: [&str; 4] = [

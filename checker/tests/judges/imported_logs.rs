@@ -2,7 +2,8 @@
 
 use checker::AnomalyKind::*;
 
-use crate::imported_histories::{Want::*, judge};
+use crate::imported_histories::Want::*;
+use crate::imported_histories::judge;
 
 #[test]
 fn heads_of_log_lines_complete_their_events() {

@@ -2,7 +2,8 @@
 
 use checker::AnomalyKind::*;
 
-use crate::imported_histories::{Want::*, calls, compare, judge, load};
+use crate::imported_histories::Want::*;
+use crate::imported_histories::{calls, compare, judge, load};
 
 /// Formats calls that take a millisecond each: start in ms, process, function, argument, answer, and further fields.
 fn timed(all: &[(u64, u8, &str, &str, &str, &str)]) -> String {

@@ -1,10 +1,12 @@
 //! Files that are read with a mapping, and times with two readings.
 
+use checker::AnomalyKind::*;
+use checker::History;
 use checker::budget::Budget;
 use checker::history::import::Mapping;
-use checker::{AnomalyKind::*, History};
 
-use crate::imported_histories::{Want, Want::*, judge_loaded};
+use crate::imported_histories::Want::*;
+use crate::imported_histories::{Want, judge_loaded};
 
 /// Reads a file with settings that spaces separate.
 pub fn load(text: &str, settings: &str) -> Result<History, String> {

@@ -2,7 +2,8 @@
 
 use checker::AnomalyKind::*;
 
-use crate::imported_histories::{Want, Want::*, calls, compare, judge, load};
+use crate::imported_histories::Want::*;
+use crate::imported_histories::{Want, calls, compare, judge, load};
 
 /// Two writes and a stale read, in JSON.
 fn stale_read() -> String {
@@ -39,7 +40,8 @@ fn fields_and_functions_have_their_common_names() {
         judge(&keyed(field), Valid);
     }
     // The field may be important.
-    let (unknown, history) = (keyed("shelf"), load(&keyed("shelf")).expect("reads"));
+    let unknown = keyed("shelf");
+    let history = load(&keyed("shelf")).expect("reads");
     judge(&unknown, Unknown("whether the field `shelf` names what each call is about"));
     assert_eq!(history.origin().rest().get("fields `shelf` without a known meaning"), Some(&6));
 }
@@ -78,7 +80,8 @@ fn queue_that_ends_empty_must_have_given_out_everything() {
             compare(workload, &load(&text).expect("reads").with_scenario(workload), want);
         }
     };
-    let (one, two) = ([("1", "dequeue", "nil", "1")], [("1", "dequeue", "nil", "2")]);
+    let one = [("1", "dequeue", "nil", "1")];
+    let two = [("1", "dequeue", "nil", "2")];
     let empty = calls(&[("1", "dequeue", "nil", "nil")]);
     let exhausted =
         "{:process 1 :type :invoke :f :dequeue} {:process 1 :type :fail :f :dequeue :error :exhausted}\n";

@@ -2,7 +2,8 @@
 
 use checker::AnomalyKind::*;
 
-use crate::imported_histories::{Want, Want::*, compare, judge, load};
+use crate::imported_histories::Want::*;
+use crate::imported_histories::{Want, compare, judge, load};
 
 /// Formats events in JSON: process, type, function, and further fields.
 fn events(all: &[(u8, &str, &str, &str)]) -> String {
@@ -370,8 +371,8 @@ fn a_call_that_may_have_failed_leaves_its_outcome_open() {
         "\"end\":null",
     ] {
         for found in ["3", "4"] {
-            let (open, found) =
-                (format!(r#""key":"x","value":4,{open}"#), format!(r#""key":"x","result":{found}"#));
+            let open = format!(r#""key":"x","value":4,{open}"#);
+            let found = format!(r#""key":"x","result":{found}"#);
             judge(
                 &whole_calls(&[("write", r#""key":"x","value":3"#), ("write", &open), ("read", &found)]),
                 Valid,
@@ -445,8 +446,8 @@ fn times_order_the_events_of_joined_files() {
 fn steps_of_a_transaction_may_have_their_own_field() {
     for name in ["ops", "steps", "operations"] {
         let text = |found: u8| {
-            let (write, read) =
-                (format!(r#""{name}":[["w","x",1]]"#), format!(r#""{name}":[["r","x",{found}]]"#));
+            let write = format!(r#""{name}":[["w","x",1]]"#);
+            let read = format!(r#""{name}":[["r","x",{found}]]"#);
             whole_calls(&[("txn", &write), ("txn", &read)])
         };
         judge(&text(1), Valid);

@@ -2,7 +2,8 @@
 
 use checker::AnomalyKind::*;
 
-use crate::imported_histories::{Want::*, calls, judge};
+use crate::imported_histories::Want::*;
+use crate::imported_histories::{calls, judge};
 
 /// A table of whole calls, one after the other: client, function, and the other columns.
 fn table(columns: &str, rows: &[&str]) -> String {
@@ -55,7 +56,8 @@ fn answers_tell_what_was_refused() {
 #[test]
 fn a_status_of_unknown_meaning_proves_nothing() {
     let text = |status: &str, found: &str| {
-        let (write, read) = (format!("1,write,x,2,{status}"), format!("2,read,x,{found},ok"));
+        let write = format!("1,write,x,2,{status}");
+        let read = format!("2,read,x,{found},ok");
         table("key,value,status", &["1,write,x,1,ok", &write, &read])
     };
     for success in ["written", "OK (1 row)", "INSERT 0 1"] {

@@ -101,7 +101,9 @@ fn transactions_cause_no_false_alarms() {
         Shape { calls: 6, processes: 3, info_percent: 0 },
         Shape { calls: 7, processes: 5, info_percent: 30 },
     ];
-    let (rounds, mut illegal, mut found) = (random_histories::rounds(1500), 0, 0);
+    let rounds = random_histories::rounds(1500);
+    let mut illegal = 0;
+    let mut found = 0;
     for seed in random_histories::seeds(rounds) {
         let mut rng = random_histories::rng(seed);
         let mut appended = 0;

@@ -4,9 +4,10 @@
 
 use std::path::{Path, PathBuf};
 
+use checker::AnomalyKind::*;
 use checker::history::import::file;
 use checker::isolation::levels::named;
-use checker::{AnomalyKind, AnomalyKind::*, CheckResult, Options, check};
+use checker::{AnomalyKind, CheckResult, Options, check};
 
 pub fn folder() -> Option<PathBuf> {
     let folder = std::env::var_os("ASSAY_HISTORIES").filter(|name| !name.is_empty()).map(PathBuf::from);

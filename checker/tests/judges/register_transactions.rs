@@ -58,7 +58,8 @@ fn large(count: u64) -> History {
     let mut state: State = [None; KEYS.len()];
     let mut txns = Vec::new();
     for at in 0..count {
-        let (write, read) = (at as usize % KEYS.len(), (at / 2) as usize % KEYS.len());
+        let write = at as usize % KEYS.len();
+        let read = (at / 2) as usize % KEYS.len();
         let found = state[read];
         state[write] = Some(at as i64 + 1);
         let acts = vec![Act::Read(read, found), Act::Write(write, at as i64 + 1)];

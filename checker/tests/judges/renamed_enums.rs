@@ -1,10 +1,12 @@
 //! Programs that import the variants of an enum by its old name still compile.
 
-use checker::{
-    history::import::{Broken::Io, ElementError},
-    isolation::weak::{Weak::Causal, WeakLevel},
-    watch::{Act::Delete, Change, StopReason, Stopped::*},
-};
+use checker::history::import::Broken::Io;
+use checker::history::import::ElementError;
+use checker::isolation::weak::Weak::Causal;
+use checker::isolation::weak::WeakLevel;
+use checker::watch::Act::Delete;
+use checker::watch::Stopped::*;
+use checker::watch::{Change, StopReason};
 
 #[test]
 fn variants_are_imported_through_old_names() {

@@ -14,11 +14,10 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
-use crate::brute_force;
-use crate::busy_stores;
 use crate::engines::{answer_kv, ask_kv};
 use crate::random_histories::{self, Shape};
 use crate::simulated_store::may_be_refused;
+use crate::{brute_force, busy_stores};
 
 pub const BEGINNING: InitialStore = InitialStore { revision: None, shared: false };
 
@@ -476,7 +475,8 @@ fn kept_by_members(seed: u64) -> Replay {
     let mut ask = |rng: &mut ChaCha8Rng| {
         value += 1;
         let key = format!("k{}", rng.random_range(0..8));
-        let (other, end) = (format!("k{}", rng.random_range(0..8)), format!("k{}", rng.random_range(0..9)));
+        let other = format!("k{}", rng.random_range(0..8));
+        let end = format!("k{}", rng.random_range(0..9));
         let put = json!({"put": {"key": key, "value": format!("v{value}")}});
         asked(match rng.random_range(0..10) {
             0 => json!({"delete": {"key": key, "end": end}}),

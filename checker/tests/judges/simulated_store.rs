@@ -330,7 +330,9 @@ fn changed_histories_agree_with_brute_force() {
         (Shape { calls: 14, processes: 4, info_percent: 20 }, false),
         (Shape { calls: 12, processes: 9, info_percent: 50 }, false),
     ];
-    let (rounds, mut illegal, mut undecided) = (random_histories::rounds(3000), 0, 0);
+    let rounds = random_histories::rounds(3000);
+    let mut illegal = 0;
+    let mut undecided = 0;
     for seed in random_histories::seeds(rounds) {
         let mut rng = random_histories::rng(seed);
         let (shape, is_small) = &shapes[seed as usize % shapes.len()];

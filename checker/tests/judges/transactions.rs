@@ -78,7 +78,8 @@ fn spoil(rng: &mut ChaCha8Rng, calls: &mut [Call<ListTxn>]) {
                 && rng.random_ratio(1, 12)
                 && !found.is_empty()
             {
-                let (one, other) = (rng.random_range(0..found.len()), rng.random_range(0..found.len()));
+                let one = rng.random_range(0..found.len());
+                let other = rng.random_range(0..found.len());
                 match rng.random_range(0..8) {
                     0 => found.swap(one, other),
                     1 => drop(found.remove(one)),
@@ -90,7 +91,8 @@ fn spoil(rng: &mut ChaCha8Rng, calls: &mut [Call<ListTxn>]) {
     }
     let returned: Vec<usize> = (0..calls.len()).filter(|index| calls[*index].returned.is_some()).collect();
     if rng.random_ratio(1, 3) && returned.len() > 1 {
-        let (one, other) = (returned[0], returned[rng.random_range(1..returned.len())]);
+        let one = returned[0];
+        let other = returned[rng.random_range(1..returned.len())];
         let span = (calls[one].invoked, calls[one].returned);
         (calls[one].invoked, calls[one].returned) = (calls[other].invoked, calls[other].returned);
         (calls[other].invoked, calls[other].returned) = span;

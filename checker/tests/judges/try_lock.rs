@@ -18,8 +18,12 @@ fn sound(lock: &mut Option<u64>, f: &str, holder: u64) -> bool {
 }
 
 fn verdict(seed: u64, apply: Lock) -> Verdict {
-    let (mut rng, mut script) = (ChaCha8Rng::seed_from_u64(seed), Script::new("try-lock"));
-    let (mut lock, mut holders, mut sent, mut applied) = (None, Vec::new(), Vec::new(), Vec::new());
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
+    let mut script = Script::new("try-lock");
+    let mut lock = None;
+    let mut holders = Vec::new();
+    let mut sent = Vec::new();
+    let mut applied = Vec::new();
     for p in 0..400 {
         match rng.random_range(0..5) {
             0 => {
@@ -42,9 +46,10 @@ fn verdict(seed: u64, apply: Lock) -> Verdict {
             _ if !applied.is_empty() => {
                 let (p, f, holder, is_ok) = applied.swap_remove(rng.random_range(0..applied.len()));
                 let error = OpError { kind: "precondition_failed".into(), text: String::new() };
-                match is_ok {
-                    true => script.ok(p, Value::Null, 0),
-                    false => script.push(What::Fail { p, f: f.into(), key: Some("k".into()), error }),
+                if is_ok {
+                    script.ok(p, Value::Null, 0)
+                } else {
+                    script.push(What::Fail { p, f: f.into(), key: Some("k".into()), error })
                 };
                 holders.extend((f == "acquire" && (is_ok || holder % 8 == 0)).then_some(holder));
             }

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use checker::history::Operation;
 use checker::history::event::{Event, Header, What};
 use checker::user_model::{Channel, Failure, Session, check};
-use checker::{History, Options, Verdict, history::Operation};
+use checker::{History, Options, Verdict};
 use rand::RngExt;
 use serde_json::{Value, json};
 
@@ -114,7 +115,7 @@ fn witness_of_a_stale_read_has_only_the_last_writes() {
     let verdict = judged(&history(&calls));
     let [anomaly] = verdict.anomalies() else { panic!("{verdict:?}") };
     assert!(anomaly.sentence.ends_with("possible only until `set 3` returned"), "{}", anomaly.sentence);
-    let functions = Vec::from_iter(anomaly.witness.operations.iter().map(|one| &*one.f));
+    let functions: Vec<_> = anomaly.witness.operations.iter().map(|one| &*one.f).collect();
     assert_eq!(functions, ["set 2", "set 3", "get"]);
     assert_eq!(anomaly.witness.because[0], "the 196 earlier operations leave the state 1");
 }
@@ -125,7 +126,7 @@ fn witness_of_an_old_answer_has_its_source_and_the_first_missed_writes() {
     let stale = [1000, 2000].map(|at| ("get", 1, at, Some(at + 1)));
     let verdict = judged(&history(&Vec::from_iter(writes.chain(stale))));
     let [anomaly] = verdict.anomalies() else { panic!("{verdict:?}") };
-    let ids = Vec::from_iter(anomaly.witness.operations.iter().map(|one| one.id.0));
+    let ids: Vec<_> = anomaly.witness.operations.iter().map(|one| one.id.0).collect();
     assert_eq!(ids, [9, 10, 11, 12, 13, 14, 18, 19, 20]);
     let missed = "#20 missed #10, #11, #12, #13, #14 and 5 more, which had returned before it began";
     assert!(anomaly.witness.because.iter().any(|line| line == missed), "{anomaly:?}");

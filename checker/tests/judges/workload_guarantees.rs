@@ -1,8 +1,7 @@
 //! Workload-specific guarantees: one illegal history for each anomaly, and legal ones that are then changed.
 
-use checker::AnomalyKind as Kind;
-use checker::render;
 use checker::watch::{Event, EventKind, PreviousState, Response, StopReason, WatchOutcome, WatchRequest};
+use checker::{AnomalyKind as Kind, render};
 use serde_json::{Value, json};
 
 use crate::script::{Script, overlapping};

@@ -9,22 +9,23 @@
 //! A returned instance was therefore alive no longer ago than the sum of its TTL, the time to elect a leader (a new
 //! leader restarts every lease with its whole TTL), and the time that a resolver may be out of contact.
 
+use server::proto::etcdserverpb::kv_client::KvClient;
+use server::proto::etcdserverpb::lease_client::LeaseClient;
+use server::proto::etcdserverpb::watch_client::WatchClient;
+use server::proto::etcdserverpb::watch_request::RequestUnion;
 use server::proto::etcdserverpb::{
     LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest, PutRequest, RangeRequest,
-    WatchCreateRequest, WatchProgressRequest, WatchRequest, kv_client::KvClient, lease_client::LeaseClient,
-    watch_client::WatchClient, watch_request::RequestUnion,
+    WatchCreateRequest, WatchProgressRequest, WatchRequest,
 };
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::{Duration, Instant},
-};
-use tokio::{sync::mpsc, task::JoinHandle, time::timeout};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{
-    Status,
-    transport::{Channel, Endpoint},
-};
+use tonic::Status;
+use tonic::transport::{Channel, Endpoint};
 
 /// Pause before trying the next endpoint.
 const PAUSE: Duration = Duration::from_millis(100);

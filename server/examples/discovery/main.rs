@@ -10,7 +10,9 @@
 mod directory;
 
 use directory::{Announcement, Resolver};
-use std::{error::Error, process::ExitCode, time::Duration};
+use std::error::Error;
+use std::process::ExitCode;
+use std::time::Duration;
 
 /// TTL of an instance's lease in seconds: how long it may remain visible after a crash.
 const TTL_S: i64 = 5;

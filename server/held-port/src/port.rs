@@ -1,11 +1,10 @@
+use nix::sys::socket::sockopt::ReuseAddr;
 use nix::sys::socket::{
-    AddressFamily, SockFlag, SockType, SockaddrIn, bind, getsockname, setsockopt, socket, sockopt::ReuseAddr,
+    AddressFamily, SockFlag, SockType, SockaddrIn, bind, getsockname, setsockopt, socket,
 };
-use std::{
-    io,
-    net::{Ipv4Addr, SocketAddrV4},
-    os::fd::{AsRawFd, OwnedFd},
-};
+use std::io;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::os::fd::{AsRawFd, OwnedFd};
 
 /// A port of 127.0.0.1, reserved while this value lives by a socket that is bound but does not listen.
 ///

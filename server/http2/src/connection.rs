@@ -1,14 +1,14 @@
 //! The state of one client connection.
 
-use super::{
-    code,
-    frame::{self, PAYLOAD_BYTES_MAX, WINDOW_BYTES_DEFAULT, kind, setting},
-    hpack::{Decoder, Encoder},
-};
+use super::code;
+use super::frame::{self, PAYLOAD_BYTES_MAX, WINDOW_BYTES_DEFAULT, kind, setting};
+use super::hpack::{Decoder, Encoder};
 use bytes::Bytes;
 use http::{HeaderMap, Request};
 use rustc_hash::FxHashMap;
-use std::{collections::VecDeque, fmt, sync::Arc};
+use std::collections::VecDeque;
+use std::fmt;
+use std::sync::Arc;
 
 /// Initial receive window of a stream, in bytes.
 pub(super) const STREAM_WINDOW_BYTES: u32 = 1 << 20;

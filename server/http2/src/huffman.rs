@@ -35,8 +35,9 @@ impl Huffman {
     pub(super) fn new() -> Huffman {
         let mut symbols: Vec<u16> = (0..257).collect();
         symbols.sort_by_key(|&symbol| (LENGTHS[usize::from(symbol)], symbol));
-        let (mut first, mut count, mut offset) =
-            ([0; LENGTH_MAX + 1], [0; LENGTH_MAX + 1], [0; LENGTH_MAX + 1]);
+        let mut first = [0; LENGTH_MAX + 1];
+        let mut count = [0; LENGTH_MAX + 1];
+        let mut offset = [0; LENGTH_MAX + 1];
         for length in LENGTHS {
             count[usize::from(length)] += 1;
         }

@@ -1,13 +1,11 @@
 //! Handles frames from the client.
 
-use super::{
-    code,
-    connection::{
-        Broken, CONNECTION_WINDOW_BYTES, CachedHead, Connection, Event, HEADER_BYTES_MAX, PartialBlock,
-        STREAM_WINDOW_BYTES, STREAMS_MAX, Stream, WAITING_BYTES_MAX, protocol_error,
-    },
-    frame::{self, HEAD_BYTES, Head, PAYLOAD_BYTES_MAX, flag, kind, setting},
+use super::code;
+use super::connection::{
+    Broken, CONNECTION_WINDOW_BYTES, CachedHead, Connection, Event, HEADER_BYTES_MAX, PartialBlock,
+    STREAM_WINDOW_BYTES, STREAMS_MAX, Stream, WAITING_BYTES_MAX, protocol_error,
 };
+use super::frame::{self, HEAD_BYTES, Head, PAYLOAD_BYTES_MAX, flag, kind, setting};
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Method, Request, Uri, Version};
 use std::sync::Arc;
@@ -186,7 +184,8 @@ impl<T> Connection<T> {
             frame::write(&mut self.out, kind::RST_STREAM, 0, stream, &code::PROTOCOL_ERROR.to_be_bytes());
             return Ok(());
         };
-        let (send_window, receive_window) = (self.initial_send_window, i64::from(STREAM_WINDOW_BYTES));
+        let send_window = self.initial_send_window;
+        let receive_window = i64::from(STREAM_WINDOW_BYTES);
         if self.waiting > WAITING_BYTES_MAX {
             // The client may retry once it has read its pending responses.
             frame::write(&mut self.out, kind::RST_STREAM, 0, stream, &code::REFUSED_STREAM.to_be_bytes());

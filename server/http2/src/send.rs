@@ -1,10 +1,8 @@
 //! Writes responses.
 
-use super::{
-    code,
-    connection::Connection,
-    frame::{self, Head, flag, kind},
-};
+use super::code;
+use super::connection::Connection;
+use super::frame::{self, Head, flag, kind};
 use bytes::Bytes;
 use http::{HeaderMap, header};
 

@@ -208,7 +208,9 @@ fn bodies_and_headers_come_in_pieces_of_any_size() {
         for octets in out.chunks(piece) {
             server.receive(octets, &mut events).expect("the rules are kept");
         }
-        let (mut heads, mut body, mut ends) = (Vec::new(), Vec::new(), 0);
+        let mut heads = Vec::new();
+        let mut body = Vec::new();
+        let mut ends = 0;
         for event in events {
             match event {
                 Event::Head { head, end: false, .. } => heads.push(head),

@@ -2,10 +2,8 @@
 
 use bytes::{Buf as _, BufMut as _, Bytes};
 use std::marker::PhantomData;
-use tonic::{
-    Status,
-    codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
-};
+use tonic::Status;
+use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 
 /// Sends messages of type `M`, which are already encoded, and receives [`Bytes`].
 #[derive(Debug, Default)]

@@ -1,10 +1,8 @@
 //! Bounds the memory of a request before it is decoded: an item of two bytes may decode to a hundred times that.
 
 use crate::table::{Kind, fields};
-use prost::{
-    Name,
-    encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field},
-};
+use prost::Name;
+use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 use tonic::Status;
 
 /// Maximum number of items in all lists of a request.

@@ -132,4 +132,5 @@ macro_rules! server {
     };
 }
 
-pub(crate) use {names, server};
+pub(crate) use names;
+pub(crate) use server;

@@ -1,8 +1,7 @@
 //! Converts requests to operations of a transaction.
 
-use crate::etcdserverpb::{
-    DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest, request_op::Request,
-};
+use crate::etcdserverpb::request_op::Request;
+use crate::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest};
 
 impl From<RangeRequest> for RequestOp {
     fn from(request: RangeRequest) -> RequestOp {

@@ -5,12 +5,9 @@ use prost_build::Config;
 use protox::prost_reflect::{
     DescriptorPool, FieldDescriptor, FileDescriptor, Kind, MethodDescriptor, ServiceDescriptor,
 };
-use std::{
-    env,
-    fmt::{self, Write as _},
-    fs,
-    path::Path,
-};
+use std::fmt::{self, Write as _};
+use std::path::Path;
+use std::{env, fs};
 
 /// Paths relative to the crate's folder, in which cargo runs tests.
 const DEFINITIONS: [&str; 6] = [
@@ -47,8 +44,8 @@ fn committed_code_equals_the_definitions() {
     let mut changed = Vec::new();
     for entry in fs::read_dir(out.path()).expect("the generated files") {
         let entry = entry.expect("a generated file");
-        let (new, old) =
-            (fs::read(entry.path()).expect("a file"), fs::read(committed.join(entry.file_name())));
+        let new = fs::read(entry.path()).expect("a file");
+        let old = fs::read(committed.join(entry.file_name()));
         if old.is_ok_and(|old| old == new) {
             continue;
         }
@@ -132,7 +129,9 @@ fn messages(pool: &DescriptorPool) -> Result<String, fmt::Error> {
         writeln!(table, "    ({:?}, &[", message.full_name())?;
         for field in message.fields() {
             assert!(!field.is_map(), "{}: the JSON mapping knows no maps", field.full_name());
-            let (number, name, json) = (field.number(), field.name(), field.json_name());
+            let number = field.number();
+            let name = field.name();
+            let json = field.json_name();
             let (is_list, kind) = (field.is_list(), kind(&field));
             let one_of = field.containing_oneof().map(|one_of| one_of.full_name().to_string());
             writeln!(

@@ -1,15 +1,14 @@
 //! Calls a generated server with tonic's clients, without a network between them.
 
-use proto::etcdserverpb::{
-    RangeRequest, WatchRequest, WatchResponse,
-    kv_client::KvClient,
-    kv_server::{Kv, KvServer},
-    watch_client::WatchClient,
-    watch_request::RequestUnion,
-    watch_server::{Watch, WatchServer},
-};
+use proto::etcdserverpb::kv_client::KvClient;
+use proto::etcdserverpb::kv_server::{Kv, KvServer};
+use proto::etcdserverpb::watch_client::WatchClient;
+use proto::etcdserverpb::watch_request::RequestUnion;
+use proto::etcdserverpb::watch_server::{Watch, WatchServer};
+use proto::etcdserverpb::{RangeRequest, WatchRequest, WatchResponse};
 use tokio_stream::StreamExt as _;
-use tonic::{Code, Request, Response, Result, Streaming, codegen::BoxStream};
+use tonic::codegen::BoxStream;
+use tonic::{Code, Request, Response, Result, Streaming};
 
 /// Answers each request of a watch stream with `created`.
 struct Store;

@@ -1,10 +1,8 @@
 //! Compares the derived state of a node with its log. Too slow for each step of a server.
 
-use crate::{
-    progress::ProgressState,
-    raft::{Raft, RoleState},
-    types::{Entry, Payload},
-};
+use crate::progress::ProgressState;
+use crate::raft::{Raft, RoleState};
+use crate::types::{Entry, Payload};
 
 impl Raft {
     /// For searches and tests: takes time in proportion to the log in memory.

@@ -1,13 +1,11 @@
 //! Elections: requesting votes and granting them.
 
-use crate::{
-    message::Body,
-    node::Node,
-    quorum::Tally,
-    raft::{Raft, RoleState},
-    rename::Rename,
-    types::{LogIndex, NodeId, Term},
-};
+use crate::message::Body;
+use crate::node::Node;
+use crate::quorum::Tally;
+use crate::raft::{Raft, RoleState};
+use crate::rename::Rename;
+use crate::types::{LogIndex, NodeId, Term};
 use std::collections::BTreeMap;
 
 /// The votes of an election or of a pre-vote.
@@ -57,7 +55,8 @@ impl Raft {
         let mut candidate = Candidate::default();
         candidate.count(self.node.id(), true);
         self.role_state = RoleState::PreCandidate(candidate);
-        let (last_index, last_term) = (self.node.log.last_index(), self.node.log.last_term());
+        let last_index = self.node.log.last_index();
+        let last_term = self.node.log.last_term();
         let term = self.node.term.next();
         // A pre-vote promises nothing, so the requests need not wait for the disk.
         for peer in self.node.voting_peers() {
@@ -74,7 +73,8 @@ impl Raft {
         let mut candidate = Candidate::default();
         candidate.count_own_vote(&self.node);
         self.role_state = RoleState::Candidate(candidate);
-        let (last_index, last_term) = (self.node.log.last_index(), self.node.log.last_term());
+        let last_index = self.node.log.last_index();
+        let last_term = self.node.log.last_term();
         // Vote requests wait for the disk, too. Otherwise this node could crash and ask again in the same term with a
         // shorter log, and mistake late replies to the first request for replies to the second.
         for peer in self.node.voting_peers() {

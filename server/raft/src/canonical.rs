@@ -1,12 +1,10 @@
 //! Maps states that differ only in details without meaning for a model to one canonical form.
 
-use crate::{
-    raft::{Raft, RoleState},
-    ready::Ready,
-    rename::Rename,
-    rng::Rng,
-    types::NodeId,
-};
+use crate::raft::{Raft, RoleState};
+use crate::ready::Ready;
+use crate::rename::Rename;
+use crate::rng::Rng;
+use crate::types::NodeId;
 
 impl Raft {
     /// Normalises the state that depends on chance or on the number of turns: the random generator, the drawn election

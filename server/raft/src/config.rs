@@ -1,9 +1,7 @@
 //! The configuration of a node, and the durable state that it starts from.
 
-use crate::{
-    log::Log,
-    types::{Entry, HardState, LogIndex, Membership, NodeId, SnapshotMeta, Term},
-};
+use crate::log::Log;
+use crate::types::{Entry, HardState, LogIndex, Membership, NodeId, SnapshotMeta, Term};
 use std::fmt;
 
 /// The parameters of one node. [`Config::new`] gives defaults; [`Raft::new`](crate::Raft::new) validates.

@@ -1,11 +1,9 @@
 //! How a follower handles the messages of a leader.
 
-use crate::{
-    input::StepError,
-    message::Body,
-    node::Node,
-    types::{Entry, LogIndex, NodeId, SnapshotMeta, Term},
-};
+use crate::input::StepError;
+use crate::message::Body;
+use crate::node::Node;
+use crate::types::{Entry, LogIndex, NodeId, SnapshotMeta, Term};
 
 /// The fields of [`Body::Append`].
 pub(crate) struct Append {

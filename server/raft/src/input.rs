@@ -1,11 +1,9 @@
 //! The inputs of a node.
 
-use crate::{
-    membership::{MembershipChange, MembershipError},
-    message::Message,
-    ready::Mark,
-    types::{LogIndex, NodeId, ReadId, Term},
-};
+use crate::membership::{MembershipChange, MembershipError};
+use crate::message::Message;
+use crate::ready::Mark;
+use crate::types::{LogIndex, NodeId, ReadId, Term};
 use bytes::Bytes;
 use std::fmt;
 

@@ -1,12 +1,10 @@
 //! Invariants that hold after each step. They are cheap, so release builds check them too.
 
-use crate::{
-    message::Body,
-    progress::ProgressState,
-    raft::{Raft, RoleState},
-    ready::Ready,
-    types::{LogIndex, NodeId, Payload, Role, Term},
-};
+use crate::message::Body;
+use crate::progress::ProgressState;
+use crate::raft::{Raft, RoleState};
+use crate::ready::Ready;
+use crate::types::{LogIndex, NodeId, Payload, Role, Term};
 
 /// The part of the previous state that is compared with the next one.
 pub(crate) struct PreviousState {
@@ -68,7 +66,9 @@ impl PreviousState {
     }
 
     fn assert_promises_kept(&self, raft: &Raft) {
-        let (term, vote, commit) = (raft.term(), raft.vote(), raft.commit());
+        let term = raft.term();
+        let vote = raft.vote();
+        let commit = raft.commit();
         assert!(term >= self.term, "term fell from {} to {term}", self.term);
         assert!(commit >= self.commit, "commit fell from {} to {commit}", self.commit);
         if term != self.term {
@@ -97,7 +97,9 @@ impl PreviousState {
 
 fn assert_log_in_order(raft: &Raft) {
     let node = &raft.node;
-    let (base, commit, last) = (node.log.base_index(), node.commit, node.log.last_index());
+    let base = node.log.base_index();
+    let commit = node.commit;
+    let last = node.log.last_index();
     assert!(
         base <= node.snapshot.index,
         "the log begins after {base}, the image ends at {}",
@@ -124,7 +126,8 @@ fn assert_log_in_order(raft: &Raft) {
 }
 
 fn assert_log_has_its_sources(raft: &Raft) {
-    let (image, changed) = (raft.snapshot(), raft.node.memberships.current_index());
+    let image = raft.snapshot();
+    let changed = raft.node.memberships.current_index();
     let term = raft.log().term_at(image.index);
     assert!(term == Some(image.term), "the image ends in term {}, its entry has term {term:?}", image.term);
     if changed > image.index {
@@ -136,7 +139,9 @@ fn assert_log_has_its_sources(raft: &Raft) {
 
 fn assert_leader_in_order(raft: &Raft) {
     let RoleState::Leader(leader) = &raft.role_state else { return };
-    let (term, commit, last) = (raft.term(), raft.commit(), raft.last_index());
+    let term = raft.term();
+    let commit = raft.commit();
+    let last = raft.last_index();
     assert!(raft.log().last_term() == term, "the leader of term {term} has no entry of it");
     let bytes = leader.uncommitted_bytes();
     assert!((bytes == 0) == (commit == last), "{bytes} bytes are uncommitted at commit {commit} of {last}");
@@ -168,7 +173,9 @@ pub(crate) fn assert_ready_in_order(raft: &Raft, ready: &Ready) {
 }
 
 fn assert_role_fits(raft: &Raft) {
-    let (id, role, term) = (raft.id(), raft.role(), raft.term());
+    let id = raft.id();
+    let role = raft.role();
+    let term = raft.term();
     match role {
         Role::Leader => {
             assert!(

@@ -3,19 +3,18 @@
 //! Steps only record what has to be sent; [`Leader::flush`] sends it at the end of a turn, so that all proposals of a
 //! turn share one append per peer, and all its reads share one round of heartbeats.
 
-use crate::{
-    input::StepError,
-    membership::MembershipChange,
-    message::Body,
-    node::Node,
-    progress::{Progress, ProgressState},
-    read_index::ReadIndex,
-    ready::ReadState,
-    rename::Rename,
-    types::{Entry, LogIndex, NodeId, Payload, ReadId, Term},
-};
+use crate::input::StepError;
+use crate::membership::MembershipChange;
+use crate::message::Body;
+use crate::node::Node;
+use crate::progress::{Progress, ProgressState};
+use crate::read_index::ReadIndex;
+use crate::ready::ReadState;
+use crate::rename::Rename;
+use crate::types::{Entry, LogIndex, NodeId, Payload, ReadId, Term};
 use bytes::Bytes;
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Leader {

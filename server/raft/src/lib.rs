@@ -124,16 +124,14 @@ mod rng;
 pub mod types;
 pub mod view;
 
+pub use config::{Config, ConfigError, Durable, DurableError, StartError};
+pub use input::{Input, StepError};
+pub use membership::{MembershipChange, MembershipError};
+pub use message::{Body, Message};
 #[cfg(feature = "plant")]
 pub use mutation::Mutation;
-pub use {
-    config::{Config, ConfigError, Durable, DurableError, StartError},
-    input::{Input, StepError},
-    membership::{MembershipChange, MembershipError},
-    message::{Body, Message},
-    raft::Raft,
-    ready::{Mark, ReadState, Ready, Saved, SoftState, Storage, Write},
-    rename::Rename,
-    types::{Entry, HardState, LogIndex, Membership, NodeId, Payload, ReadId, Role, SnapshotMeta, Term},
-    view::NodeView,
-};
+pub use raft::Raft;
+pub use ready::{Mark, ReadState, Ready, Saved, SoftState, Storage, Write};
+pub use rename::Rename;
+pub use types::{Entry, HardState, LogIndex, Membership, NodeId, Payload, ReadId, Role, SnapshotMeta, Term};
+pub use view::NodeView;

@@ -5,14 +5,10 @@
 //! changes would be safe in one step. A change of learners alone takes a single entry, since it changes no majority.
 //! One proposal begins a change; the leader at the time it commits ends it.
 
-use crate::{
-    rename::Rename,
-    types::{LogIndex, Membership, NodeId, Payload},
-};
-use std::{
-    collections::{BTreeSet, VecDeque},
-    fmt,
-};
+use crate::rename::Rename;
+use crate::types::{LogIndex, Membership, NodeId, Payload};
+use std::collections::{BTreeSet, VecDeque};
+use std::fmt;
 
 /// A membership change; it names every node at most once.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

@@ -1,10 +1,9 @@
 //! Bugs that can be planted in a node, to prove that tests and checkers detect them.
 
-use crate::{
-    ready::Write,
-    types::{LogIndex, Payload},
-};
-use std::{fmt, str::FromStr};
+use crate::ready::Write;
+use crate::types::{LogIndex, Payload};
+use std::fmt;
+use std::str::FromStr;
 
 macro_rules! mutations {
     ($($(#[doc = $doc:literal])+ $variant:ident = $name:literal,)+) => {

@@ -1,16 +1,14 @@
 //! The state that a node keeps in every role: term and vote, log, memberships, timers and pending output.
 
-use crate::{
-    config::{Config, Durable, StartError},
-    input::StepError,
-    log::Log,
-    membership::Memberships,
-    message::{Body, Message},
-    ready::{Mark, ReadState, Ready, SoftState, Write},
-    rename::Rename,
-    rng::Rng,
-    types::{Entry, HardState, LogIndex, Membership, NodeId, Role, SnapshotMeta, Term},
-};
+use crate::config::{Config, Durable, StartError};
+use crate::input::StepError;
+use crate::log::Log;
+use crate::membership::Memberships;
+use crate::message::{Body, Message};
+use crate::ready::{Mark, ReadState, Ready, SoftState, Write};
+use crate::rename::Rename;
+use crate::rng::Rng;
+use crate::types::{Entry, HardState, LogIndex, Membership, NodeId, Role, SnapshotMeta, Term};
 use std::collections::VecDeque;
 
 /// The part of a node's state that is independent of its role.

@@ -1,19 +1,17 @@
 //! The whole node: handles inputs, checks the terms of messages, and changes roles.
 
-use crate::{
-    candidate::Candidate,
-    config::{Config, Durable, StartError},
-    follower,
-    input::{Input, StepError},
-    invariants::{PreviousState, assert_ready_in_order},
-    leader::Leader,
-    log::Log,
-    message::{Body, Message},
-    node::Node,
-    progress::Progress,
-    ready::{Mark, Ready},
-    types::{LogIndex, Membership, NodeId, Role, SnapshotMeta, Term},
-};
+use crate::candidate::Candidate;
+use crate::config::{Config, Durable, StartError};
+use crate::follower;
+use crate::input::{Input, StepError};
+use crate::invariants::{PreviousState, assert_ready_in_order};
+use crate::leader::Leader;
+use crate::log::Log;
+use crate::message::{Body, Message};
+use crate::node::Node;
+use crate::progress::Progress;
+use crate::ready::{Mark, Ready};
+use crate::types::{LogIndex, Membership, NodeId, Role, SnapshotMeta, Term};
 
 /// One Raft node. Equal nodes stay equal if they get equal inputs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -5,10 +5,8 @@
 //! Rounds are numbered from 1 within a term, and a node leads a term only once, so replies to different rounds cannot
 //! be confused. Heartbeats of an older term are answered with round 0.
 
-use crate::{
-    ready::ReadState,
-    types::{LogIndex, ReadId},
-};
+use crate::ready::ReadState;
+use crate::types::{LogIndex, ReadId};
 use std::collections::VecDeque;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

@@ -5,10 +5,8 @@
 //! node's disk (votes, acknowledgements of appends and snapshots) are private to the `Ready` until [`Ready::save`] has
 //! made the turn durable.
 
-use crate::{
-    message::Message,
-    types::{Entry, HardState, LogIndex, NodeId, ReadId, Role, SnapshotMeta, Term},
-};
+use crate::message::Message;
+use crate::types::{Entry, HardState, LogIndex, NodeId, ReadId, Role, SnapshotMeta, Term};
 
 /// The data that a turn must make durable, in this order: image, entries, hard state.
 ///

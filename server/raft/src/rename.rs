@@ -1,10 +1,8 @@
 //! Exchanges node ids in values, for model checkers.
 
-use crate::{
-    message::{Body, Message},
-    ready::Write,
-    types::{Entry, HardState, Membership, NodeId, Payload, SnapshotMeta},
-};
+use crate::message::{Body, Message};
+use crate::ready::Write;
+use crate::types::{Entry, HardState, Membership, NodeId, Payload, SnapshotMeta};
 
 /// A value in which node ids can be exchanged. Raft treats all ids alike (except when a removed leader chooses between
 /// equally good successors), so states that differ only in the ids behave alike. Model checkers need this for symmetry

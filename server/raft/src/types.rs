@@ -1,7 +1,8 @@
 //! Basic types of the protocol: ids, terms, indexes, entries, memberships.
 
 use bytes::Bytes;
-use std::{collections::BTreeSet, fmt};
+use std::collections::BTreeSet;
+use std::fmt;
 
 /// Id of a Raft node; never 0 and never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -1,10 +1,8 @@
 //! A read-only view of a node, for models, simulators and cluster-wide invariants.
 
-use crate::{
-    log::Log,
-    raft::Raft,
-    types::{LogIndex, Membership, NodeId, Role, SnapshotMeta, Term},
-};
+use crate::log::Log;
+use crate::raft::Raft;
+use crate::types::{LogIndex, Membership, NodeId, Role, SnapshotMeta, Term};
 use std::fmt;
 
 /// The state of one node as needed by cluster-wide invariants. Cheap to create.

@@ -3,16 +3,14 @@
 //! The *backlog* is the memory that waits for the client: responses that it has not read, and requests that it has not
 //! completed. While memory is short, a connection with a backlog gets no further data, and is closed if it stalls.
 
-use crate::{error::ApiError, runtime};
+use crate::error::ApiError;
+use crate::runtime;
 use bytes::Bytes;
-use std::{
-    future::Future,
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering::Relaxed},
-    },
-    time::Duration,
-};
+use std::future::Future;
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 use store::pool::{Claim, Pool};
 use tokio::sync::{Mutex, Notify};
 

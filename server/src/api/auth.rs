@@ -4,31 +4,29 @@
 //! the hash is replicated.
 
 use super::Api;
-use crate::{
-    auth::Needs,
-    backend::Backend,
-    error::ApiError,
-    proto::{
-        etcdserverpb::{
-            AuthDisableRequest, AuthDisableResponse, AuthEnableRequest, AuthEnableResponse,
-            AuthRoleAddRequest, AuthRoleAddResponse, AuthRoleDeleteRequest, AuthRoleDeleteResponse,
-            AuthRoleGetRequest, AuthRoleGetResponse, AuthRoleGrantPermissionRequest,
-            AuthRoleGrantPermissionResponse, AuthRoleListRequest, AuthRoleListResponse,
-            AuthRoleRevokePermissionRequest, AuthRoleRevokePermissionResponse, AuthStatusRequest,
-            AuthStatusResponse, AuthUserAddRequest, AuthUserAddResponse, AuthUserChangePasswordRequest,
-            AuthUserChangePasswordResponse, AuthUserDeleteRequest, AuthUserDeleteResponse,
-            AuthUserGetRequest, AuthUserGetResponse, AuthUserGrantRoleRequest, AuthUserGrantRoleResponse,
-            AuthUserListRequest, AuthUserListResponse, AuthUserRevokeRoleRequest, AuthUserRevokeRoleResponse,
-            AuthenticateRequest, AuthenticateResponse, ResponseHeader,
-        },
-        internal::{
-            AuthChange, AuthDisable, AuthEnable, AuthName, AuthRolePermission, AuthRoleRange, AuthUserRole,
-            AuthUserSecret, auth_change::Change, command::Request,
-        },
-    },
-    runtime,
-    state_machine::Response,
+use crate::auth::Needs;
+use crate::backend::Backend;
+use crate::error::ApiError;
+use crate::proto::etcdserverpb::{
+    AuthDisableRequest, AuthDisableResponse, AuthEnableRequest, AuthEnableResponse, AuthRoleAddRequest,
+    AuthRoleAddResponse, AuthRoleDeleteRequest, AuthRoleDeleteResponse, AuthRoleGetRequest,
+    AuthRoleGetResponse, AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse,
+    AuthRoleListRequest, AuthRoleListResponse, AuthRoleRevokePermissionRequest,
+    AuthRoleRevokePermissionResponse, AuthStatusRequest, AuthStatusResponse, AuthUserAddRequest,
+    AuthUserAddResponse, AuthUserChangePasswordRequest, AuthUserChangePasswordResponse,
+    AuthUserDeleteRequest, AuthUserDeleteResponse, AuthUserGetRequest, AuthUserGetResponse,
+    AuthUserGrantRoleRequest, AuthUserGrantRoleResponse, AuthUserListRequest, AuthUserListResponse,
+    AuthUserRevokeRoleRequest, AuthUserRevokeRoleResponse, AuthenticateRequest, AuthenticateResponse,
+    ResponseHeader,
 };
+use crate::proto::internal::auth_change::Change;
+use crate::proto::internal::command::Request;
+use crate::proto::internal::{
+    AuthChange, AuthDisable, AuthEnable, AuthName, AuthRolePermission, AuthRoleRange, AuthUserRole,
+    AuthUserSecret,
+};
+use crate::runtime;
+use crate::state_machine::Response;
 
 /// Length in bytes of the secret that signs tokens.
 const SECRET_BYTES: usize = 32;

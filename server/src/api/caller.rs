@@ -4,12 +4,10 @@
 //! where it needs them, under the same lock under which it reads the data.
 
 use super::Api;
-use crate::{
-    auth::{AuthStore, Needs, Principal},
-    backend::Backend,
-    error::ApiError,
-    state_machine::StateMachine,
-};
+use crate::auth::{AuthStore, Needs, Principal};
+use crate::backend::Backend;
+use crate::error::ApiError;
+use crate::state_machine::StateMachine;
 use http::HeaderMap;
 use std::future::Future;
 

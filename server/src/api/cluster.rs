@@ -4,21 +4,18 @@
 //! has no vote any more.
 
 use super::{Api, validate};
-use crate::{
-    auth::Needs,
-    backend::Backend,
-    cluster::{Member as RosterMember, joining_member_id},
-    error::ApiError,
-    proto::{
-        etcdserverpb::{
-            Member, MemberAddRequest, MemberAddResponse, MemberListRequest, MemberListResponse,
-            MemberPromoteRequest, MemberPromoteResponse, MemberRemoveRequest, MemberRemoveResponse,
-            MemberUpdateRequest, MemberUpdateResponse,
-        },
-        internal::{MemberAdd, MemberPromote, MemberRemove, MemberUpdate, command::Request},
-    },
-    runtime,
+use crate::auth::Needs;
+use crate::backend::Backend;
+use crate::cluster::{Member as RosterMember, joining_member_id};
+use crate::error::ApiError;
+use crate::proto::etcdserverpb::{
+    Member, MemberAddRequest, MemberAddResponse, MemberListRequest, MemberListResponse, MemberPromoteRequest,
+    MemberPromoteResponse, MemberRemoveRequest, MemberRemoveResponse, MemberUpdateRequest,
+    MemberUpdateResponse,
 };
+use crate::proto::internal::command::Request;
+use crate::proto::internal::{MemberAdd, MemberPromote, MemberRemove, MemberUpdate};
+use crate::runtime;
 use raft::types::NodeId;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 

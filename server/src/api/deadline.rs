@@ -1,7 +1,8 @@
 //! The time limit that a client sets for a call: the header `grpc-timeout`.
 
 use http::HeaderMap;
-use std::{future::Future, time::Duration};
+use std::future::Future;
+use std::time::Duration;
 use tonic::Status;
 
 pub(crate) const HEADER: &str = "grpc-timeout";

@@ -4,30 +4,24 @@
 //! grows from leader to leader, and a transaction that compares `create_revision(key) = rev` succeeds only while the
 //! leadership lasts. `Proclaim` and `Resign` make this comparison themselves.
 
-use super::{
-    Api, Caller,
-    key_queue::{self, QueueGuard, created_at, op},
-    streams::End,
-    unknown,
+use super::key_queue::{self, QueueGuard, created_at, op};
+use super::streams::End;
+use super::{Api, Caller, unknown};
+use crate::backend::Backend;
+use crate::error::ApiError;
+use crate::proto::etcdserverpb::{
+    DeleteRangeRequest, PutRequest, ResponseHeader, TxnRequest, TxnResponse, WatchResponse, request_op,
 };
-use crate::{
-    backend::Backend,
-    error::ApiError,
-    proto::{
-        etcdserverpb::{
-            DeleteRangeRequest, PutRequest, ResponseHeader, TxnRequest, TxnResponse, WatchResponse,
-            request_op,
-        },
-        mvccpb::KeyValue,
-        v3electionpb::{
-            CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest,
-            ProclaimResponse, ResignRequest, ResignResponse,
-        },
-    },
+use crate::proto::mvccpb::KeyValue;
+use crate::proto::v3electionpb::{
+    CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest,
+    ProclaimResponse, ResignRequest, ResignResponse,
 };
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
-use std::{collections::VecDeque, pin::Pin, sync::Arc};
+use std::collections::VecDeque;
+use std::pin::Pin;
+use std::sync::Arc;
 use tonic::Status;
 
 /// Error texts of etcd.

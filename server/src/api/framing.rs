@@ -4,16 +4,15 @@
 //! tonic's codec is not used, because it allocates the announced length at once and keeps its largest buffers until the
 //! call ends.
 
-use super::{
-    account::Account,
-    memory::{CALL_BYTES, Upload},
-    status,
-};
+use super::account::Account;
+use super::memory::{CALL_BYTES, Upload};
+use super::status;
 use bytes::Bytes;
 use futures_util::{Stream, stream};
 use http_body_util::BodyExt as _;
 use prost::{Message, Name};
-use tonic::{Status, body::Body};
+use tonic::Status;
+use tonic::body::Body;
 
 pub(super) const PREFIX_BYTES: usize = 5;
 

@@ -1,37 +1,29 @@
 //! The gRPC side of the port: finds the service, counts the call, and formats errors like etcd.
 
-use super::{
-    Api,
-    account::Account,
-    election,
-    framing::{self, Requests, decode},
-    health,
-    lease::keep_alives,
-    memory,
-    methods::{self, Call, MethodCounters, SERVED, UNARY},
-    operations::{self, Format},
-    range_stream::range_stream,
-    status,
-    streams::End,
-    watch::Session,
-};
+use super::account::Account;
+use super::framing::{self, Requests, decode};
+use super::lease::keep_alives;
+use super::methods::{self, Call, MethodCounters, SERVED, UNARY};
+use super::operations::{self, Format};
+use super::range_stream::range_stream;
+use super::streams::End;
+use super::watch::Session;
+use super::{Api, election, health, memory, status};
 use crate::backend::Backend;
 use bytes::Bytes;
-use futures_util::{
-    Stream, StreamExt as _, TryStreamExt as _,
-    stream::{self, BoxStream},
-};
-use http::{HeaderMap, HeaderValue, Request, Response, header::CONTENT_TYPE};
+use futures_util::stream::{self, BoxStream};
+use futures_util::{Stream, StreamExt as _, TryStreamExt as _};
+use http::header::CONTENT_TYPE;
+use http::{HeaderMap, HeaderValue, Request, Response};
 use hyper::body::Frame;
 use prost::{Message, Name};
-use std::{
-    error::Error,
-    pin::Pin,
-    sync::Arc,
-    task::{Context, Poll},
-};
+use std::error::Error;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
 use store::pool::Claim;
-use tonic::{Status, body::Body};
+use tonic::Status;
+use tonic::body::Body;
 
 /// Size in bytes up to which the ready messages of a stream are passed to the connection together.
 const BATCH_BYTES: usize = 32 << 10;

@@ -1,7 +1,8 @@
 //! The header of every response: the responding member, its revision and its term.
 
 use super::Api;
-use crate::{backend::Backend, proto::etcdserverpb::ResponseHeader};
+use crate::backend::Backend;
+use crate::proto::etcdserverpb::ResponseHeader;
 
 impl<B: Backend> Api<B> {
     /// A header with the given revision; 0 for responses in which etcd sets none.

@@ -1,10 +1,10 @@
 //! The standard gRPC health service, for load balancers and probes.
 
-use super::{Api, streams::End};
-use crate::{
-    backend::Backend,
-    proto::health::{HealthCheckRequest, HealthCheckResponse, health_check_response::ServingStatus},
-};
+use super::Api;
+use super::streams::End;
+use crate::backend::Backend;
+use crate::proto::health::health_check_response::ServingStatus;
+use crate::proto::health::{HealthCheckRequest, HealthCheckResponse};
 use futures_util::{Stream, StreamExt as _, stream};
 use std::future::ready;
 use tonic::Status;

@@ -1,15 +1,14 @@
 //! Derives the public key from a private key, so that `--auth-token jwt` needs only the private key.
 
 use jsonwebtoken::{Algorithm, DecodingKey};
-use ring::{
-    rand::SystemRandom,
-    rsa,
-    signature::{
-        ECDSA_P256_SHA256_FIXED_SIGNING, ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair, Ed25519KeyPair,
-        KeyPair as _,
-    },
+use ring::rand::SystemRandom;
+use ring::rsa;
+use ring::signature::{
+    ECDSA_P256_SHA256_FIXED_SIGNING, ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair, Ed25519KeyPair,
+    KeyPair as _,
 };
-use rustls::pki_types::{PrivateKeyDer, pem::PemObject as _};
+use rustls::pki_types::PrivateKeyDer;
+use rustls::pki_types::pem::PemObject as _;
 
 /// The key that verifies signatures of the private key in `pem`; `None` if `pem` has no private key for this method.
 pub(super) fn verifying_key(method: Algorithm, pem: &[u8]) -> Option<DecodingKey> {

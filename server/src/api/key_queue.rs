@@ -4,23 +4,21 @@
 //! the turn. A candidate waits until all keys created before its own are gone. It watches only its predecessor, so the
 //! end of a turn wakes one candidate.
 
-use super::{Api, Caller, streams::End, watch::Session};
-use crate::{
-    backend::Backend,
-    error::ApiError,
-    proto::{
-        etcdserverpb::{
-            Compare, DeleteRangeRequest, LeaseGrantRequest, PutRequest, RangeRequest, RequestOp,
-            ResponseHeader, TxnRequest, TxnResponse, WatchCreateRequest, WatchRequest, WatchResponse,
-            compare::{CompareResult, CompareTarget, TargetUnion},
-            range_request::{SortOrder, SortTarget},
-            request_op::Request,
-            response_op::Response,
-            watch_request::RequestUnion,
-        },
-        mvccpb::KeyValue,
-    },
+use super::streams::End;
+use super::watch::Session;
+use super::{Api, Caller};
+use crate::backend::Backend;
+use crate::error::ApiError;
+use crate::proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use crate::proto::etcdserverpb::range_request::{SortOrder, SortTarget};
+use crate::proto::etcdserverpb::request_op::Request;
+use crate::proto::etcdserverpb::response_op::Response;
+use crate::proto::etcdserverpb::watch_request::RequestUnion;
+use crate::proto::etcdserverpb::{
+    Compare, DeleteRangeRequest, LeaseGrantRequest, PutRequest, RangeRequest, RequestOp, ResponseHeader,
+    TxnRequest, TxnResponse, WatchCreateRequest, WatchRequest, WatchResponse,
 };
+use crate::proto::mvccpb::KeyValue;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use std::sync::Arc;

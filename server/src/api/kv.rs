@@ -1,22 +1,18 @@
 //! The KV service.
 
 use super::{Api, Caller, memory, validate};
-use crate::{
-    alarm,
-    auth::{self, Needs},
-    backend::Backend,
-    error::ApiError,
-    mvcc::{Forecast, is_read_only},
-    proto::{
-        etcdserverpb::{
-            AlarmRequest, AlarmType, CompactionRequest, CompactionResponse, DeleteRangeRequest,
-            DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse, RequestOp, TxnRequest,
-            TxnResponse, alarm_request::AlarmAction, request_op,
-        },
-        internal::command::Request,
-    },
-    state_machine::{Response, StateMachine},
+use crate::alarm;
+use crate::auth::{self, Needs};
+use crate::backend::Backend;
+use crate::error::ApiError;
+use crate::mvcc::{Forecast, is_read_only};
+use crate::proto::etcdserverpb::alarm_request::AlarmAction;
+use crate::proto::etcdserverpb::{
+    AlarmRequest, AlarmType, CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse,
+    PutRequest, PutResponse, RangeRequest, RangeResponse, RequestOp, TxnRequest, TxnResponse, request_op,
 };
+use crate::proto::internal::command::Request;
+use crate::state_machine::{Response, StateMachine};
 use std::time::Duration;
 use store::pool::Claim;
 
@@ -184,7 +180,8 @@ impl<B: Backend> Api<B> {
             return;
         }
         tracing::warn!(quota_bytes = self.limits.quota_bytes, "the store has reached its quota");
-        let (action, alarm) = (AlarmAction::Activate.into(), AlarmType::Nospace.into());
+        let action = AlarmAction::Activate.into();
+        let alarm = AlarmType::Nospace.into();
         let raise = Request::Alarm(AlarmRequest { action, member_id, alarm });
         if let Err(error) = self.backend.propose(raise).await {
             tracing::warn!(?error, "cannot raise the alarm; the next write that is refused tries again");

@@ -1,24 +1,23 @@
 //! The Lease service.
 
-use super::{Api, Caller, streams::End};
-use crate::{
-    auth::Needs,
-    backend::{Backend, LeaseTime},
-    error::ApiError,
-    lease::TTL_S_MAX,
-    proto::{
-        etcdserverpb::{
-            LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse,
-            LeaseLeasesRequest, LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseStatus,
-            LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
-        },
-        internal::command::Request,
-    },
-    runtime,
-    state_machine::Response,
+use super::streams::End;
+use super::{Api, Caller};
+use crate::auth::Needs;
+use crate::backend::{Backend, LeaseTime};
+use crate::error::ApiError;
+use crate::lease::TTL_S_MAX;
+use crate::proto::etcdserverpb::{
+    LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseLeasesRequest,
+    LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseStatus, LeaseTimeToLiveRequest,
+    LeaseTimeToLiveResponse,
 };
+use crate::proto::internal::command::Request;
+use crate::runtime;
+use crate::state_machine::Response;
 use futures_util::{Stream, StreamExt as _, stream};
-use std::{collections::VecDeque, pin::Pin, sync::Arc};
+use std::collections::VecDeque;
+use std::pin::Pin;
+use std::sync::Arc;
 use tonic::Status;
 
 /// Maximum number of renewals of one stream that are confirmed together.

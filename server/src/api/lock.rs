@@ -8,14 +8,11 @@
 //! send R with each operation: it grows from holder to holder, so a system that has seen a larger R must refuse a
 //! smaller one.
 
-use super::{Api, key_queue::QueueGuard};
-use crate::{
-    backend::Backend,
-    proto::{
-        etcdserverpb::{DeleteRangeRequest, RangeRequest},
-        v3lockpb::{LockRequest, LockResponse, UnlockRequest, UnlockResponse},
-    },
-};
+use super::Api;
+use super::key_queue::QueueGuard;
+use crate::backend::Backend;
+use crate::proto::etcdserverpb::{DeleteRangeRequest, RangeRequest};
+use crate::proto::v3lockpb::{LockRequest, LockResponse, UnlockRequest, UnlockResponse};
 use bytes::Bytes;
 use std::sync::Arc;
 use tonic::Status;

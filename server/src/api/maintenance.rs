@@ -1,26 +1,25 @@
 //! The Maintenance service: this member's status, alarms, hashes, leadership transfer, downgrades and snapshots.
 
-use super::{Api, CLUSTER_VERSION, ETCD_VERSION, account::Account};
-use crate::{
-    auth::Needs,
-    backend::Backend,
-    backup::{Backup, Origin},
-    error::ApiError,
-    mvcc::{Record, Store},
-    proto::{
-        etcdserverpb::{
-            AlarmMember, AlarmRequest, AlarmResponse, AlarmType, DefragmentRequest, DefragmentResponse,
-            DowngradeInfo, DowngradeRequest, DowngradeResponse, HashKvRequest, HashKvResponse, HashRequest,
-            HashResponse, MoveLeaderRequest, MoveLeaderResponse, SnapshotResponse, StatusRequest,
-            StatusResponse, alarm_request::AlarmAction, downgrade_request::DowngradeAction,
-        },
-        internal::command::Request,
-    },
-    runtime,
-    state_machine::{Export, Response},
+use super::account::Account;
+use super::{Api, CLUSTER_VERSION, ETCD_VERSION};
+use crate::auth::Needs;
+use crate::backend::Backend;
+use crate::backup::{Backup, Origin};
+use crate::error::ApiError;
+use crate::mvcc::{Record, Store};
+use crate::proto::etcdserverpb::alarm_request::AlarmAction;
+use crate::proto::etcdserverpb::downgrade_request::DowngradeAction;
+use crate::proto::etcdserverpb::{
+    AlarmMember, AlarmRequest, AlarmResponse, AlarmType, DefragmentRequest, DefragmentResponse,
+    DowngradeInfo, DowngradeRequest, DowngradeResponse, HashKvRequest, HashKvResponse, HashRequest,
+    HashResponse, MoveLeaderRequest, MoveLeaderResponse, SnapshotResponse, StatusRequest, StatusResponse,
 };
+use crate::proto::internal::command::Request;
+use crate::runtime;
+use crate::state_machine::{Export, Response};
 use raft::types::{NodeId, Role};
-use std::{io, sync::Arc};
+use std::io;
+use std::sync::Arc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 

@@ -1,14 +1,11 @@
 //! The claims of calls on the member's [pool](store::pool).
 
-use super::{
-    Api,
-    account::{Account, Held},
-};
-use crate::{
-    error::ApiError,
-    proto::etcdserverpb::{TxnRequest, request_op::Request},
-    runtime,
-};
+use super::Api;
+use super::account::{Account, Held};
+use crate::error::ApiError;
+use crate::proto::etcdserverpb::TxnRequest;
+use crate::proto::etcdserverpb::request_op::Request;
+use crate::runtime;
 use bytes::Bytes;
 use http::HeaderMap;
 use std::time::Duration;

@@ -2,7 +2,9 @@
 
 use super::slow::{SlowAfter, SlowCallLog};
 use crate::metrics::{Counter, Histogram};
-use std::{array, sync::Arc, time::Instant};
+use std::array;
+use std::sync::Arc;
+use std::time::Instant;
 use tonic::Code;
 
 /// The gRPC services.

@@ -4,8 +4,10 @@
 //! errors; both the gRPC service and the JSON gateway call it. [`app`] combines everything that a client port serves,
 //! and [`serve`] runs it on a listener.
 
-use crate::{backend::Backend, error::ApiError};
-use std::{sync::Arc, time::Duration};
+use crate::backend::Backend;
+use crate::error::ApiError;
+use std::sync::Arc;
+use std::time::Duration;
 use store::pool::Pool;
 use tokens::Tokens;
 use tokio::sync::watch as watch_channel;

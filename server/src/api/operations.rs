@@ -5,11 +5,9 @@ use crate::backend::Backend;
 use bytes::Bytes;
 use prost::{Message, Name};
 use proto::json;
-use std::{
-    future::{self, Future},
-    pin::Pin,
-    sync::Arc,
-};
+use std::future::{self, Future};
+use std::pin::Pin;
+use std::sync::Arc;
 use tonic::Status;
 
 /// The encoding of a request and its response.
@@ -123,9 +121,10 @@ impl Call<'_> {
             Format::Json => {
                 let request: Q = json::decode(self.body)?;
                 let bytes = request.encoded_len();
-                match bytes > self.limit {
-                    true => Err(status::message_too_large(bytes, self.limit)),
-                    false => Ok(request),
+                if bytes > self.limit {
+                    Err(status::message_too_large(bytes, self.limit))
+                } else {
+                    Ok(request)
                 }
             }
         }
@@ -135,10 +134,9 @@ impl Call<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        api::{SERVED, methods::UNARY},
-        fake::Fake,
-    };
+    use crate::api::SERVED;
+    use crate::api::methods::UNARY;
+    use crate::fake::Fake;
     use tonic::Code;
 
     #[tokio::test]

@@ -1,13 +1,11 @@
 //! `RangeStream` of etcd 3.7: a range whose response comes in chunks, so that neither side holds all of it.
 
 use super::Api;
-use crate::{
-    backend::Backend,
-    error::ApiError,
-    mvcc::RangeCursor,
-    proto::etcdserverpb::{RangeRequest, RangeStreamResponse},
-    runtime,
-};
+use crate::backend::Backend;
+use crate::error::ApiError;
+use crate::mvcc::RangeCursor;
+use crate::proto::etcdserverpb::{RangeRequest, RangeStreamResponse};
+use crate::runtime;
 use futures_util::{Stream, stream};
 use std::sync::Arc;
 use tonic::Status;

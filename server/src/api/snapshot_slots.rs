@@ -1,16 +1,13 @@
 //! Bounds the snapshots that are sent at a time. A client that stalls loses its slot to one that waits.
 
-use crate::{error::ApiError, runtime};
-use std::{
-    io,
-    sync::Arc,
-    thread,
-    time::{Duration, Instant},
-};
-use tokio::sync::{
-    OwnedSemaphorePermit, Semaphore,
-    mpsc::{Sender, error::TrySendError},
-};
+use crate::error::ApiError;
+use crate::runtime;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use std::{io, thread};
+use tokio::sync::mpsc::Sender;
+use tokio::sync::mpsc::error::TrySendError;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// While a snapshot is sent, the store keeps data that was compacted since.
 const SLOTS: usize = 8;

@@ -3,7 +3,8 @@
 use super::methods::Service;
 use crate::error::ApiError;
 use http::{HeaderValue, StatusCode};
-use tonic::{Code, Status, metadata::MetadataValue};
+use tonic::metadata::MetadataValue;
+use tonic::{Code, Status};
 
 /// The HTTP status with which the JSON gateway reports a gRPC code. Source: grpc-gateway's table.
 pub fn http_status(code: Code) -> StatusCode {

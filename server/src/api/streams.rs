@@ -1,9 +1,13 @@
 //! Ends streams when the server stops or the leader is lost.
 
 use super::Api;
-use crate::{backend::Backend, error::ApiError, runtime::timeout};
+use crate::backend::Backend;
+use crate::error::ApiError;
+use crate::runtime::timeout;
 use raft::types::NodeId;
-use std::{future::Future, pin::Pin, time::Duration};
+use std::future::Future;
+use std::pin::Pin;
+use std::time::Duration;
 use tokio::sync::watch;
 
 /// Completes when a stream must end: the server stops, or there has been no leader for too long and the client requires

@@ -7,20 +7,16 @@
 //! changes.
 
 use super::jwt_key;
-use crate::{
-    auth::{AuthStore, Principal},
-    error::ApiError,
-    runtime,
-};
+use crate::auth::{AuthStore, Principal};
+use crate::error::ApiError;
+use crate::runtime;
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation, decode, encode};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use std::{
-    collections::HashMap,
-    fmt,
-    path::{Path, PathBuf},
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
-};
+use std::collections::HashMap;
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// Maximum number of tokens whose last use is recorded.
 const RECENTLY_USED_MAX: usize = 10_000;
@@ -201,9 +197,8 @@ pub struct JwtFiles {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::proto::internal::{
-        AuthChange, AuthEnable, AuthName, AuthUserRole, AuthUserSecret, auth_change::Change,
-    };
+    use crate::proto::internal::auth_change::Change;
+    use crate::proto::internal::{AuthChange, AuthEnable, AuthName, AuthUserRole, AuthUserSecret};
 
     fn store() -> AuthStore {
         let mut auth = AuthStore::default();

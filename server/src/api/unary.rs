@@ -2,18 +2,14 @@
 //! them. Unusual calls (malformed, compressed or split) are left to `grpc`, so that error texts are produced
 //! in one place.
 
-use super::{
-    Caller, CommonName, deadline,
-    framing::{PREFIX_BYTES, encode},
-    grpc::{Grpc, compression, is_grpc, wants_leader},
-    memory::CALL_BYTES,
-    methods::{self, SERVED},
-};
-use crate::{
-    backend::Backend,
-    mvcc::is_read_only,
-    proto::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest},
-};
+use super::framing::{PREFIX_BYTES, encode};
+use super::grpc::{Grpc, compression, is_grpc, wants_leader};
+use super::memory::CALL_BYTES;
+use super::methods::{self, SERVED};
+use super::{Caller, CommonName, deadline};
+use crate::backend::Backend;
+use crate::mvcc::is_read_only;
+use crate::proto::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest};
 use bytes::Bytes;
 use http::{Method, Request};
 use prost::Message;

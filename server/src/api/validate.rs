@@ -2,15 +2,11 @@
 //!
 //! Pure functions. The rules, their order and their gaps are etcd's, so that a client gets the same errors from both.
 
-use crate::{
-    error::ApiError,
-    proto::etcdserverpb::{
-        DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
-        range_request::{SortOrder, SortTarget},
-        request_op::Request,
-    },
-    url::Url,
-};
+use crate::error::ApiError;
+use crate::proto::etcdserverpb::range_request::{SortOrder, SortTarget};
+use crate::proto::etcdserverpb::request_op::Request;
+use crate::proto::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest};
+use crate::url::Url;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of levels of nested transactions. The decoder of every release follows 100 levels of messages: two for

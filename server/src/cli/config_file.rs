@@ -1,9 +1,7 @@
 //! etcd's configuration file: YAML with the names of the flags, some of them in groups.
 
-use super::{
-    setting::{Known, Setting},
-    yaml,
-};
+use super::setting::{Known, Setting};
+use super::yaml;
 use serde_yaml_ng::{Mapping, Value};
 use std::path::Path;
 
@@ -106,10 +104,8 @@ fn to_text(flag: &str, value: &Value) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        cli::{etcd_flags, setting},
-        config::Config,
-    };
+    use crate::cli::{etcd_flags, setting};
+    use crate::config::Config;
 
     fn parse(known: &Known, text: &str) -> Result<File, String> {
         settings_of(known, &yaml::parse(text.as_bytes())?)

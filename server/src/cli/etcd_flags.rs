@@ -1,9 +1,7 @@
 //! etcd's flags that this program's parser lacks: translated, ignored with a warning, or refused with a reason.
 
-use super::{
-    feature_gates,
-    setting::{Setting, boolean},
-};
+use super::feature_gates;
+use super::setting::{Setting, boolean};
 
 /// How a flag is handled.
 enum FlagSupport {
@@ -206,8 +204,9 @@ pub(super) struct TranslatedSettings {
 /// # Errors
 /// All refused settings with the reasons.
 pub(super) fn translate(settings: Vec<Setting>) -> Result<TranslatedSettings, Vec<String>> {
-    let (mut translated, mut refused, mut hash_check) =
-        (TranslatedSettings::default(), Vec::new(), HashCheck::default());
+    let mut translated = TranslatedSettings::default();
+    let mut refused = Vec::new();
+    let mut hash_check = HashCheck::default();
     let mut remaining: std::collections::VecDeque<Setting> = settings.into();
     while let Some(setting) = remaining.pop_front() {
         let Some(flag) = find(&setting.name) else {

@@ -1,21 +1,14 @@
 //! The main program: reads the flags, and runs the server or a tool.
 
-use super::{
-    Flags, config_file, etcd_flags, restore,
-    setting::{self, Known, Setting, SettingsError},
-    snapshot,
-};
-use crate::{
-    config::{Config, ConfigError},
-    run::{RunError, run},
-    telemetry::{self, LogFormat, LogOutput},
-};
-use std::{
-    ffi::{OsStr, OsString},
-    io::{self, Write},
-    path::Path,
-    process::ExitCode,
-};
+use super::setting::{self, Known, Setting, SettingsError};
+use super::{Flags, config_file, etcd_flags, restore, snapshot};
+use crate::config::{Config, ConfigError};
+use crate::run::{RunError, run};
+use crate::telemetry::{self, LogFormat, LogOutput};
+use std::ffi::{OsStr, OsString};
+use std::io::{self, Write};
+use std::path::Path;
+use std::process::ExitCode;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Runs the program; `args` begins with its name. The exit code is 2 for invalid flags and 1 for runtime errors.
@@ -153,8 +146,8 @@ fn serve(config: Config) -> Result<(), Box<dyn std::error::Error>> {
     let workers = (cores / 2).max(1);
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(workers).enable_all().build()?;
     let served = runtime.block_on(async {
-        let (mut terminate, mut interrupt) =
-            (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+        let mut terminate = signal(SignalKind::terminate())?;
+        let mut interrupt = signal(SignalKind::interrupt())?;
         let shutdown = async move {
             let name = tokio::select! {
                 _ = terminate.recv() => "SIGTERM",

@@ -1,22 +1,18 @@
 //! `assay-server snapshot restore`: creates a member's data directory from a snapshot or from etcd's data directory.
 
 use super::{Flags, setting};
-use crate::{
-    backup::{self, HashCheck, Revisions},
-    cluster::{Origin, Roster},
-    config::{Config, InitialCluster},
-    disk::{Birth, DataDir, IDENTITY, Identity, Lock, OpenError, RealFiles, Restoring},
-    state_machine::StateMachine,
-};
+use crate::backup::{self, HashCheck, Revisions};
+use crate::cluster::{Origin, Roster};
+use crate::config::{Config, InitialCluster};
+use crate::disk::{Birth, DataDir, IDENTITY, Identity, Lock, OpenError, RealFiles, Restoring};
+use crate::state_machine::StateMachine;
 use nix::fcntl::{Flock, FlockArg};
 use raft::types::{LogIndex, Membership, NodeId, SnapshotMeta, Term};
-use std::{
-    error::Error,
-    fs::{self, File},
-    io,
-    path::Path,
-    sync::Arc,
-};
+use std::error::Error;
+use std::fs::{self, File};
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
 
 /// Write buffer size in bytes.
 const CHUNK_BYTES: usize = 256 << 10;
@@ -49,12 +45,11 @@ pub(super) fn restore(
     check_target(dir)?;
     let Some(etcd_dir) = etcd_dir else {
         if source.is_dir() {
-            let why = match source.join("identity").is_file() {
-                true => {
-                    "is a data directory of this server. Start that member, and save its data with `etcdctl snapshot \
+            let why = if source.join("identity").is_file() {
+                "is a data directory of this server. Start that member, and save its data with `etcdctl snapshot \
                      save`, which needs no other member. Then restore that backup"
-                }
-                false => "has no member/snap/db: it is no data directory of etcd",
+            } else {
+                "has no member/snap/db: it is no data directory of etcd"
             };
             return Err(format!("{} {why}", source.display()).into());
         }

@@ -1,21 +1,17 @@
 //! `assay-server snapshot`: saves a snapshot, shows its status, and creates a cluster from it.
 
 use super::{restore, setting};
-use crate::{
-    backup::{self, BackupError, HashCheck, Revisions},
-    proto::etcdserverpb::{
-        AuthenticateRequest, SnapshotRequest, auth_client::AuthClient, maintenance_client::MaintenanceClient,
-    },
-};
+use crate::backup::{self, BackupError, HashCheck, Revisions};
+use crate::proto::etcdserverpb::auth_client::AuthClient;
+use crate::proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use crate::proto::etcdserverpb::{AuthenticateRequest, SnapshotRequest};
 use clap::{Parser, Subcommand};
-use std::{
-    error::Error,
-    ffi::OsString,
-    fs::File,
-    io::{self, Write as _},
-    path::{Path, PathBuf},
-    process::ExitCode,
-};
+use std::error::Error;
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use tonic::transport::Endpoint;
 
 /// Saves, checks and restores snapshots.

@@ -4,7 +4,11 @@ use serde::de::{
     DeserializeSeed, Deserializer, EnumAccess, Error, MapAccess, SeqAccess, VariantAccess as _, Visitor,
 };
 use serde_yaml_ng::Value;
-use std::{cell::Cell, fmt, fs::File, io::Read as _, path::Path};
+use std::cell::Cell;
+use std::fmt;
+use std::fs::File;
+use std::io::Read as _;
+use std::path::Path;
 
 /// Maximum size of a file in bytes. etcd's sample with all its comments has 5 kB.
 const FILE_BYTES_MAX: usize = 256 << 10;

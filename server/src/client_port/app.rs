@@ -1,21 +1,18 @@
 //! The application behind a client port.
 
-use crate::{
-    api::{
-        Api, Caller, CommonName, ConnectionLimits, Limits, TOKEN_TTL,
-        account::Account,
-        grpc::{Grpc, is_grpc},
-        tokens::Tokens,
-        unary::{Call, Unary},
-    },
-    backend::Backend,
-    gateway::{Body, Gateway},
-    metrics::Metrics,
-};
+use crate::api::account::Account;
+use crate::api::grpc::{Grpc, is_grpc};
+use crate::api::tokens::Tokens;
+use crate::api::unary::{Call, Unary};
+use crate::api::{Api, Caller, CommonName, ConnectionLimits, Limits, TOKEN_TTL};
+use crate::backend::Backend;
+use crate::gateway::{Body, Gateway};
+use crate::metrics::Metrics;
 use bytes::Bytes;
 use http::{Request, Response};
 use http_body_util::Either;
-use std::{error::Error, sync::Arc};
+use std::error::Error;
+use std::sync::Arc;
 
 /// gRPC, the JSON gateway, and the pages for probes and dashboards. Shared by all connections of all ports.
 #[derive(Debug)]

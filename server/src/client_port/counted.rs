@@ -1,15 +1,11 @@
 //! Counts the bytes of clients' connections.
 
-use crate::{
-    api::account::{Account, Held},
-    metrics::Metrics,
-};
-use std::{
-    io::{self, IoSlice},
-    pin::Pin,
-    sync::Arc,
-    task::{Context, Poll, ready},
-};
+use crate::api::account::{Account, Held};
+use crate::metrics::Metrics;
+use std::io::{self, IoSlice};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// A socket whose bytes are counted.

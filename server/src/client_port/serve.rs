@@ -1,21 +1,18 @@
 //! The client ports: accepts connections, encrypts them, and closes them when the server stops.
 
-use super::{
-    App,
-    front::{self, PrefixedSocket, Socket},
-};
-use crate::{
-    api::CommonName,
-    backend::Backend,
-    tls::{self, Tls},
-};
-use std::{future::Future, io, sync::Arc, time::Duration};
-use tokio::{
-    io::AsyncReadExt as _,
-    net::{TcpListener, UnixListener},
-    sync::watch,
-    task::JoinSet,
-};
+use super::App;
+use super::front::{self, PrefixedSocket, Socket};
+use crate::api::CommonName;
+use crate::backend::Backend;
+use crate::tls::{self, Tls};
+use std::future::Future;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::AsyncReadExt as _;
+use tokio::net::{TcpListener, UnixListener};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 
 /// Time for in-flight requests to finish when the server stops.

@@ -1,10 +1,8 @@
 //! etcd's flags for encrypted connections: one group for clients and one for peers.
 
 use super::{Mistakes, Url};
-use crate::{
-    flags::Flags,
-    tls::{Allowed, Own, system_authorities},
-};
+use crate::flags::Flags;
+use crate::tls::{Allowed, Own, system_authorities};
 use std::path::PathBuf;
 
 /// The encryption of one kind of port.
@@ -126,7 +124,9 @@ impl Group<'_> {
         };
         self.check_callers(mistakes);
         if let (Some((flag, url)), None, None, None) = (encrypted, &certificate, self.cert.1, self.key.1) {
-            let (cert, key, auto) = (self.cert.0, self.key.0, self.auto.0);
+            let cert = self.cert.0;
+            let key = self.key.0;
+            let auto = self.auto.0;
             mistakes.add(flag, format!("{} needs --{cert} and --{key}, or --{auto}", url.text));
         }
         let [caller_cert, caller_key] = self.caller;

@@ -1,14 +1,14 @@
 //! Parses flags whose values have a grammar of their own.
 
-use crate::{
-    api::tokens::JwtFiles,
-    compactor::Mode,
-    duration,
-    flags::Flags,
-    telemetry::{LogFormat, LogLevel, LogOutput, Logging},
-};
+use crate::api::tokens::JwtFiles;
+use crate::compactor::Mode;
+use crate::duration;
+use crate::flags::Flags;
+use crate::telemetry::{LogFormat, LogLevel, LogOutput, Logging};
 use jsonwebtoken::Algorithm;
-use std::{path::PathBuf, str::FromStr, time::Duration};
+use std::path::PathBuf;
+use std::str::FromStr;
+use std::time::Duration;
 
 /// The kind of authentication tokens.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,7 +59,10 @@ pub(super) fn auth_token(spec: &str) -> Result<AuthToken, String> {
         Some("jwt") => {}
         _other => return Err(format!("{spec:?} is neither `simple` nor `jwt,...`")),
     }
-    let (mut verify, mut sign, mut method, mut ttl) = (None, None, None, Duration::from_secs(300));
+    let mut verify = None;
+    let mut sign = None;
+    let mut method = None;
+    let mut ttl = Duration::from_secs(300);
     for part in parts {
         match part.split_once('=') {
             Some(("pub-key", path)) => verify = Some(PathBuf::from(path)),

@@ -10,25 +10,20 @@
 //! log/       segments of the log
 //! ```
 
+use super::error::Doing;
+use super::snapshot::CHUNK_BYTES_MAX;
+use super::wal::{Recovered, segments_in};
 use super::{
-    AppendFile, Files, Identity, Images, Introduction, KnownPeers, OpenError, Wal,
-    error::Doing,
-    private, record, segment,
-    snapshot::CHUNK_BYTES_MAX,
-    wal::{Recovered, segments_in},
+    AppendFile, Files, Identity, Images, Introduction, KnownPeers, OpenError, Wal, private, record, segment,
 };
 use crate::codec::{self, Decoder};
 use bytes::{BufMut, Bytes};
 use nix::fcntl::{Flock, FlockArg};
-use raft::{
-    rare,
-    ready::{Storage, Write},
-    types::{Entry, HardState, LogIndex, Membership, SnapshotMeta, Term},
-};
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use raft::rare;
+use raft::ready::{Storage, Write};
+use raft::types::{Entry, HardState, LogIndex, Membership, SnapshotMeta, Term};
+use std::fs;
+use std::path::{Path, PathBuf};
 
 /// Name of the file that identifies the directory's owner.
 pub const IDENTITY: &str = "identity";

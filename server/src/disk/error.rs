@@ -1,7 +1,8 @@
 //! Errors of a data directory.
 
 use raft::types::{LogIndex, NodeId};
-use std::{io, path::PathBuf};
+use std::io;
+use std::path::PathBuf;
 
 /// The owner of a data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

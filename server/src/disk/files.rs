@@ -4,10 +4,14 @@
 use super::{private, reclaim};
 use crate::metrics::Metrics;
 use nix::fcntl::{PosixFadviseAdvice, posix_fadvise};
-use std::{
-    fmt::Debug, fs, io, io::Read, ops::Range, os::unix::fs::FileExt as _, path::Path, sync::Arc,
-    time::Instant,
-};
+use std::fmt::Debug;
+use std::io::Read;
+use std::ops::Range;
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Instant;
+use std::{fs, io};
 
 /// Flushed data leaves the page cache in steps of this size: that of the largest pages, which leave it only as a whole.
 const EVICTED_BYTES: u64 = 2 << 20;

@@ -8,15 +8,14 @@
 //! peer: member u64 | directory u64 | early u8
 //! ```
 
-use super::{AppendFile, Files, OpenError, error::Doing};
+use super::error::Doing;
+use super::{AppendFile, Files, OpenError};
 use crate::codec::{self, DecodeError, Decoder};
 use bytes::{BufMut, Bytes};
 use raft::types::NodeId;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    io,
-    path::{Path, PathBuf},
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
 
 const NAME: &str = "peers";
 const MAGIC: &[u8; 8] = b"ASSAYPRS";

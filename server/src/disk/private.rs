@@ -1,10 +1,8 @@
 //! Restricts a data directory to its owner, because it holds keys, password hashes and the secret that signs tokens.
 
-use std::{
-    fs, io,
-    os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _},
-    path::Path,
-};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::path::Path;
+use std::{fs, io};
 
 const OTHERS: u32 = 0o077;
 /// Set on directories shared by many users, such as /tmp.

@@ -5,13 +5,11 @@
 
 use nix::libc;
 use parking_lot::Mutex;
-use std::{
-    fs::File,
-    io,
-    os::{fd::AsRawFd, unix::fs::MetadataExt},
-    thread,
-    time::Instant,
-};
+use std::fs::File;
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::MetadataExt;
+use std::time::Instant;
+use std::{io, thread};
 
 /// Number of bytes that are freed at a time.
 pub(super) const STEP_BYTES: u64 = 4 << 20;
@@ -65,7 +63,8 @@ mod tests {
     #[test]
     fn files_with_a_reader_or_another_name_stay_whole() {
         let folder = tempfile::tempdir().unwrap();
-        let (path, link) = (folder.path().join("image"), folder.path().join("link"));
+        let path = folder.path().join("image");
+        let link = folder.path().join("link");
         let file = File::create(&path).unwrap();
         let whole = 2 * STEP_BYTES + 1;
         file.set_len(whole).unwrap();

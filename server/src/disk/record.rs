@@ -10,10 +10,8 @@
 
 use crate::codec::{self, DecodeError, Decoder};
 use bytes::{BufMut, Bytes};
-use raft::{
-    ready::Write,
-    types::{Entry, HardState, LogIndex, SnapshotMeta},
-};
+use raft::ready::Write;
+use raft::types::{Entry, HardState, LogIndex, SnapshotMeta};
 
 /// Size of the header in bytes.
 pub const HEADER_BYTES: usize = 24;
@@ -137,7 +135,10 @@ fn end(out: &mut [u8], start: usize, seed: u32) {
 /// The header at the front of `bytes`, if they contain the whole record. The checksum is not verified.
 pub fn header(bytes: &[u8]) -> Option<Header> {
     let word = |at: usize| Some(u32::from_le_bytes(bytes.get(at..at + 4)?.try_into().ok()?));
-    let (crc, len, durable, kind) = (word(0)?, word(4)?, word(16)?, *bytes.get(20)?);
+    let crc = word(0)?;
+    let len = word(4)?;
+    let durable = word(16)?;
+    let kind = *bytes.get(20)?;
     let number = u64::from_le_bytes(bytes.get(8..16)?.try_into().ok()?);
     let fits = len as usize <= PAYLOAD_BYTES_MAX && bytes.len() >= HEADER_BYTES + len as usize;
     fits.then_some(Header { crc, len, number, durable, kind })

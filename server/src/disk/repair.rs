@@ -5,10 +5,8 @@
 //! been flushed if a later intact record says so, or if a later segment exists. A bad last record without anything
 //! after it cannot be distinguished from a torn one.
 
-use super::{
-    record::{self, InvalidRecord, Record},
-    segment,
-};
+use super::record::{self, InvalidRecord, Record};
+use super::segment;
 
 /// The result of reading a segment.
 #[derive(Debug)]
@@ -49,7 +47,9 @@ pub enum End {
 
 /// Reads the records of a segment; `bytes` includes its header.
 pub fn scan(bytes: &[u8], header: &segment::Header) -> Scan {
-    let (seed, mut number, mut at) = (header.seed(), header.first_record, segment::HEADER_BYTES);
+    let seed = header.seed();
+    let mut number = header.first_record;
+    let mut at = segment::HEADER_BYTES;
     let mut records = Vec::new();
     while at < bytes.len() {
         let rest = &bytes[at..];

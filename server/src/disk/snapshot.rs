@@ -9,20 +9,14 @@
 //! name, flushed and renamed, so a file with an image's name was complete. It names no member, because members send
 //! each other their images.
 
-use super::{
-    AppendFile, Files, OpenError,
-    error::{Doing, Identity},
-};
+use super::error::{Doing, Identity};
+use super::{AppendFile, Files, OpenError};
 use crate::codec::{self, Decoder};
 use bytes::BufMut;
-use raft::{
-    rare,
-    types::{LogIndex, SnapshotMeta},
-};
-use std::{
-    io::{self, Read},
-    path::{Path, PathBuf},
-};
+use raft::rare;
+use raft::types::{LogIndex, SnapshotMeta};
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
 
 /// Version of the image format.
 const VERSION: u32 = 1;

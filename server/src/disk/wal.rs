@@ -1,17 +1,13 @@
 //! The write-ahead log: appends turns, begins new segments, and is read at a start.
 
-use super::{
-    AppendFile, Files, Identity, OpenError, SaveError,
-    error::Doing,
-    record::{self, InvalidRecord, Record},
-    repair::{self, End},
-    segment::{self, Header},
-};
-use raft::{
-    rare,
-    ready::{Storage, Write},
-    types::{Entry, HardState, LogIndex},
-};
+use super::error::Doing;
+use super::record::{self, InvalidRecord, Record};
+use super::repair::{self, End};
+use super::segment::{self, Header};
+use super::{AppendFile, Files, Identity, OpenError, SaveError};
+use raft::rare;
+use raft::ready::{Storage, Write};
+use raft::types::{Entry, HardState, LogIndex};
 use std::path::{Path, PathBuf};
 
 /// Capacity above which the buffer is shrunk after a large turn.
@@ -291,7 +287,8 @@ impl<F: Files> Wal<F> {
             self.next_index = meta.index.next();
         }
         if let Some(entry) = write.entries.last() {
-            let (first, earlier) = (write.entries[0].index, self.segments.iter().rev().nth(1));
+            let first = write.entries[0].index;
+            let earlier = self.segments.iter().rev().nth(1);
             rare!(TruncationAcrossSegments if earlier.is_some_and(|segment| first <= segment.last_index));
             self.next_index = entry.index.next();
             planted!(SegmentEndsEarly => let entry = &write.entries[0]);

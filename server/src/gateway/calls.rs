@@ -1,18 +1,17 @@
 //! Runs one call of the JSON API: admission, metadata, metrics, and its claim on the pool.
 
-use super::{
-    input::Input,
-    routes::{self, JsonResponse},
-    streams::{self, Lines},
-};
-use crate::{
-    api::{Api, CountedCall, MethodCounters, SERVED, deadline, memory, streams::End},
-    backend::Backend,
-    runtime,
-};
+use super::input::Input;
+use super::routes::{self, JsonResponse};
+use super::streams::{self, Lines};
+use crate::api::streams::End;
+use crate::api::{Api, CountedCall, MethodCounters, SERVED, deadline, memory};
+use crate::backend::Backend;
+use crate::runtime;
 use futures_util::{StreamExt as _, stream};
 use http::HeaderMap;
-use std::{future::Future, sync::Arc, time::Instant};
+use std::future::Future;
+use std::sync::Arc;
+use std::time::Instant;
 use store::pool::Claim;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::{Code, Status};

@@ -3,18 +3,14 @@
 //! A metric has etcd's name only if it has the same meaning. Values that the server knows anyway are read on request;
 //! others are counted where they occur.
 
-use crate::{
-    api::{CLUSTER_VERSION, ETCD_VERSION, MethodCounters, SERVED},
-    backend::Backend,
-    metrics::{Histogram, Metrics},
-    mvcc::Store,
-};
+use crate::api::{CLUSTER_VERSION, ETCD_VERSION, MethodCounters, SERVED};
+use crate::backend::Backend;
+use crate::metrics::{Histogram, Metrics};
+use crate::mvcc::Store;
 use nix::sys::resource::{Resource, getrlimit};
 use raft::types::Role;
-use std::{
-    fmt::{Arguments, Display, Write as _},
-    time::{SystemTime, UNIX_EPOCH},
-};
+use std::fmt::{Arguments, Display, Write as _};
+use std::time::{SystemTime, UNIX_EPOCH};
 use tonic::Code;
 
 /// Renders all metrics. `quota_bytes` is the store's limit; `health` contains the numbers of successful and failed
@@ -141,7 +137,8 @@ fn time_of_day() -> f64 {
 
 /// Bytes on client connections. They include the overhead of HTTP/2 and TLS, which etcd's metrics leave out.
 fn network(page: &mut Page, metrics: &Metrics) {
-    let (received, sent) = (metrics.client_received_bytes.get(), metrics.client_sent_bytes.get());
+    let received = metrics.client_received_bytes.get();
+    let sent = metrics.client_sent_bytes.get();
     page.one("etcd_network_client_grpc_received_bytes_total", "counter", "Bytes from clients", received);
     page.one("etcd_network_client_grpc_sent_bytes_total", "counter", "Bytes to clients", sent);
     let peers = metrics.peers.all();

@@ -3,14 +3,13 @@
 //! Only their headers are left to tungstenite: its socket allocates the announced length of a frame at once, and keeps
 //! its largest buffers until it closes.
 
-use crate::api::{account::Account, memory::Upload};
+use crate::api::account::Account;
+use crate::api::memory::Upload;
 use bytes::{Buf as _, Bytes};
 use std::io::{self, Cursor};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader};
-use tokio_tungstenite::tungstenite::protocol::frame::{
-    FrameHeader,
-    coding::{Data, OpCode},
-};
+use tokio_tungstenite::tungstenite::protocol::frame::FrameHeader;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tonic::Status;
 
 /// Size of the read buffer in bytes, which an idle socket keeps.

@@ -1,24 +1,21 @@
 //! Routes HTTP requests and formats the responses.
 
-use super::{
-    calls::Calls,
-    exposition,
-    input::Input,
-    json,
-    routes::{self, JsonResponse},
-    streams, websocket,
-};
-use crate::{
-    api::{Api, CLUSTER_VERSION, ETCD_VERSION, MethodCounters, status},
-    backend::Backend,
-    health::{self, Check},
-    metrics::{Counter, Metrics},
-};
+use super::calls::Calls;
+use super::input::Input;
+use super::routes::{self, JsonResponse};
+use super::{exposition, json, streams, websocket};
+use crate::api::{Api, CLUSTER_VERSION, ETCD_VERSION, MethodCounters, status};
+use crate::backend::Backend;
+use crate::health::{self, Check};
+use crate::metrics::{Counter, Metrics};
 use bytes::Bytes;
-use http::{HeaderValue, Method, Request, Response, StatusCode, Uri, header, request::Parts};
+use http::request::Parts;
+use http::{HeaderValue, Method, Request, Response, StatusCode, Uri, header};
 use http_body_util::{Either, Full};
 use hyper::body::Body;
-use std::{error::Error, fmt::Write as _, sync::Arc};
+use std::error::Error;
+use std::fmt::Write as _;
+use std::sync::Arc;
 use tonic::Code;
 
 const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");

@@ -1,16 +1,15 @@
 //! The requests of a call: the body of an HTTP request, or the messages of a WebSocket.
 
-use crate::api::{account::Account, memory::Upload};
+use crate::api::account::Account;
+use crate::api::memory::Upload;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use http_body_util::BodyExt as _;
 use hyper::body::Body;
 use prost::{Message, Name};
 use proto::json;
-use std::{
-    error::Error,
-    pin::{Pin, pin},
-};
+use std::error::Error;
+use std::pin::{Pin, pin};
 use tonic::Status;
 
 /// Pieces of JSON text that hold whole documents.

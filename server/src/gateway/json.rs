@@ -18,7 +18,8 @@ pub(super) fn encode_result<T: Message + Name>(message: &T) -> Vec<u8> {
 pub(super) fn stream_error(code: Code, http: StatusCode, message: &str) -> Vec<u8> {
     let code = code as i32;
     let message: String = message.chars().take(ERROR_CHARS_MAX).collect();
-    let (http_code, http_status) = (http.as_u16(), http.canonical_reason().unwrap_or_default());
+    let http_code = http.as_u16();
+    let http_status = http.canonical_reason().unwrap_or_default();
     serde_json::json!({ "error": {
         "code": code,
         "grpc_code": code,

@@ -1,14 +1,11 @@
 //! The paths of the JSON API.
 
-use super::{input::Input, streams};
-use crate::{
-    api::{
-        Api, SERVED,
-        operations::{self, Format},
-        streams::End,
-    },
-    backend::Backend,
-};
+use super::input::Input;
+use super::streams;
+use crate::api::operations::{self, Format};
+use crate::api::streams::End;
+use crate::api::{Api, SERVED};
+use crate::backend::Backend;
 use bytes::Bytes;
 use std::sync::Arc;
 use tonic::Status;

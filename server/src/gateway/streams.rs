@@ -3,22 +3,21 @@
 //! The requests are consecutive JSON documents. Those of an HTTP body are carried out once the body has ended; the
 //! client continues to receive responses.
 
-use super::{input::Input, json};
-use crate::{
-    api::{
-        Api, election, lease, status,
-        streams::End,
-        watch::{Outgoing, Session},
-    },
-    backend::Backend,
-    proto::etcdserverpb::{LeaseKeepAliveRequest, WatchRequest},
-};
+use super::input::Input;
+use super::json;
+use crate::api::streams::End;
+use crate::api::watch::{Outgoing, Session};
+use crate::api::{Api, election, lease, status};
+use crate::backend::Backend;
+use crate::proto::etcdserverpb::{LeaseKeepAliveRequest, WatchRequest};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _};
 use http_body_util::StreamBody;
 use hyper::body::Frame;
 use prost::{Message, Name};
-use std::{convert::Infallible, pin::Pin, sync::Arc};
+use std::convert::Infallible;
+use std::pin::Pin;
+use std::sync::Arc;
 use tonic::Status;
 
 pub(super) type Lines = Pin<Box<dyn Stream<Item = Bytes> + Send>>;

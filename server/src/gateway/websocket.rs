@@ -3,20 +3,29 @@
 //! As in etcd, which uses grpc-websocket-proxy: one socket carries one call of any route, the client's messages are the
 //! requests, and each line of the response is one text message. The socket closes when the call ends.
 
-use super::{calls::Calls, frames, input::Input, json, routes::JsonResponse, streams::Lines};
-use crate::{
-    api::{Caller, MethodCounters, account::Account, streams::End},
-    backend::Backend,
-    runtime,
-};
-use base64::{Engine as _, prelude::BASE64_STANDARD};
+use super::calls::Calls;
+use super::input::Input;
+use super::routes::JsonResponse;
+use super::streams::Lines;
+use super::{frames, json};
+use crate::api::account::Account;
+use crate::api::streams::End;
+use crate::api::{Caller, MethodCounters};
+use crate::backend::Backend;
+use crate::runtime;
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
-use http::{HeaderMap, HeaderName, HeaderValue, Method, Response, StatusCode, header, request::Parts};
+use http::request::Parts;
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Response, StatusCode, header};
 use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
-use std::{io, pin::pin, sync::Arc, time::Duration};
+use std::io;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Control, Data, OpCode};

@@ -6,15 +6,11 @@
 //! The sender and the receiver of a message are those of the connection, so frames do not contain them. Malformed bytes
 //! cause an error, and memory is allocated only for received data.
 
-use crate::{
-    codec::{self, DecodeError, Decoder},
-    replica::peer::{PeerMessage, Refusal, Tag},
-};
+use crate::codec::{self, DecodeError, Decoder};
+use crate::replica::peer::{PeerMessage, Refusal, Tag};
 use bytes::{BufMut, Bytes, BytesMut};
-use raft::{
-    message::{Body, Message},
-    types::{NodeId, SnapshotMeta},
-};
+use raft::message::{Body, Message};
+use raft::types::{NodeId, SnapshotMeta};
 use std::io::{self, Read};
 
 /// Maximum size of a frame in bytes. An append of `max_append_bytes`, or of a single entry of the maximum size, is far
@@ -321,7 +317,9 @@ pub(crate) fn take_raft(bytes: &mut Decoder, from: NodeId, to: NodeId) -> Result
         }
         body::VOTE_REPLY => Body::VoteReply { granted: bytes.bool()? },
         body::APPEND => {
-            let (prev_index, prev_term, commit) = (bytes.index()?, bytes.term()?, bytes.index()?);
+            let prev_index = bytes.index()?;
+            let prev_term = bytes.term()?;
+            let commit = bytes.index()?;
             Body::Append { prev_index, prev_term, commit, entries: bytes.entries()? }
         }
         body::APPENDED => Body::Appended { matched: bytes.index()? },

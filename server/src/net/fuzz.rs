@@ -1,10 +1,7 @@
 //! Handles arbitrary input from peers, for fuzzing.
 
-use super::{
-    Party,
-    frame::{self, FrameBuffer},
-    handshake,
-};
+use super::frame::{self, FrameBuffer};
+use super::{Party, handshake};
 use raft::types::NodeId;
 use std::io::Cursor;
 

@@ -12,10 +12,8 @@
 
 use bytes::BufMut;
 use raft::types::NodeId;
-use std::{
-    fmt,
-    io::{self, Read, Write},
-};
+use std::fmt;
+use std::io::{self, Read, Write};
 
 /// Version of the peer protocol.
 pub const VERSION: u16 = 1;

@@ -3,23 +3,16 @@
 //! The sender first sends the Raft message that names the image, then the chunks, then an end marker. The receiver
 //! stores the image durably, passes the message to its Raft node, and confirms the transfer.
 
-use super::{
-    ImageSink, Receiver, Settings,
-    frame::{self, Frame, FrameError, FrameReader},
-    handshake::Purpose,
-    introduce,
-    socket::{self, Address},
-    stream::PeerStream,
-};
+use super::frame::{self, Frame, FrameError, FrameReader};
+use super::handshake::Purpose;
+use super::socket::{self, Address};
+use super::stream::PeerStream;
+use super::{ImageSink, Receiver, Settings, introduce};
 use crate::replica::peer::PeerMessage;
-use raft::{
-    message::{Body, Message},
-    types::NodeId,
-};
-use std::{
-    io::{self, Read, Write},
-    time::Duration,
-};
+use raft::message::{Body, Message};
+use raft::types::NodeId;
+use std::io::{self, Read, Write};
+use std::time::Duration;
 
 /// Timeout for a pause within a transfer, and for the receiver to flush an image.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(30);

@@ -7,10 +7,8 @@
 //! `flags` has two bits: the member takes part; it recorded the other's directory before it took part itself. Members
 //! of earlier versions do not request this exchange in the handshake, so it is skipped.
 
-use super::{
-    Party, Receiver,
-    handshake::{self, HandshakeError, Purpose},
-};
+use super::handshake::{self, HandshakeError, Purpose};
+use super::{Party, Receiver};
 use crate::disk::{Introduction, Meeting};
 use raft::types::NodeId;
 use std::io::{Read, Write};

@@ -5,30 +5,25 @@
 //! for a peer: without a connection, or if too much is queued, messages are refused. Raft is told so and tolerates the
 //! loss.
 
-use super::{
-    Address, Settings,
-    frame::{self, Frame, FrameBuffer, FrameError},
-    handshake::{HandshakeError, Purpose},
-    introduce, socket,
-    stream::{self, PeerStream},
-};
-use crate::{metrics::Traffic, net::Receiver, replica::peer::PeerMessage};
-use nix::{
-    errno::Errno,
-    poll::{PollFd, PollFlags, poll},
-    sys::socket::{MsgFlags, recv, send},
-};
+use super::frame::{self, Frame, FrameBuffer, FrameError};
+use super::handshake::{HandshakeError, Purpose};
+use super::stream::{self, PeerStream};
+use super::{Address, Settings, introduce, socket};
+use crate::metrics::Traffic;
+use crate::net::Receiver;
+use crate::replica::peer::PeerMessage;
+use nix::errno::Errno;
+use nix::poll::{PollFd, PollFlags, poll};
+use nix::sys::socket::{MsgFlags, recv, send};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use raft::types::NodeId;
 use rustls::Connection;
-use std::{
-    io::{self, Read as _, Write},
-    net::{Shutdown, TcpStream},
-    os::fd::{AsFd as _, AsRawFd},
-    sync::Arc,
-    thread,
-    time::{Duration, Instant},
-};
+use std::io::{self, Read as _, Write};
+use std::net::{Shutdown, TcpStream};
+use std::os::fd::{AsFd as _, AsRawFd};
+use std::sync::Arc;
+use std::thread;
+use std::time::{Duration, Instant};
 
 /// Maximum number of bytes queued for a connected peer. Heartbeats must fit beside the largest entry.
 const PENDING_BYTES_MAX: usize = 48 << 20;

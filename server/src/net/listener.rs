@@ -1,30 +1,22 @@
 //! Connections from peers. Each has a thread that reads messages and passes them on.
 
-use super::{
-    Port, Receiver, Settings,
-    frame::{self, Frame, FrameError, FrameReader},
-    handshake::{self, Call, HandshakeError, Purpose},
-    image, introduce, question, socket,
-    stream::PeerStream,
-};
-use crate::{metrics::Traffic, replica::peer::PeerMessage};
+use super::frame::{self, Frame, FrameError, FrameReader};
+use super::handshake::{self, Call, HandshakeError, Purpose};
+use super::stream::PeerStream;
+use super::{Port, Receiver, Settings, image, introduce, question, socket};
+use crate::metrics::Traffic;
+use crate::replica::peer::PeerMessage;
 use parking_lot::Mutex;
-use raft::{
-    message::{Body, Message},
-    types::NodeId,
-};
+use raft::message::{Body, Message};
+use raft::types::NodeId;
 use socket2::SockRef;
-use std::{
-    collections::BTreeMap,
-    io::{self, Write},
-    net::{Shutdown, TcpListener, TcpStream},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    thread,
-    time::Duration,
-};
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::Duration;
 
 /// Maximum number of open connections, far more than a cluster needs.
 const CONNECTIONS_MAX: usize = 256;
@@ -132,7 +124,9 @@ impl Shared {
             inbound.streams.insert(number, stream.try_clone()?);
             number
         };
-        let (shared, receiver, caller) = (self.clone(), receiver.clone(), from.to_owned());
+        let shared = self.clone();
+        let receiver = receiver.clone();
+        let caller = from.to_owned();
         let serve = move || {
             match shared.start_tls(stream, tls) {
                 Ok(stream) => shared.serve(stream, number, &caller, receiver.as_ref()),

@@ -1,14 +1,14 @@
 //! All peer connections of a member.
 
-use super::{Address, ImageSource, Port, Receiver, Settings, image, link::Link, listener::Listener};
+use super::link::Link;
+use super::listener::Listener;
+use super::{Address, ImageSource, Port, Receiver, Settings, image};
 use crate::replica::peer::PeerMessage;
-use raft::{message::Message, types::NodeId};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    io,
-    sync::Arc,
-    thread,
-};
+use raft::message::Message;
+use raft::types::NodeId;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::{io, thread};
 
 /// All connections of a member. Dropping it closes them.
 pub struct Network {

@@ -3,18 +3,14 @@
 //!
 //! The layers above define the content of questions and answers.
 
-use super::{
-    Receiver, Settings,
-    frame::{self, Frame, FrameError, FrameReader},
-    handshake::{self, Purpose},
-    socket::{self, Address},
-};
+use super::frame::{self, Frame, FrameError, FrameReader};
+use super::handshake::{self, Purpose};
+use super::socket::{self, Address};
+use super::{Receiver, Settings};
 use bytes::Bytes;
 use raft::types::NodeId;
-use std::{
-    io::{self, Read, Write},
-    time::Duration,
-};
+use std::io::{self, Read, Write};
+use std::time::Duration;
 
 /// Timeout for an answer. Hashing a large store takes a while.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);

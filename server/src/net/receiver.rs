@@ -1,9 +1,7 @@
 //! The interface through which connections hand over the data of peers.
 
-use crate::{
-    disk::{Introduction, Meeting},
-    replica::peer::PeerMessage,
-};
+use crate::disk::{Introduction, Meeting};
+use crate::replica::peer::PeerMessage;
 use bytes::Bytes;
 use raft::types::{NodeId, SnapshotMeta};
 use std::io;

@@ -1,8 +1,11 @@
 //! The settings and ports of peer connections.
 
 use super::Party;
-use crate::{metrics::Metrics, tls::PeerTls};
-use std::{net::TcpListener, sync::Arc, time::Duration};
+use crate::metrics::Metrics;
+use crate::tls::PeerTls;
+use std::net::TcpListener;
+use std::sync::Arc;
+use std::time::Duration;
 
 /// Settings shared by all connections.
 #[derive(Clone, Debug)]

@@ -7,14 +7,14 @@
 //! retries a connection attempt after one second at the earliest. So a connection is closed if sent bytes remain
 //! unacknowledged for an election timeout, and attempts to connect are short.
 
-use super::{Settings, handshake::HandshakeError, stream::PeerStream};
+use super::Settings;
+use super::handshake::HandshakeError;
+use super::stream::PeerStream;
 use nix::sys::socket::{setsockopt, sockopt};
 use socket2::{Domain, SockAddr, SockRef, Socket, Type};
-use std::{
-    fmt, io,
-    net::{TcpListener, TcpStream, ToSocketAddrs},
-    time::Duration,
-};
+use std::net::{TcpListener, TcpStream, ToSocketAddrs};
+use std::time::Duration;
+use std::{fmt, io};
 
 /// Timeout of an attempt to connect: shorter than the kernel's first retransmission, which comes after one second.
 const CONNECT_MAX: Duration = Duration::from_millis(500);

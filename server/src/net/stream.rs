@@ -2,11 +2,9 @@
 
 use super::handshake::HandshakeError;
 use rustls::Connection;
-use std::{
-    io::{self, Read, Write},
-    net::TcpStream,
-    time::{Duration, Instant},
-};
+use std::io::{self, Read, Write};
+use std::net::TcpStream;
+use std::time::{Duration, Instant};
 
 /// Timeout of the TLS handshake, so that a caller that sends its bytes slowly cannot block a thread for longer.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -1,29 +1,22 @@
 //! Tests the codec with malformed bytes, and connections over loopback.
 
-use super::{
-    frame::{self, Frame, FrameBuffer, FrameError},
-    *,
-};
-use crate::{
-    disk::{Introduction, Meeting},
-    metrics::Metrics,
-    replica::peer::{PeerMessage, Refusal, Tag},
-};
+use super::frame::{self, Frame, FrameBuffer, FrameError};
+use super::*;
+use crate::disk::{Introduction, Meeting};
+use crate::metrics::Metrics;
+use crate::replica::peer::{PeerMessage, Refusal, Tag};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use proptest::prelude::*;
-use raft::{
-    message::{Body, Message},
-    types::{Entry, LogIndex, Membership, NodeId, Payload, SnapshotMeta, Term},
-};
-use std::{
-    collections::BTreeMap,
-    io::{self, Read, Write},
-    net::{SocketAddr, TcpListener, TcpStream},
-    os::{fd::OwnedFd, unix::net::UnixListener},
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use raft::message::{Body, Message};
+use raft::types::{Entry, LogIndex, Membership, NodeId, Payload, SnapshotMeta, Term};
+use std::collections::BTreeMap;
+use std::io::{self, Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixListener;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 mod tls;
 
@@ -353,7 +346,8 @@ fn round_trip_time_of_peers_is_measured() {
     let receiver = Arc::new(RecordingReceiver::default());
     let _two = start(TWO, 5, listener, &receiver);
     let metrics = Arc::new(Metrics::default());
-    let (heartbeat, election) = (Duration::from_millis(20), Duration::from_secs(3));
+    let heartbeat = Duration::from_millis(20);
+    let election = Duration::from_secs(3);
     let own = Party { cluster: 5, node: ONE };
     let settings = Settings { own, heartbeat, election, tls: None, metrics: metrics.clone() };
     let mut one = Network::start(settings, vec![bind().0.into()], receiver.clone()).unwrap();
@@ -483,7 +477,8 @@ fn questions_are_answered_inside_and_outside_the_cluster() {
     let receiver = Arc::new(RecordingReceiver::default());
     let _two = start(TWO, 5, listener, &receiver);
     let address = Address::of_url(&format!("http://{address}"));
-    let (heartbeat, election) = (Duration::from_millis(20), Duration::from_secs(3));
+    let heartbeat = Duration::from_millis(20);
+    let election = Duration::from_secs(3);
     let of = |own| Settings { own, heartbeat, election, tls: None, metrics: Arc::default() };
     let member = of(Party { cluster: 5, node: ONE });
     let answer = ask(&address, &member, Some(TWO), Bytes::from_static(b"?")).unwrap();
@@ -499,8 +494,8 @@ fn questions_are_answered_inside_and_outside_the_cluster() {
 #[test]
 fn removed_member_is_told_so() {
     let (listener, address) = bind();
-    let (receiver, removed_receiver) =
-        (Arc::new(RecordingReceiver::default()), Arc::new(RecordingReceiver::default()));
+    let receiver = Arc::new(RecordingReceiver::default());
+    let removed_receiver = Arc::new(RecordingReceiver::default());
     let _two = start(TWO, 5, listener, &receiver);
     let mut removed = start(REMOVED, 5, bind().0, &removed_receiver);
     connect(&mut removed, TWO, address);

@@ -4,10 +4,12 @@
 //! would never receive the entry. etcd sends the header `X-PeerURLs` for the same reason. Nor does an image have the URLs of
 //! a removed member, whose vote may be needed to complete the removal.
 
-use super::{handle::Node, questions};
+use super::handle::Node;
+use super::questions;
 use crate::runtime;
 use raft::NodeId;
-use std::{collections::BTreeMap, time::Instant};
+use std::collections::BTreeMap;
+use std::time::Instant;
 
 /// Announces this member once on each connection, and again when its URLs change.
 pub(super) async fn run(node: &Node) {

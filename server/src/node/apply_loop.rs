@@ -1,27 +1,22 @@
 //! The thread that applies committed entries and answers requests. The Raft thread may take its place for a few quick
 //! entries while there is no other work.
 
-use super::{
-    images,
-    outside::Step,
-    queue::Queue,
-    shared::{Event, Shared},
-};
-use crate::{
-    disk::{Files, Images},
-    error::ApiError,
-    lease::Change,
-    mvcc::Scrub,
-    replica::{Answers, Applier, Batch, Decided, ImagePolicy, command_bytes},
-    runtime::Thread,
-    state_machine::StateMachine,
-};
+use super::images;
+use super::outside::Step;
+use super::queue::Queue;
+use super::shared::{Event, Shared};
+use crate::disk::{Files, Images};
+use crate::error::ApiError;
+use crate::lease::Change;
+use crate::mvcc::Scrub;
+use crate::replica::{Answers, Applier, Batch, Decided, ImagePolicy, command_bytes};
+use crate::runtime::Thread;
+use crate::state_machine::StateMachine;
 use parking_lot::{Mutex, RwLockWriteGuard};
 use raft::{Entry, LogIndex, Message, SnapshotMeta};
-use std::{
-    sync::{Arc, atomic::Ordering::Relaxed},
-    time::{Duration, Instant},
-};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
 use tokio::sync::oneshot::error::TryRecvError;
 
 /// Size of commands in bytes at which a batch ends. Decoded, a command may take twenty times as much.

@@ -1,16 +1,11 @@
 //! Checks that all members have the same data, which must hold for members that have applied the same entries.
 
-use super::{
-    Node,
-    questions::{Question, Standing},
-};
-use crate::{
-    backend::Backend,
-    proto::{
-        etcdserverpb::{AlarmRequest, AlarmType, alarm_request::AlarmAction},
-        internal::command::Request,
-    },
-};
+use super::Node;
+use super::questions::{Question, Standing};
+use crate::backend::Backend;
+use crate::proto::etcdserverpb::alarm_request::AlarmAction;
+use crate::proto::etcdserverpb::{AlarmRequest, AlarmType};
+use crate::proto::internal::command::Request;
 use raft::types::{NodeId, Role};
 use std::time::Duration;
 

@@ -1,32 +1,28 @@
 //! The handle through which the API uses a node.
 
-use super::{
-    lease_loop,
-    peers::{QUEUED_BYTES_MAX, QUEUED_BYTES_MIN},
-    questions::Question,
-    shared::{Event, Shared},
-    waiters::{Waiter, Waiters},
-};
-use crate::{
-    auth::Principal,
-    backend::{Backend, LeaseTime, NodeStatus},
-    cluster::Roster,
-    error::ApiError,
-    metrics::Metrics,
-    proto::internal::{Command, command::Request},
-    replica::{self, Input},
-    runtime::{self, timeout},
-    state_machine::{Response, StateMachine},
-    watch::Hub,
-};
+use super::lease_loop;
+use super::peers::{QUEUED_BYTES_MAX, QUEUED_BYTES_MIN};
+use super::questions::Question;
+use super::shared::{Event, Shared};
+use super::waiters::{Waiter, Waiters};
+use crate::auth::Principal;
+use crate::backend::{Backend, LeaseTime, NodeStatus};
+use crate::cluster::Roster;
+use crate::error::ApiError;
+use crate::metrics::Metrics;
+use crate::proto::internal::Command;
+use crate::proto::internal::command::Request;
+use crate::replica::{self, Input};
+use crate::runtime::{self, timeout};
+use crate::state_machine::{Response, StateMachine};
+use crate::watch::Hub;
 use bytes::Bytes;
 use prost::Message as _;
 use raft::types::{LogIndex, Membership, NodeId, Role};
-use std::{
-    ops::Deref,
-    sync::{Arc, atomic::Ordering::Relaxed},
-    time::{Duration, Instant},
-};
+use std::ops::Deref;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
 use tokio::sync::{oneshot, watch};
 
 /// A handle to a running member. The member runs as long as its [`Running`](super::Running) value exists.
@@ -59,7 +55,8 @@ impl Node {
     pub async fn resign(&self) {
         let own = self.0.options.id;
         let to = {
-            let (membership, reachable) = (self.0.membership.borrow(), self.0.reachable.lock());
+            let membership = self.0.membership.borrow();
+            let reachable = self.0.reachable.lock();
             membership.voters.iter().copied().find(|id| *id != own && reachable.contains_key(id))
         };
         if let Some(to) = to.filter(|_| self.status().role == Role::Leader) {
@@ -169,7 +166,8 @@ impl Backend for Node {
         planted!(self.0.options, LocalRead => return Ok(()));
         let number = self.number();
         let (sender, receiver) = oneshot::channel();
-        let (input, limit) = (Input::Read { number }, self.0.options.request_timeout);
+        let input = Input::Read { number };
+        let limit = self.0.options.request_timeout;
         let result = self.wait(number, Waiter::Read(sender), receiver, input, 0, limit).await;
         if result.is_err() {
             self.0.metrics.read_indexes_failed.inc();

@@ -1,19 +1,16 @@
 //! State images: written in the background, loaded at a start or after a transfer from the leader, and sent to peers.
 
 use super::shared::{Event, Shared};
-use crate::{
-    cluster::Roster,
-    disk::{Files, Images, OpenError},
-    net::ImageSource,
-    runtime,
-    state_machine::{Image, Restore, RestoreError, StateMachine},
-};
+use crate::cluster::Roster;
+use crate::disk::{Files, Images, OpenError};
+use crate::net::ImageSource;
+use crate::runtime;
+use crate::state_machine::{Image, Restore, RestoreError, StateMachine};
 use raft::types::{LogIndex, SnapshotMeta};
-use std::{
-    io,
-    sync::{Arc, atomic::Ordering::Relaxed},
-    time::Instant,
-};
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Instant;
 
 /// Why an image cannot be loaded.
 #[derive(Debug, thiserror::Error)]

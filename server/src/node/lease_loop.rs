@@ -4,26 +4,21 @@
 //! time. Reading the remaining time of a lease and renewing it always involve the leader: directly if this member
 //! leads, otherwise by a message to the leader.
 
-use super::{
-    announce,
-    handle::Node,
-    peers::{QUEUED_BYTES_MAX, QUEUED_BYTES_MIN},
-    queue::Wake,
-    shared::Event,
-    shared_leases::{LeaseQuestion, SharedLeases},
-};
-use crate::{
-    auth::Principal,
-    backend::{Backend as _, LeaseTime},
-    error::ApiError,
-    lease::Lessor,
-    proto::internal::{LeaseAnswer, LeaseQuery, command::Request},
-    replica::{
-        Outgoing, PeerMessage, Tag,
-        office::{self, Office},
-    },
-    runtime::{self, sleep, timeout},
-};
+use super::announce;
+use super::handle::Node;
+use super::peers::{QUEUED_BYTES_MAX, QUEUED_BYTES_MIN};
+use super::queue::Wake;
+use super::shared::Event;
+use super::shared_leases::{LeaseQuestion, SharedLeases};
+use crate::auth::Principal;
+use crate::backend::{Backend as _, LeaseTime};
+use crate::error::ApiError;
+use crate::lease::Lessor;
+use crate::proto::internal::command::Request;
+use crate::proto::internal::{LeaseAnswer, LeaseQuery};
+use crate::replica::office::{self, Office};
+use crate::replica::{Outgoing, PeerMessage, Tag};
+use crate::runtime::{self, sleep, timeout};
 use bytes::Bytes;
 use prost::Message as _;
 use raft::types::{NodeId, Term};

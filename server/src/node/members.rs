@@ -1,20 +1,15 @@
 //! The members as seen by the Raft thread: connections, membership changes, and leaving the cluster.
 
-use super::{outside::Transport, shared::Shared};
-use crate::{
-    cluster::{self, Member, Roster},
-    net::Address,
-    runtime,
-};
-use raft::{
-    MembershipChange, Raft,
-    types::{LogIndex, Membership, NodeId, Role},
-};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Instant,
-};
+use super::outside::Transport;
+use super::shared::Shared;
+use crate::cluster::{self, Member, Roster};
+use crate::net::Address;
+use crate::runtime;
+use raft::types::{LogIndex, Membership, NodeId, Role};
+use raft::{MembershipChange, Raft};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Instant;
 
 /// Number of election timeouts for which a removed member stays connected, so that it learns of its removal.
 const LINGER_ELECTIONS: u32 = 5;

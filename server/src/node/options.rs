@@ -1,8 +1,11 @@
 //! The settings of a node that flags choose.
 
-use crate::{cluster::Roster, tls::PeerTls};
+use crate::cluster::Roster;
+use crate::tls::PeerTls;
 use raft::NodeId;
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
 
 /// The settings of a node.
 #[derive(Clone, Debug)]

@@ -1,13 +1,12 @@
 //! The interfaces through which a node reaches its peers, and shows its steps to a simulation.
 
-use crate::{
-    net::{Address, ImageSource, Network},
-    replica::{Decided, Input, PeerMessage},
-    state_machine::StateMachine,
-};
+use crate::net::{Address, ImageSource, Network};
+use crate::replica::{Decided, Input, PeerMessage};
+use crate::state_machine::StateMachine;
 use bytes::Bytes;
 use raft::{Entry, LogIndex, Message, NodeId, StepError};
-use std::{collections::BTreeMap, io};
+use std::collections::BTreeMap;
+use std::io;
 
 /// The connections to the peers, with the methods of [`Network`].
 pub(super) trait Transport: Send {

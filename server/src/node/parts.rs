@@ -1,43 +1,32 @@
 //! Puts a node together from the data on its disk. Threads run the parts in a server, single steps in a simulation.
 
-use super::{
-    apply_loop::{ApplyWorker, Snapshots, Work},
-    images,
-    members::Members,
-    options::Options,
-    outside::{Ask, Observer, Transport},
-    peers::Peers,
-    queue::Queue,
-    raft_loop::RaftLoop,
-    shared::{Event, Shared, StatusCell},
-    shared_leases::{LeaseQuestion, SharedLeases},
-    tuning::Tuning,
-    waiters::Waiters,
-};
-use crate::{
-    clock::Ticker,
-    disk::{Files, Opened},
-    metrics::Metrics,
-    net::Receiver,
-    replica::{self, Applier, ImagePolicy, LogWindow, Replica},
-    runtime,
-    state_machine::StateMachine,
-    trace,
-    watch::Hub,
-};
+use super::apply_loop::{ApplyWorker, Snapshots, Work};
+use super::images;
+use super::members::Members;
+use super::options::Options;
+use super::outside::{Ask, Observer, Transport};
+use super::peers::Peers;
+use super::queue::Queue;
+use super::raft_loop::RaftLoop;
+use super::shared::{Event, Shared, StatusCell};
+use super::shared_leases::{LeaseQuestion, SharedLeases};
+use super::tuning::Tuning;
+use super::waiters::Waiters;
+use crate::clock::Ticker;
+use crate::disk::{Files, Opened};
+use crate::metrics::Metrics;
+use crate::net::Receiver;
+use crate::replica::{self, Applier, ImagePolicy, LogWindow, Replica};
+use crate::state_machine::StateMachine;
+use crate::watch::Hub;
+use crate::{runtime, trace};
 use parking_lot::{Mutex, RwLock};
-use raft::{
-    Durable, Raft,
-    types::{Membership, NodeId},
-};
-use std::{
-    collections::BTreeSet,
-    io,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicU64},
-    },
-};
+use raft::types::{Membership, NodeId};
+use raft::{Durable, Raft};
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use tokio::sync::{mpsc, watch};
 
 /// Why a node could not be started.

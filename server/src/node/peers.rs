@@ -1,23 +1,19 @@
 //! Passes data from peers to the Raft thread.
 
-use super::{
-    questions::{self, MembersAnswer, Question},
-    shared::{Event, Shared},
-    shared_leases::LeaseQuestion,
-};
-use crate::{
-    disk::{Files, ImageWriter, Images, Introduction, KnownPeers, Meeting},
-    net::{ImageSink, Receiver},
-    replica::{Input, PeerMessage},
-    runtime,
-};
+use super::questions::{self, MembersAnswer, Question};
+use super::shared::{Event, Shared};
+use super::shared_leases::LeaseQuestion;
+use crate::disk::{Files, ImageWriter, Images, Introduction, KnownPeers, Meeting};
+use crate::net::{ImageSink, Receiver};
+use crate::replica::{Input, PeerMessage};
+use crate::runtime;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use raft::{
-    message::Body,
-    types::{NodeId, Payload, SnapshotMeta},
-};
-use std::{collections::BTreeSet, io, sync::Arc};
+use raft::message::Body;
+use raft::types::{NodeId, Payload, SnapshotMeta};
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
 
 /// Maximum size in bytes of the data queued for the Raft thread. Each message counts with its payload and
 /// [`QUEUED_BYTES_MIN`].

@@ -1,12 +1,10 @@
 //! Questions between members, and from servers that want to join.
 
 use super::shared::{Event, Shared};
-use crate::{
-    cluster::Roster,
-    codec::{self, DecodeError, Decoder},
-    proto::internal::ClusterState,
-    state_machine::StateMachine,
-};
+use crate::cluster::Roster;
+use crate::codec::{self, DecodeError, Decoder};
+use crate::proto::internal::ClusterState;
+use crate::state_machine::StateMachine;
 use bytes::{BufMut, Bytes};
 use prost::Message as _;
 use raft::types::{LogIndex, NodeId};
@@ -169,10 +167,13 @@ impl Standing {
     /// If the bytes are malformed. They are empty if the member did not answer the question.
     pub fn decode(bytes: Bytes) -> Result<Standing, DecodeError> {
         let mut from = Decoder::new(bytes);
-        let (applied, revision, compact_revision) = (from.index()?, from.u64()?, from.u64()?);
+        let applied = from.index()?;
+        let revision = from.u64()?;
+        let compact_revision = from.u64()?;
         let (has_hash, hash) = (from.bool()?, from.u32()?);
         from.end()?;
-        let (compact_revision, revision) = (compact_revision.cast_signed(), revision.cast_signed());
+        let compact_revision = compact_revision.cast_signed();
+        let revision = revision.cast_signed();
         Ok(Standing { applied, revision, compact_revision, hash: has_hash.then_some(hash) })
     }
 }

@@ -1,33 +1,26 @@
 //! The thread that runs the replica.
 
-use super::{
-    apply_loop::{ApplyWorker, Work},
-    images::LiveImage,
-    members::Members,
-    outside::{Step, Transport},
-    queue::Queue,
-    shared::{Event, Shared},
-};
-use crate::{
-    clock::{Due, Ticker},
-    disk::{Files, SaveError, Wal},
-    error::ApiError,
-    replica::{Decided, Host, Input, Outgoing, PeerMessage, Replica, Unsaved},
-    runtime::{self, Thread},
-    state_machine::Image,
-};
+use super::apply_loop::{ApplyWorker, Work};
+use super::images::LiveImage;
+use super::members::Members;
+use super::outside::{Step, Transport};
+use super::queue::Queue;
+use super::shared::{Event, Shared};
+use crate::clock::{Due, Ticker};
+use crate::disk::{Files, SaveError, Wal};
+use crate::error::ApiError;
+use crate::replica::{Decided, Host, Input, Outgoing, PeerMessage, Replica, Unsaved};
+use crate::runtime::{self, Thread};
+use crate::state_machine::Image;
 use parking_lot::Mutex;
-use raft::{
-    input::StepError,
-    message::{Body, Message},
-    ready::{Ready, Saved},
-    types::{Entry, LogIndex, NodeId, Role, SnapshotMeta},
-};
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, atomic::Ordering::Relaxed},
-    time::Instant,
-};
+use raft::input::StepError;
+use raft::message::{Body, Message};
+use raft::ready::{Ready, Saved};
+use raft::types::{Entry, LogIndex, NodeId, Role, SnapshotMeta};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Instant;
 
 pub(super) struct RaftLoop<F: Files> {
     pub(super) shared: Arc<Shared>,

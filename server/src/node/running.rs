@@ -1,25 +1,20 @@
 //! The threads of a node.
 
-use super::{
-    apply_loop::{self, Work},
-    handle::Node,
-    lease_loop,
-    options::Options,
-    parts::{Parts, Setting, StartError},
-    queue::Queue,
-    shared::{Event, Shared},
-    tuning::Tuning,
-};
-use crate::{
-    disk::{Files, Opened},
-    metrics::Metrics,
-    net::{self, Network, Port},
-};
-use std::{
-    panic::{AssertUnwindSafe, catch_unwind},
-    sync::{Arc, atomic::Ordering::Relaxed},
-    thread,
-};
+use super::apply_loop::{self, Work};
+use super::handle::Node;
+use super::lease_loop;
+use super::options::Options;
+use super::parts::{Parts, Setting, StartError};
+use super::queue::Queue;
+use super::shared::{Event, Shared};
+use super::tuning::Tuning;
+use crate::disk::{Files, Opened};
+use crate::metrics::Metrics;
+use crate::net::{self, Network, Port};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::thread;
 use tokio::sync::watch;
 
 /// A running member. Dropping it simulates a crash: nothing more is flushed.

@@ -1,35 +1,28 @@
 //! Data shared by the threads of a node.
 
-use super::{
-    options::Options,
-    outside::{Ask, Observer, Step},
-    queue::{Queue, Wake},
-    shared_leases::SharedLeases,
-    tuning::Tuning,
-    waiters::Waiters,
-};
-use crate::{
-    backend::NodeStatus,
-    cluster::Roster,
-    error::ApiError,
-    metrics::Metrics,
-    net::Address,
-    replica::{Answers, Input, Outgoing, PeerMessage},
-    state_machine::{Image, StateMachine},
-    watch::Hub,
-};
+use super::options::Options;
+use super::outside::{Ask, Observer, Step};
+use super::queue::{Queue, Wake};
+use super::shared_leases::SharedLeases;
+use super::tuning::Tuning;
+use super::waiters::Waiters;
+use crate::backend::NodeStatus;
+use crate::cluster::Roster;
+use crate::error::ApiError;
+use crate::metrics::Metrics;
+use crate::net::Address;
+use crate::replica::{Answers, Input, Outgoing, PeerMessage};
+use crate::state_machine::{Image, StateMachine};
+use crate::watch::Hub;
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use raft::{Body, LogIndex, Membership, Message, NodeId, Role, SnapshotMeta, Term};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    io,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
-    },
-    time::Instant,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::time::Instant;
 use tokio::sync::watch;
 
 /// An event for the Raft thread.

@@ -1,11 +1,9 @@
 //! The state of leases that the threads of a node share.
 
-use crate::{
-    lease::{Change, Lessor},
-    proto::internal::LeaseAnswer,
-    replica::Tag,
-    runtime,
-};
+use crate::lease::{Change, Lessor};
+use crate::proto::internal::LeaseAnswer;
+use crate::replica::Tag;
+use crate::runtime;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use prost::Message as _;

@@ -1,13 +1,12 @@
 //! The steps of a member between its start and its first client.
 
 use super::{Node, corruption};
-use crate::{
-    backend::Backend,
-    cluster::Member,
-    error::ApiError,
-    proto::internal::{MemberAttributes, command::Request},
-    runtime,
-};
+use crate::backend::Backend;
+use crate::cluster::Member;
+use crate::error::ApiError;
+use crate::proto::internal::MemberAttributes;
+use crate::proto::internal::command::Request;
+use crate::runtime;
 use raft::LogIndex;
 use std::time::Duration;
 

@@ -4,16 +4,20 @@ mod leases;
 mod watch;
 
 use super::{Node, Options, Running};
+use crate::backend::Backend;
+use crate::cluster::Roster;
 use crate::disk::{Birth, DataDir, Identity, RealFiles};
+use crate::error::ApiError;
+use crate::held_port::HeldPort;
+use crate::metrics::Metrics;
 use crate::proto::etcdserverpb::{PutRequest, RangeRequest};
 use crate::proto::internal::command::Request;
-use crate::{
-    backend::Backend, cluster::Roster, error::ApiError, held_port::HeldPort, metrics::Metrics,
-    state_machine::Response,
-};
+use crate::state_machine::Response;
 use raft::types::{LogIndex, NodeId, Role};
+use std::collections::BTreeMap;
+use std::net::TcpListener;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
-use std::{collections::BTreeMap, net::TcpListener, sync::Arc};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 

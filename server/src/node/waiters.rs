@@ -1,6 +1,7 @@
 //! Requests that wait for their outcome, by their number.
 
-use crate::{error::ApiError, state_machine::Outcome};
+use crate::error::ApiError;
+use crate::state_machine::Outcome;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use tokio::sync::oneshot;

@@ -1,21 +1,17 @@
 //! Applies committed entries in order, and determines which requests they answer.
 
 use super::reads::Decided;
-use crate::{
-    error::ApiError,
-    mvcc::SHARED_VALUE_BYTES,
-    proto::{
-        etcdserverpb::{TxnRequest, request_op::Request as Operation},
-        internal::{Command, command::Request},
-    },
-    state_machine::{Outcome, StateMachine},
-};
+use crate::error::ApiError;
+use crate::mvcc::SHARED_VALUE_BYTES;
+use crate::proto::etcdserverpb::TxnRequest;
+use crate::proto::etcdserverpb::request_op::Request as Operation;
+use crate::proto::internal::Command;
+use crate::proto::internal::command::Request;
+use crate::state_machine::{Outcome, StateMachine};
 use bytes::Bytes;
 use prost::Message as _;
-use raft::{
-    rare,
-    types::{Entry, LogIndex, Membership, NodeId, Payload, SnapshotMeta},
-};
+use raft::rare;
+use raft::types::{Entry, LogIndex, Membership, NodeId, Payload, SnapshotMeta};
 use std::collections::BTreeMap;
 
 /// Answers to requests of this member.

@@ -1,9 +1,8 @@
 //! Converts requests to commands of the log.
 
-use crate::{
-    auth::Principal,
-    proto::internal::{Command, command::Request},
-};
+use crate::auth::Principal;
+use crate::proto::internal::Command;
+use crate::proto::internal::command::Request;
 
 /// A command with a request on behalf of `principal`. The caller adds the id of the waiting request.
 pub fn command(request: Request, principal: Principal) -> Command {

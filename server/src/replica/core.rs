@@ -1,20 +1,15 @@
 //! The Raft node, and the requests that wait for it.
 
-use super::{
-    log_window::LogWindow,
-    peer::{Outgoing, PeerMessage, Refusal, Tag},
-    reads::{Decided, Reads, Resolved},
-    traced::{Recorder, Traced},
-};
+use super::log_window::LogWindow;
+use super::peer::{Outgoing, PeerMessage, Refusal, Tag};
+use super::reads::{Decided, Reads, Resolved};
+use super::traced::{Recorder, Traced};
 use crate::error::ApiError;
 use bytes::Bytes;
-use raft::{
-    MembershipChange, Raft, StepError,
-    message::Message,
-    rare,
-    ready::{Mark, Ready},
-    types::{LogIndex, NodeId, ReadId, Term},
-};
+use raft::message::Message;
+use raft::ready::{Mark, Ready};
+use raft::types::{LogIndex, NodeId, ReadId, Term};
+use raft::{MembershipChange, Raft, StepError, rare};
 use std::collections::VecDeque;
 
 /// Maximum number of concurrent read confirmation rounds. With one, all reads that arrive during a round share the next

@@ -1,7 +1,8 @@
 //! Decides when applied entries leave the memory. Images are too rare for that: the entries between two images of a
 //! large state have half its size.
 
-use raft::{Entry, LogIndex, NodeId, Raft, progress::ProgressState};
+use raft::progress::ProgressState;
+use raft::{Entry, LogIndex, NodeId, Raft};
 use std::collections::BTreeMap;
 
 /// The applied entries that a member keeps in memory for slow followers. The log on disk is not affected.

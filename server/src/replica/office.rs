@@ -1,21 +1,16 @@
 //! Revokes expired leases, renews leases, and asks the leader about them. Written against the trait [`Office`], so that
 //! the node and the simulator run the same code.
 
-use crate::{
-    error::ApiError,
-    lease::{LeaseTime, Lessor, Renewal},
-    proto::internal::{LeaseAnswer, LeaseExpire, LeaseQuery, LeaseTime as WireTime, command::Request},
-};
+use crate::error::ApiError;
+use crate::lease::{LeaseTime, Lessor, Renewal};
+use crate::proto::internal::command::Request;
+use crate::proto::internal::{LeaseAnswer, LeaseExpire, LeaseQuery, LeaseTime as WireTime};
 use futures_util::future::{Either, select};
-use raft::{
-    rare,
-    types::{NodeId, Term},
-};
-use std::{
-    future::Future,
-    pin::pin,
-    time::{Duration, Instant},
-};
+use raft::rare;
+use raft::types::{NodeId, Term};
+use std::future::Future;
+use std::pin::pin;
+use std::time::{Duration, Instant};
 
 /// The functions of a member that the lease code needs.
 pub trait Office: Sync {

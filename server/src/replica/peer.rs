@@ -4,10 +4,8 @@
 //! duplicate a [`PeerMessage::Propose`], because it would be applied twice.
 
 use bytes::Bytes;
-use raft::{
-    message::Message,
-    types::{LogIndex, NodeId, Term},
-};
+use raft::message::Message;
+use raft::types::{LogIndex, NodeId, Term};
 
 /// A message from one member to another.
 #[derive(Clone, Debug, PartialEq, Eq)]

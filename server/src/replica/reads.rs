@@ -4,10 +4,8 @@
 //! for that of another round. Raft thesis, section 6.4.
 
 use super::peer::Tag;
-use raft::{
-    rare,
-    types::{LogIndex, NodeId, ReadId},
-};
+use raft::rare;
+use raft::types::{LogIndex, NodeId, ReadId};
 use std::collections::{BTreeMap, VecDeque};
 
 /// Reads with a known index; they may be served once that index is applied on this member.

@@ -1,9 +1,11 @@
 //! Tests replicas without I/O: the test delivers, drops or holds every message.
 
 use super::*;
+use crate::error::ApiError;
 use crate::proto::etcdserverpb::{LeaseGrantRequest, PutRequest};
-use crate::proto::internal::{Command, LeaseExpire, command::Request};
-use crate::{error::ApiError, state_machine::StateMachine};
+use crate::proto::internal::command::Request;
+use crate::proto::internal::{Command, LeaseExpire};
+use crate::state_machine::StateMachine;
 use bytes::Bytes;
 use prost::Message as _;
 use raft::types::{LogIndex, Membership, NodeId, Role};

@@ -1,7 +1,9 @@
 //! A Raft node whose inputs and outputs can be recorded.
 
-use raft::{Input, Raft, StepError, ready::Ready};
-use std::{fmt::Debug, ops::Deref};
+use raft::ready::Ready;
+use raft::{Input, Raft, StepError};
+use std::fmt::Debug;
+use std::ops::Deref;
 
 /// Records the inputs and outputs of a Raft node in order. Together with the initial state they determine it
 /// completely, because equal nodes stay equal if they get equal inputs.

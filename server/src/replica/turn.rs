@@ -1,12 +1,12 @@
 //! The order in which a member carries out a turn. The server's Raft thread and the simulator share it.
 
-use super::{Outgoing, core::Turn, reads::Decided};
+use super::Outgoing;
+use super::core::Turn;
+use super::reads::Decided;
 use crate::error::ApiError;
-use raft::{
-    message::Message,
-    ready::{Mark, Ready, Saved},
-    types::{Entry, SnapshotMeta},
-};
+use raft::message::Message;
+use raft::ready::{Mark, Ready, Saved};
+use raft::types::{Entry, SnapshotMeta};
 use std::mem;
 
 /// The network, disk and state of a member, as a turn needs them.

@@ -1,10 +1,8 @@
 //! Detects a data directory that etcd has used.
 
 use crate::disk::{IDENTITY, OpenError};
-use std::{
-    env, io,
-    path::{self, Path, PathBuf},
-};
+use std::path::{self, Path, PathBuf};
+use std::{env, io};
 
 /// Refuses an etcd data directory whose data was not converted, and names the command for that. Starting with an empty
 /// store instead would look like a loss of all data.

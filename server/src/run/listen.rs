@@ -1,19 +1,15 @@
 //! Opens the ports, before anything else is done.
 
 use super::RunError;
-use crate::{api::ClientListener, config::Url, net::Port};
-use std::{
-    io,
-    net::{TcpListener, ToSocketAddrs},
-    os::{
-        fd::OwnedFd,
-        unix::{
-            fs::FileTypeExt as _,
-            net::{UnixListener, UnixStream},
-        },
-    },
-    path::Path,
-};
+use crate::api::ClientListener;
+use crate::config::Url;
+use crate::net::Port;
+use std::io;
+use std::net::{TcpListener, ToSocketAddrs};
+use std::os::fd::OwnedFd;
+use std::os::unix::fs::FileTypeExt as _;
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::Path;
 
 const PEERS: &str = "listen-peer-urls";
 const CLIENTS: &str = "listen-client-urls";

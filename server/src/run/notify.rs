@@ -1,17 +1,10 @@
 //! Reports to a supervisor that the server is ready, like `sd_notify(3)`, for systemd units with `Type=notify`.
 
-use std::{
-    env,
-    ffi::OsStr,
-    io,
-    os::{
-        linux::net::SocketAddrExt as _,
-        unix::{
-            ffi::OsStrExt as _,
-            net::{SocketAddr, UnixDatagram},
-        },
-    },
-};
+use std::ffi::OsStr;
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::{env, io};
 
 /// Sends `READY=1` to the socket in `NOTIFY_SOCKET`, if that is set.
 pub(super) fn ready() {

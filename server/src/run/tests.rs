@@ -1,17 +1,16 @@
 //! Tests the server before it is ready to serve.
 
 use super::*;
-use crate::{
-    cli::Flags,
-    held_port::HeldPort,
-    net::{ImageSink, Network, Party, Receiver, Settings},
-    replica::PeerMessage,
-};
+use crate::cli::Flags;
+use crate::held_port::HeldPort;
+use crate::net::{ImageSink, Network, Party, Receiver, Settings};
+use crate::replica::PeerMessage;
 use bytes::Bytes;
 use clap::Parser as _;
 use raft::types::{NodeId, SnapshotMeta};
+use std::net::TcpListener;
+use std::sync::mpsc;
 use std::time::Duration;
-use std::{net::TcpListener, sync::mpsc};
 
 /// Timeout that no correct run reaches.
 const PATIENCE: Duration = Duration::from_secs(20);

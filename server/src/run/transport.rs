@@ -1,10 +1,8 @@
 //! Loads the certificates named in the configuration.
 
 use super::RunError;
-use crate::{
-    config::{Certificate, Config, Transport, Url},
-    tls::{Accept, Own, PeerTls, Tls, TlsError, system_authorities},
-};
+use crate::config::{Certificate, Config, Transport, Url};
+use crate::tls::{Accept, Own, PeerTls, Tls, TlsError, system_authorities};
 use std::sync::Arc;
 
 /// Directory of self-signed certificates within the data directory. As in etcd.
@@ -51,6 +49,8 @@ fn accept(
             Own::made_in(&config.data_dir.join(FIXTURES).join(subdirectory), &hosts, *years)?
         }
     };
-    let (ca, crl, allowed) = (transport.ca.clone(), transport.crl.clone(), transport.allowed.clone());
+    let ca = transport.ca.clone();
+    let crl = transport.crl.clone();
+    let allowed = transport.allowed.clone();
     Ok(Accept { own, ca, crl, allowed, spoken: config.tls_spoken.clone() })
 }

@@ -8,18 +8,13 @@ mod simulated;
 
 pub(crate) use simulated::Simulated;
 
-use futures_util::{
-    FutureExt as _,
-    future::{AbortHandle, Either, abortable, select},
-};
+use futures_util::FutureExt as _;
+use futures_util::future::{AbortHandle, Either, abortable, select};
 use rand::Rng as _;
-use std::{
-    future::Future,
-    io,
-    pin::pin,
-    thread,
-    time::{Duration, Instant, SystemTime},
-};
+use std::future::Future;
+use std::pin::pin;
+use std::time::{Duration, Instant, SystemTime};
+use std::{io, thread};
 use tokio::sync::{mpsc, oneshot};
 
 /// The monotonic clock.

@@ -1,20 +1,18 @@
 //! The tasks and timers of one simulated member. Everything happens on the caller's thread, in a fixed order.
 
 use parking_lot::Mutex;
-use rand::{Rng as _, RngExt as _, SeedableRng as _, rngs::StdRng};
-use std::{
-    cell::RefCell,
-    collections::{BTreeMap, BTreeSet},
-    future::Future,
-    pin::Pin,
-    rc::Rc,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
-    task::{Context, Poll, Wake, Waker},
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
-};
+use rand::rngs::StdRng;
+use rand::{Rng as _, RngExt as _, SeedableRng as _};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::Future;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::{Context, Poll, Wake, Waker};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// The wall clock at the start of a simulation, in seconds since 1970.
 const WALL_CLOCK_START_S: u64 = 1_700_000_000;

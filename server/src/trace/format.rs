@@ -1,20 +1,14 @@
 //! Encodes and decodes the records of a trace.
 
-use crate::{
-    codec::{self, DecodeError, Decoder},
-    net::{put_raft, take_raft},
-};
+use crate::codec::{self, DecodeError, Decoder};
+use crate::net::{put_raft, take_raft};
 use bytes::{BufMut, Bytes};
-use raft::{
-    Config, Durable, Input, MembershipChange,
-    ready::Ready,
-    types::{NodeId, ReadId},
-};
+use raft::ready::Ready;
+use raft::types::{NodeId, ReadId};
+use raft::{Config, Durable, Input, MembershipChange};
 use rustc_hash::FxHasher;
-use std::{
-    collections::BTreeSet,
-    hash::{Hash as _, Hasher as _},
-};
+use std::collections::BTreeSet;
+use std::hash::{Hash as _, Hasher as _};
 
 pub(super) const MAGIC: &[u8; 8] = b"ASSAYTRC";
 pub(super) const FORMAT: u32 = 1;
@@ -214,7 +208,9 @@ fn take_start(from: &mut Decoder) -> Result<Start, DecodeError> {
     let (election_ticks, heartbeat_ticks) = (from.u32()?, from.u32()?);
     let (pre_vote, check_quorum) = (from.bool()?, from.bool()?);
     let mut size = || from.u64().map(|size| usize::try_from(size).unwrap_or(usize::MAX));
-    let (max_append_bytes, max_inflight, max_uncommitted_bytes) = (size()?, size()?, size()?);
+    let max_append_bytes = size()?;
+    let max_inflight = size()?;
+    let max_uncommitted_bytes = size()?;
     let config = Config {
         election_ticks,
         heartbeat_ticks,

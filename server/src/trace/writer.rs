@@ -3,14 +3,12 @@
 use super::{Reader, format};
 use crate::replica::Recorder;
 use bytes::Bytes;
-use raft::{Config, Durable, Input, ready::Ready};
-use std::{
-    fs, io,
-    io::Write as _,
-    path::Path,
-    sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel},
-    thread,
-};
+use raft::ready::Ready;
+use raft::{Config, Durable, Input};
+use std::io::Write as _;
+use std::path::Path;
+use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
+use std::{fs, io, thread};
 
 /// Maximum number of pieces in the queue. A piece holds the records of one turn, or this many bytes.
 const PIECES_MAX: usize = 4096;
@@ -106,10 +104,8 @@ fn write(mut file: fs::File, queue: &Receiver<Vec<u8>>) {
 
 #[cfg(test)]
 mod tests {
-    use super::{
-        super::{Record, TraceError, digest},
-        *,
-    };
+    use super::super::{Record, TraceError, digest};
+    use super::*;
     use raft::{Membership, NodeId, Raft};
 
     /// Runs a traced single-node cluster that elects itself and takes two commands. Returns the digests of its turns.

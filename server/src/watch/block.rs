@@ -1,12 +1,12 @@
 //! Changes that are sent to many watchers but encoded only once.
 
-use crate::proto::mvccpb::{Event, event::EventType};
+use crate::proto::mvccpb::Event;
+use crate::proto::mvccpb::event::EventType;
 use bytes::Bytes;
 use prost::Message as _;
-use std::sync::{
-    Arc, OnceLock,
-    atomic::{AtomicUsize, Ordering::Relaxed},
-};
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, OnceLock};
 use store::pool::{Claim, Pool};
 
 /// Estimated memory overhead of an event in bytes, in addition to its keys and values.

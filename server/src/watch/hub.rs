@@ -1,19 +1,15 @@
 //! Distributes events to watchers.
 
-use super::{
-    Block, Limits, Outbox,
-    registry::{Interest, Registry, Ticket},
-};
-use crate::{metrics::Counter, proto::mvccpb::Event, state_machine::RevisionEvents};
+use super::registry::{Interest, Registry, Ticket};
+use super::{Block, Limits, Outbox};
+use crate::metrics::Counter;
+use crate::proto::mvccpb::Event;
+use crate::state_machine::RevisionEvents;
 use parking_lot::{Condvar, Mutex};
 use raft::rare;
-use std::sync::{
-    Arc,
-    atomic::{
-        AtomicBool, AtomicUsize,
-        Ordering::{Acquire, Relaxed, Release},
-    },
-};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use store::pool::Pool;
 use tokio::sync::watch;
 
@@ -266,7 +262,9 @@ impl Hub {
         let (limit, retained) = (self.limits.inbox_bytes, self.retained_bytes());
         assert!(bytes <= limit, "the hub's inbox holds {bytes} bytes, above its limit of {limit}");
         assert!(bytes <= retained, "the hub counts {retained} bytes in all, but its inbox holds {bytes}");
-        let (announced, delivered, newest) = (*self.delivered.borrow(), registry.delivered, inbox.newest);
+        let announced = *self.delivered.borrow();
+        let delivered = registry.delivered;
+        let newest = inbox.newest;
         assert!(
             announced == delivered && delivered <= newest,
             "the hub has announced revision {announced} and delivered {delivered}, the store is at {newest}"

@@ -1,8 +1,10 @@
 //! The queue of events that a stream has not sent yet.
 
-use super::{Block, Limits, registry::Ticket};
+use super::registry::Ticket;
+use super::{Block, Limits};
 use parking_lot::Mutex;
-use std::{collections::VecDeque, sync::Arc};
+use std::collections::VecDeque;
+use std::sync::Arc;
 use store::pool::{Claim, Pool};
 use tokio::sync::Notify;
 
@@ -94,7 +96,8 @@ impl Outbox {
         }
         // A block that several watches of the stream wait for is counted once.
         let known = state.items.back().is_some_and(|last| Arc::ptr_eq(&last.block, &item.block));
-        let (last, next) = (state.items.back().map(|last| last.block.revision), item.block.revision);
+        let last = state.items.back().map(|last| last.block.revision);
+        let next = item.block.revision;
         assert!(last <= Some(next), "revision {next} is queued behind {last:?}");
         item.bytes = if known { 0 } else { item.block.bytes() };
         state.bytes += item.bytes;

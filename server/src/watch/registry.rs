@@ -1,10 +1,8 @@
 //! Records the watches and the keys that they watch.
 
-use super::{
-    Block,
-    intervals::{Edge, Intervals},
-    outbox::{Item, Lagging, Outbox},
-};
+use super::Block;
+use super::intervals::{Edge, Intervals};
+use super::outbox::{Item, Lagging, Outbox};
 use bytes::Bytes;
 use raft::rare;
 use rustc_hash::FxHashMap;

@@ -1,13 +1,12 @@
 //! Compares the hub with a plain list of watchers.
 
 use super::{Filters, Hub, Interest, Item, Lagging, Outbox, Ticket};
-use crate::{
-    proto::mvccpb::{Event, KeyValue},
-    state_machine::RevisionEvents,
-};
+use crate::proto::mvccpb::{Event, KeyValue};
+use crate::state_machine::RevisionEvents;
 use bytes::Bytes;
 use proptest::prelude::*;
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 fn change(revision: i64, keys: &[u8], value_len: usize) -> RevisionEvents {
     let event = |key: &u8| Event {
@@ -45,7 +44,8 @@ fn take(outbox: &Outbox) -> Vec<(i64, i64, Vec<u8>)> {
 #[test]
 fn full_outbox_reports_the_first_missed_revision() {
     let hub = Hub::new(1);
-    let (slow, quick) = (Arc::new(Outbox::default()), Arc::new(Outbox::default()));
+    let slow = Arc::new(Outbox::default());
+    let quick = Arc::new(Outbox::default());
     let ticket = hub.join(&slow, 4, &interest(1, None, 2)).expect("nothing has passed");
     hub.join(&quick, 5, &interest(1, None, 2)).expect("nothing has passed");
     let mut received = Vec::new();

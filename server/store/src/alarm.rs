@@ -3,9 +3,8 @@
 //! An alarm stays active until a client disarms it, even if its cause is gone.
 
 use crate::error::ApiError;
-use crate::proto::etcdserverpb::{
-    AlarmMember, AlarmRequest, AlarmType, RequestOp, alarm_request::AlarmAction, request_op,
-};
+use crate::proto::etcdserverpb::alarm_request::AlarmAction;
+use crate::proto::etcdserverpb::{AlarmMember, AlarmRequest, AlarmType, RequestOp, request_op};
 use crate::proto::internal::command::Request;
 use std::collections::BTreeSet;
 

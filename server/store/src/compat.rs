@@ -1,10 +1,8 @@
 //! Released items that this workspace no longer uses.
 #![expect(deprecated, reason = "defines the deprecated items")]
 
-use std::{
-    thread,
-    time::{Duration, Instant},
-};
+use std::thread;
+use std::time::{Duration, Instant};
 
 /// Interval at which the number of writes is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);

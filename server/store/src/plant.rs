@@ -4,13 +4,12 @@
 //! Each is a line with the macro `planted!` at the place where it acts. A process has one bug ([`choose_for_process`]),
 //! and a thread can override it ([`choose_for_thread`]), so that simulations in one process can have different bugs.
 
-use std::{
-    cell::Cell,
-    error::Error,
-    fmt,
-    str::FromStr,
-    sync::atomic::{AtomicUsize, Ordering::Relaxed},
-};
+use std::cell::Cell;
+use std::error::Error;
+use std::fmt;
+use std::str::FromStr;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 
 macro_rules! plants {
     ($($(#[doc = $doc:literal])+ $variant:ident = $name:literal in $area:ident,)+) => {

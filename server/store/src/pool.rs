@@ -5,10 +5,9 @@
 
 use crate::error::ApiError;
 use bytes::Bytes;
-use std::sync::{
-    Arc,
-    atomic::{AtomicUsize, Ordering::Relaxed},
-};
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// Capacity in bytes, in addition to the size of the store.
 const CAPACITY_BYTES: usize = 512 << 20;
@@ -249,7 +248,8 @@ mod tests {
     #[test]
     fn large_requests_are_refused_first_and_small_responses_never() {
         let pool = Pool::default();
-        let (small, large) = (vec![0; SMALL_BYTES_MAX], vec![0; SMALL_BYTES_MAX + 1]);
+        let small = vec![0; SMALL_BYTES_MAX];
+        let large = vec![0; SMALL_BYTES_MAX + 1];
         let granted = || {
             let claim = |buffer: &[u8]| pool.claim(buffer.len()).is_ok();
             let hold = |buffer: &[u8]| pool.hold(buffer.to_vec()).is_ok();

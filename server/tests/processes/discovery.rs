@@ -3,16 +3,13 @@
 #[path = "../../examples/discovery/directory.rs"]
 mod directory;
 
-use crate::{
-    fleet::{Fleet, PATIENCE, serves},
-    relay::Relays,
-};
+use crate::fleet::{Fleet, PATIENCE, serves};
+use crate::relay::Relays;
 use directory::{Announcement, Resolver};
-use server::proto::etcdserverpb::{StatusRequest, maintenance_client::MaintenanceClient};
-use std::{
-    collections::BTreeMap,
-    time::{Duration, Instant},
-};
+use server::proto::etcdserverpb::StatusRequest;
+use server::proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 const TTL_S: i64 = 3;
 const TTL: Duration = Duration::from_secs(3);
@@ -163,7 +160,8 @@ async fn dead_instances_disappear_during_a_partition() {
         let (here, there) = (resolve(&others), resolve(&[lone]));
         // One instance dies when the partition begins, one lives behind it and cannot renew its lease, and one is not
         // affected.
-        let (dead, cut_off) = (announce("dead", &[lone]), announce("cut-off", &[lone]));
+        let dead = announce("dead", &[lone]);
+        let cut_off = announce("cut-off", &[lone]);
         let living = announce("living", &others);
         let living_one = ("living", "address of living");
         let everybody = [("dead", "address of dead"), ("cut-off", "address of cut-off"), living_one];

@@ -2,13 +2,14 @@
 
 use nix::sys::signal::Signal;
 use server::held_port::HeldPort;
-use server::proto::etcdserverpb::{
-    PutRequest, RangeRequest, StatusRequest, kv_client::KvClient, maintenance_client::MaintenanceClient,
-};
+use server::proto::etcdserverpb::kv_client::KvClient;
+use server::proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use server::proto::etcdserverpb::{PutRequest, RangeRequest, StatusRequest};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tonic::transport::{Channel, Endpoint};
@@ -238,7 +239,8 @@ pub struct Writers {
 impl Writers {
     /// Starts to write through the servers at `urls`. After an error, a writer switches to the next one.
     pub fn start(count: usize, urls: Vec<String>) -> Writers {
-        let (stop, urls) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::new(urls)));
+        let stop = Arc::new(AtomicBool::new(false));
+        let urls = Arc::new(Mutex::new(urls));
         let tasks =
             (0..count).map(|writer| tokio::spawn(write(writer, urls.clone(), stop.clone()))).collect();
         Writers { stop, urls, tasks }

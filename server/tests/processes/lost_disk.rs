@@ -2,9 +2,10 @@
 //! replaced.
 
 use crate::fleet::{Fleet, PATIENCE, serves};
+use server::proto::etcdserverpb::cluster_client::ClusterClient;
+use server::proto::etcdserverpb::kv_client::KvClient;
 use server::proto::etcdserverpb::{
     MemberAddRequest, MemberListRequest, MemberRemoveRequest, PutRequest, RangeRequest,
-    cluster_client::ClusterClient, kv_client::KvClient,
 };
 use std::time::{Duration, Instant};
 

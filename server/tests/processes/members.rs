@@ -2,15 +2,15 @@
 //! members properly.
 
 use crate::fleet::{Fleet, PATIENCE, Writers, has_all, serves};
+use server::proto::etcdserverpb::cluster_client::ClusterClient;
+use server::proto::etcdserverpb::kv_client::KvClient;
+use server::proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use server::proto::etcdserverpb::{
     MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest, MoveLeaderRequest,
-    PutRequest, RangeRequest, cluster_client::ClusterClient, kv_client::KvClient,
-    maintenance_client::MaintenanceClient,
+    PutRequest, RangeRequest,
 };
-use std::{
-    future::Future,
-    time::{Duration, Instant},
-};
+use std::future::Future;
+use std::time::{Duration, Instant};
 use tonic::{Code, Response, Status};
 
 const FLAGS: &[&str] = &["--snapshot-count=200", "--heartbeat-interval=50", "--election-timeout=500"];

@@ -1,14 +1,12 @@
 //! Tests tasks of operators: backups, another program name, a configuration file.
 
 use crate::fleet::{Fleet, PATIENCE, serves};
-use server::proto::etcdserverpb::{
-    MemberListRequest, PutRequest, RangeRequest, cluster_client::ClusterClient, kv_client::KvClient,
-};
-use std::{
-    path::Path,
-    process::{Command, Output},
-    time::{Duration, Instant},
-};
+use server::proto::etcdserverpb::cluster_client::ClusterClient;
+use server::proto::etcdserverpb::kv_client::KvClient;
+use server::proto::etcdserverpb::{MemberListRequest, PutRequest, RangeRequest};
+use std::path::Path;
+use std::process::{Command, Output};
+use std::time::{Duration, Instant};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_assay-server");
 
@@ -146,9 +144,8 @@ async fn server_starts_from_a_configuration_file() {
 #[cfg(feature = "plant")]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_with_other_data_raises_the_alarm() {
-    use server::proto::etcdserverpb::{
-        AlarmRequest, AlarmType, DeleteRangeRequest, maintenance_client::MaintenanceClient,
-    };
+    use server::proto::etcdserverpb::maintenance_client::MaintenanceClient;
+    use server::proto::etcdserverpb::{AlarmRequest, AlarmType, DeleteRangeRequest};
     let mut fleet = Fleet::of(3);
     for at in 0..3 {
         let plant = if at == 2 { vec!["--plant=lost-delete"] } else { vec![] };

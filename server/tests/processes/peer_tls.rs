@@ -1,18 +1,14 @@
 //! Tests encrypted connections between members, each with its own certificate.
 
-use crate::{
-    authority::Authority,
-    fleet::{Fleet, PATIENCE, Writers, has_all, serves},
-};
-use server::proto::etcdserverpb::{
-    MemberAddRequest, StatusRequest, cluster_client::ClusterClient, maintenance_client::MaintenanceClient,
-};
-use std::{
-    fs,
-    io::{Read as _, Write as _},
-    net::TcpStream,
-    time::{Duration, Instant},
-};
+use crate::authority::Authority;
+use crate::fleet::{Fleet, PATIENCE, Writers, has_all, serves};
+use server::proto::etcdserverpb::cluster_client::ClusterClient;
+use server::proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use server::proto::etcdserverpb::{MemberAddRequest, StatusRequest};
+use std::fs;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::time::{Duration, Instant};
 
 /// Flags for a member whose certificate `name` is signed by `signer`, and which trusts the authority `trusted`.
 fn flags(signer: &Authority, name: &str, trusted: &Authority) -> Vec<String> {

@@ -3,14 +3,12 @@
 //! A partition behaves like a firewall that drops packets: connections stay open, nothing arrives, and new connections
 //! get no response. Once it is healed, delayed data arrives.
 
-use std::{
-    collections::BTreeSet,
-    io::{Read as _, Write as _},
-    net::{Shutdown, TcpListener, TcpStream},
-    sync::{Arc, Mutex},
-    thread,
-    time::Duration,
-};
+use std::collections::BTreeSet;
+use std::io::{Read as _, Write as _};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::Duration;
 
 /// Interval at which a relay checks whether a partition is healed.
 const PAUSE: Duration = Duration::from_millis(5);
@@ -28,7 +26,8 @@ pub struct Relays {
 impl Relays {
     /// Starts relays to the servers that listen on these URLs. They run until the test process ends.
     pub fn to(urls: &[&str]) -> Relays {
-        let (cut, members) = (Arc::<Mutex<BTreeSet<u64>>>::default(), Arc::<Mutex<Vec<u64>>>::default());
+        let cut = Arc::<Mutex<BTreeSet<u64>>>::default();
+        let members = Arc::<Mutex<Vec<u64>>>::default();
         let relay = |(at, url): (usize, &&str)| {
             let target = url.trim_start_matches("http://").to_string();
             let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -36,7 +35,9 @@ impl Relays {
             let (cut, members) = (Arc::clone(&cut), Arc::clone(&members));
             thread::spawn(move || {
                 for caller in listener.incoming().flatten() {
-                    let (target, cut, members) = (target.clone(), Arc::clone(&cut), Arc::clone(&members));
+                    let target = target.clone();
+                    let cut = Arc::clone(&cut);
+                    let members = Arc::clone(&members);
                     thread::spawn(move || connection(at, caller, &target, cut, members));
                 }
             });

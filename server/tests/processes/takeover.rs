@@ -1,19 +1,20 @@
 //! An etcd data directory is refused with the command that converts it, and served after that command.
 
 use crate::fleet::{Fleet, PATIENCE, serves};
+use server::proto::etcdserverpb::auth_client::AuthClient;
+use server::proto::etcdserverpb::cluster_client::ClusterClient;
+use server::proto::etcdserverpb::kv_client::KvClient;
+use server::proto::etcdserverpb::lease_client::LeaseClient;
 use server::proto::etcdserverpb::{
     AuthEnableRequest, AuthRoleAddRequest, AuthUserAddRequest, AuthUserGrantRoleRequest, AuthenticateRequest,
     LeaseGrantRequest, LeaseTimeToLiveRequest, MemberListRequest, PutRequest, RangeRequest, RangeResponse,
-    RequestOp, TxnRequest, auth_client::AuthClient, cluster_client::ClusterClient, kv_client::KvClient,
-    lease_client::LeaseClient, request_op,
+    RequestOp, TxnRequest, request_op,
 };
-use std::{
-    collections::BTreeMap,
-    env, fs,
-    path::{Path, PathBuf},
-    process::{Command, Output},
-    time::{Duration, Instant},
-};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+use std::time::{Duration, Instant};
+use std::{env, fs};
 use tonic::transport::Channel;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_assay-server");

@@ -1,8 +1,10 @@
 //! TLS settings for incoming connections.
 
-use super::{Allowed, Own, TlsError, TlsVersions, check, reloading::Reloading};
+use super::reloading::Reloading;
+use super::{Allowed, Own, TlsError, TlsVersions, check};
 use rustls::ServerConfig;
-use std::{path::PathBuf, sync::Arc};
+use std::path::PathBuf;
+use std::sync::Arc;
 
 /// The certificate of a port, and its requirements for the callers' certificates.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,11 +4,9 @@
 //! are accepted here if an authority has signed them directly; a self-signed certificate is its own authority.
 
 use super::der::{SEQUENCE, element, tagged};
-use rustls::{
-    CertificateError, Error, RootCertStore,
-    crypto::WebPkiSupportedAlgorithms,
-    pki_types::{CertificateDer, UnixTime},
-};
+use rustls::crypto::WebPkiSupportedAlgorithms;
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::{CertificateError, Error, RootCertStore};
 
 const INTEGER: u8 = 0x02;
 const BIT_STRING: u8 = 0x03;
@@ -163,7 +161,9 @@ fn time(input: &mut &[u8]) -> Option<u64> {
         return None;
     }
     let number = |from: usize, to: usize| text[from..to].parse::<u64>().ok();
-    let (year, month, day) = (number(0, 4)?, number(4, 6)?, number(6, 8)?);
+    let year = number(0, 4)?;
+    let month = number(4, 6)?;
+    let day = number(6, 8)?;
     if year < 1970 || !(1..=12).contains(&month) {
         // A start before 1970 is treated as 1970.
         return (year < 1970).then_some(0);

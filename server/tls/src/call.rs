@@ -1,18 +1,16 @@
 //! TLS connections between members, for both sides.
 
-use super::{
-    Accept, Own, TlsError,
-    check::{self, Anybody, PeerVerifier},
-    reloading::Reloading,
-};
-use rustls::{
-    ClientConfig, ClientConnection, Connection, ServerConfig, ServerConnection,
-    client::{Resumption, danger::ServerCertVerifier},
-    crypto::ring,
-    pki_types::ServerName,
-    server::NoServerSessionStorage,
-};
-use std::{path::PathBuf, sync::Arc};
+use super::check::{self, Anybody, PeerVerifier};
+use super::reloading::Reloading;
+use super::{Accept, Own, TlsError};
+use rustls::client::Resumption;
+use rustls::client::danger::ServerCertVerifier;
+use rustls::crypto::ring;
+use rustls::pki_types::ServerName;
+use rustls::server::NoServerSessionStorage;
+use rustls::{ClientConfig, ClientConnection, Connection, ServerConfig, ServerConnection};
+use std::path::PathBuf;
+use std::sync::Arc;
 
 /// The TLS settings for calls to and from other members.
 #[derive(Debug)]

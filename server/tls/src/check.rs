@@ -11,7 +11,9 @@ use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{
     CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme,
 };
-use std::{fmt, path::Path, sync::Arc};
+use std::fmt;
+use std::path::Path;
+use std::sync::Arc;
 
 /// Requirements for a caller's certificate, in addition to the authority's signature.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,7 +2,10 @@
 
 use super::TlsError;
 use parking_lot::Mutex;
-use std::{fmt, fs, path::PathBuf, sync::Arc, time::SystemTime};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::SystemTime;
+use std::{fmt, fs};
 
 /// Creates the value.
 type Load<T> = Box<dyn Fn() -> Result<T, TlsError> + Send + Sync>;

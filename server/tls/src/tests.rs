@@ -6,12 +6,10 @@ use rcgen::{
     KeyPair, KeyUsagePurpose, RevokedCertParams, SerialNumber,
 };
 use rustls::Connection;
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::{Duration, SystemTime},
-};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
 
 /// An authority that writes the signed certificates to a folder.
 struct Authority {
@@ -139,13 +137,15 @@ fn meet(caller: Result<Connection, rustls::Error>, called: &PeerTls) -> Result<(
 #[test]
 fn members_of_one_authority_accept_each_other() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (ours, theirs) = (Authority::new(dir.path(), "ours"), Authority::new(dir.path(), "theirs"));
+    let ours = Authority::new(dir.path(), "ours");
+    let theirs = Authority::new(dir.path(), "theirs");
     let member = |authority: &Authority, name: &str, serial, ca: &Authority| {
         let own = authority.sign(name, serial);
         let accept = Accept { ca: Some(ca.ca()), ..Accept::anybody(own.clone()) };
         PeerTls::open(accept, own).expect("good files")
     };
-    let (one, two) = (member(&ours, "one", 1, &ours), member(&ours, "two", 2, &ours));
+    let one = member(&ours, "one", 1, &ours);
+    let two = member(&ours, "two", 2, &ours);
     assert_eq!(meet(one.call("localhost"), &two), Ok(()));
     let error = meet(one.call("elsewhere"), &two).expect_err("another host's certificate");
     assert!(error.contains("elsewhere"), "{error}");

@@ -1,10 +1,8 @@
 //! The allowed TLS versions and cipher suites: etcd's `--cipher-suites`, `--tls-min-version` and `--tls-max-version`.
 
-use rustls::{
-    CipherSuite, SupportedProtocolVersion,
-    crypto::{CryptoProvider, ring},
-    version::{TLS12, TLS13},
-};
+use rustls::crypto::{CryptoProvider, ring};
+use rustls::version::{TLS12, TLS13};
+use rustls::{CipherSuite, SupportedProtocolVersion};
 
 /// TLS 1.2 cipher suites of Go that this server does not support, because they lack forward secrecy, or their ciphers
 /// are broken or easily misused. The flag may name them, but they are never offered.

@@ -2,11 +2,9 @@
 //!
 //! A name is used from the file that defines it, even if a re-export was imported. Code for tests does not count.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs,
-    path::Path,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
 
 use proc_macro2::{Delimiter, TokenStream, TokenTree};
 

@@ -1,11 +1,9 @@
 //! Reads the public items of a library from its sources. Macros are not expanded: an item that one defines is listed only
 //! where it is re-exported, and without its members.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs,
-    path::Path,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
 
 use syn::{Attribute, Ident, ImplItem, Item, TraitItem, Type, UseTree, Visibility};
 

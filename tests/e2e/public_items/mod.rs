@@ -3,7 +3,8 @@
 
 mod library;
 
-use std::{collections::BTreeSet, env, fs};
+use std::collections::BTreeSet;
+use std::{env, fs};
 
 use crate::layering::{metadata, root};
 use library::Library;

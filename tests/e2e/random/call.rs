@@ -3,15 +3,18 @@
 use super::wire::Http;
 use prost::{Message, Name};
 use serde_json::Value;
+use server::proto::etcdserverpb::*;
+use server::proto::json;
 use server::proto::v3electionpb::{
     CampaignRequest, CampaignResponse, LeaderRequest, LeaderResponse, ProclaimRequest, ProclaimResponse,
     ResignRequest, ResignResponse,
 };
 use server::proto::v3lockpb::{LockRequest, LockResponse, UnlockRequest, UnlockResponse};
-use server::proto::{etcdserverpb::*, json};
-use tonic::{
-    Status, client::Grpc, codegen::http::uri::PathAndQuery, metadata::AsciiMetadataValue, transport::Channel,
-};
+use tonic::Status;
+use tonic::client::Grpc;
+use tonic::codegen::http::uri::PathAndQuery;
+use tonic::metadata::AsciiMetadataValue;
+use tonic::transport::Channel;
 
 /// The result of a call: a response as JSON, or an error.
 #[derive(Clone, Debug, PartialEq)]

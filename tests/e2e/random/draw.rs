@@ -2,9 +2,11 @@
 
 use super::call::Call;
 use bytes::Bytes;
-use rand::{Rng, RngExt as _, seq::IndexedRandom as _};
+use rand::seq::IndexedRandom as _;
+use rand::{Rng, RngExt as _};
 use server::proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
-use server::proto::etcdserverpb::{request_op::Request, *};
+use server::proto::etcdserverpb::request_op::Request;
+use server::proto::etcdserverpb::*;
 use server::proto::v3electionpb::{
     CampaignRequest, LeaderKey, LeaderRequest, ProclaimRequest, ResignRequest,
 };

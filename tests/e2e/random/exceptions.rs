@@ -36,9 +36,12 @@ impl Exceptions {
     /// Whether the two responses may differ. `compactions` contains the recently compacted revisions.
     pub fn allow(&mut self, call: &str, etcd: &Said, ours: &Said, compactions: &[i64]) -> bool {
         let (etcd, ours) = (format!("{etcd:?}"), format!("{ours:?}"));
-        let is_of_call = |part: &str| match part.contains(COMPACTED) {
-            true => compactions.iter().any(|at| call.contains(&part.replace(COMPACTED, &at.to_string()))),
-            false => call.contains(part),
+        let is_of_call = |part: &str| {
+            if part.contains(COMPACTED) {
+                compactions.iter().any(|at| call.contains(&part.replace(COMPACTED, &at.to_string())))
+            } else {
+                call.contains(part)
+            }
         };
         let fits = |exception: &&mut Exception| {
             is_of_call(exception.call) && etcd.contains(exception.etcd) && ours.contains(exception.ours)

@@ -19,7 +19,9 @@ use server::proto::etcdserverpb::{
     AlarmRequest, AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthUserAddRequest,
     AuthUserGrantRoleRequest, AuthenticateRequest,
 };
-use std::{collections::BTreeSet, env, str::FromStr};
+use std::collections::BTreeSet;
+use std::env;
+use std::str::FromStr;
 use store::Store;
 use tokio::runtime::Runtime;
 
@@ -70,7 +72,9 @@ impl Run {
         let shown = format!("{who:?}: {step:?}");
         if theirs != ours && !self.exceptions.allow(&shown, &theirs, &ours, &self.compactions) {
             let before = self.last.join("\n  ");
-            let (shown, theirs, ours) = (short(&shown, 1500), cut(&theirs), cut(&ours));
+            let shown = short(&shown, 1500);
+            let theirs = cut(&theirs);
+            let ours = cut(&ours);
             let difference = format!("{before}\n* {shown}\n  etcd: {theirs}\n  ours: {ours}");
             eprintln!("{difference}\n");
             self.differences.push(difference);
@@ -169,7 +173,8 @@ fn short(text: &str, most: usize) -> String {
 fn random_requests() {
     let test = "random_requests";
     let Some(pair) = Pair::start_with(test, &["--bcrypt-cost=4"]) else { return };
-    let (requests, seed) = (number("ASSAY_RANDOM_REQUESTS", REQUESTS), number("ASSAY_RANDOM_SEED", 1_u64));
+    let requests = number("ASSAY_RANDOM_REQUESTS", REQUESTS);
+    let seed = number("ASSAY_RANDOM_SEED", 1_u64);
     let exceptions = Exceptions::of(&pair.etcd_version());
     let known = Known { revision: 1, is_3_4: Pair::is_3_4(), ..Known::default() };
     let run = Runtime::new().expect("a runtime").block_on(async {

@@ -1,18 +1,19 @@
 //! A store in the random test.
 
-use super::{
-    call::{Call, Said, no, with_token},
-    draw::{ADDED, Step, Who},
-    wire::Http,
-};
+use super::call::{Call, Said, no, with_token};
+use super::draw::{ADDED, Step, Who};
+use super::wire::Http;
 use crate::transcript::PATIENCE;
 use serde_json::{Value, json};
+use server::proto::etcdserverpb::lease_client::LeaseClient;
+use server::proto::etcdserverpb::watch_client::WatchClient;
+use server::proto::etcdserverpb::watch_request::RequestUnion;
 use server::proto::etcdserverpb::{
     AuthenticateRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest,
-    PutRequest, WatchCreateRequest, WatchRequest, WatchResponse, lease_client::LeaseClient,
-    watch_client::WatchClient, watch_request::RequestUnion,
+    PutRequest, WatchCreateRequest, WatchRequest, WatchResponse,
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
+use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::{Channel, Endpoint};

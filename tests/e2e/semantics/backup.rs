@@ -1,9 +1,11 @@
 //! Describes the parts in which a backup arrives.
 
-use base64::{Engine as _, prelude::BASE64_STANDARD};
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use ring::digest::{SHA256, digest};
 use serde_json::Value;
-use server::proto::etcdserverpb::{SnapshotRequest, maintenance_client::MaintenanceClient};
+use server::proto::etcdserverpb::SnapshotRequest;
+use server::proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use tonic::transport::Channel;
 
 pub async fn over_grpc(channel: &Channel) -> String {

@@ -16,7 +16,9 @@ mod show;
 
 use crate::pair::{Etcd, Ours};
 use runner::Asked;
-use std::{collections::BTreeSet, env, fs, path::PathBuf};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::{env, fs};
 
 /// The scripts with their number of rules, so that none is lost by accident.
 const SCRIPTS: &[(&str, usize)] = &[

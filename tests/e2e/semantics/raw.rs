@@ -2,7 +2,10 @@
 
 use prost::Message as _;
 use server::proto::bytes_codec::BytesCodec;
-use tonic::{Request, client::Grpc, codegen::http::uri::PathAndQuery, transport::Channel};
+use tonic::Request;
+use tonic::client::Grpc;
+use tonic::codegen::http::uri::PathAndQuery;
+use tonic::transport::Channel;
 
 /// The result of calling the method at `path` with these bytes, given in hexadecimal.
 pub async fn call(channel: &Channel, path: &str, hex: &str) -> String {

@@ -1,6 +1,7 @@
 //! Parses requests in scripts. They are one line of YAML, with text instead of protobuf's base64.
 
-use base64::{Engine as _, prelude::BASE64_STANDARD};
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use serde_json::{Map, Value, json};
 
 const BYTES: &[&str] = &["key", "range_end", "value"];

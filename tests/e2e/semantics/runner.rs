@@ -12,17 +12,16 @@
 //!   lines;
 //! - `metrics NAME ..` shows these metric families, without their help texts.
 
-use super::{backup, http::Answer, raw, request, show};
-use crate::{
-    random::call::Call,
-    transcript::{PATIENCE, Store, Watch, revision, show as show_watch},
-};
+use super::http::Answer;
+use super::{backup, raw, request, show};
+use crate::random::call::Call;
+use crate::transcript::{PATIENCE, Store, Watch, revision, show as show_watch};
 use goldenscript::{Command, Context, Runner};
-use server::proto::{
-    etcdserverpb::{LeaseKeepAliveRequest, MemberListRequest, WatchRequest, cluster_client::ClusterClient},
-    json,
-};
-use std::{collections::BTreeMap, error::Error};
+use server::proto::etcdserverpb::cluster_client::ClusterClient;
+use server::proto::etcdserverpb::{LeaseKeepAliveRequest, MemberListRequest, WatchRequest};
+use server::proto::json;
+use std::collections::BTreeMap;
+use std::error::Error;
 use tokio::runtime::Runtime;
 
 /// A store with its open streams.

@@ -1,9 +1,12 @@
 //! Formats responses as short texts, without store-specific values.
 
-use crate::{random::call::Said, transcript};
-use base64::{Engine as _, prelude::BASE64_STANDARD};
+use crate::random::call::Said;
+use crate::transcript;
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use serde_json::{Map, Value};
-use server::proto::{json, mvccpb::KeyValue};
+use server::proto::json;
+use server::proto::mvccpb::KeyValue;
 use tonic::Code;
 
 /// Store-specific fields, for which only their presence is shown.

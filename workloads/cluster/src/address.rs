@@ -1,10 +1,8 @@
 //! The addresses that a network gives to a node.
 
 use super::{Node, NodeIndex};
-use std::{
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket},
-    path::{Path, PathBuf},
-};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
+use std::path::{Path, PathBuf};
 
 #[derive(Clone, Debug)]
 pub(super) struct Address {

@@ -9,13 +9,11 @@
 
 use super::{ClusterError, Node};
 use nix::libc;
-use std::{
-    fs, io,
-    os::unix::process::CommandExt,
-    path::{Path, PathBuf},
-    process::Command,
-    time::Duration,
-};
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+use std::{fs, io};
 
 /// Missing in kernel headers from before 2020. Source: Linux, include/uapi/linux/sched.h.
 const CLONE_NEWTIME: libc::c_int = 0x80;

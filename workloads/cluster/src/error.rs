@@ -1,7 +1,9 @@
 //! Errors of clusters.
 
 use super::netns_error::Why;
-use std::{fmt, io, path::PathBuf, time::Duration};
+use std::path::PathBuf;
+use std::time::Duration;
+use std::{fmt, io};
 
 /// An external program that failed.
 #[derive(Clone, Debug, PartialEq, Eq)]

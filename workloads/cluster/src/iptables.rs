@@ -1,7 +1,10 @@
 //! The text that iptables reads and writes: rules that drop packets, in a chain of their own, and their counters.
 
 use crate::{Block, ClusterError};
-use std::{collections::BTreeMap, io, net::IpAddr, ops::RangeInclusive};
+use std::collections::BTreeMap;
+use std::io;
+use std::net::IpAddr;
+use std::ops::RangeInclusive;
 
 /// The TCP ports of probes: those of echo, discard and other services that no store uses.
 pub(crate) const PROBE_PORTS: RangeInclusive<u16> = 1..=19;

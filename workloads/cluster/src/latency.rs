@@ -3,17 +3,16 @@
 //! It has its own shaper, which gets the packets after the rules of faults. So it adds to packet faults, is not in their
 //! counters, and stays when they are healed.
 
-use crate::{
-    ClusterError, Disturbance, Disturbed, Link, netns::Lab, supervised, task::erased, testbed::Testbed,
-    virtual_time,
-};
-use std::{
-    collections::BTreeMap,
-    io,
-    sync::Arc,
-    time::{Duration, Instant},
-};
-use tokio::{task::JoinSet, time::sleep};
+use crate::netns::Lab;
+use crate::task::erased;
+use crate::testbed::Testbed;
+use crate::{ClusterError, Disturbance, Disturbed, Link, supervised, virtual_time};
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
 
 /// Time limit until a packet on each link has been delayed.
 const PROOF_TIMEOUT: Duration = Duration::from_secs(10);

@@ -1,21 +1,16 @@
 //! Hosts on this machine for servers of any kind.
 
-use crate::{
-    ClusterError, Kind, Node, NodeIndex,
-    address::Address,
-    disk::{Disk, mount_point},
-    local::Plain,
-    netns::{self, Clients, Lab, Why},
-    supervised::Supervised,
-    testbed::{Hosts, Layout},
-    virtual_time,
-};
+use crate::address::Address;
+use crate::disk::{Disk, mount_point};
+use crate::local::Plain;
+use crate::netns::{self, Clients, Lab, Why};
+use crate::supervised::Supervised;
+use crate::testbed::{Hosts, Layout};
+use crate::{ClusterError, Kind, Node, NodeIndex, virtual_time};
 use nix::sys::statvfs::statvfs;
-use std::{
-    fs, io,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{fs, io};
 
 /// Free disk space, in bytes, that a run needs for histories, logs and data of a few minutes.
 const DISK_FREE_MIN: u64 = 512 << 20;

@@ -1,10 +1,8 @@
 //! Finds and removes what runs have left on this machine.
 
-use crate::{
-    disk::Throttle,
-    process::orphans,
-    remote::{Leftover, sweep_here},
-};
+use crate::disk::Throttle;
+use crate::process::orphans;
+use crate::remote::{Leftover, sweep_here};
 use std::fs;
 
 /// The processes and control groups of harnesses that have ended, and all that agents have left.

@@ -53,7 +53,9 @@ pub mod virtual_time;
 
 pub use ability::{Ability, Lack};
 #[expect(deprecated, reason = "released names")]
-pub use compat::{Hosts, nemesis};
+pub use compat::Hosts;
+#[expect(deprecated, reason = "released names")]
+pub use compat::nemesis;
 pub use error::{ClusterError, Tool};
 pub use etcd::{Cluster, MemberStatus};
 #[doc(hidden)]

@@ -7,7 +7,8 @@
 use super::ClusterError;
 use nix::libc;
 use serde::{Deserialize, Serialize};
-use std::{fs, io, os::unix::fs::MetadataExt, thread};
+use std::os::unix::fs::MetadataExt;
+use std::{fs, io, thread};
 
 /// A memory limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

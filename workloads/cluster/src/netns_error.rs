@@ -1,6 +1,7 @@
 //! The reasons why network namespaces cannot be used.
 
-use std::{fmt, path::PathBuf};
+use std::fmt;
+use std::path::PathBuf;
 
 /// Why network namespaces are unavailable. The error text contains a remedy.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,18 +1,16 @@
 //! The execution context of a node: a thread, optionally with its own network namespace.
 
-use nix::{
-    sched::{CloneFlags, setns, unshare},
-    sys::{prctl::set_pdeathsig, signal::Signal},
-    unistd::{Pid, getpid, getppid},
-};
-use std::{
-    io,
-    path::PathBuf,
-    process::Command,
-    sync::mpsc::{self, Sender},
-    thread,
-};
-use tokio::{process::Child, runtime::Handle, sync::oneshot};
+use nix::sched::{CloneFlags, setns, unshare};
+use nix::sys::prctl::set_pdeathsig;
+use nix::sys::signal::Signal;
+use nix::unistd::{Pid, getpid, getppid};
+use std::path::PathBuf;
+use std::process::Command;
+use std::sync::mpsc::{self, Sender};
+use std::{io, thread};
+use tokio::process::Child;
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
 
 type Job = Box<dyn FnOnce() + Send>;
 

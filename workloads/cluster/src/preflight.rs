@@ -1,7 +1,8 @@
 //! Finds out which abilities this machine gives to a kind of cluster.
 
 use super::{Ability, Kind, Lack, System, clocks, disk, netns, virtual_time};
-use std::{env, fs, path::Path};
+use std::path::Path;
+use std::{env, fs};
 
 impl Ability {
     /// Why a cluster of this kind and system lacks the ability on this machine; `None` if it has the ability. For a

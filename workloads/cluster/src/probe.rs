@@ -2,12 +2,17 @@
 
 use super::Probe;
 use crate::task::erased;
+use std::collections::BTreeMap;
+use std::io;
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::{collections::BTreeMap, io, net::SocketAddr, time::Duration};
+use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
-use tokio::{sync::oneshot, task::JoinSet, time::timeout};
+use tokio::sync::oneshot;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
 
 /// Time limit of a probe, for connecting and for the data each. The first retransmission of a lost packet comes after
 /// 200 ms (payload) or 1 s (handshake). Without loss, a busy machine takes tens of milliseconds.

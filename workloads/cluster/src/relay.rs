@@ -3,28 +3,25 @@
 //! The client runs in a network namespace of its own, in which every remote IPv4 address leads to the relay. So the relay
 //! also carries connections to servers that the client discovers by itself.
 
-use crate::{ClusterError, place::Place, task::erased, tool::run_in};
-use nix::{
-    libc::linger,
-    sched::{CloneFlags, setns},
-    sys::socket::{getsockopt, setsockopt, sockopt},
-};
-use std::{
-    collections::BTreeSet,
-    fs::File,
-    future::pending,
-    io, mem,
-    net::{Ipv4Addr, SocketAddr},
-    os::unix::process::CommandExt,
-    process::Command,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::{TcpListener, TcpSocket, TcpStream},
-    sync::{oneshot, watch},
-    task::JoinSet,
-};
+use crate::ClusterError;
+use crate::place::Place;
+use crate::task::erased;
+use crate::tool::run_in;
+use nix::libc::linger;
+use nix::sched::{CloneFlags, setns};
+use nix::sys::socket::{getsockopt, setsockopt, sockopt};
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::future::pending;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::{io, mem};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::sync::{oneshot, watch};
+use tokio::task::JoinSet;
 
 /// The relay's port in the client's namespace.
 const PORT: u16 = 1;

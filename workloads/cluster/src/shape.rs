@@ -121,7 +121,8 @@ mod tests {
             let hit = |fate: &&Fate| matches!(fate, Fate::Arrives { overtakes, twice, .. } if wanted(*overtakes, *twice));
             mixed.iter().filter(hit).count()
         };
-        let (overtaking, twice) = (count(|overtakes, _| overtakes), count(|_, twice| twice));
+        let overtaking = count(|overtakes, _| overtakes);
+        let twice = count(|_, twice| twice);
         assert!((230..370).contains(&overtaking), "{overtaking} of 1000 overtake");
         assert!((60..150).contains(&twice), "{twice} of 1000 twice");
     }

@@ -1,19 +1,23 @@
 //! Hosts on virtual time. They have the addresses of a `netns` cluster, but the supervisor carries their links, and keeps their
 //! clocks and the unsynced changes of their disks.
 
-use crate::disk;
 use crate::disk::work::{OnDisk, Work, no_disk};
+use crate::place::Place;
+use crate::probe::Responder;
 use crate::subnet::{HUB, address, node_at};
-use crate::{
-    Block, ClusterError, Disturbance, Disturbed, Hindrance, Link, NodeIndex, Probe, place::Place,
-    probe::Responder, testbed::Hosts, virtual_time::ask,
-};
+use crate::testbed::Hosts;
+use crate::virtual_time::ask;
+use crate::{Block, ClusterError, Disturbance, Disturbed, Hindrance, Link, NodeIndex, Probe, disk};
 use async_trait::async_trait;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::{collections::BTreeMap, fs, io, net::IpAddr, process::Command};
+use std::process::Command;
+use std::{fs, io};
 use supervisor::{Counts, DiskState, Effect, Host, PROBE_PORT, Request, Rule};
-use tokio::{net::TcpSocket, process::Child};
+use tokio::net::TcpSocket;
+use tokio::process::Child;
 
 /// Layers of rules.
 const FAULTS: u8 = 0;

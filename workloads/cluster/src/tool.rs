@@ -1,11 +1,11 @@
 //! Runs external programs.
 
-use super::{ClusterError, Tool, place::Place};
-use std::{
-    io,
-    process::{Command, Stdio},
-};
-use tokio::{io::AsyncWriteExt, process::Child};
+use super::place::Place;
+use super::{ClusterError, Tool};
+use std::io;
+use std::process::{Command, Stdio};
+use tokio::io::AsyncWriteExt;
+use tokio::process::Child;
 
 /// Runs a program with `input`, and returns its output.
 pub(super) async fn run(command: &mut Command, input: &str) -> Result<String, ClusterError> {

@@ -3,7 +3,8 @@
 use crate::ClusterError;
 pub use crate::subnet::{HUB, node_at};
 use serde::de::DeserializeOwned;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use supervisor::Request;
 
 static IS_CHOSEN: AtomicBool = AtomicBool::new(false);

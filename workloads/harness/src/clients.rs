@@ -1,11 +1,14 @@
 //! The client processes of one workload, and their history.
 
-use crate::{Completion, Flag, Gap, Invocation, Load, is_answer, writers::Writers};
+use crate::writers::Writers;
+use crate::{Completion, Flag, Gap, Invocation, Load, is_answer};
 use checker::history::event::{ProcessId, What};
 use checker::history::recorder::Recorder;
+use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::{io, time::Duration};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 use tokio::sync::OnceCell;
 
 /// Gets events as they are recorded, so that progress can be shown.

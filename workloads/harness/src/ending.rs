@@ -1,9 +1,12 @@
 //! The final reads: every node must read back everything that was written.
 
-use crate::{Clients, Completion, Gap, GapKind, Load, open_loop::REFUSED_PAUSE};
+use crate::open_loop::REFUSED_PAUSE;
+use crate::{Clients, Completion, Gap, GapKind, Load};
 use checker::history::event::OpError;
 use futures_util::future::try_join_all;
-use std::{collections::VecDeque, io, time::Duration};
+use std::collections::VecDeque;
+use std::io;
+use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// Kinds of errors that a node would repeat.
@@ -77,8 +80,8 @@ impl<L: Load> Clients<L> {
         while !waiting.is_empty() {
             size = size.min(L::FINAL_READS_AT_ONCE).min(waiting.len()).max(1);
             processes.resize_with(processes.len().max(size), || self.late_process(node));
-            let (begun, batch) =
-                (Instant::now(), waiting.drain(..size).map(|(read, _)| read).collect::<Vec<_>>());
+            let begun = Instant::now();
+            let batch = waiting.drain(..size).map(|(read, _)| read).collect::<Vec<_>>();
             let renewed: Vec<L::Op> = batch.iter().map(|read| self.load.renew(read)).collect();
             let calls = renewed.iter().zip(&mut processes).map(|(read, process)| self.call(process, read));
             let mut answered = 0;

@@ -3,7 +3,8 @@
 use crate::Clients;
 use checker::history::event::{OpError, ProcessId};
 use serde_json::Value;
-use std::{io, time::Duration};
+use std::io;
+use std::time::Duration;
 
 /// An operation as the history records its start.
 #[derive(Clone, Debug, PartialEq)]

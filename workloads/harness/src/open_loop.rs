@@ -4,13 +4,15 @@
 //! If all processes are busy, for example in an outage, due operations wait in a backlog. Operations that still wait at
 //! the end are counted, but not sent.
 
-use crate::{Clients, Completion, Flag, Load, Process, clients::Invoked};
+use crate::clients::Invoked;
+use crate::{Clients, Completion, Flag, Load, Process};
 use checker::history::event::ProcessId;
-use std::{collections::VecDeque, io, sync::Arc, time::Duration};
-use tokio::{
-    task::{JoinError, JoinSet},
-    time::{Instant, sleep, sleep_until},
-};
+use std::collections::VecDeque;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::{JoinError, JoinSet};
+use tokio::time::{Instant, sleep, sleep_until};
 
 /// Pause of a process after a refused connection or a rejected request. Without it, the processes of a crashed node or a
 /// learner would always be free at once, and would take most operations.
@@ -119,8 +121,9 @@ impl<L: Load> Clients<L> {
 
     /// The node of the slot's next process; `None` if its process goes on.
     fn moves_to(&self, slot: &mut Slot<L>, is_certain: bool) -> Option<usize> {
-        let (nodes, processes, node) =
-            (self.settings.nodes.len(), self.settings.processes, slot.process.node);
+        let nodes = self.settings.nodes.len();
+        let processes = self.settings.processes;
+        let node = slot.process.node;
         if processes < nodes && slot.since.elapsed() >= ROTATE_AFTER {
             (slot.home, slot.since) = ((slot.home + processes) % nodes, Instant::now());
             return Some(slot.home);

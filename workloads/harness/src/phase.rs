@@ -1,26 +1,19 @@
 //! One phase of a run: some workloads at the same time, faults during their load, then healing and final reads.
 
-use crate::{Clients, Flag, Gap, GapKind, Load, Sent, Show, duration, open_loop::finished};
+use crate::open_loop::finished;
+use crate::{Clients, Flag, Gap, GapKind, Load, Sent, Show, duration};
 use async_trait::async_trait;
-use checker::history::{
-    event::What,
-    recorder::{Record, Recorder},
-};
-use cluster::{
-    Crash, ProcessState,
-    faults::{self, Fault, Plan, Summary},
-    testbed::Testbed,
-};
+use checker::history::event::What;
+use checker::history::recorder::{Record, Recorder};
+use cluster::faults::{self, Fault, Plan, Summary};
+use cluster::testbed::Testbed;
+use cluster::{Crash, ProcessState};
 use futures_util::future::join_all;
-use std::{
-    io,
-    sync::{Arc, Mutex as StdMutex, PoisonError},
-    time::Duration,
-};
-use tokio::{
-    sync::Mutex,
-    time::{Instant, sleep, timeout},
-};
+use std::io;
+use std::sync::{Arc, Mutex as StdMutex, PoisonError};
+use std::time::Duration;
+use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep, timeout};
 
 /// Time limit for every node to serve, before the first fault begins anyway.
 const FIRST_SERVICE_LIMIT: Duration = Duration::from_secs(10);
@@ -269,7 +262,9 @@ impl Phase<'_> {
 
     /// Returns the errors of the load.
     async fn load_beside_faults(&self, outcome: &mut PhaseResult) -> Vec<io::Error> {
-        let (may_end, loaded, recorders) = (Flag::new(), Flag::new(), self.recorders());
+        let may_end = Flag::new();
+        let loaded = Flag::new();
+        let recorders = self.recorders();
         let load = async {
             let loads = self
                 .jobs
@@ -279,7 +274,9 @@ impl Phase<'_> {
             loaded.cancel();
             done
         };
-        let (mut unserved, slow_recoveries, crashes) = (None, Mutex::default(), Arc::default());
+        let mut unserved = None;
+        let slow_recoveries = Mutex::default();
+        let crashes = Arc::default();
         let faults = async {
             let summary =
                 self.faults(self.sink(Arc::clone(&crashes)), &mut unserved, &slow_recoveries, &loaded).await;

@@ -3,18 +3,15 @@
 //! These writes are in the history and come before the final reads, so a node that misses them is found out. The load may
 //! have ended before the store took any write again.
 
-use crate::{
-    Clients, Completion, Gap, GapKind, Load,
-    clients::is_service,
-    ending::{is_permanent, text},
-};
+use crate::clients::is_service;
+use crate::ending::{is_permanent, text};
+use crate::{Clients, Completion, Gap, GapKind, Load};
 use checker::history::event::OpError;
 use futures_util::future::try_join_all;
-use std::{
-    io,
-    sync::atomic::{AtomicBool, Ordering::Relaxed},
-    time::Duration,
-};
+use std::io;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 use tokio::time::Instant;
 
 /// Number of operations of the load that follow a failed write. A replica may serve only reads, and a conditional write may

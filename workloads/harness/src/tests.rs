@@ -4,9 +4,12 @@ use crate::{Clients, Completion, Driver, Flag, GapKind, Invocation, Load, Phase,
 use checker::History;
 use checker::history::event::{Header, OpError, ProcessId, VERSION};
 use checker::history::recorder::Recorder;
-use cluster::{faults::Plan, testbed::Testbed};
+use cluster::faults::Plan;
+use cluster::testbed::Testbed;
 use serde_json::Value;
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
 
 /// Answers each function on each node as told: `ok`, `info`, or the kind of an error.
 type Answers = fn(&str, usize) -> &'static str;
@@ -74,11 +77,13 @@ async fn run(processes: usize, answer: fn(&str, usize) -> &'static str) -> (Phas
     let (scenario, faults, system) = Default::default();
     let header =
         Header { v: VERSION, seed: 1, scenario, faults, system, nodes: 0, clock: "monotonic_ns".into() };
-    let (recorder, flag) = (Arc::new(Recorder::create(&path, &header).unwrap()), Flag::new());
+    let recorder = Arc::new(Recorder::create(&path, &header).unwrap());
+    let flag = Flag::new();
     let mut settings =
         Settings::new(["n1", "n2", "n3"].map(String::from).into(), recorder, Arc::new(|_| {}), flag.clone());
     (settings.rate_per_s, settings.processes) = (10, processes);
-    let (show, duration) = (Arc::clone(&settings.show), Duration::from_secs(10));
+    let show = Arc::clone(&settings.show);
+    let duration = Duration::from_secs(10);
     let jobs = vec![Arc::new(Clients::new(Fake(answer), settings)) as _];
     let plan = Plan::again(Vec::new(), duration);
     let phase = Phase { driver: &Fake(answer), jobs, plan, duration, show, interrupt: &flag, stop: &flag };

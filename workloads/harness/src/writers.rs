@@ -1,7 +1,9 @@
 //! Tells a store whose nodes all take writes from one in which only a leader or an owner does.
 
-use crate::{Completion, clients::is_service};
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
+use crate::Completion;
+use crate::clients::is_service;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU32};
 
 /// Number of writes that every node must take in one streak. With one, a sharded store could do it by luck.
 const STREAK_MIN: u32 = 3;

@@ -6,14 +6,18 @@ use super::drive::{Load, Plan, drive, drive_part};
 use super::files::{Journal, write_results};
 use super::interval::{Interval, Tally};
 use super::mix::{Action, Kind, Workload};
+use super::outage::Timeline;
 use super::part::{Part, PartResults};
 use super::resources::{MachineUse, MonitoredServer, Sampler, Usage};
 use super::summary::{ADAPTER_CLIENT, BenchResults, Collected, Machine, Row};
-use super::{outage::Timeline, store_drive, tasks, watchers::Watchers};
+use super::watchers::Watchers;
+use super::{store_drive, tasks};
+use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant, SystemTime};
-use std::{collections::BTreeMap, fmt, io, path::Path};
+use std::{fmt, io};
 
 const PRELOAD_CLIENTS: usize = 256;
 
@@ -244,7 +248,8 @@ impl Bench {
         results.partial = stop.load(Ordering::Relaxed);
         results.target_per_s = match &self.plan.load {
             Load::Open { shape, .. } => {
-                let (from, to) = (self.warmup.as_secs_f64(), self.plan.duration.as_secs_f64());
+                let from = self.warmup.as_secs_f64();
+                let to = self.plan.duration.as_secs_f64();
                 Some((shape.count_at(to) - shape.count_at(from)) / (to - from).max(f64::EPSILON))
             }
             Load::Closed { .. } => None,
@@ -281,7 +286,9 @@ impl Bench {
             adapters.map_or(PRELOAD_CLIENTS.max(self.plan.workers * part.of), Adapters::sweep_clients);
         let mut plan = self.plan.sweep(Action::Put, self.plan.workload.key_count, clients);
         plan.trace = adapters.and(plan.trace);
-        let (mut ok, mut failed, mut error) = (0, 0, None);
+        let mut ok = 0;
+        let mut failed = 0;
+        let mut error = None;
         let mut idle = 0;
         let failing = AtomicBool::new(false);
         let take = |interval: Interval| {

@@ -1,6 +1,7 @@
 //! A clock shared by all threads of a load. It counts ns since its first use.
 
-use std::{sync::OnceLock, time::Instant};
+use std::sync::OnceLock;
+use std::time::Instant;
 
 static ORIGIN: OnceLock<Instant> = OnceLock::new();
 

@@ -3,11 +3,10 @@
 /// A histogram of times, in HdrHistogram's format V2 as base64.
 pub(super) mod histogram {
     use crate::interval::{DIGITS, LATENCY_NS_MAX};
-    use base64::{Engine, engine::general_purpose::STANDARD};
-    use hdrhistogram::{
-        Histogram,
-        serialization::{self, Serializer as _, V2Serializer},
-    };
+    use base64::Engine;
+    use base64::engine::general_purpose::STANDARD;
+    use hdrhistogram::Histogram;
+    use hdrhistogram::serialization::{self, Serializer as _, V2Serializer};
     use serde::{Deserialize, Deserializer, Serializer, de, ser};
 
     pub(crate) fn serialize<S: Serializer>(histogram: &Histogram<u64>, to: S) -> Result<S::Ok, S::Error> {

@@ -1,14 +1,14 @@
 //! Regular compaction during a load. Without it, the store would grow for the whole run.
 
 use super::endpoint::Endpoint;
-use proto::etcdserverpb::{CompactionRequest, RangeRequest, kv_client::KvClient};
-use std::{
-    sync::{Arc, Mutex, PoisonError},
-    thread::{self, JoinHandle},
-    time::Duration,
-};
+use proto::etcdserverpb::kv_client::KvClient;
+use proto::etcdserverpb::{CompactionRequest, RangeRequest};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
 use tokio::sync::watch;
-use tonic::{Code, Request, Status, transport::Channel};
+use tonic::transport::Channel;
+use tonic::{Code, Request, Status};
 
 /// Number of latest revisions that are kept, as in etcd's `benchmark put --compact-index-delta`.
 const KEPT: i64 = 1000;

@@ -1,9 +1,7 @@
 //! Released items that nothing else uses.
 
-use super::{
-    outage::{Outage, Timeline},
-    summary::Row,
-};
+use super::outage::{Outage, Timeline};
+use super::summary::Row;
 
 impl Outage {
     /// Computes the cost from the measurements. `due_per_s` is the expected number of successful operations per second.

@@ -1,19 +1,23 @@
 //! Drives a store with load: starts the workers, and merges their measurements.
 
+use super::endpoint::Endpoint;
+use super::gauge::WorkerGauge;
+use super::grpc::Grpc;
+use super::interval::Interval;
+use super::keys::Distribution;
 use super::mix::{Action, Kind, Mix, Workload};
+use super::part::Part;
 use super::schedule::{Arrivals, Schedule, Shape};
 use super::source::{KeySpace, Source};
+use super::trace::Trace;
 use super::transport::{Pace, Transport};
 use super::worker::{Settings, Worker};
-use super::{
-    endpoint::Endpoint, gauge::WorkerGauge, grpc::Grpc, interval::Interval, keys::Distribution, part::Part,
-    trace::Trace,
-};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::mpsc::{self, Receiver};
 use std::sync::{Arc, OnceLock};
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{collections::BTreeMap, thread};
 
 /// How operations are generated.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]

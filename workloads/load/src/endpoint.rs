@@ -2,27 +2,22 @@
 
 use super::http2::Peer;
 use hyper_util::rt::TokioIo;
-use proto::etcdserverpb::{
-    AuthenticateRequest, StatusRequest, auth_client::AuthClient, maintenance_client::MaintenanceClient,
-};
-use rustls::{
-    ClientConfig, RootCertStore,
-    crypto::ring,
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject},
-};
-use std::{
-    fmt, io,
-    net::{SocketAddr, ToSocketAddrs},
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::Duration,
-};
+use proto::etcdserverpb::auth_client::AuthClient;
+use proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use proto::etcdserverpb::{AuthenticateRequest, StatusRequest};
+use rustls::crypto::ring;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::{ClientConfig, RootCertStore};
+use std::net::{SocketAddr, ToSocketAddrs};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fmt, io};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
-use tonic::{
-    metadata::{MetadataMap, MetadataValue},
-    transport::{Channel, Endpoint as TonicEndpoint},
-};
+use tonic::metadata::{MetadataMap, MetadataValue};
+use tonic::transport::{Channel, Endpoint as TonicEndpoint};
 
 const CONNECT_LIMIT: Duration = Duration::from_secs(2);
 
@@ -149,14 +144,13 @@ impl Endpoint {
             .map_err(|error| format!("`{url}` is no endpoint ({error}): write http://HOST:PORT"))?;
         let address =
             addresses.into_iter().next().ok_or_else(|| format!("`{url}`: the host has no address"))?;
-        let encryption = match is_encrypted {
-            false => None,
-            true => {
-                let host = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
-                let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned())
-                    .map_err(|error| format!("`{url}`: no certificate can name this host: {error}"))?;
-                Some(Encryption { config: security.open()?, name })
-            }
+        let encryption = if is_encrypted {
+            let host = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
+            let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned())
+                .map_err(|error| format!("`{url}`: no certificate can name this host: {error}"))?;
+            Some(Encryption { config: security.open()?, name })
+        } else {
+            None
         };
         let peer = Peer { tls: is_encrypted, ..Peer::plain(authority) };
         Ok(Endpoint { url: url.to_owned(), address, peer, encryption })

@@ -6,9 +6,11 @@ use base64::Engine;
 use hdrhistogram::Histogram;
 use hdrhistogram::serialization::interval_log::{IntervalLogIterator, LogEntry};
 use hdrhistogram::serialization::{Deserializer, Serializer, V2DeflateSerializer};
+use std::collections::BTreeMap;
+use std::fs::File;
 use std::io::{self, BufWriter, Write};
+use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
-use std::{collections::BTreeMap, fs::File, path::Path};
 
 /// Content of a histogram log: for each tag its intervals, with their start times in s.
 pub type TaggedHistograms = BTreeMap<String, Vec<(f64, Histogram<u64>)>>;
@@ -141,7 +143,8 @@ pub fn read_hlog(path: &Path) -> Result<TaggedHistograms, String> {
 pub fn write_hgrm(out: &mut impl Write, histogram: &Histogram<u64>) -> io::Result<()> {
     writeln!(out, "{:>12} {:>14} {:>10} {:>14}\n", "Value", "Percentile", "TotalCount", "1/(1-Percentile)")?;
     for value in histogram.iter_quantiles(5) {
-        let (ms, quantile) = (to_ms(value.value_iterated_to()), value.quantile_iterated_to());
+        let ms = to_ms(value.value_iterated_to());
+        let quantile = value.quantile_iterated_to();
         let total = histogram.count_between(0, value.value_iterated_to());
         if quantile < 1.0 {
             writeln!(out, "{ms:>12.6} {quantile:>2.12} {total:>10} {:>14.2}", 1.0 / (1.0 - quantile))?;

@@ -1,9 +1,7 @@
 //! A gauge that sums the contributions of several workers, such as the number of waiting operations.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicU64, Ordering},
-};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 #[derive(Debug)]
 pub(super) struct WorkerGauge {
@@ -38,7 +36,8 @@ mod tests {
     #[test]
     fn maximum_of_a_total_is_no_sum_of_maxima() {
         let total = Arc::default();
-        let (mut one, mut other) = (WorkerGauge::new(&total), WorkerGauge::new(&total));
+        let mut one = WorkerGauge::new(&total);
+        let mut other = WorkerGauge::new(&total);
         let seen = [one.set(100), one.set(0), other.set(70), one.set(5), other.set(3)];
         assert_eq!(seen, [100, 0, 70, 75, 8]);
         drop(other);

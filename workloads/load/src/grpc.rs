@@ -1,18 +1,16 @@
 //! The transport for stores with etcd's API: gRPC calls on HTTP/2 connections.
 
-use super::{
-    endpoint::Endpoint,
-    http2::{Answer, Connection, Failure, Method},
-    socket::Socket,
-    source::{Source, Token},
-    trace::{Act, Trace, Tracer, complete},
-    transport::{Ledger, RunMax, Transport},
-};
-use nix::{
-    poll::{PollFd, PollFlags, ppoll},
-    sys::time::TimeSpec,
-};
-use std::{io, sync::Arc, time::Duration};
+use super::endpoint::Endpoint;
+use super::http2::{Answer, Connection, Failure, Method};
+use super::socket::Socket;
+use super::source::{Source, Token};
+use super::trace::{Act, Trace, Tracer, complete};
+use super::transport::{Ledger, RunMax, Transport};
+use nix::poll::{PollFd, PollFlags, ppoll};
+use nix::sys::time::TimeSpec;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
 
 /// Minimum and maximum delay before reconnecting, in ns. The delay doubles after each failure.
 const RETRY_NS: (u64, u64) = (10_000_000, 500_000_000);
@@ -207,7 +205,9 @@ impl Grpc {
                 return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the server closed the connection"));
             }
             let now = ledger.now();
-            let (source, follow, tracer) = (&mut self.source, &mut self.follow_ups, &mut self.tracer);
+            let source = &mut self.source;
+            let follow = &mut self.follow_ups;
+            let tracer = &mut self.tracer;
             let received = connection.receive(&self.buffer[..length], |token, outcome| {
                 complete(tracer, &token, &outcome);
                 if let Ok(answer) = &outcome

@@ -5,7 +5,8 @@
 //! distribution that YCSB calls `zipfian` in its workloads is `scrambled`.
 
 use rand::{Rng, RngExt};
-use std::{fmt, str::FromStr};
+use std::fmt;
+use std::str::FromStr;
 
 /// YCSB's exponent.
 const THETA: f64 = 0.99;

@@ -56,11 +56,15 @@ pub use interval::{Interval, LATENCY_NS_MAX, Tally, histogram};
 pub use keys::Distribution;
 pub use mix::{Action, Kind, Mix, Workload};
 pub use null_server::{Behaviour, NullServer};
+#[doc(hidden)]
+pub use outage::Demand;
 pub use outage::Outage;
 #[doc(hidden)]
-pub use outage::{Demand, Timeline};
+pub use outage::Timeline;
 #[doc(hidden)]
-pub use part::{Part, PartResults};
+pub use part::Part;
+#[doc(hidden)]
+pub use part::PartResults;
 pub use resources::{MonitoredServer, Sampler, Usage, folder_bytes};
 pub use schedule::{Arrivals, Shape};
 pub use slo::{Found, Probe, Slo, search};

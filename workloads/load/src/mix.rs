@@ -1,8 +1,12 @@
 //! The composition of a load: weighted operations, and named workloads.
 
-use super::{keys::Distribution, values::Size, watchers::Watching};
+use super::keys::Distribution;
+use super::values::Size;
+use super::watchers::Watching;
 use serde::{Deserialize, Serialize};
-use std::{fmt, str::FromStr, time::Duration};
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
 
 /// A kind of operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -1,13 +1,14 @@
 //! User-defined workloads from a TOML file.
 
-use super::{keys::Distribution, mix::Workload, values::Size, watchers::Watching};
+use super::keys::Distribution;
+use super::mix::Workload;
+use super::values::Size;
+use super::watchers::Watching;
 use serde::{Deserialize, Deserializer, de};
-use std::{
-    collections::BTreeMap,
-    fmt::{self, Display},
-    path::Path,
-    str::FromStr,
-};
+use std::collections::BTreeMap;
+use std::fmt::{self, Display};
+use std::path::Path;
+use std::str::FromStr;
 
 /// Settings in the file. Missing ones are taken from the workload that it is based on.
 #[derive(Debug, Deserialize)]

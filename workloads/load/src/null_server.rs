@@ -6,12 +6,14 @@
 use ::http2::frame::{self, HEAD_BYTES, Head, flag, kind, setting};
 use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::time::TimeSpec;
+use std::collections::VecDeque;
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::os::fd::AsFd;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{collections::VecDeque, os::fd::AsFd, thread};
 
 /// Maximum wait before the server checks whether it must stop.
 const LOOK: Duration = Duration::from_millis(20);

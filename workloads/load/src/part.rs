@@ -1,9 +1,7 @@
 //! The part of a load that one of several processes generates.
 
-use super::{
-    compactor::Compactions,
-    summary::{BenchResults, Generator},
-};
+use super::compactor::Compactions;
+use super::summary::{BenchResults, Generator};
 use serde::{Deserialize, Serialize};
 
 const NAMES_MAX: usize = 8;

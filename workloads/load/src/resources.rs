@@ -2,13 +2,15 @@
 
 use nix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fs;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
-use std::{collections::BTreeMap, fs, path::PathBuf};
 
 /// Attempts to read a server's final metrics. The CPU usage of the whole run depends on them.
 const LAST_TRIES: u32 = 5;
@@ -247,7 +249,8 @@ const MIB: f64 = 1024.0 * 1024.0;
 
 /// Reads the usage of a process and all its descendants. Shared memory counts once for each of them.
 fn read_tree(pid: u32) -> Reading {
-    let (mut reading, mut others) = (read_proc(pid), [children(pid), detached(pid)].concat());
+    let mut reading = read_proc(pid);
+    let mut others = [children(pid), detached(pid)].concat();
     while let Some(other) = others.pop() {
         others.extend(children(other));
         let (other, add) =
@@ -416,7 +419,8 @@ mod tests {
 
     #[test]
     fn daemon_of_a_server_is_found() {
-        use std::{io::BufRead, process::Stdio};
+        use std::io::BufRead;
+        use std::process::Stdio;
         // The server and its daemon end with their input.
         let mut server = std::process::Command::new("sh")
             .args(["-c", "exec 3<&0; daemon=$(cat <&3 > /dev/null & echo $!); echo $daemon; read -r _"])

@@ -7,7 +7,11 @@
 use checker::text_file;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use std::{f64::consts::TAU, fmt, path::Path, str::FromStr, sync::Arc};
+use std::f64::consts::TAU;
+use std::fmt;
+use std::path::Path;
+use std::str::FromStr;
+use std::sync::Arc;
 
 const NS_PER_S: f64 = 1e9;
 

@@ -6,7 +6,8 @@
 
 use super::summary::{BenchResults, LATE, Quantiles};
 use serde::{Deserialize, Serialize};
-use std::{fmt, str::FromStr};
+use std::fmt;
+use std::str::FromStr;
 
 /// The search ends when the upper limit is at most this factor above the lower one.
 const NARROW: f64 = 1.02;
@@ -306,7 +307,9 @@ fn holds_at(
     probe: &mut impl FnMut(f64, bool) -> Option<Probe>,
     found: &mut Found,
 ) -> Option<bool> {
-    let (mut kept, mut broken, mut excused) = (0, 0, 0);
+    let mut kept = 0;
+    let mut broken = 0;
+    let mut excused = 0;
     loop {
         let mut tried = probe(rate, longer)?;
         tried.kept = slo.is_kept(&tried);
@@ -331,7 +334,8 @@ fn holds_at(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{interval::histogram, summary::Row};
+    use crate::interval::histogram;
+    use crate::summary::Row;
 
     /// Simulates a server with one queue and a throughput of `knee` operations per second, with evenly spaced arrivals
     /// for `seconds`.

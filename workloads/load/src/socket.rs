@@ -3,12 +3,10 @@
 use super::endpoint::{Encryption, Endpoint};
 use nix::sys::socket::{AddressFamily, SockFlag, SockType, SockaddrStorage, connect, socket};
 use rustls::ClientConnection;
-use std::{
-    io::{self, Read, Write},
-    net::TcpStream,
-    os::fd::{AsFd, AsRawFd, BorrowedFd},
-    sync::Arc,
-};
+use std::io::{self, Read, Write};
+use std::net::TcpStream;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
+use std::sync::Arc;
 
 /// A TCP connection, possibly not yet established.
 #[derive(Debug)]

@@ -1,9 +1,13 @@
 //! Generates operations, and encodes them as requests.
 
 use super::http2::{Answer, Method};
+use super::keys::Keys;
 use super::mix::{Action, Workload};
+use super::part::Part;
 use super::request::{self, RangeOptions};
-use super::{keys::Keys, part::Part, stamp::Stamp, trace::Act, values::Values};
+use super::stamp::Stamp;
+use super::trace::Act;
+use super::values::Values;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use rustc_hash::FxHashMap;

@@ -2,8 +2,10 @@
 //! `benchmark mvcc put`.
 
 use super::drive::{Load, Plan};
+use super::http2::Answer;
+use super::interval::Interval;
+use super::schedule::Schedule;
 use super::source::{KeySpace, Source};
-use super::{http2::Answer, interval::Interval, schedule::Schedule};
 use nix::time::{ClockId, clock_gettime};
 use prost::Message;
 use proto::etcdserverpb::PutRequest;
@@ -30,7 +32,8 @@ pub(super) fn drive(plan: &Plan, stop: &AtomicBool, mut each: impl FnMut(Interva
     let now_ns = || ns(start.elapsed());
     let mut interval = Interval::new(0, plan.workload.names().len());
     let mut give = |interval: &mut Interval| {
-        let (next, now) = (Interval::new(interval.index + 1, interval.tallies.len()), cpu_ns());
+        let next = Interval::new(interval.index + 1, interval.tallies.len());
+        let now = cpu_ns();
         interval.cpu_ns = now - std::mem::replace(&mut cpu, now);
         each(std::mem::replace(interval, next));
     };

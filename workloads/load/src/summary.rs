@@ -1,12 +1,10 @@
 //! The results of a benchmark, as stored in `results.json`, and checks whether the generator was fast enough.
 
-use super::{
-    compactor::Compactions,
-    http2::Failure,
-    interval::{Interval, LATENCY_NS_MAX, Tally},
-    outage::Outage,
-    resources::Usage,
-};
+use super::compactor::Compactions;
+use super::http2::Failure;
+use super::interval::{Interval, LATENCY_NS_MAX, Tally};
+use super::outage::Outage;
+use super::resources::Usage;
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -1,13 +1,12 @@
 //! Tests of the generator against servers with known behaviour.
 
+use super::http2::Failure;
 use super::{
     Action, Behaviour, Bench, BenchResults, Client, Endpoint, Interval, Load, Mix, NullServer, Plan,
-    Workload, drive, http2::Failure, statistics,
+    Workload, drive, statistics,
 };
-use std::{
-    sync::atomic::{AtomicBool, Ordering},
-    time::Duration,
-};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 fn endpoint(server: &NullServer) -> Endpoint {
     Endpoint::parse(&server.address().to_string()).expect("an address")

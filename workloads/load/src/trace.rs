@@ -4,9 +4,11 @@
 //! has the format of the workload `register`. Only puts and reads of single keys are recorded.
 
 use super::http2::{Answer, Failure};
-use super::{part::Part, source::Token};
+use super::part::Part;
+use super::source::Token;
 use checker::history::event::{OpError, ProcessId, What};
-use checker::history::{late, recorder::Recorder};
+use checker::history::late;
+use checker::history::recorder::Recorder;
 use serde_json::{Value, json};
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -229,7 +231,8 @@ pub(super) fn complete(tracer: &mut Option<Tracer>, token: &Token, outcome: &Res
 #[cfg(test)]
 mod tests {
     use super::*;
-    use checker::{History, history::event::Header};
+    use checker::History;
+    use checker::history::event::Header;
 
     fn traced(dir: &std::path::Path) -> (Arc<Trace>, std::path::PathBuf) {
         let path = dir.join("history.jsonl");

@@ -1,19 +1,17 @@
 //! The start and the end of a load's history: a write and a final read of every recorded key.
 
-use super::{
-    drive::Plan,
-    endpoint::Endpoint,
-    http2::{Answer, Failure},
-    stamp::Stamp,
-    trace::{Act, Trace},
-};
-use proto::etcdserverpb::{PutRequest, RangeRequest, kv_client::KvClient};
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use super::drive::Plan;
+use super::endpoint::Endpoint;
+use super::http2::{Answer, Failure};
+use super::stamp::Stamp;
+use super::trace::{Act, Trace};
+use proto::etcdserverpb::kv_client::KvClient;
+use proto::etcdserverpb::{PutRequest, RangeRequest};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
-use tonic::{Request, Status, transport::Channel};
+use tonic::transport::Channel;
+use tonic::{Request, Status};
 
 const CLIENTS: u64 = 32;
 /// Time limit for one key, including retries.

@@ -1,15 +1,11 @@
 //! The interface between a worker, which knows when operations are due, and the protocol that carries them.
 
-use super::{
-    http2::{Answer, Failure},
-    interval::Interval,
-    schedule::Schedule,
-    source::Token,
-};
-use std::{
-    collections::VecDeque,
-    time::{Duration, Instant},
-};
+use super::http2::{Answer, Failure};
+use super::interval::Interval;
+use super::schedule::Schedule;
+use super::source::Token;
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
 
 /// Number of consecutive operations of a schedule on one connection. One write per operation would cost more than
 /// everything else.

@@ -3,7 +3,10 @@
 use super::keys::Zipfian;
 use checker::text_file;
 use rand::{Rng, RngExt};
-use std::{fmt, path::Path, str::FromStr, sync::Arc};
+use std::fmt;
+use std::path::Path;
+use std::str::FromStr;
+use std::sync::Arc;
 
 /// Maximum size of a value: etcd's default limit for a request.
 pub const VALUE_BYTES_MAX: usize = 1 << 20;
@@ -109,7 +112,8 @@ impl FromStr for Size {
             return Size::histogram(Path::new(rest));
         }
         let (min, max) = rest.split_once('-').ok_or_else(wrong)?;
-        let (min, max) = (bytes(min).ok_or_else(wrong)?, bytes(max).ok_or_else(wrong)?);
+        let min = bytes(min).ok_or_else(wrong)?;
+        let max = bytes(max).ok_or_else(wrong)?;
         match kind {
             "uniform" if min <= max => Ok(Size::Uniform(min, max)),
             "zipfian" if min <= max => Ok(Size::Zipfian(min, max)),

@@ -4,17 +4,24 @@
 //! event, for any number of watchers. The latency starts when the put is due. etcd's `benchmark watch-latency` starts
 //! at the put's response instead, so its fastest events seem to take no time.
 
-use super::{clock, endpoint::Endpoint, interval::Tally, mix::Workload, stamp::Stamp};
-use proto::etcdserverpb::{
-    WatchCreateRequest, WatchRequest, WatchResponse, watch_client::WatchClient, watch_request::RequestUnion,
-};
-use proto::mvccpb::{Event, event::EventType};
+use super::clock;
+use super::endpoint::Endpoint;
+use super::interval::Tally;
+use super::mix::Workload;
+use super::stamp::Stamp;
+use proto::etcdserverpb::watch_client::WatchClient;
+use proto::etcdserverpb::watch_request::RequestUnion;
+use proto::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
+use proto::mvccpb::Event;
+use proto::mvccpb::event::EventType;
+use std::fmt;
+use std::str::FromStr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
-use std::{fmt, str::FromStr};
-use tokio::{sync::watch, task::JoinSet};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio_stream::StreamExt;
 
 const CREATE_LIMIT: Duration = Duration::from_secs(30);
@@ -184,7 +191,8 @@ impl Drop for Watchers {
 
 fn creates(workload: &Workload, watching: Watching, stream: usize) -> Vec<WatchRequest> {
     let one = |number: usize| {
-        let (mut key, mut range_end) = (workload.prefix.as_bytes().to_vec(), workload.prefix_end());
+        let mut key = workload.prefix.as_bytes().to_vec();
+        let mut range_end = workload.prefix_end();
         if !watching.whole {
             key.clear();
             range_end.clear();
@@ -212,7 +220,9 @@ async fn run(
 ) {
     let mut streams = JoinSet::new();
     for (endpoint, requests) in endpoints.into_iter().zip(requests) {
-        let (seen, tell, mut ends) = (Arc::clone(&seen), tell.clone(), ends.clone());
+        let seen = Arc::clone(&seen);
+        let tell = tell.clone();
+        let mut ends = ends.clone();
         streams.spawn(async move {
             let stream = follow(endpoint, requests, &seen, &tell);
             let ended = tokio::select! {

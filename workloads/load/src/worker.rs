@@ -4,8 +4,11 @@
 //! one write per connection. Its own delay in noticing due operations is measured separately: this lag is the
 //! generator's fault, and all other delay is the server's.
 
+use super::clock;
+use super::gauge::WorkerGauge;
+use super::http2::Failure;
+use super::interval::Interval;
 use super::transport::{Ledger, Pace, RUN, RunMax, Transport, Turn};
-use super::{clock, gauge::WorkerGauge, http2::Failure, interval::Interval};
 use nix::time::{ClockId, clock_gettime};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Sender;

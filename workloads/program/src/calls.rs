@@ -1,16 +1,12 @@
 //! Requests of clients, and the answers that belong to them.
 
-use crate::{
-    complaint::ComplaintKind,
-    message::{Body, Message, body, line, parse},
-};
+use crate::complaint::ComplaintKind;
+use crate::message::{Body, Message, body, line, parse};
 use serde_json::json;
-use std::{
-    collections::BTreeMap,
-    hash::{DefaultHasher, Hash, Hasher},
-    io, mem,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::{io, mem};
 use tokio::sync::oneshot;
 
 /// Number of the client that stands for the harness itself.

@@ -1,10 +1,8 @@
 //! Violations of the protocol by a node. They are no anomalies, but no run with them is valid.
 
-use std::{
-    collections::BTreeMap,
-    fmt,
-    sync::{Mutex, PoisonError},
-};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::{Mutex, PoisonError};
 
 /// Maximum length of a quoted line, in characters.
 const QUOTE_CHARS: usize = 240;

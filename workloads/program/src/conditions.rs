@@ -2,7 +2,9 @@
 
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use std::{fmt, str::FromStr, time::Duration};
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
 
 /// The distribution of the time that a message between nodes takes. Messages overtake each other if it varies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

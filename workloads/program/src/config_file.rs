@@ -3,13 +3,11 @@
 //! It is read line by line. That suits `name value`, INI, YAML in block style, and formats with braces.
 
 use regex_lite::Regex;
-use std::{
-    collections::BTreeSet,
-    fs,
-    io::{self, Read},
-    path::{Path, PathBuf},
-    sync::LazyLock,
-};
+use std::collections::BTreeSet;
+use std::fs;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 /// The text becomes one environment variable, which Linux limits to 128 KiB.
 const TEXT_BYTES_MAX: usize = 100 << 10;

@@ -1,26 +1,24 @@
 //! The connections to the processes that speak the protocol: the nodes themselves, or the adapters of a store.
 
-use crate::{
-    calls::{HARNESS, Response},
-    input::Input,
-    loan::Loan,
-    message::{Body, body},
-    network::Network,
-    output::Output,
-    sdk_files::SdkFiles,
-};
-use cluster::{NodeIndex, testbed::Launch};
+use crate::calls::{HARNESS, Response};
+use crate::input::Input;
+use crate::loan::Loan;
+use crate::message::{Body, body};
+use crate::network::Network;
+use crate::output::Output;
+use crate::sdk_files::SdkFiles;
+use cluster::NodeIndex;
+use cluster::testbed::Launch;
 use serde_json::{Value, json};
-use std::{
-    fs::File,
-    future::pending,
-    io,
-    os::fd::AsFd,
-    path::Path,
-    process::Command,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak, atomic::AtomicU64},
-    time::Duration,
-};
+use std::fs::File;
+use std::future::pending;
+use std::io;
+use std::os::fd::AsFd;
+use std::path::Path;
+use std::process::Command;
+use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
 
 /// Variable with the folder in which a node may keep data. It survives a kill of the node, and is empty at the start of
 /// a run.
@@ -64,8 +62,8 @@ impl Connections {
         setup: Option<Body>,
         limit: Duration,
     ) -> Connections {
-        let (lines, greetings) =
-            (ids.iter().map(|_| Arc::default()).collect(), Mutex::new(vec![None; ids.len()]));
+        let lines = ids.iter().map(|_| Arc::default()).collect();
+        let greetings = Mutex::new(vec![None; ids.len()]);
         let pipes = Mutex::new(ids.iter().map(|_| Weak::new()).collect());
         Connections { network, ids, setup, limit, lines, greetings, pipes, sdk_files: None }
     }
@@ -116,8 +114,9 @@ impl Connections {
 
     /// Takes over the pipes of a child of tokio, which do not block.
     fn connect(&self, at: usize, input: impl AsFd, output: impl AsFd) -> io::Result<Arc<Pipes>> {
-        let (network, id, lines) =
-            (Arc::clone(&self.network), self.ids[at].clone(), Arc::clone(&self.lines[at]));
+        let network = Arc::clone(&self.network);
+        let id = self.ids[at].clone();
+        let lines = Arc::clone(&self.lines[at]);
         let output =
             Arc::new(Output::new(network, id, File::from(output.as_fd().try_clone_to_owned()?), lines));
         let input = Arc::new(Input::new(File::from(input.as_fd().try_clone_to_owned()?)));

@@ -1,11 +1,9 @@
 //! Prints messages and the logs of nodes on standard error while a run goes on.
 
-use std::{
-    fs::File,
-    io::{self, BufRead, BufReader, Read, Write},
-    path::PathBuf,
-    time::Duration,
-};
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::path::PathBuf;
+use std::time::Duration;
 
 /// Time between two reads of a log that has no new line.
 const POLL: Duration = Duration::from_millis(50);

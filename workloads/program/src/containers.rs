@@ -1,15 +1,18 @@
 //! Containers as nodes: those of the user's compose files, or those made for a system file with an image.
 
-use crate::{
-    ComplaintKind, SystemFile, compose_file, connections::Connections, store::Adapter, subject::Compose,
-};
+use crate::connections::Connections;
+use crate::store::Adapter;
+use crate::subject::Compose;
+use crate::{ComplaintKind, SystemFile, compose_file};
 use async_trait::async_trait;
-use cluster::{
-    ClusterError, Node, NodeIndex,
-    compose::{Containers, Setup, free_subnet},
-    testbed::{Database, Hosts, Launch, Layout, Limits},
-};
-use std::{fs, path::Path, process::Command, sync::Arc, time::Duration};
+use cluster::compose::{Containers, Setup, free_subnet};
+use cluster::testbed::{Database, Hosts, Launch, Layout, Limits};
+use cluster::{ClusterError, Node, NodeIndex};
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::sync::Arc;
+use std::time::Duration;
 use tokio::time::sleep;
 
 /// Time limit for a container to be healthy, and for an adapter to answer `init`.
@@ -43,8 +46,8 @@ pub(crate) async fn of_system(
     folder: &Path,
     disks: bool,
 ) -> Result<(Arc<Containers>, Layout), String> {
-    let (path, subnet) =
-        (folder.join("compose.json"), free_subnet().await.map_err(|error| error.to_string())?);
+    let path = folder.join("compose.json");
+    let subnet = free_subnet().await.map_err(|error| error.to_string())?;
     let written = fs::create_dir_all(folder)
         .and_then(|()| fs::write(&path, compose_file::render(file, members, &subnet)));
     written.map_err(|error| format!("{}: {error}", path.display()))?;
@@ -96,8 +99,8 @@ impl Services {
                 continue;
             }
             for (at, Adapter { node, command, process }) in adapters.iter().enumerate() {
-                let (mut process, launch) =
-                    (process.lock().await, || Ok(connections.launch(at, command(), &node.data)));
+                let mut process = process.lock().await;
+                let launch = || Ok(connections.launch(at, command(), &node.data));
                 if let Ok(Some(_)) = process.kill(node).await
                     && let Err(error) = process.start(node, &launch, &*self.containers).await
                 {

@@ -1,11 +1,10 @@
 //! Waits for objects whose nodes may differ for a while, before their final reads are recorded.
 
-use crate::{
-    error_code::{NOT_SUPPORTED, name},
-    first_reads::holds_data,
-    requests::{REFUSED, Requests},
-    workload::Request,
-};
+use crate::completion::REFUSED;
+use crate::error_code::{NOT_SUPPORTED, name};
+use crate::first_reads::holds_data;
+use crate::requests::Requests;
+use crate::workload::Request;
 use futures_util::future::join_all;
 use harness::{Clients, Completion, Load, duration};
 use serde_json::Value;
@@ -34,7 +33,9 @@ pub(crate) async fn converge(clients: &Clients<Requests>, limit: Duration, is_ma
         return;
     }
     let (begun, reads) = (Instant::now(), load.final_reads());
-    let (mut progress, mut last, mut pause) = (begun, Vec::new(), TRY_EVERY.0);
+    let mut progress = begun;
+    let mut last = Vec::new();
+    let mut pause = TRY_EVERY.0;
     loop {
         let all = join_all((0..nodes).map(|node| read(clients, node, &reads))).await;
         // Waiting does not help a process that ended by itself, or was written for another workload.

@@ -2,11 +2,9 @@
 
 use crate::system_keys::Pattern;
 use cluster::{Crash, Node, without_colours};
-use std::{
-    fs::File,
-    io::{BufRead, BufReader},
-    ops::Range,
-};
+use std::fs::File;
+use std::io::{BufRead, BufReader};
+use std::ops::Range;
 
 /// The first line of a node's log that matches a pattern. `excused` are the bytes from times when a fault was meant to end
 /// the server.

@@ -1,13 +1,12 @@
 //! Empties queues at the end of a run. An acknowledged element that has not come out then is lost.
 
-use crate::{error_code::refuses_release, requests::Requests};
+use crate::error_code::refuses_release;
+use crate::requests::Requests;
 use harness::{Clients, Completion, is_answer};
 use serde_json::Value;
-use std::{
-    collections::BTreeSet,
-    io,
-    time::{Duration, Instant},
-};
+use std::collections::BTreeSet;
+use std::io;
+use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 /// Pause before queues that lack elements are asked again.

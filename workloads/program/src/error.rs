@@ -1,6 +1,7 @@
 //! Errors that keep a run from beginning or ending.
 
-use std::{fmt, io, path::PathBuf};
+use std::path::PathBuf;
+use std::{fmt, io};
 
 /// Why a run could not be done.
 #[derive(Debug)]

@@ -1,12 +1,10 @@
 //! Tells why a file cannot be run, before a run begins.
 
 use crate::RunError;
-use std::{
-    fs,
-    io::Read,
-    os::unix::fs::PermissionsExt,
-    path::{Path, PathBuf},
-};
+use std::fs;
+use std::io::Read;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
 
 /// Returns the absolute path of a program. The error names the remedy.
 pub(crate) fn check(program: &Path) -> Result<PathBuf, RunError> {

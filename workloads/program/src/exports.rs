@@ -4,7 +4,8 @@
 
 use crate::unused_keys::OWN_VARIABLES;
 use cluster::NodeIndex;
-use std::{collections::BTreeMap, fmt};
+use std::collections::BTreeMap;
+use std::fmt;
 
 const PREFIX: &str = "assay-export ";
 

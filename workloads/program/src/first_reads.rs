@@ -1,18 +1,14 @@
 //! Reads before the load, which show whether the store is empty. Values of an earlier run would look like anomalies, and
 //! may still be needed.
 
-use crate::{
-    calls::{HARNESS, Response},
-    complaint::ComplaintKind,
-    model::Model,
-    network::Network,
-    requests::judge,
-    workload::Request,
-};
-use checker::{
-    History, Options,
-    history::event::{Event, Header, What},
-};
+use crate::calls::{HARNESS, Response};
+use crate::complaint::ComplaintKind;
+use crate::completion::judge;
+use crate::model::Model;
+use crate::network::Network;
+use crate::workload::Request;
+use checker::history::event::{Event, Header, What};
+use checker::{History, Options};
 use futures_util::future::join_all;
 use serde_json::Value;
 use std::time::Duration;

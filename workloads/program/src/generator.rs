@@ -1,18 +1,20 @@
 //! The requests of a workload for a benchmark, which sends them itself.
 
-use crate::{
-    Chosen, Mix, WorkloadName,
-    calls::Response,
-    late::Overdue,
-    message::parse,
-    requests::{STREAM, judge},
-    workload::{Request, Workload, failure_of},
-};
-use checker::history::{event::What, recorder::Recorder};
+use crate::calls::Response;
+use crate::completion::judge;
+use crate::late::Overdue;
+use crate::message::parse;
+use crate::requests::STREAM;
+use crate::workload::{Request, Workload, failure_of};
+use crate::{Chosen, Mix, WorkloadName};
+use checker::history::event::What;
+use checker::history::recorder::Recorder;
 use harness::Completion;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
-use std::{collections::BTreeMap, fmt, sync::Arc};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
 
 /// The kinds of a model's requests, whose types are not known before the load.
 const OF_MODEL: [&str; 2] = ["write", "read"];

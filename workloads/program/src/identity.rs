@@ -1,9 +1,12 @@
 //! Observes which versions, images, files and settings a store runs with.
 
-use crate::{Model, Source, Store, subject::Form};
-use cluster::{NodeIndex, compose::Containers};
+use crate::subject::Form;
+use crate::{Model, Source, Store};
+use cluster::NodeIndex;
+use cluster::compose::Containers;
 use futures_util::future::join_all;
-use std::{collections::BTreeMap, path::PathBuf};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 /// The facts about a store that has started. The pairs of `versions` and `images` begin with the name of a node.
 #[doc(hidden)]

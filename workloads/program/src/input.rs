@@ -1,11 +1,15 @@
 //! Writes messages to the standard input of a node's process.
 
 use nix::libc::{FIONREAD, c_int};
+use std::collections::VecDeque;
+use std::fs::File;
 use std::io::{self, ErrorKind, Write};
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::os::fd::AsRawFd;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::{collections::VecDeque, fs::File, os::fd::AsRawFd};
-use tokio::{net::unix::pipe::Sender, sync::Notify};
+use tokio::net::unix::pipe::Sender;
+use tokio::sync::Notify;
 
 /// Maximum number of messages that wait for a node, or for their time. Further ones are dropped, as in a real network.
 pub(crate) const WAITING_MAX: usize = 200_000;

@@ -3,13 +3,11 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::{
-    collections::VecDeque,
-    fs::File,
-    io::{self, BufRead, BufReader, BufWriter, Write},
-    path::Path,
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
-};
+use std::collections::VecDeque;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, BufWriter, Write};
+use std::path::Path;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// Name of the file in the folder of the nodes.
 const FILE: &str = "messages.jsonl";
@@ -90,7 +88,8 @@ impl Journal {
 
     /// `sent` is `None` for a message without latency.
     pub(crate) fn add(&mut self, [from, to]: [&str; 2], line: &[u8], sent: Option<Instant>, fate: Fate) {
-        let (ended, chunk) = (Instant::now(), self.last.back_mut().expect("there is a current chunk"));
+        let ended = Instant::now();
+        let chunk = self.last.back_mut().expect("there is a current chunk");
         let lengths = [from.as_bytes(), to.as_bytes(), line].map(|part| {
             let kept = &part[..part.len().min(MESSAGE_BYTES_MAX)];
             chunk.bytes.extend_from_slice(kept);
@@ -134,9 +133,10 @@ impl Journal {
                     us(entry.ended)
                 )?;
                 serde_json::to_writer(&mut file, &entry.fate)?;
-                match entry.is_whole {
-                    true => writeln!(file, r#","message":{}}}"#, text.trim())?,
-                    false => writeln!(file, r#","message":{}}}"#, Value::from(text))?,
+                if entry.is_whole {
+                    writeln!(file, r#","message":{}}}"#, text.trim())?
+                } else {
+                    writeln!(file, r#","message":{}}}"#, Value::from(text))?
                 }
             }
         }

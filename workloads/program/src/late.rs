@@ -1,21 +1,22 @@
 //! Answers that come after the deadline of their request. The client has recorded a timeout and gone on, but the answer is
 //! evidence like any other: a request that a pause has held up is the likeliest one to get a wrong answer.
 
-use crate::{
-    calls::Response,
-    requests::{Shared, State, judge_and_complain},
-    workload::{Request, Workload, abridge},
-};
-use checker::history::{late, recorder::Recorder};
+use crate::calls::Response;
+use crate::completion::judge_and_complain;
+use crate::shared::{Shared, State};
+use crate::workload::{Request, Workload, abridge};
+use checker::history::late;
+use checker::history::recorder::Recorder;
 use cluster::task::erased;
 use harness::{Completion, is_answer};
 use parking_lot::Mutex;
-use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
-use tokio::{
-    sync::oneshot::Receiver,
-    task::JoinSet,
-    time::{Instant, sleep},
-};
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::oneshot::Receiver;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
 
 /// Interval between two looks at the requests that may still get an answer.
 const POLL: Duration = Duration::from_millis(20);

@@ -14,6 +14,7 @@ pub mod adapter_check;
 mod calls;
 mod compat;
 mod complaint;
+mod completion;
 mod compose_file;
 mod conditions;
 mod config_file;
@@ -55,6 +56,7 @@ mod scripts;
 mod sdk_files;
 mod server_choice;
 mod services;
+mod shared;
 mod start;
 mod store;
 mod subject;
@@ -68,7 +70,15 @@ mod wide;
 mod workload;
 
 #[expect(deprecated, reason = "released names")]
-pub use compat::{Config, Fault, Outcome, System, run};
+pub use compat::Config;
+#[expect(deprecated, reason = "released names")]
+pub use compat::Fault;
+#[expect(deprecated, reason = "released names")]
+pub use compat::Outcome;
+#[expect(deprecated, reason = "released names")]
+pub use compat::System;
+#[expect(deprecated, reason = "released names")]
+pub use compat::run;
 pub use complaint::{Complaint, ComplaintKind};
 pub use conditions::{Conditions, Latency};
 #[doc(hidden)]
@@ -80,7 +90,11 @@ pub use identity::Identity;
 pub use journal::{Fate, Journaled, read_journal};
 pub use loan::Loan;
 #[doc(hidden)]
-pub use model::{MODEL_LIBRARY, Model, ready_models};
+pub use model::MODEL_LIBRARY;
+#[doc(hidden)]
+pub use model::Model;
+#[doc(hidden)]
+pub use model::ready_models;
 #[doc(hidden)]
 pub use placement::Placement;
 pub use program::Program;
@@ -93,5 +107,9 @@ pub use system_keys::Level;
 pub use template::{TEMPLATE, TEMPLATE_ASSAY, TEMPLATE_ETCD, TEMPLATE_PROGRAMS};
 pub use toml_file::SystemError;
 #[doc(hidden)]
-pub use workload::{Chosen, Source, Tables};
+pub use workload::Chosen;
+#[doc(hidden)]
+pub use workload::Source;
+#[doc(hidden)]
+pub use workload::Tables;
 pub use workload::{Mix, Overrides, Topology, WorkloadName, Workloads};

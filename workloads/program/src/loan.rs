@@ -1,7 +1,9 @@
 //! Lends the pipes of a process to a benchmark. Its own thread reads and writes them, so no other thread adds to its times.
 
-use crate::{input::Input, output::Output};
-use std::{os::fd::BorrowedFd, sync::Arc};
+use crate::input::Input;
+use crate::output::Output;
+use std::os::fd::BorrowedFd;
+use std::sync::Arc;
 
 /// Standard input and output of a program or an adapter, until this is dropped. No method blocks.
 #[derive(Debug)]

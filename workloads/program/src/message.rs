@@ -2,7 +2,8 @@
 
 use crate::wide;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, value::RawValue};
+use serde_json::value::RawValue;
+use serde_json::{Map, Value};
 use std::borrow::Cow;
 
 pub(crate) type Body = Map<String, Value>;

@@ -3,10 +3,8 @@
 
 use crate::SystemFile;
 use regex_lite::Regex;
-use std::{
-    fs, io,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 /// Maximum size of all files, and of the depth of folders. Links may form a cycle.
 const BYTES_MAX: u64 = 256 << 20;

@@ -1,22 +1,18 @@
 //! The network of a run, as clients, the processes of nodes and faults use it.
 
-use crate::{
-    Program,
-    calls::{Calls, HARNESS, Response},
-    complaint::{ComplaintKind, Complaints},
-    input::Input,
-    journal::Journal,
-    links::Links,
-    message::{Body, Message, is_client},
-    router::{Cost, Router},
-    schema,
-};
+use crate::calls::{Calls, HARNESS, Response};
+use crate::complaint::{ComplaintKind, Complaints};
+use crate::input::Input;
+use crate::journal::Journal;
+use crate::links::Links;
+use crate::message::{Body, Message, is_client};
+use crate::router::{Cost, Router};
+use crate::{Program, schema};
 use cluster::testbed::Traffic;
-use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::{Duration, Instant},
-};
-use tokio::sync::{Notify, oneshot::Receiver};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+use tokio::sync::Notify;
+use tokio::sync::oneshot::Receiver;
 
 #[derive(Debug)]
 pub(crate) struct Network {

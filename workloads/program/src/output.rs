@@ -1,12 +1,16 @@
 //! Reads the messages that a node prints on standard output.
 
-use crate::{complaint::ComplaintKind, network::Network};
+use crate::complaint::ComplaintKind;
+use crate::network::Network;
 use std::fs::File;
 use std::io::{self, BufRead, ErrorKind, Read};
 use std::os::fd::{AsFd, BorrowedFd};
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use tokio::{net::unix::pipe::Receiver, sync::Notify, task::coop::consume_budget};
+use tokio::net::unix::pipe::Receiver;
+use tokio::sync::Notify;
+use tokio::task::coop::consume_budget;
 
 /// Maximum length of a message, in bytes.
 const LINE_BYTES_MAX: usize = 16 << 20;
@@ -114,7 +118,8 @@ impl Output {
         while !rest.is_empty() {
             rest.read_until(b'\n', line).expect("memory can be read");
             if line.len() > LINE_BYTES_MAX && !std::mem::replace(is_too_long, true) {
-                let (number, text) = (self.lines.load(Relaxed) + 1, String::from_utf8_lossy(&line[..1000]));
+                let number = self.lines.load(Relaxed) + 1;
+                let text = String::from_utf8_lossy(&line[..1000]);
                 self.network.complaints.add(&self.node, ComplaintKind::LongLine, Some(number), &text);
             }
             if let Some(text) = line.strip_suffix(b"\n") {

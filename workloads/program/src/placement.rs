@@ -1,6 +1,7 @@
 //! The hosts of servers that a run starts.
 
-use cluster::{Kind, remote::Site};
+use cluster::Kind;
+use cluster::remote::Site;
 use std::sync::Arc;
 
 #[doc(hidden)]

@@ -1,13 +1,13 @@
 //! Stores in pods: a StatefulSet with adapters on this machine, and the rights for a system file.
 
 use crate::SystemFile;
-use cluster::{
-    NodeIndex,
-    faults::{Family, FaultSet},
-    kubernetes::{Rights, StatefulSet},
-    testbed::Hosts,
-};
-use std::{path::PathBuf, process::Command, time::Duration};
+use cluster::NodeIndex;
+use cluster::faults::{Family, FaultSet};
+use cluster::kubernetes::{Rights, StatefulSet};
+use cluster::testbed::Hosts;
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
 
 /// Default length of a fault. A pod needs some seconds to return, and the next fault would wait for that.
 pub(crate) const FAULT_TIME: Duration = Duration::from_secs(10);

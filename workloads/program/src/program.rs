@@ -1,6 +1,8 @@
 //! A program that every node runs, and how the run treats it.
 
-use crate::{Conditions, RunError, message::is_client, services::is_service};
+use crate::message::is_client;
+use crate::services::is_service;
+use crate::{Conditions, RunError};
 use std::path::{Path, PathBuf};
 
 /// The settings of a program's nodes.

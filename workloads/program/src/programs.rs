@@ -1,13 +1,19 @@
 //! Nodes that speak the protocol themselves: the program is the store, and the network in this process has the links.
 
-use crate::{Program, connections::Connections, network::Network};
+use crate::Program;
+use crate::connections::Connections;
+use crate::network::Network;
 use async_trait::async_trait;
+use cluster::testbed::{Database, Disk, Hosts, Launch, Limits, Need, Port, Traffic, View, Work};
 use cluster::{
-    Ability, ClusterError, Hindrance, Kind, Lack, Link, Node, NodeIndex, Probe, netns,
-    testbed::{Database, Disk, Hosts, Launch, Limits, Need, Port, Traffic, View, Work},
-    virtual_time,
+    Ability, ClusterError, Hindrance, Kind, Lack, Link, Node, NodeIndex, Probe, netns, virtual_time,
 };
-use std::{collections::BTreeMap, fs, io, net::IpAddr, path::Path, process::Command, sync::Arc};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::Path;
+use std::process::Command;
+use std::sync::Arc;
+use std::{fs, io};
 use tokio::process::Child;
 
 /// Why a program cannot meet a need.

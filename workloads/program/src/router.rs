@@ -1,28 +1,21 @@
 //! Takes each message to its receiver, with the latency, loss and partitions of the run.
 
-use crate::{
-    Program,
-    complaint::ComplaintKind,
-    conditions::{Conditions, Latency},
-    console,
-    input::{Delivery, Input, WAITING_BYTES_MAX, WAITING_MAX},
-    journal::{Fate, Journal},
-    links::Links,
-    message::{Message, line, parse},
-    services::{Services, is_service},
-};
-use cluster::{
-    Link, NodeIndex,
-    testbed::{Traffic, Treatment},
-};
+use crate::complaint::ComplaintKind;
+use crate::conditions::{Conditions, Latency};
+use crate::input::{Delivery, Input, WAITING_BYTES_MAX, WAITING_MAX};
+use crate::journal::{Fate, Journal};
+use crate::links::Links;
+use crate::message::{Message, line, parse};
+use crate::services::{Services, is_service};
+use crate::{Program, console};
+use cluster::testbed::{Traffic, Treatment};
+use cluster::{Link, NodeIndex};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BinaryHeap},
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BinaryHeap};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 /// Random stream of the network, so that it does not disturb the operations of the same seed.
 const STREAM: u64 = 100;

@@ -1,16 +1,19 @@
 //! The servers of a system file as a store. Each call of the nemesis runs one of the file's scripts.
 
-use crate::{SystemFile, scripts::Scripts, sdk_files::SdkFiles, system_file::OwnScripts};
+use crate::SystemFile;
+use crate::scripts::Scripts;
+use crate::sdk_files::SdkFiles;
+use crate::system_file::OwnScripts;
 use async_trait::async_trait;
-use cluster::{
-    ClusterError, Node, NodeIndex,
-    compose::Containers,
-    faults::CustomName,
-    testbed::{Custom, Database, Launch, Limits, Members, Port, View, last_lines},
-};
+use cluster::compose::Containers;
+use cluster::faults::CustomName;
+use cluster::testbed::{Custom, Database, Launch, Limits, Members, Port, View, last_lines};
+use cluster::{ClusterError, Node, NodeIndex};
 use futures_util::future::join_all;
 use serde_json::{Map, Value, json};
-use std::{fs, path::Path, sync::Arc};
+use std::fs;
+use std::path::Path;
+use std::sync::Arc;
 
 #[derive(Debug)]
 pub(crate) struct Scripted {

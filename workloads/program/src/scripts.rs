@@ -1,25 +1,19 @@
 //! Gives the scripts of a system file their variables, user and time limit, and runs them on the nodes.
 
-use crate::{
-    Placement, RunError, SystemFile, compose_file,
-    exports::Exports,
-    requirements::{OWN_PROGRAMS, expanded, is_real_root, packages_on_hosts},
-    server_choice::PROGRAMS,
-};
-use cluster::{
-    Kind, Node, NodeIndex,
-    testbed::{Hosts, Layout, RunAs, Script},
-};
+use crate::exports::Exports;
+use crate::requirements::{OWN_PROGRAMS, expanded, is_real_root, packages_on_hosts};
+use crate::server_choice::PROGRAMS;
+use crate::{Placement, RunError, SystemFile, compose_file};
+use cluster::testbed::{Hosts, Layout, RunAs, Script};
+use cluster::{Kind, Node, NodeIndex};
 use nix::unistd::{User, chown, geteuid};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs,
-    net::IpAddr,
-    os::unix::fs::PermissionsExt,
-    path::Path,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Instant,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::net::IpAddr;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
 
 const MAKE_DATA_FOLDER: &str =
     r#"mkdir -p "$DATA"; test -z "$OWNER" || test "$(id -u)" -ne 0 || chown "$OWNER" "$DATA""#;
@@ -172,7 +166,8 @@ r#"for path in "$RUN" "$PWD" "$PACKAGES" {program}; do test ! -x "$path" || echo
 
     fn variables(&self, node: NodeIndex, address: impl Fn(NodeIndex) -> IpAddr) -> BTreeMap<String, String> {
         let addresses: Vec<String> = self.nodes.iter().map(|node| address(node.index).to_string()).collect();
-        let (mut variables, state) = (self.file.variables(node, self.members, &addresses), self.state());
+        let mut variables = self.file.variables(node, self.members, &addresses);
+        let state = self.state();
         variables.extend(state.exports.variables());
         let upgrade = self.file.upgrade.iter().filter(|_| state.upgraded.contains(&node));
         variables.extend(upgrade.flat_map(|upgrade| upgrade.environment.clone()));

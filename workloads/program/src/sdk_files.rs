@@ -2,15 +2,13 @@
 
 use cluster::{Node, NodeIndex};
 use nix::unistd::{User, chown};
-use std::{
-    fs::{self, File},
-    io,
-    os::unix::fs::OpenOptionsExt,
-    path::{Path, PathBuf},
-    process::Command,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::{Duration, SystemTime},
-};
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, SystemTime};
 
 /// Maximum size of all files of one node, in bytes.
 const NODE_BYTES_MAX: u64 = 64 << 20;
@@ -107,7 +105,8 @@ impl NodeFiles {
         let Some(file) = &mut self.current else { return 0 };
         // The folder may belong to another user, so links are not followed.
         let metadata = fs::symlink_metadata(&file.path).ok().filter(fs::Metadata::is_file);
-        let (bytes, room) = (metadata.map_or(0, |found| found.len()), NODE_BYTES_MAX - self.earlier_bytes);
+        let bytes = metadata.map_or(0, |found| found.len());
+        let room = NODE_BYTES_MAX - self.earlier_bytes;
         if bytes > room {
             let opened = File::options().write(true).custom_flags(nix::libc::O_NOFOLLOW).open(&file.path);
             // After an error, the next check tries again.

@@ -2,7 +2,9 @@
 
 use crate::config_file::{ConfigFile, is_listed};
 use serde::Deserialize;
-use std::{collections::BTreeMap, io, path::Path};
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
 
 pub(crate) const PROGRAMS: &str = "PROGRAMS";
 pub(crate) const VERSION: &str = "VERSION";

@@ -1,18 +1,12 @@
 //! Starts a store: `prepare`, the servers, `setup`, and then the adapters.
 
-use crate::{
-    ComplaintKind, RunError, Store,
-    store::{Adapter, crash_text},
-};
-use cluster::{
-    ClusterError, Kind, NodeIndex, ProcessState,
-    testbed::{Port, last_lines},
-};
+use crate::store::{Adapter, crash_text};
+use crate::{ComplaintKind, RunError, Store};
+use cluster::testbed::{Port, last_lines};
+use cluster::{ClusterError, Kind, NodeIndex, ProcessState};
 use futures_util::future::join_all;
-use std::{
-    fs,
-    time::{Duration, Instant},
-};
+use std::fs;
+use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 /// Time between two looks whether a process is ready.

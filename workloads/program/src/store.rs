@@ -1,41 +1,34 @@
 //! A subject that runs: its testbed, and the processes that speak the protocol.
 
+use crate::connections::Connections;
+use crate::containers::{self, Services};
+use crate::journal::Journal;
+use crate::network::Network;
+use crate::programs::{Programs, Routed};
+use crate::requests::Requests;
+use crate::scripted::Scripted;
+use crate::scripts::Scripts;
+use crate::sdk_files::{AssertionFile, SdkFiles};
+use crate::subject::Form;
+use crate::support::Support;
+use crate::workload::Workload;
 use crate::{
     Chosen, Complaint, ComplaintKind, Generator, Loan, Mix, Placement, Program, RunError, Subject,
-    SystemFile, WorkloadName,
-    connections::Connections,
-    console,
-    containers::{self, Services},
-    crash_patterns, first_reads,
-    journal::Journal,
-    named_files,
-    network::Network,
-    programs::{Programs, Routed},
-    requests::Requests,
-    scripted::Scripted,
-    scripts::Scripts,
-    sdk_files::{AssertionFile, SdkFiles},
-    subject::Form,
-    support::Support,
-    system_file,
-    workload::Workload,
+    SystemFile, WorkloadName, console, crash_patterns, first_reads, named_files, system_file,
 };
 use async_trait::async_trait;
-use cluster::{
-    Ability, Crash, Kind, Node, NodeIndex,
-    faults::{Fault, Target},
-    remote::{self, Order, Site},
-    task::erased,
-    testbed::{Database, Layout, Need, Process, Server, Testbed, last_lines},
-};
+use cluster::faults::{Fault, Target};
+use cluster::remote::{self, Order, Site};
+use cluster::task::erased;
+use cluster::testbed::{Database, Layout, Need, Process, Server, Testbed, last_lines};
+use cluster::{Ability, Crash, Kind, Node, NodeIndex};
 use harness::{Clients, Driver, Job, Settings};
-use std::{
-    path::{Path, PathBuf},
-    process::Command,
-    sync::{Arc, OnceLock},
-    time::Duration,
-};
-use tokio::{sync::Mutex, task::JoinSet};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tokio::sync::Mutex;
+use tokio::task::JoinSet;
 
 /// Time limit for a program's answer to `init`. Some languages start slowly.
 const INIT_LIMIT: Duration = Duration::from_secs(20);
@@ -275,7 +268,8 @@ impl Store {
             network.calls.refuse_repeats();
         }
         carrier.spawn(erased(async move { network.carry().await }));
-        let (subject, testbed) = (subject.clone(), Arc::new(Testbed::new(layout, database)));
+        let subject = subject.clone();
+        let testbed = Arc::new(Testbed::new(layout, database));
         Ok(Store {
             subject,
             testbed,

@@ -1,25 +1,18 @@
 //! The store under test: a program, the servers of a system file, or services of compose files.
 
-use crate::{
-    Conditions, Endpoints, Placement, Program, RunError, SystemFile, executable,
-    message::is_client,
-    pods::{self, Pods},
-    programs,
-    services::is_service,
-};
-use cluster::{
-    Ability, Kind, Lack, Spec,
-    compose::{Containers, Replica},
-    faults::{Family, Fault, FaultSet, Shape, Target, Turns, UnknownFault},
-    kubernetes::StatefulSet,
-    remote::Site,
-    testbed::Need,
-};
-use std::{
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::Duration,
-};
+use crate::message::is_client;
+use crate::pods::{self, Pods};
+use crate::services::is_service;
+use crate::{Conditions, Endpoints, Placement, Program, RunError, SystemFile, executable, programs};
+use cluster::compose::{Containers, Replica};
+use cluster::faults::{Family, Fault, FaultSet, Shape, Target, Turns, UnknownFault};
+use cluster::kubernetes::StatefulSet;
+use cluster::remote::Site;
+use cluster::testbed::Need;
+use cluster::{Ability, Kind, Lack, Spec};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
 
 /// A store behind Maelstrom's protocol, checked but not started.
 #[derive(Clone, Debug)]
@@ -73,7 +66,8 @@ impl Subject {
     /// Also if a name of a node is impossible.
     pub fn of_program(program: Program) -> Result<Subject, RunError> {
         let (path, nodes) = (program.path.clone(), program.nodes.clone());
-        let (members, program) = (nodes.len(), Program { path: executable::check(&path)?, ..program });
+        let members = nodes.len();
+        let program = Program { path: executable::check(&path)?, ..program };
         let subject = Subject::new(Form::Program(program.clone()), &path, nodes, members)?;
         program.check_names().map(|()| subject)
     }

@@ -1,9 +1,7 @@
 //! Notices a store that lacks the workload, so that its run ends at once.
 
-use crate::{
-    error_code::{NOT_SUPPORTED, name},
-    workload::{Request, failure_of},
-};
+use crate::error_code::{NOT_SUPPORTED, name};
+use crate::workload::{Request, failure_of};
 use harness::{Completion, Flag};
 
 /// Watches the answers to the workload's main write. A store that lacks only other requests can still show anomalies.

@@ -3,8 +3,11 @@
 use crate::toml_file::unknown;
 use checker::isolation::levels;
 use cluster::faults::{CustomName, Family, Fault, FaultSet, Target};
-use serde::{Deserialize, Deserializer, de::Error as _};
-use std::{collections::BTreeMap, path::Path, time::Duration};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
 
 /// The name of a consistency level that the checker knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,10 +62,7 @@ from_string! {
 
 from_string! {
     #derive(PartialEq, Eq, PartialOrd, Ord)
-    GroupName(String), |name| match name.len() > 1 && name.bytes().all(|byte| byte.is_ascii_lowercase()) {
-        true => Ok(name),
-        false => Err(format!("`{name}`: write the name of a group with two or more small letters")),
-    }
+    GroupName(String), |name| if name.len() > 1 && name.bytes().all(|byte| byte.is_ascii_lowercase()) { Ok(name) } else { Err(format!("`{name}`: write the name of a group with two or more small letters")) }
 }
 
 from_string! {
@@ -80,10 +80,7 @@ from_string! {
 
 from_string! {
     /// A folder of `$PATH`. It stands in double quotes, where `sh` expands its variables.
-    Folder(String), |text| match text.contains(['"', ':', '\n']) || text.is_empty() {
-        true => Err(format!("`{text}`: write one folder, without quotes; several are a list")),
-        false => Ok(text),
-    }
+    Folder(String), |text| if text.contains(['"', ':', '\n']) || text.is_empty() { Err(format!("`{text}`: write one folder, without quotes; several are a list")) } else { Ok(text) }
 }
 
 from_string! {
@@ -114,10 +111,7 @@ from_string! {
     Variable(String), |name| {
         const KEYS: &str = "nodes port ready user image prepare start adapter faults log-files data-files crash-patterns \
                             start-in-turn after-setup fault-time recovered";
-        match KEYS.split_whitespace().any(|key| key == name) {
-            true => Err(format!("`{name}` is below [environment] or [vary], so it would be a variable; move it above the first table")),
-            false => Ok(name),
-        }
+        if KEYS.split_whitespace().any(|key| key == name) { Err(format!("`{name}` is below [environment] or [vary], so it would be a variable; move it above the first table")) } else { Ok(name) }
     }
 }
 
@@ -149,9 +143,10 @@ impl TryFrom<Vec<Scalar>> for Choices {
     type Error = &'static str;
 
     fn try_from(values: Vec<Scalar>) -> Result<Choices, Self::Error> {
-        match values.is_empty() {
-            true => Err("the list is empty; give it a value, or remove the line"),
-            false => Ok(Choices(values.into_iter().map(Scalar::into_text).collect())),
+        if values.is_empty() {
+            Err("the list is empty; give it a value, or remove the line")
+        } else {
+            Ok(Choices(values.into_iter().map(Scalar::into_text).collect()))
         }
     }
 }

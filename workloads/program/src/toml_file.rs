@@ -2,7 +2,8 @@
 
 use checker::text_file;
 use serde::de::DeserializeOwned;
-use std::{fmt, path::Path};
+use std::fmt;
+use std::path::Path;
 
 /// Minimum similarity of a word that is suggested instead of a wrong one, from 0 to 1.
 const SIMILAR: f64 = 0.5;

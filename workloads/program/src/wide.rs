@@ -2,7 +2,8 @@
 //! would get a cursor that it never gave out. In a value they are objects instead: `{"$integer":"18446744073709551617"}` for
 //! an integer beyond 64 bits, and `{"$number":"0.1250"}` for any other.
 
-use serde_json::{Number, value::RawValue};
+use serde_json::Number;
+use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 const INTEGER: &str = r#"{"$integer":""#;
@@ -12,7 +13,9 @@ const CLOSE: &str = r#""}"#;
 /// Replaces each such number in JSON text by its object.
 pub(crate) fn wrap(text: &str) -> Cow<'_, str> {
     let bytes = text.as_bytes();
-    let (mut wrapped, mut copied, mut at) = (String::new(), 0, 0);
+    let mut wrapped = String::new();
+    let mut copied = 0;
+    let mut at = 0;
     while let Some(byte) = bytes.get(at) {
         let length = match byte {
             b'"' => string_length(&bytes[at..]),

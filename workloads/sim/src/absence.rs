@@ -5,12 +5,10 @@
 //! (Raft thesis, sections 4.2.3, 6.2 and 9.6). A transfer of the leadership to a reachable voter must succeed. A
 //! member with a higher term than the leader must rejoin, and one without a leader must keep requests until it has one.
 
-use super::{
-    plan::Plan,
-    run::{await_convergence, await_leader, serves},
-    service,
-    world::World,
-};
+use super::plan::Plan;
+use super::run::{await_convergence, await_leader, serves};
+use super::service;
+use super::world::World;
 use raft::Term;
 
 /// How long the member is away, and how long its return is observed, in election timeouts.

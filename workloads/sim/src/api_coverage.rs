@@ -1,6 +1,8 @@
 //! Tests that simulated runs really use the options of the API that the manual lists.
 
-use super::{Plan, run::run_with_history, time::SECOND};
+use super::Plan;
+use super::run::run_with_history;
+use super::time::SECOND;
 use checker::history::event::What;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -35,7 +37,7 @@ fn quick_plans(workload: WorkloadName) -> impl Iterator<Item = Plan> {
 
 /// Runs a workload until its successful requests have used each name often enough. Returns the names that they have not.
 fn rarely_used(workload: WorkloadName, names: &'static str) -> Vec<&'static str> {
-    let mut rare = Vec::from_iter(names.split(", "));
+    let mut rare: Vec<_> = names.split(", ").collect();
     let mut counts = BTreeMap::new();
     for plan in quick_plans(workload).take(RUNS_MAX) {
         let mut open: BTreeMap<u64, Value> = BTreeMap::new();

@@ -1,20 +1,16 @@
 //! Simulated clients: the operations of a workload, each as a future that the world polls.
 
-use super::{
-    port::{MemberApi, SimPort},
-    time::SimTime,
-};
-use std::{
-    future::Future,
-    pin::Pin,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
-    task::{Context, Poll, Wake, Waker},
-    time::Duration,
-};
-use workload::{Completion, Operation, driver::Client};
+use super::port::{MemberApi, SimPort};
+use super::time::SimTime;
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::{Context, Poll, Wake, Waker};
+use std::time::Duration;
+use workload::driver::Client;
+use workload::{Completion, Operation};
 
 type Execution = Pin<Box<dyn Future<Output = (Completion, Client)> + Send>>;
 

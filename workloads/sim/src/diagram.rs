@@ -2,8 +2,11 @@
 
 use super::time::Micros;
 use raft::{Body, Entry, Payload};
-use server::{node::stepped::Packet, proto::internal::Command, replica::PeerMessage};
-use std::{collections::VecDeque, fmt};
+use server::node::stepped::Packet;
+use server::proto::internal::Command;
+use server::replica::PeerMessage;
+use std::collections::VecDeque;
+use std::fmt;
 
 const CHARS_MAX: usize = 200;
 

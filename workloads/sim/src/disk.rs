@@ -4,12 +4,10 @@ use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 use rustc_hash::FxHashMap;
 use server::disk::{AppendFile, Files};
-use std::{
-    collections::BTreeMap,
-    io,
-    path::Path,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Sector size in bytes: the unit that a disk writes atomically.
 const SECTOR: usize = 512;
@@ -66,7 +64,7 @@ impl Dir {
 
     /// The files in the order of their names. The order of a hash map must not decide anything.
     fn sorted(&self) -> Vec<(&str, usize)> {
-        let mut files = Vec::from_iter(self.names.iter().map(|(name, id)| (name.as_str(), *id)));
+        let mut files: Vec<_> = self.names.iter().map(|(name, id)| (name.as_str(), *id)).collect();
         files.sort_unstable();
         files
     }
@@ -224,7 +222,8 @@ impl SimFiles {
     pub(super) fn misdirect_write(&self, rng: &mut ChaCha8Rng, part: Part) -> bool {
         self.damage(rng, part, 2 * SECTOR, |rng, bytes| {
             let sectors = bytes.len() / SECTOR;
-            let (to, from) = (rng.random_range(0..sectors), rng.random_range(0..sectors));
+            let to = rng.random_range(0..sectors);
+            let from = rng.random_range(0..sectors);
             let sector = bytes[from * SECTOR..(from + 1) * SECTOR].to_vec();
             let place = &mut bytes[to * SECTOR..(to + 1) * SECTOR];
             let changed = *place != sector[..];
@@ -411,8 +410,8 @@ mod tests {
     #[test]
     #[should_panic(expected = "no end")]
     fn endless_file_breaks_an_invariant() {
-        let (mut file, chunk) =
-            (SimFiles::default().create(Path::new("/d/image")).unwrap(), vec![0; 1 << 20]);
+        let mut file = SimFiles::default().create(Path::new("/d/image")).unwrap();
+        let chunk = vec![0; 1 << 20];
         (0..FILE_BYTES_MAX / chunk.len() + 2).for_each(|_| file.append(&chunk).unwrap());
     }
 

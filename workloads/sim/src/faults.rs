@@ -143,7 +143,8 @@ impl FaultKind {
 
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (at, end) = (self.at_us as f64 / 1e6, (self.at_us + self.for_us) as f64 / 1e6);
+        let at = self.at_us as f64 / 1e6;
+        let end = (self.at_us + self.for_us) as f64 / 1e6;
         write!(f, "{at:7.3} s to {end:7.3} s  ")?;
         let name = |node: &usize| format!("n{}", node + 1);
         match &self.kind {

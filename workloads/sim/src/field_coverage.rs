@@ -1,15 +1,15 @@
 //! Tests that the workload `api` sends every method and field of the protocol, and that its check compares every field of
 //! the responses. A field counts as compared if the check objects after the field was changed in a simulated history.
 
-use super::{Plan, run::run_with_history};
-use checker::{
-    calls::{Candidates, Turn},
-    history::event::What,
-};
+use super::Plan;
+use super::run::run_with_history;
+use checker::calls::{Candidates, Turn};
+use checker::history::event::What;
 use serde_json::{Value, json};
 use server::proto::table::{Field, Kind, fields};
 use std::collections::BTreeSet;
-use workload::{WorkloadName, driver::Signature};
+use workload::WorkloadName;
+use workload::driver::Signature;
 
 /// Maximum number of runs. The test ends as soon as everything is covered.
 const RUNS_MAX: u64 = 40;

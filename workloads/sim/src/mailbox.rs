@@ -1,7 +1,8 @@
 //! Items that clients leave for the world.
 
 use parking_lot::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// A list that is checked after every event and is nearly always empty, which takes no lock. A simulation has one thread;
 /// the lock exists because the driver's traits demand `Sync`.

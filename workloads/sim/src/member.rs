@@ -7,21 +7,29 @@ mod steps;
 
 pub(super) use digest::StateDigest;
 
+use super::disk::SimFiles;
+use super::plan::Plan;
+use super::port::MemberApi;
 use super::time::{Micros, SimTime, TICK_US};
-use super::{disk::SimFiles, plan::Plan, port::MemberApi};
 use backup::Backup;
 use bytes::Bytes;
 use digest::Digester;
 use raft::{Entry, LogIndex, Membership, NodeId, Payload, Raft};
+use server::api::Limits;
+use server::backend::Backend as _;
 use server::cluster::{Member as Known, Roster};
 use server::disk::{Birth, DataDir, Identity, Images, OpenError, Opened, Wal};
+use server::error::ApiError;
 use server::node::stepped::{Directory, Packet, Setup, Stepped, Tuning};
 use server::node::{Options, StartError, load_image};
-use server::{
-    api::Limits, backend::Backend as _, error::ApiError, proto::internal::command::Request, replica::Input,
-    state_machine::StateMachine,
-};
-use std::{collections::BTreeSet, fmt, ops::Deref, path::Path, time::Duration};
+use server::proto::internal::command::Request;
+use server::replica::Input;
+use server::state_machine::StateMachine;
+use std::collections::BTreeSet;
+use std::fmt;
+use std::ops::Deref;
+use std::path::Path;
+use std::time::Duration;
 use steps::Steps;
 
 const CLUSTER: u64 = 0xa55a;
@@ -173,7 +181,9 @@ impl Member {
             .open(self.identity(), Birth { membership, roster: Bytes::new() })
             .map_err(StartFailure::Disk)?;
         opened.wal.set_segment_bytes(self.plan.segment_bytes);
-        let (stored, images, steps) = (last_membership(&opened), opened.images.clone(), Steps::default());
+        let stored = last_membership(&opened);
+        let images = opened.images.clone();
+        let steps = Steps::default();
         let node = Stepped::start(self.setup(&steps), opened).map_err(StartFailure::Node)?;
         assert_eq!(
             *node.raft().membership(),
@@ -187,7 +197,9 @@ impl Member {
     }
 
     fn setup(&self, steps: &Steps) -> Setup {
-        let (plan, shell, time) = (&self.plan, self.plan.shell(), self.time.clone());
+        let plan = &self.plan;
+        let shell = self.plan.shell();
+        let time = self.time.clone();
         let tick = Duration::from_micros(TICK_US);
         let options = Options {
             id: self.id,

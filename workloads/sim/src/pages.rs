@@ -1,6 +1,7 @@
 //! Compares a healed member's pages of health and metrics with its state.
 
-use super::{time::TICK_US, world::World};
+use super::time::TICK_US;
+use super::world::World;
 use raft::Role;
 use server::mvcc::Store;
 use std::collections::BTreeMap;
@@ -70,7 +71,9 @@ fn get(world: &mut World, at: usize, path: &str) -> Result<(u16, String), String
 
 /// Reads Prometheus' text format. Each sample must belong to the family before it, and buckets must add up.
 fn parse(text: &str) -> Result<Samples<'_>, String> {
-    let (mut samples, mut family, mut bucket) = (Samples::new(), "?", 0.0);
+    let mut samples = Samples::new();
+    let mut family = "?";
+    let mut bucket = 0.0;
     for line in text.lines().filter(|line| !line.starts_with("# HELP ")) {
         let bad = || format!("the metrics have the line {line:?}");
         let (name, value) = line.rsplit_once(' ').ok_or_else(bad)?;
@@ -78,7 +81,8 @@ fn parse(text: &str) -> Result<Samples<'_>, String> {
             family = name;
             continue;
         }
-        let (value, suffix) = (value.parse().map_err(|_| bad())?, name.strip_prefix(family).ok_or_else(bad)?);
+        let value = value.parse().map_err(|_| bad())?;
+        let suffix = name.strip_prefix(family).ok_or_else(bad)?;
         let adds_up = match suffix.split('{').next() {
             Some("_bucket") => value >= std::mem::replace(&mut bucket, value),
             Some("_count") => value == std::mem::take(&mut bucket),

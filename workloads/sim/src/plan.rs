@@ -7,10 +7,8 @@ mod shell;
 
 pub(super) use shell::Shell;
 
-use super::{
-    faults::{Fault, FaultKind, LeaderFault, Moment},
-    time::{Micros, SECOND, TICK_US},
-};
+use super::faults::{Fault, FaultKind, LeaderFault, Moment};
+use super::time::{Micros, SECOND, TICK_US};
 use raft::NodeId;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -253,7 +251,8 @@ impl Plan {
         self.faults.retain(|fault| rng.random_bool(0.3) || fault.kind.changes_membership());
         // Many entries of a leader must reach no other member before it stops.
         self.loss_percent = rng.random_range(10..=60);
-        let (after_us, down_us) = (rng.random_range(1_000..=120_000), rng.random_range(10_000..=600_000));
+        let after_us = rng.random_range(1_000..=120_000);
+        let down_us = rng.random_range(10_000..=600_000);
         let kind = FaultKind::PowerLossAt { moment: Moment::Leads, after_us, down_us };
         self.faults.push(Fault { at_us: 0, for_us: self.safety_us, kind });
         self.faults.sort_by_key(|fault| fault.at_us);
@@ -396,7 +395,9 @@ mod tests {
 
     #[test]
     fn plans_are_valid_and_cover_the_options() {
-        let (mut churns, mut hurries, mut changes) = (0, 0, 0);
+        let mut churns = 0;
+        let mut hurries = 0;
+        let mut changes = 0;
         for plan in (1..=2_000).map(Plan::of) {
             assert_eq!(plan.core.validate(), Ok(()), "{plan}");
             assert!(plan.faults.is_sorted_by_key(|fault| fault.at_us), "{plan}");

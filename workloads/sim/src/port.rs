@@ -11,7 +11,8 @@ use connection::{Call, Connection};
 use parking_lot::Mutex;
 use prost::Message;
 use proto::table::{Field, fields};
-use rand::{RngExt as _, seq::IteratorRandom as _};
+use rand::RngExt as _;
+use rand::seq::IteratorRandom as _;
 use rand_chacha::ChaCha8Rng;
 use server::proto::etcdserverpb::{
     AuthRoleAddRequest, AuthRoleAddResponse, AuthRoleGetRequest, AuthRoleGetResponse,
@@ -21,11 +22,15 @@ use server::proto::etcdserverpb::{
     LeaseTimeToLiveResponse, PutRequest, PutResponse, RangeRequest, RangeResponse, RangeStreamResponse,
     TxnRequest, TxnResponse, WatchRequest, WatchResponse,
 };
+use std::future::poll_fn;
+use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::task::{Context, Poll};
-use std::{future::poll_fn, pin::Pin, time::Duration};
-use tokio::{io::DuplexStream, sync::mpsc};
+use std::time::Duration;
+use tokio::io::DuplexStream;
+use tokio::sync::mpsc;
 use tokio_stream::Stream;
 use workload::driver::{Answer, Clock, DriverError, Port, Responses, Signature};
 
@@ -282,8 +287,9 @@ impl Port for SimPort {
 
     fn watch(&self, requests: mpsc::Receiver<WatchRequest>) -> Result<Responses, DriverError> {
         let call = self.begin("/etcdserverpb.Watch/Watch", &[])?;
-        let (api, time, number) =
-            (self.api.clone(), self.time.clone(), self.api.0.streams.fetch_add(1, Relaxed));
+        let api = self.api.clone();
+        let time = self.time.clone();
+        let number = self.api.0.streams.fetch_add(1, Relaxed);
         Ok(Responses::Here(Box::pin(WatchStream { call, requests, api, time, number })))
     }
 

@@ -1,18 +1,15 @@
 //! Executes a plan, and checks the result.
 
-use super::{
-    absence, pages,
-    plan::Plan,
-    service,
-    time::{SECOND, TICK_US},
-    world::World,
-};
-use checker::{
-    History, Options, Verdict, Why,
-    history::event::{Event, Header, VERSION, What},
-};
+use super::plan::Plan;
+use super::time::{SECOND, TICK_US};
+use super::world::World;
+use super::{absence, pages, service};
+use checker::history::event::{Event, Header, VERSION, What};
+use checker::{History, Options, Verdict, Why};
 use serde_json::{Value, json};
-use std::{collections::BTreeSet, fmt, time::Duration};
+use std::collections::BTreeSet;
+use std::fmt;
+use std::time::Duration;
 use workload::{Operation, Operations, Scope, Setup, TxnRevisions, WatchPace, WorkloadName};
 
 /// Name of the finder if no check could decide.
@@ -137,7 +134,9 @@ pub(super) fn run_with_history(
         failure = check_history(plan, &mut world);
     }
     let diagram = format!("{}{}", world.diagram(), world.status());
-    let (trace, virtual_us, events) = (world.trace(), world.now, world.events);
+    let trace = world.trace();
+    let virtual_us = world.now;
+    let events = world.events;
     Outcome { failure, trace, virtual_us, events, ok, diagram }
 }
 
@@ -170,7 +169,7 @@ pub(super) fn recover(plan: &Plan, world: &mut World) -> Result<(), String> {
     await_leader(plan, world)?;
     await_convergence(world)?;
     world.record(What::Phase { f: "final".into() });
-    let part = Vec::from_iter(world.participants().into_iter().filter(|at| world.is_voter(*at)));
+    let part: Vec<_> = world.participants().into_iter().filter(|at| world.is_voter(*at)).collect();
     for (look, member) in world.operations.last_looks().into_iter().zip(part.iter().cycle()) {
         world.operate_at(*member, look);
     }
@@ -275,7 +274,8 @@ pub(super) fn serves(plan: &Plan, world: &mut World, member: usize) -> Result<bo
 /// Executes operations at a member. Late effects of faults, such as a stuck flush, may still depose a leader. So failed
 /// ones are retried until a time limit, or until the set of members changes.
 fn succeeds(plan: &Plan, world: &mut World, member: usize, ops: Vec<Operation>) -> Result<bool, String> {
-    let (part, until) = (world.participants(), world.now + ELECTIONS_MAX * plan.election_timeout_us());
+    let part = world.participants();
+    let until = world.now + ELECTIONS_MAX * plan.election_timeout_us();
     for op in ops {
         while !world.operate_at(member, op.clone()) {
             if world.now >= until || world.violation.is_some() || world.participants() != part {

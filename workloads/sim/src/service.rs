@@ -2,14 +2,19 @@
 //!
 //! The final reads of a workload show none of this. During faults, any of these requests may rightly fail.
 
-use super::{plan::Plan, time::TICK_US};
+use super::plan::Plan;
+use super::time::TICK_US;
 use serde_json::Value;
+use server::proto::etcdserverpb::request_op::Request;
+use server::proto::etcdserverpb::response_op::Response;
 use server::proto::etcdserverpb::{
     DeleteRangeRequest, LeaseGrantRequest, LeaseTimeToLiveRequest, PutRequest, RangeRequest, RequestOp,
-    TxnRequest, WatchCreateRequest, WatchResponse, request_op::Request, response_op::Response,
+    TxnRequest, WatchCreateRequest, WatchResponse,
 };
-use server::proto::mvccpb::{Event, event::EventType};
-use std::{error::Error, time::Duration};
+use server::proto::mvccpb::Event;
+use server::proto::mvccpb::event::EventType;
+use std::error::Error;
+use std::time::Duration;
 use workload::driver::{Client, Clock, DriverError, WatchStream};
 use workload::{Completion, Generator, Invocation, Operation, Workload, operations};
 

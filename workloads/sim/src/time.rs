@@ -2,7 +2,8 @@
 
 use super::mailbox::Mailbox;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use workload::driver::VirtualTime;
 

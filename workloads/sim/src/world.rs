@@ -12,14 +12,12 @@ mod steps;
 #[cfg(test)]
 mod tests;
 
-use super::{
-    clients::Process,
-    diagram::Diagram,
-    faults::{Fault, LeaderFault, Moment},
-    member::{Effects, Member, StartFailure, StateDigest},
-    plan::{Plan, Shell},
-    time::{Micros, SECOND, SimTime, TICK_US},
-};
+use super::clients::Process;
+use super::diagram::Diagram;
+use super::faults::{Fault, LeaderFault, Moment};
+use super::member::{Effects, Member, StartFailure, StateDigest};
+use super::plan::{Plan, Shell};
+use super::time::{Micros, SECOND, SimTime, TICK_US};
 use checker::history::event::{Event as Line, What};
 use model::raft_invariants::Observer;
 use raft::{Message, NodeId, Role};
@@ -27,20 +25,16 @@ use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use rustc_hash::FxHasher;
 use serde_json::{Value, json};
-use server::{
-    disk::OpenError,
-    net::Receiver,
-    node::stepped::{Directory, Packet},
-    proto::internal::MemberUpdate,
-};
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque},
-    fmt::Write as _,
-    hash::{Hash, Hasher},
-    panic::{AssertUnwindSafe, catch_unwind},
-    time::Duration,
-};
+use server::disk::OpenError;
+use server::net::Receiver;
+use server::node::stepped::{Directory, Packet};
+use server::proto::internal::MemberUpdate;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
+use std::fmt::Write as _;
+use std::hash::{Hash, Hasher};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::Duration;
 use workload::Operations;
 
 /// Timeout of operations on the healed cluster. Their outcome is unknown after it.

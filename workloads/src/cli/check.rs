@@ -8,16 +8,20 @@ mod map;
 use super::{Failure, colour, interrupt, levels, print, print_json};
 use crate::report::{self, Conclusion, Results, WorkloadResult};
 use crate::request::model;
-use crate::runner;
+use crate::run::runner;
+use checker::budget::Budget;
 use checker::history::file::{ReadError, ReadErrorKind};
-use checker::history::import::{Mapping, file::Form};
-use checker::{Engine, History, Options, budget::Budget, workloads};
+use checker::history::import::Mapping;
+use checker::history::import::file::Form;
+use checker::{Engine, History, Options, workloads};
 use harness::duration;
 use program::Model;
+use std::fmt::Write as _;
 use std::io::{self, IsTerminal, Write as _};
 use std::path::{Path, PathBuf};
+use std::sync::mpsc;
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{fmt::Write as _, sync::mpsc, thread};
 
 /// Average memory per search state, in bytes, including everything that refers to it.
 const STATE_BYTES: u64 = 256;
@@ -100,9 +104,10 @@ enum CheckFormat {
 }
 
 fn workload(text: &str) -> Result<String, String> {
-    match workloads::is_known(text) {
-        true => Ok(text.to_owned()),
-        false => Err(format!("there is no such workload; there are {}", workloads::names())),
+    if workloads::is_known(text) {
+        Ok(text.to_owned())
+    } else {
+        Err(format!("there is no such workload; there are {}", workloads::names()))
     }
 }
 

@@ -1,24 +1,18 @@
 //! `assay check-adapter`: checks how an adapter handles the failures of its server.
 
 use super::{ANOMALY, Failure, UNKNOWN, log, out, print};
-use crate::{
-    catalogue::Entry,
-    cluster::{Kind, netns},
-    request::{self, Cluster, stores},
-    runner::Stop,
-    setup,
-};
+use crate::catalogue::Entry;
+use crate::cluster::{Kind, netns};
+use crate::request::{self, Cluster, stores};
+use crate::run::runner::Stop;
+use crate::run::setup;
 use checker::render::visible;
 use cluster::task::WaitFor;
-use program::{
-    Mix, Store, Subject, WorkloadName,
-    adapter_check::{self, Line, Outcome},
-};
-use std::{
-    collections::BTreeMap,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use program::adapter_check::{self, Line, Outcome};
+use program::{Mix, Store, Subject, WorkloadName};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 use tokio::runtime::Builder;
 
 const DEADLINE_MIN: Duration = Duration::from_secs(1);

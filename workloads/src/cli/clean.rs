@@ -2,14 +2,12 @@
 
 use super::{Failure, UNKNOWN, print};
 use checker::render::visible;
-use cluster::{
-    compose,
-    kubernetes::Kubectl,
-    remote::{Leftover, SshHosts},
-    sweep_this_machine,
-    task::WaitFor,
-};
-use std::{fmt::Display, path::PathBuf};
+use cluster::kubernetes::Kubectl;
+use cluster::remote::{Leftover, SshHosts};
+use cluster::task::WaitFor;
+use cluster::{compose, sweep_this_machine};
+use std::fmt::Display;
+use std::path::PathBuf;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Without --hosts and --context, it cleans this machine and its docker.")]

@@ -5,11 +5,9 @@ use crate::load::statistics::{
     Comparison, ErrorComparison, Metric, Rules, Run, Verdict, compare, compare_errors,
 };
 use serde::Serialize;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt::Write,
-    path::PathBuf,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
+use std::path::PathBuf;
 
 /// Arguments of `assay compare`.
 #[derive(Debug, clap::Args)]

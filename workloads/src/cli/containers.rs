@@ -1,17 +1,13 @@
 //! Runs in containers: the host's part, and the hidden subcommands.
 
 use super::Failure;
-use crate::{
-    cluster::{System, compose},
-    report,
-    request::Request,
-};
+use crate::cluster::{System, compose};
+use crate::report;
+use crate::request::Request;
 use cluster::task::WaitFor;
-use std::{
-    fs,
-    io::{self, Write},
-    path::{Path, PathBuf},
-};
+use std::fs;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
 
 /// Runs the same command in a container on the nodes' network, and returns its exit status.
 pub(super) fn front(request: &Request, system: System, nodes: usize, program: &str) -> Result<u8, Failure> {

@@ -1,16 +1,12 @@
 //! `assay gallery`: finds published bugs of etcd and of the ready stores again.
 
 use super::{Failure, Format, interrupt, out, print, print_json};
-use crate::{
-    gallery::{self, Case, Effort, Row},
-    report::file_stamp,
-    request::stores,
-};
-use std::{
-    io::{self, Write},
-    path::{Path, PathBuf},
-    time::SystemTime,
-};
+use crate::campaigns::gallery::{self, Case, Effort, Row};
+use crate::report::file_stamp;
+use crate::request::stores;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 /// Arguments of `assay gallery`.
 #[derive(Debug, clap::Args)]
@@ -123,7 +119,8 @@ impl GalleryArgs {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{catalogue::STORES, cluster::faults::FaultSet};
+    use crate::catalogue::STORES;
+    use crate::cluster::faults::FaultSet;
 
     #[test]
     fn cases_have_valid_command_lines() {

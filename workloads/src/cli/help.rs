@@ -174,7 +174,8 @@ pub(super) fn manual(command: Command) -> Result<u8, Failure> {
 
 #[cfg(test)]
 mod tests {
-    use super::{super::definition, *};
+    use super::super::definition;
+    use super::*;
 
     #[test]
     fn summaries_have_existing_flags_and_valid_examples() {

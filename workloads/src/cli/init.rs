@@ -1,19 +1,15 @@
 //! `assay init`: writes a system file with a small example.
 
 use super::{Failure, print};
-use crate::{
-    catalogue::{Entry, STORES},
-    request::stores,
-    words::quote,
-};
+use crate::catalogue::{Entry, STORES};
+use crate::request::stores;
+use crate::words::quote;
 use clap::ValueEnum as _;
-use std::{
-    fmt::Display,
-    fs::{self, OpenOptions},
-    io::{self, Write},
-    os::unix::fs::OpenOptionsExt,
-    path::{Path, PathBuf},
-};
+use std::fmt::Display;
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
 
 /// Arguments of `assay init`.
 #[derive(Debug, clap::Args)]

@@ -1,11 +1,12 @@
 //! Ctrl-C for the long commands that have nothing to undo.
 
 use super::UNKNOWN;
-use crate::runner::Stop;
+use crate::run::runner::Stop;
 use cluster::task::WaitFor;
+use parking_lot::Mutex;
 use std::io::{self, IsTerminal, Write};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
 /// How far the command has got.
@@ -13,8 +14,8 @@ static REACHED: Mutex<String> = Mutex::new(String::new());
 
 /// From now on, Ctrl-C sets the returned flag and calls `notice`, instead of ending this process.
 pub(super) fn catch(notice: impl Fn(u32) + Send + 'static) -> io::Result<Stop> {
-    let (stop, runtime) =
-        (Stop::default(), tokio::runtime::Builder::new_current_thread().enable_io().build()?);
+    let stop = Stop::default();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
     runtime.wait_for(async { stop.on_signals(notice) })?;
     thread::Builder::new()
         .name("signals".into())
@@ -38,16 +39,12 @@ pub(super) fn tell_how_far() -> io::Result<()> {
     reached("nothing was decided");
     catch(|_| {
         let clear = if io::stderr().is_terminal() { "\r\x1b[K" } else { "" };
-        let _ = writeln!(
-            io::stderr(),
-            "{clear}assay: interrupted; {}",
-            REACHED.lock().unwrap_or_else(PoisonError::into_inner)
-        );
+        let _ = writeln!(io::stderr(), "{clear}assay: interrupted; {}", REACHED.lock());
         std::process::exit(UNKNOWN.into());
     })
     .map(drop)
 }
 
 pub(super) fn reached(text: impl Into<String>) {
-    *REACHED.lock().unwrap_or_else(PoisonError::into_inner) = text.into();
+    *REACHED.lock() = text.into();
 }

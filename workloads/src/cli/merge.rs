@@ -1,13 +1,12 @@
 //! `assay merge`: combines the results of a simulation's shards.
 
-use super::{Failure, UNKNOWN, print, rare::RareCounts};
+use super::rare::RareCounts;
+use super::{Failure, UNKNOWN, print};
 use checker::text_file;
 use serde::{Deserialize, Serialize};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt::Write as _,
-    path::{Path, PathBuf},
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
 
 /// Exit status for an anomaly.
 const ANOMALY: u8 = 1;

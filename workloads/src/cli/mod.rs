@@ -30,22 +30,20 @@ mod shrink;
 mod sim;
 mod validate;
 
-use crate::{
-    cluster::{compose, remote},
-    failure::{ANOMALY, Failure, UNKNOWN, USAGE},
-    replay,
-    request::{Format, RunArgs, model::rename_levels},
-    trial, virtual_time, workers,
-};
+use crate::campaigns::workers;
+use crate::cluster::{compose, remote};
+use crate::failure::{ANOMALY, Failure, UNKNOWN, USAGE};
+use crate::request::model::rename_levels;
+use crate::request::{Format, RunArgs};
+use crate::run::{replay, trial, virtual_time};
 use checker::render::visible;
-use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
+use clap::error::ErrorKind;
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use output::{colour, log, print, print_json};
-use std::{
-    ffi::OsString,
-    io::{self, Write},
-    path::PathBuf,
-    process::ExitCode,
-};
+use std::ffi::OsString;
+use std::io::{self, Write};
+use std::path::PathBuf;
+use std::process::ExitCode;
 
 /// Tests replicated stores as Jepsen does: sends requests, injects faults, and checks the answers.
 #[derive(Debug, Parser)]

@@ -1,19 +1,18 @@
 //! `assay model`: model-checks the Raft core.
 
-use super::{ANOMALY, Failure, UNKNOWN, interrupt, print, validate::validate};
+use super::validate::validate;
+use super::{ANOMALY, Failure, UNKNOWN, interrupt, print};
 use crate::usage::{cpu_s, memory_mib};
 use harness::duration;
 use model::raft::{
     Bounds, Counterexample, End, Named, Progress, RaftModel, Replayed, Report, Script, Search, Walks, shrink,
 };
 use stateright::{Checker as _, Model as _};
-use std::{
-    fmt::Write as _,
-    fs,
-    net::{SocketAddr, TcpListener},
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::fmt::Write as _;
+use std::fs;
+use std::net::{SocketAddr, TcpListener};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 /// Arguments of `assay model`.
 #[derive(Debug, clap::Args)]

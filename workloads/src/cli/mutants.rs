@@ -1,10 +1,11 @@
 //! `assay mutants`: searches for every planted bug. Only in builds with the feature `plant`.
 
 use super::{ANOMALY, Failure, print};
-use crate::mutants::{CI, Limits, Method, Mutant, Row, markdown, saved, search};
+use crate::campaigns::mutants::{CI, Limits, Method, Mutant, Row, markdown, saved, search};
 use checker::sort::SharedSort;
 use harness::duration;
-use std::{path::PathBuf, time::Duration};
+use std::path::PathBuf;
+use std::time::Duration;
 
 /// Arguments of `assay mutants`.
 #[derive(Debug, clap::Args)]

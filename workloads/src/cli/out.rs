@@ -2,12 +2,10 @@
 
 use super::Failure;
 use crate::report::file_stamp;
-use std::{
-    fs, io,
-    os::unix::fs::symlink,
-    path::{Path, PathBuf},
-    time::SystemTime,
-};
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+use std::{fs, io};
 
 /// Default folder for runs.
 pub(super) const STORE: &str = "store";

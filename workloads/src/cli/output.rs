@@ -4,12 +4,10 @@ use super::Failure;
 use crate::report;
 use checker::render::visible;
 use std::io::{self, IsTerminal, Write};
-use tracing_subscriber::{
-    Layer as _,
-    filter::{LevelFilter, Targets},
-    layer::SubscriberExt as _,
-    util::SubscriberInitExt as _,
-};
+use tracing_subscriber::Layer as _;
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::util::SubscriberInitExt as _;
 
 /// Enables logging to stderr: warnings, or the levels in `ASSAY_LOG` (`debug`, or `cluster=debug,warn`).
 pub(super) fn log() {

@@ -2,7 +2,8 @@
 
 use raft::rare::Situation;
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, fmt::Write as _};
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
 
 /// Number of seeds by the name of the situation. Empty without a seed, and in the files of earlier versions.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -48,7 +49,9 @@ mod tests {
         assert_eq!(counts.text(), "");
         counts.add(&RareCounts::of_seed(&others[1..]));
         counts.add(&RareCounts::of_seed(&others[..1]));
-        let (all, name, about) = (Situation::ALL.len(), last.name(), last.about());
+        let all = Situation::ALL.len();
+        let name = last.name();
+        let about = last.about();
         let want = format!("no seed reached 1 of {all} rare situations:\n  {name}  {about}\n");
         assert_eq!(counts.text(), want);
         counts.add(&RareCounts::of_seed(&[*last]));

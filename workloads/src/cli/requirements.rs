@@ -1,11 +1,9 @@
 //! `assay requirements`: prints the commands that install what ready stores need.
 
 use super::{Failure, print};
-use crate::{
-    gallery,
-    request::{self, stores},
-    setup,
-};
+use crate::campaigns::gallery;
+use crate::request::{self, stores};
+use crate::run::setup;
 
 /// Arguments of `assay requirements`.
 #[derive(Debug, clap::Args)]

@@ -7,31 +7,29 @@ mod test;
 mod tests;
 mod typed;
 
-use super::{
-    Failure, Format, colour, containers, log, out,
-    output::{print_notes, tell_ci},
-    print, print_json,
-};
-use crate::{
-    cluster::compose,
-    report::{self, Conclusion, Results},
-    request::{Given, Profile, Request},
-    runner::{self, Kept, RunError, Stop},
-    setup::{self, Instead, Resolved, Run, Setting},
-    virtual_time,
-    workers::Site,
-};
+use super::output::{print_notes, tell_ci};
+use super::{Failure, Format, colour, containers, log, out, print, print_json};
+use crate::campaigns::workers::Site;
+use crate::cluster::compose;
+use crate::report::{self, Conclusion, Results};
+use crate::request::{Given, Profile, Request};
+use crate::run::runner::{self, Kept, RunError, Stop};
+use crate::run::setup::{self, Instead, Resolved, Run, Setting};
+use crate::run::virtual_time;
 use cluster::task::WaitFor;
 pub(super) use search::{SearchArgs, as_in_search, search};
-use std::{
-    io::{self, Write},
-    path::{Path, PathBuf},
-};
+use std::fs::File;
+use std::io::{self, BufReader, Seek, Write};
+use std::os::fd::AsFd;
+use std::path::{Path, PathBuf};
 pub(super) use test::{TestArgs, as_in_maelstrom};
 
-/// Does the run of a parent process, whose request is on standard input.
+/// Does the run of a parent process, whose request is in the file on standard input.
 pub(super) fn requested(out: PathBuf, program: &str) -> Result<u8, Failure> {
-    let mut request: Request = serde_json::from_reader(io::stdin().lock()).map_err(|error| {
+    // A process that moves into namespaces executes itself again, and has then read the file once already.
+    let mut input = File::from(io::stdin().as_fd().try_clone_to_owned()?);
+    input.rewind()?;
+    let mut request: Request = serde_json::from_reader(BufReader::new(input)).map_err(|error| {
         Failure::Usage(format!(
             "the request cannot be read: {error}; use a program of the same version as the library"
         ))
@@ -136,7 +134,9 @@ fn once(request: &Request, setting: &Setting, seed: u64) -> Result<u8, Failure> 
         return Err(Failure::Usage("this store gets a run for each workload; name one workload".to_owned()));
     }
     let top = request.output.out.as_deref().filter(|_| runs.len() > 1);
-    let (are_several, mut all, mut verdicts) = (runs.len() > 1, Results::default(), Vec::new());
+    let are_several = runs.len() > 1;
+    let mut all = Results::default();
+    let mut verdicts = Vec::new();
     log();
     with_runtime(async |stop| {
         for (name, mut run) in runs {

@@ -1,13 +1,13 @@
 //! `assay serve`: shows the stored runs in a web page.
 
-use super::{Failure, out::STORE};
-use crate::{runner::Stop, viewer};
+use super::Failure;
+use super::out::STORE;
+use crate::run::runner::Stop;
+use crate::viewer;
 use cluster::task::WaitFor;
-use std::{
-    io::{self, Write},
-    net::SocketAddr,
-    path::PathBuf,
-};
+use std::io::{self, Write};
+use std::net::SocketAddr;
+use std::path::PathBuf;
 
 /// Arguments of `assay serve`.
 #[derive(Debug, clap::Args)]

@@ -1,25 +1,21 @@
 //! `assay share`: writes a finding up for the maintainers of the store.
 
 use super::{Failure, interrupt, print};
-use crate::{
-    cluster::faults::PlanFile,
-    replay,
-    report::{self, Results},
-    request::Request,
-    runner::Stop,
-    search::Outcome,
-    share::{Finding, Lack},
-    shrink::run::{Effort, Shrinker},
-    trial::Width,
-    words::quote,
-};
+use crate::campaigns::search::Outcome;
+use crate::campaigns::shrink::run::{Effort, Shrinker};
+use crate::cluster::faults::PlanFile;
+use crate::report::{self, Results};
+use crate::request::Request;
+use crate::run::replay;
+use crate::run::runner::Stop;
+use crate::run::trial::Width;
+use crate::share::{Finding, Lack};
+use crate::words::quote;
 use checker::render::visible;
-use std::{
-    env,
-    io::{self, Write},
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::env;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 /// Only `--replays` and Ctrl-C end the replays.
 const UNLIMITED: Duration = Duration::from_secs(u32::MAX as u64);
@@ -72,7 +68,7 @@ pub(super) fn share(args: &ShareArgs) -> Result<u8, Failure> {
 
 /// Which of the user's files are in the archive, and what it lacks.
 fn contents(finding: &Finding<'_>) -> Vec<String> {
-    let packed = Vec::from_iter(finding.files.packed.keys().map(|name| name.to_string_lossy()));
+    let packed: Vec<_> = finding.files.packed.keys().map(|name| name.to_string_lossy()).collect();
     let mut lines = Vec::from_iter((!packed.is_empty()).then(|| format!("packed   {}", packed.join(", "))));
     let remedy = |name: &str| format!("; if you may share it, add --reveal {}", quote(name));
     for (name, lack) in &finding.files.lacking {

@@ -1,19 +1,14 @@
 //! `assay shrink`: reduces a failing run to the parts that are needed for the failure.
 
 use super::{Failure, interrupt, print};
-use crate::{
-    cluster::faults::PlanFile,
-    replay,
-    report::{self, Conclusion},
-    shrink::run::{self, Effort},
-    trial,
-};
+use crate::campaigns::shrink::run::{self, Effort};
+use crate::cluster::faults::PlanFile;
+use crate::report::{self, Conclusion};
+use crate::run::{replay, trial};
 use harness::duration;
-use std::{
-    fs, io,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use std::{fs, io};
 
 /// Arguments of `assay shrink`.
 #[derive(Clone, Debug, clap::Args)]

@@ -1,16 +1,24 @@
 //! `assay sim`: simulates clusters, one per seed.
 
-use super::{ANOMALY, Failure, UNKNOWN, interrupt, merge, print, rare::RareCounts};
+use super::rare::RareCounts;
+use super::{ANOMALY, Failure, UNKNOWN, interrupt, merge, print};
+use crate::campaigns::shrink::simulation::{Change, Less, shrink};
+use crate::campaigns::workers::{self, Crew, Ending, Site};
 use crate::report::{Conclusion, Progress};
 use crate::request::{On, Remote};
-use crate::shrink::simulation::{Change, Less, shrink};
+use crate::scenario::WorkloadName;
 use crate::sim::{EVENTS_SHOWN, Outcome, Plan, WORKLOADS, run, run_showing};
-use crate::workers::{self, Crew, Ending, Site};
-use crate::{scenario::WorkloadName, usage::cpu_s};
+use crate::usage::cpu_s;
+use parking_lot::Mutex;
 use raft::rare::reached_by;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Mutex, PoisonError};
-use std::{collections::BTreeMap, fmt::Write as _, ops::Range, str::FromStr, thread, time::Instant};
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::ops::Range;
+use std::str::FromStr;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::thread;
+use std::time::Instant;
 
 /// Maximum number of reported failures, after which the simulation ends.
 const FAILURES_MAX: usize = 5;
@@ -233,7 +241,7 @@ fn many(args: &SimArgs) -> Result<u8, Failure> {
                         return;
                     }
                     let (found, reached) = reached_by(|| simulate(args, seed));
-                    let mut total = total.lock().unwrap_or_else(PoisonError::into_inner);
+                    let mut total = total.lock();
                     total.add(seed, found);
                     total.rare.add(&RareCounts::of_seed(&reached));
                     let failed = total.failed.len();
@@ -246,7 +254,7 @@ fn many(args: &SimArgs) -> Result<u8, Failure> {
         }
     });
     drop(progress);
-    let total = total.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let total = total.into_inner();
     let (wall, cpu) = (begun.elapsed().as_secs_f64(), cpu_s());
     let hours = total.virtual_us as f64 / 3.6e9;
     let mut text = String::new();
@@ -302,10 +310,13 @@ fn on_workers(args: &SimArgs, site: &Site) -> Result<u8, Failure> {
     const OUT: &str = "shard.json";
     let stop = interrupt::flag()?;
     let mut crew = Crew::start(site, &stop)?;
-    let (count, cores) = (crew.len(), thread::available_parallelism().map_or(1, usize::from));
+    let count = crew.len();
+    let cores = thread::available_parallelism().map_or(1, usize::from);
     let threads = args.threads.or(site.is_local().then(|| cores.div_ceil(count)));
     let words = |worker: usize| {
-        let (first, seeds, this) = (args.first, args.seeds, worker + 1);
+        let first = args.first;
+        let seeds = args.seeds;
+        let this = worker + 1;
         let mut words = plan_flags(args);
         words.extend([format!("--first={first}"), format!("--seeds={seeds}")]);
         words.extend([format!("--shard={this}/{count}"), "--failures-max=1".to_owned()]);
@@ -314,8 +325,8 @@ fn on_workers(args: &SimArgs, site: &Site) -> Result<u8, Failure> {
         words
     };
     let endings = workers::search(&mut crew, ("sim", OUT), words, &stop)?;
-    let (folder, is_found) =
-        (tempfile::tempdir()?, endings.iter().any(|ending| ending.verdict() == Conclusion::Anomaly));
+    let folder = tempfile::tempdir()?;
+    let is_found = endings.iter().any(|ending| ending.verdict() == Conclusion::Anomaly);
     let mut unfetched = crew.fetch(folder.path(), |_| vec![OUT.into()]);
     let (mut shards, mut lost) = (Vec::new(), Vec::new());
     for (worker, ending) in endings.into_iter().enumerate() {

@@ -1,12 +1,11 @@
 //! `assay model --validate`: checks the traces of real members.
 
 use super::{ANOMALY, Failure, UNKNOWN, print};
-use crate::{
-    traces::{Judged, judge},
-    usage::cpu_s,
-};
+use crate::traces::{Judged, judge};
+use crate::usage::cpu_s;
 use bytes::Bytes;
-use std::{fs, path::PathBuf};
+use std::fs;
+use std::path::PathBuf;
 
 pub(super) fn validate(files: &[PathBuf]) -> Result<u8, Failure> {
     let mut traces = Vec::new();

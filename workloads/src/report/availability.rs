@@ -7,11 +7,9 @@
 
 use super::results::FaultResult;
 use crate::load::{Demand, Outage, Timeline};
-use checker::{
-    History,
-    history::{Operation, Outcome},
-    sort::SharedSort,
-};
+use checker::History;
+use checker::history::{Operation, Outcome};
+use checker::sort::SharedSort;
 use harness::is_answer;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

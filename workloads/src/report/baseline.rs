@@ -4,13 +4,12 @@
 //! machine. So a run is compared with the spread of several baseline runs, and with the speed of the machine itself. A
 //! difference that may be chance is undecided, never an anomaly.
 
-use super::{
-    availability::Impact,
-    results::{Anomaly, Check, Conclusion, Counts, Results},
-    spread::{Finding, Level, chance_limit},
-};
+use super::availability::Impact;
+use super::results::{Anomaly, Check, Conclusion, Counts, Results};
+use super::spread::{Finding, Level, chance_limit};
 use checker::sort::SharedSort;
-use std::{collections::BTreeMap, slice};
+use std::collections::BTreeMap;
+use std::slice;
 
 /// Name of the check.
 pub const CHECK: &str = "baseline";
@@ -162,9 +161,10 @@ fn slower(
     );
     let surely = machine.is_some_and(|machine| machine <= MACHINE_MAX)
         && excess.is_some_and(|excess| excess > chance_limit(&before));
-    Some(match surely {
-        true => Finding::Worse("slower", sentence),
-        false => undecided(&sentence, machine, baselines.len()),
+    Some(if surely {
+        Finding::Worse("slower", sentence)
+    } else {
+        undecided(&sentence, machine, baselines.len())
     })
 }
 
@@ -211,9 +211,10 @@ fn less_available(of: &Results, baselines: &[Results], machine: Option<f64>) -> 
         return Some(Finding::Alike);
     }
     let sentence = format!("the share not served was {ours:.1} %, in the baseline {least:.1} to {most:.1} %");
-    Some(match known && machine.is_some_and(|machine| machine <= MACHINE_MAX) {
-        true => Finding::Worse("less-available", sentence),
-        false => undecided(&sentence, machine, baselines.len()),
+    Some(if known && machine.is_some_and(|machine| machine <= MACHINE_MAX) {
+        Finding::Worse("less-available", sentence)
+    } else {
+        undecided(&sentence, machine, baselines.len())
     })
 }
 
@@ -236,9 +237,10 @@ fn more_errors(of: &Results, baselines: &[Results], machine: Option<f64>) -> Vec
         }
         let (ours, theirs) = (100.0 * share(counts), 100.0 * least);
         let sentence = format!("{ours:.1} % of `{f}` in {workload} succeeded, in the baseline {theirs:.1} %");
-        Some(match baselines.len() >= RUNS_MIN && machine.is_some_and(|machine| machine <= MACHINE_MAX) {
-            true => Finding::Worse("more-errors", sentence),
-            false => undecided(&sentence, machine, baselines.len()),
+        Some(if baselines.len() >= RUNS_MIN && machine.is_some_and(|machine| machine <= MACHINE_MAX) {
+            Finding::Worse("more-errors", sentence)
+        } else {
+            undecided(&sentence, machine, baselines.len())
         })
     });
     findings.collect()

@@ -4,7 +4,8 @@
 //! the notes.
 
 use super::results::Results;
-use std::{fmt, path::Path};
+use std::fmt;
+use std::path::Path;
 
 const EXACT: &str = "exact: ";
 const NOT_EXACT: &str = "not exact: ";

@@ -1,11 +1,10 @@
 //! Writes the report files of a run's folder.
 
-use super::{junit, results, results::Results, summary};
-use std::{
-    fs::{self, OpenOptions},
-    io::{self, Write},
-    path::Path,
-};
+use super::results::Results;
+use super::{junit, results, summary};
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write};
+use std::path::Path;
 
 /// File name of the HTML report.
 pub const PAGE: &str = "report.html";

@@ -1,6 +1,8 @@
 //! The results of a run as one HTML page.
 
-use super::{inert::inert, page, results::Results, series};
+use super::inert::inert;
+use super::results::Results;
+use super::{page, series};
 use checker::History;
 use std::path::Path;
 

@@ -1,7 +1,8 @@
 //! Results hold text from the store under test: values, errors and log lines. Every report escapes all of it first.
 
 use checker::render::visible;
-use serde::{Serialize, de::DeserializeOwned};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 /// The only field whose line breaks are ours: the witness of an anomaly.
@@ -39,7 +40,8 @@ fn line(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{super::Anomaly, *};
+    use super::super::Anomaly;
+    use super::*;
 
     #[test]
     fn witness_keeps_its_lines_and_nothing_else_acts() {

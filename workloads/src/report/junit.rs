@@ -3,12 +3,10 @@
 //! An anomaly is a `failure` whose type is the anomaly's kind. A result that says nothing about the store is an
 //! `error`: of type `unknown` for a check that could not decide, and otherwise of the doubt's kind.
 
-use super::{
-    doubt::{Doubt, DoubtKind},
-    inert::inert,
-    progress::{describe, plain},
-    results::{Anomaly, Check, Conclusion, FaultResult, Results},
-};
+use super::doubt::{Doubt, DoubtKind};
+use super::inert::inert;
+use super::progress::{describe, plain};
+use super::results::{Anomaly, Check, Conclusion, FaultResult, Results};
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite, XmlString};
 use std::time::Duration;
 

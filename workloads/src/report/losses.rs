@@ -1,9 +1,7 @@
 //! How much a store lost, as a sentence.
 
-use super::{
-    progress,
-    results::{Check, FaultResult, Results},
-};
+use super::progress;
+use super::results::{Check, FaultResult, Results};
 
 /// A write that was acknowledged up to this long before a fault or after it, in s, may have been lost by that fault.
 const NEAR_S: f64 = 1.0;
@@ -15,7 +13,9 @@ const ERASING: [&str; 11] = [
 /// Describes the counts `lost` and `excused` of a check; `None` if it has none, or they tell nothing.
 pub(super) fn describe(check: &Check) -> Option<String> {
     let count = |name: &str| check.counts.get(name).copied();
-    let (acknowledged, lost, excused) = (count("acknowledged")?, count("lost")?, count("excused")?);
+    let acknowledged = count("acknowledged")?;
+    let lost = count("lost")?;
+    let excused = count("excused")?;
     if lost == 0 && excused == 0 {
         return None;
     }

@@ -1,16 +1,20 @@
 //! Live progress: one line that is redrawn on a terminal, or now and then a new line elsewhere.
 
-use super::{results::Counts, status_line::StatusLine};
+use super::results::Counts;
+use super::status_line::StatusLine;
 use crate::recorder::{Record, Recorder};
 use crate::workload::Completion;
-use checker::{history::event::What, render::visible};
+use checker::history::event::What;
+use checker::render::visible;
 use serde_json::Value;
+use std::collections::VecDeque;
 use std::io::{self, IsTerminal, Write};
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
-use std::{collections::VecDeque, thread::JoinHandle};
 
 /// Live counters of a workload's operations.
 #[derive(Debug, Default)]

@@ -1,6 +1,7 @@
 //! Proofs of faults in words. The program's own shape of a proof is JSON, which the reports' data keep.
 
-use super::{progress::plain, results::FaultResult};
+use super::progress::plain;
+use super::results::FaultResult;
 use checker::sort::SharedSort;
 use serde_json::{Map, Value};
 

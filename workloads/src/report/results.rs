@@ -1,20 +1,16 @@
 //! The results of a run, as stored in `results.json`.
 
-use super::{
-    availability::{Availability, Impact},
-    doubt::{Doubt, DoubtKind},
-    latency::Percentiles,
-    served::during_faults,
-};
+use super::availability::{Availability, Impact};
+use super::doubt::{Doubt, DoubtKind};
+use super::latency::Percentiles;
+use super::served::during_faults;
 use checker::text_file;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::{
-    collections::BTreeMap,
-    fmt, fs, io,
-    path::{Path, PathBuf},
-};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::{fmt, fs, io};
 
 /// Version of the format of `results.json`.
 pub const VERSION: u32 = 1;
@@ -343,7 +339,8 @@ impl Results {
     }
 
     fn valid_sentence(&self) -> String {
-        let (all, proved) = (self.faults.len(), self.faults.iter().filter(|fault| fault.is_proved()).count());
+        let all = self.faults.len();
+        let proved = self.faults.iter().filter(|fault| fault.is_proved()).count();
         let mut text = match all {
             0 => "every check passed; there were no faults".to_owned(),
             _ if proved == all => {

@@ -17,14 +17,13 @@ pub fn schema() -> Value {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{
-        availability::{Availability, Impact},
-        doubt::{Doubt, DoubtKind},
-        results::{Anomaly, Check, FaultResult, NodeResult, WorkloadResult},
-    };
+    use super::super::availability::{Availability, Impact};
+    use super::super::doubt::{Doubt, DoubtKind};
+    use super::super::results::{Anomaly, Check, FaultResult, NodeResult, WorkloadResult};
     use super::*;
     use serde_json::json;
-    use std::{fs, path::Path};
+    use std::fs;
+    use std::path::Path;
 
     /// Results in which every field is set.
     fn full() -> Results {

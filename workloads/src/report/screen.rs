@@ -1,15 +1,13 @@
 //! The results of a run on one screen: the verdict and its reason, what was covered, and where the rest is.
 
-use super::{
-    fact::{Fact, UNTESTED},
-    figures,
-    inert::inert,
-    losses,
-    results::{Conclusion, Results},
-    served::during_faults,
-    text::{paint, reasons, verdict_line},
-};
-use std::{collections::BTreeMap, path::Path};
+use super::fact::{Fact, UNTESTED};
+use super::inert::inert;
+use super::results::{Conclusion, Results};
+use super::served::during_faults;
+use super::text::{paint, reasons, verdict_line};
+use super::{figures, losses};
+use std::collections::BTreeMap;
+use std::path::Path;
 
 /// Maximum number of lines of a result, with the empty ones.
 const LINES_MAX: usize = 25;

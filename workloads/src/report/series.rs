@@ -1,16 +1,12 @@
 //! Statistics of a history: outcomes, errors and latencies, in total and over time.
 
-use super::{
-    availability::load_span,
-    latency::Latencies,
-    results::{Counts, FaultResult, WorkloadResult},
-};
+use super::availability::load_span;
+use super::latency::Latencies;
+use super::results::{Counts, FaultResult, WorkloadResult};
 use crate::generator::{Rate, due_ns};
-use checker::{
-    History,
-    history::{Operation, Outcome},
-    sort::SharedSort,
-};
+use checker::History;
+use checker::history::{Operation, Outcome};
+use checker::sort::SharedSort;
 use std::collections::BTreeMap;
 
 /// Maximum delay with which an operation still counts as sent when it was due, in ns.

@@ -1,11 +1,9 @@
 //! Checks that the store served enough of the load for a meaningful verdict. A store that rejects nearly every request
 //! violates no guarantee.
 
-use super::{
-    availability::Availability,
-    doubt::{Doubt, DoubtKind},
-    results::{FaultResult, Results},
-};
+use super::availability::Availability;
+use super::doubt::{Doubt, DoubtKind};
+use super::results::{FaultResult, Results};
 
 /// Minimum served share of the whole load.
 const LOAD_MIN: f64 = 0.33;
@@ -96,7 +94,8 @@ pub(crate) fn too_little(results: &Results, possible: u64, is_rough: bool) -> Ve
 
 #[cfg(test)]
 mod tests {
-    use super::super::{availability::Impact, results::NodeResult};
+    use super::super::availability::Impact;
+    use super::super::results::NodeResult;
     use super::*;
     use serde_json::json;
 
@@ -148,7 +147,8 @@ mod tests {
             let during = Availability { due: due * 7 / 10, served: due / 25 };
             let outage =
                 FaultResult { impact: Some(Impact { during, ..Impact::default() }), ..fault(nodes, 0) };
-            let (availability, nodes) = (Availability { due, served }, vec![NodeResult::default(); 3]);
+            let availability = Availability { due, served };
+            let nodes = vec![NodeResult::default(); 3];
             let results = Results { availability, nodes, faults: vec![outage], ..Results::default() };
             too_little(&results, due, false).len()
         };

@@ -1,9 +1,7 @@
 //! Progress on standard error: one line that updates itself on a terminal, and a few lines elsewhere.
 
-use std::{
-    io::{self, IsTerminal, Write},
-    time::{Duration, Instant},
-};
+use std::io::{self, IsTerminal, Write};
+use std::time::{Duration, Instant};
 
 /// The pause between two lines in a log doubles from the first value to the second. Some CI services end a job that has been
 /// silent for ten minutes.

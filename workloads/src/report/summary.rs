@@ -1,13 +1,11 @@
 //! The results of a run as Markdown, for the page of a CI job.
 
-use super::{
-    inert::inert,
-    losses,
-    progress::describe,
-    proof::proof_text,
-    results::{Check, Conclusion, FaultResult, Results, WorkloadResult},
-    text::outcomes,
-};
+use super::inert::inert;
+use super::losses;
+use super::progress::describe;
+use super::proof::proof_text;
+use super::results::{Check, Conclusion, FaultResult, Results, WorkloadResult};
+use super::text::outcomes;
 use std::fmt::{self, Write as _};
 
 /// Name of the file in a run's folder.

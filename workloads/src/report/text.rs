@@ -1,23 +1,18 @@
 //! The results of a run as text for the terminal.
 
-use super::{
-    availability::Availability,
-    figures,
-    inert::inert,
-    latency::Percentiles,
-    losses,
-    progress::describe,
-    proof::proof_text,
-    results::{Anomaly, Check, Conclusion, Counts, FaultResult, Results, Run, WorkloadResult},
-    served::during_faults,
-    summary::percent,
-};
+use super::availability::Availability;
+use super::inert::inert;
+use super::latency::Percentiles;
+use super::progress::describe;
+use super::proof::proof_text;
+use super::results::{Anomaly, Check, Conclusion, Counts, FaultResult, Results, Run, WorkloadResult};
+use super::served::during_faults;
+use super::summary::percent;
+use super::{figures, losses};
 use checker::sort::SharedSort;
-use std::{
-    collections::BTreeMap,
-    fmt::{self, Write as _},
-    path::Path,
-};
+use std::collections::BTreeMap;
+use std::fmt::{self, Write as _};
+use std::path::Path;
 
 /// Maximum number of lines per witness; the report has all.
 const WITNESS_LINES: usize = 40;
@@ -258,7 +253,7 @@ mod tests {
         let text = text(&sample(), Path::new("store/x"), false);
         assert!(text.ends_with("repeat    assay run --seed 7\n"), "{text}");
         for say in [
-            "\nanomaly  8 operations (5 ok, 1 fail, 2 info), 1 faults",
+            "\nanomaly  8 operations (5 ok, 1 fail, 2 info), 1 fault",
             "ANOMALY stale-read in register, found by linearizable",
             "... 10 more lines are in the report",
             "errors: 2 deadline, 1 refused",

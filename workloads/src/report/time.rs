@@ -15,7 +15,9 @@ pub fn rfc3339_ms(time: SystemTime) -> String {
 
 fn to_the_second(time: SystemTime) -> String {
     let (year, month, day, seconds) = civil(time);
-    let (h, m, s) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
+    let h = seconds / 3600;
+    let m = seconds / 60 % 60;
+    let s = seconds % 60;
     format!("{year:04}-{month:02}-{day:02}T{h:02}:{m:02}:{s:02}")
 }
 
@@ -33,7 +35,9 @@ pub(crate) fn parse(text: &str) -> Option<f64> {
     if separators.iter().any(|(at, letter)| bytes.get(*at) != Some(letter)) {
         return None;
     }
-    let (year, month, day) = (number(0, 4)?, number(5, 7)?, number(8, 10)?);
+    let year = number(0, 4)?;
+    let month = number(5, 7)?;
+    let day = number(8, 10)?;
     if !(1970..10_000).contains(&year) || !(1..=12).contains(&month) || !(1..=31).contains(&day) {
         return None;
     }

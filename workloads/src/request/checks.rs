@@ -1,9 +1,7 @@
 //! How the run of a request is judged.
 
-use super::{
-    model::model,
-    text::{self, Level},
-};
+use super::model::model;
+use super::text::{self, Level};
 use checker::isolation::levels;
 use program::Model;
 use serde::{Deserialize, Serialize};

@@ -1,6 +1,7 @@
 //! Writes a request as the flags of `assay run`.
 
-use super::{Request, text::plain};
+use super::Request;
+use super::text::plain;
 use checker::sort::SharedSort;
 use serde::Serialize;
 use serde_json::Value;
@@ -80,7 +81,8 @@ impl Request {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{request::RunArgs, words::unquote};
+    use crate::request::RunArgs;
+    use crate::words::unquote;
     use clap::{Args, Command};
 
     /// Together, they have every field.

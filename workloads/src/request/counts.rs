@@ -1,7 +1,8 @@
 //! The values of `--nodes`, `--concurrency` and `--rate`, in Assay's forms and in Jepsen's.
 
 use crate::generator::Rate;
-use std::{fmt, str::FromStr};
+use std::fmt;
+use std::str::FromStr;
 
 /// The nodes of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]

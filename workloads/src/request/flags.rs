@@ -1,13 +1,13 @@
 //! Makes a request from the flags of `assay run`. Each field of a request is a flag; this file has the other spellings.
 
-use super::{Given, Nodes, Request, model::rename_levels, stores::StoreName};
+use super::model::rename_levels;
+use super::stores::StoreName;
+use super::{Given, Nodes, Request};
 use crate::failure::Failure;
 use checker::text_file;
 use clap::{Args, Command, FromArgMatches};
-use std::{
-    ffi::OsString,
-    path::{Path, PathBuf},
-};
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
 
 /// Arguments of `assay run`.
 #[derive(Clone, Debug, PartialEq, Args)]

@@ -1,7 +1,8 @@
 //! The flags that a command line has, as opposed to their defaults.
 
 use super::{Request, flags_of};
-use clap::{ArgMatches, Args, Command, Error, FromArgMatches, parser::ValueSource};
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args, Command, Error, FromArgMatches};
 use std::collections::BTreeSet;
 
 /// Must be the first field of its arguments, since clap removes each value that it has read.

@@ -1,6 +1,9 @@
 //! The hosts of a request, the network between them, and their clock.
 
-use super::{counts::Nodes, latency::Latencies, stop_at::StopAt, text};
+use super::counts::Nodes;
+use super::latency::Latencies;
+use super::stop_at::StopAt;
+use super::text;
 use crate::cluster::kubernetes::Rights;
 use clap::ValueEnum;
 use program::{Conditions, Placement};

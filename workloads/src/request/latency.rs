@@ -1,11 +1,12 @@
 //! The value of `--latency`, and the delays that it gives to the links between servers.
 
-use crate::{
-    cluster::{Ability, Delays, Disturbance, Lack, Link, NodeIndex, testbed::Need},
-    failure::Failure,
-};
+use crate::cluster::testbed::Need;
+use crate::cluster::{Ability, Delays, Disturbance, Lack, Link, NodeIndex};
+use crate::failure::Failure;
 use program::{Conditions, Latency, Placement, Subject};
-use std::{fmt, str::FromStr, time::Duration};
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
 
 /// The one-way latency between nodes, such as `2ms,n1+n2/n3=40ms`.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,14 +1,14 @@
 //! The load of a request, and the faults beside it.
 
-use super::{
-    counts::{self, Concurrency},
-    text,
-};
-use crate::{generator::Rate, scenario::Scenario};
+use super::counts::{self, Concurrency};
+use super::text;
+use crate::generator::Rate;
+use crate::scenario::Scenario;
 use harness::duration;
 use program::Overrides;
 use serde::{Deserialize, Serialize};
-use std::{path::PathBuf, time::Duration};
+use std::path::PathBuf;
+use std::time::Duration;
 
 /// The requests that clients send.
 #[derive(Clone, Debug, Default, PartialEq, clap::Args, Serialize, Deserialize)]

@@ -55,4 +55,5 @@ pub(crate) use stop_at::StopAt;
 pub use store::{Pods, Store};
 pub use stores::StoreName;
 pub(crate) use text::variable;
+pub(crate) use whole::RATE_PER_S;
 pub use whole::Request;

@@ -1,9 +1,12 @@
 //! The flag `--model`.
 
 use crate::failure::Failure;
-use checker::{isolation::levels, user_model};
+use checker::isolation::levels;
+use checker::user_model;
 use program::Model;
-use std::{convert::Infallible, ffi::OsString, path::Path};
+use std::convert::Infallible;
+use std::ffi::OsString;
+use std::path::Path;
 
 pub(crate) fn model(text: &str) -> Result<Model, Infallible> {
     Ok(Model::new(text, Path::new("")))

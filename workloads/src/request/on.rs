@@ -1,6 +1,7 @@
 //! The value of `--on`.
 
-use std::{fmt, str::FromStr};
+use std::fmt;
+use std::str::FromStr;
 
 const WORKERS_MAX: usize = 1000;
 

@@ -1,10 +1,12 @@
 //! The number of runs that a request stands for, and where their results go.
 
-use super::{on::On, text};
+use super::on::On;
+use super::text;
 use clap::value_parser;
 use harness::duration;
 use serde::{Deserialize, Serialize};
-use std::{path::PathBuf, time::Duration};
+use std::path::PathBuf;
+use std::time::Duration;
 
 /// Makes several runs of one request, or marks a run as one of several.
 #[derive(Clone, Debug, Default, PartialEq, clap::Args, Serialize, Deserialize)]

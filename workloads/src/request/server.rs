@@ -1,6 +1,7 @@
 //! The parts of a request that concern only stores with etcd's API, or only a store that already runs.
 
-use super::{settings::Settings, text};
+use super::settings::Settings;
+use super::text;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 

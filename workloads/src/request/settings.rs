@@ -2,9 +2,12 @@
 
 use crate::cluster::{System, Tuning};
 use harness::duration;
-use rand::{SeedableRng, seq::IndexedRandom};
+use rand::SeedableRng;
+use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
-use std::{fmt, str::FromStr, time::Duration};
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
 
 /// A separate stream of the run's random generator for the settings.
 const STREAM: u64 = 0x0073_6574_7469_6e67;

@@ -1,10 +1,9 @@
 //! The store of a request.
 
-use super::{
-    stores::{self, StoreName},
-    text::{self, variable},
-};
-use crate::{catalogue::Entry, failure::Failure};
+use super::stores::{self, StoreName};
+use super::text::{self, variable};
+use crate::catalogue::Entry;
+use crate::failure::Failure;
 use program::SystemFile;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};

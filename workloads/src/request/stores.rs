@@ -4,7 +4,9 @@ use crate::catalogue::{Entry, STORES};
 use crate::failure::Failure;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use program::SystemFile;
-use std::{fmt, path::Path, str::FromStr};
+use std::fmt;
+use std::path::Path;
+use std::str::FromStr;
 
 /// The stores that are reached through etcd's API, and need no adapter.
 pub(crate) const WITH_ETCD_API: [&str; 2] = ["assay", "etcd"];

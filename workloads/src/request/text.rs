@@ -1,23 +1,21 @@
 //! Writes the values of a request to JSON as they stand on a command line, such as `10s` and `2n`. For `#[serde(with)]`.
 
-use super::{
-    counts::{self, Concurrency, Nodes},
-    latency::Latencies,
-    on::On,
-    settings::Settings,
-    stop_at::StopAt,
-    stores::StoreName,
-};
-use crate::{generator::Rate, scenario::Scenario};
+use super::counts::{self, Concurrency, Nodes};
+use super::latency::Latencies;
+use super::on::On;
+use super::settings::Settings;
+use super::stop_at::StopAt;
+use super::stores::StoreName;
+use crate::generator::Rate;
+use crate::scenario::Scenario;
 use checker::isolation::levels;
 use harness::duration;
 use program::{Model, Overrides, Topology};
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
-use std::{
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 /// The name of a consistency level. Without the alias, serde would try to borrow it from the input.
 pub(super) type Level = &'static str;

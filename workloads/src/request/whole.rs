@@ -4,10 +4,14 @@ use super::{
     Checks, Clock, Faults, Guarantee, Hosts, Load, Maelstrom, Network, Nodes, Output, Pods, Profile, Running,
     Series, Server, Settings, Store, text,
 };
-use crate::{generator::Rate, runner::RATE_PER_S};
+use crate::generator::Rate;
 use program::Overrides;
 use serde::{Deserialize, Serialize};
-use std::{path::PathBuf, time::Duration};
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// The default number of operations per second.
+pub(crate) const RATE_PER_S: u64 = 300;
 
 /// Everything that describes a run. The default tests three members of Assay's server under faults.
 #[derive(Clone, Debug, Default, PartialEq, clap::Args, Serialize, Deserialize)]

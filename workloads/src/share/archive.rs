@@ -1,13 +1,13 @@
 //! The archive of a finding. Of the run's folder, it takes only files of known kinds.
 
-use super::{FOLDER, Finding, PAGE, files, secrets::Secrets};
+use super::secrets::Secrets;
+use super::{FOLDER, Finding, PAGE, files};
 use crate::cluster::without_colours;
-use flate2::{Compression, write::GzEncoder};
-use std::{
-    fs::{self, File},
-    io::{self, BufRead, BufReader, BufWriter, Write},
-    path::{Component, Path},
-};
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader, BufWriter, Write};
+use std::path::{Component, Path};
 
 pub(super) fn write(finding: &Finding<'_>, path: &Path) -> io::Result<()> {
     let Finding { run, results, ref secrets, .. } = *finding;
@@ -15,7 +15,7 @@ pub(super) fn write(finding: &Finding<'_>, path: &Path) -> io::Result<()> {
     let folder = &temporary.path().join(FOLDER);
     finding.files.copy_to(&folder.join(files::FOLDER))?;
     finding.plan.write(folder)?;
-    let logs = Vec::from_iter(results.nodes.iter().filter_map(|node| node.log.clone()));
+    let logs: Vec<_> = results.nodes.iter().filter_map(|node| node.log.clone()).collect();
     // An adapter's log may have the errors of the store's client library.
     let of_adapters = logs.iter().map(|log| log.with_extension("adapter.log"));
     let of_adapters = Vec::from_iter(of_adapters.filter(|log| run.join(log).is_file()));

@@ -1,16 +1,12 @@
 //! The user's files that a replay needs: those that the run's flags name, and those that these files name or import.
 
-use super::{
-    secrets::Secrets,
-    split::{is_source, words},
-};
+use super::secrets::Secrets;
+use super::split::{is_source, words};
 use crate::request::Request;
 use program::Model;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs, io,
-    path::{Component, Path, PathBuf},
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Component, Path, PathBuf};
+use std::{fs, io};
 
 /// The folder within the archive in which a replay runs.
 pub(super) const FOLDER: &str = "files";

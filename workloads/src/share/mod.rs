@@ -8,22 +8,18 @@ mod page;
 mod secrets;
 mod split;
 
-use crate::{
-    catalogue::Entry,
-    cluster::faults::PlanFile,
-    report::{Anomaly, Check, Results},
-    request::Request,
-};
+use crate::catalogue::Entry;
+use crate::cluster::faults::PlanFile;
+use crate::report::{Anomaly, Check, Results};
+use crate::request::Request;
 use checker::History;
 use files::Files;
 pub(crate) use files::Lack;
 use program::SystemFile;
 use secrets::Secrets;
 use serde_json::json;
-use std::{
-    fs, io,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 const PAGE: &str = "finding.md";
 const ARCHIVE: &str = "finding.tar.gz";

@@ -1,17 +1,15 @@
 //! The page of a finding, in Markdown.
 
-use super::{ARCHIVE, FOLDER, Finding, files, secrets::HIDDEN};
-use crate::{
-    cluster::without_colours,
-    report::{self, Fact, FaultResult, escape_markdown, fenced},
-    request::flags_of,
-    runner::ASSERTIONS,
-    words::quote,
-};
-use checker::{
-    history::{Operation, Outcome, event::OpError},
-    render::{self, visible},
-};
+use super::secrets::HIDDEN;
+use super::{ARCHIVE, FOLDER, Finding, files};
+use crate::cluster::without_colours;
+use crate::report::{self, Fact, FaultResult, escape_markdown, fenced};
+use crate::request::flags_of;
+use crate::run::runner::ASSERTIONS;
+use crate::words::quote;
+use checker::history::event::OpError;
+use checker::history::{Operation, Outcome};
+use checker::render::{self, visible};
 use program::WorkloadName;
 use std::collections::BTreeSet;
 
@@ -69,7 +67,7 @@ pub(super) fn render(finding: &Finding<'_>, frequency: &str) -> String {
         format!("{call}:\n  {}", secrets.hide(&without_colours(&error.text)).replace('\n', "\n  "))
     };
     if !errors.is_empty() {
-        let lines = Vec::from_iter(errors.iter().map(error));
+        let lines: Vec<_> = errors.iter().map(error).collect();
         parts.push(format!("## Errors that the clients got\n\n{}", block(&lines.join("\n"))));
     }
     let lines = report::log_excerpt(results, anomaly, finding.history.as_ref(), run).into_iter();
@@ -87,7 +85,7 @@ fn prose(text: &str) -> String {
 }
 
 fn block(text: &str) -> String {
-    let mut lines = Vec::from_iter(text.lines().map(|line| report::cut(&visible(line), LINE_CHARS)));
+    let mut lines: Vec<_> = text.lines().map(|line| report::cut(&visible(line), LINE_CHARS)).collect();
     if lines.len() > LINES_MAX {
         lines.splice(LINES_MAX / 2..lines.len() - LINES_MAX / 2, ["...".to_owned()]);
     }
@@ -108,7 +106,7 @@ fn errors<'a>(finding: &'a Finding<'_>) -> Vec<(&'a Operation, &'a OpError)> {
         Outcome::Fail { error, .. } | Outcome::Info { error: Some(error), .. } => Some((operation, error)),
         Outcome::Ok { .. } | Outcome::Info { error: None, .. } => None,
     };
-    let mut errors = Vec::from_iter(witness(finding).filter_map(with_error));
+    let mut errors: Vec<_> = witness(finding).filter_map(with_error).collect();
     if finding.anomaly.operations.is_empty() && finding.check.name != ASSERTIONS {
         let last =
             finding.history.iter().flat_map(|history| history.operations()).rev().filter_map(with_error);
@@ -124,7 +122,7 @@ fn errors<'a>(finding: &'a Finding<'_>) -> Vec<(&'a Operation, &'a OpError)> {
 /// The text of the store that the anomaly may quote.
 fn quoted(finding: &Finding<'_>, errors: &[(&Operation, &OpError)]) -> String {
     let anomaly = finding.anomaly;
-    let mut texts = Vec::from_iter(errors.iter().map(|(_, error)| error.text.clone()));
+    let mut texts: Vec<_> = errors.iter().map(|(_, error)| error.text.clone()).collect();
     for operation in witness(finding) {
         texts.extend([operation.key.clone().unwrap_or_default(), operation.value.to_string()]);
         match &operation.outcome {
@@ -204,7 +202,7 @@ fn steps(Finding { results, anomaly, workload, secrets, .. }: &Finding<'_>) -> S
         let doubt = if fault.is_proved() { "" } else { " (no effect was proved)" };
         format!("{:8.3} s  {name}{until}{doubt}", fault.start_s)
     };
-    let faults = Vec::from_iter(results.faults.iter().filter(|fault| fault.start_s <= end_s).map(step));
+    let faults: Vec<_> = results.faults.iter().filter(|fault| fault.start_s <= end_s).map(step).collect();
     lines.extend(faults.is_empty().then(|| "no fault comes before the anomaly".to_owned()));
     lines.extend(faults);
     lines.extend(anomaly.span_s.map(|[_, to_s]| format!("{to_s:8.3} s  the last operation below ends")));

@@ -4,16 +4,14 @@ use super::escapes::Unescaped;
 use super::forms::{CHARS_MIN, Forms};
 use super::split::{is_source, words};
 use crate::request::{Request, flags_of};
-use crate::runner::may_be_secret;
+use crate::run::runner::may_be_secret;
 use program::Model;
 use regex_lite::{Captures, Regex};
 use serde_json::Value;
-use std::{
-    collections::BTreeSet,
-    fs,
-    path::{Path, PathBuf},
-    sync::LazyLock,
-};
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 pub(super) const HIDDEN: &str = "<hidden>";
 /// Values of switches such as `auth`, which are no secrets.

@@ -1,19 +1,17 @@
 //! Serves files of runs, and whole runs as archives.
 
-use super::{index, scan::RunFolders};
+use super::index;
+use super::scan::RunFolders;
 use crate::report::{JUNIT, PAGE};
-use axum::{
-    body::Body,
-    http::{HeaderValue, StatusCode, header},
-    response::{IntoResponse, Response},
-};
+use axum::body::Body;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use flate2::{Compression, write::GzEncoder};
-use std::{
-    fs::File,
-    io::{self, Read, Write},
-    path::Path,
-};
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use std::fs::File;
+use std::io::{self, Read, Write};
+use std::path::Path;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 

@@ -5,7 +5,9 @@ use crate::report::{Conclusion, badge, document};
 use checker::sort::SharedSort;
 use maud::{Markup, html};
 use serde::Deserialize;
-use std::{fs, io, path::Path, sync::Arc};
+use std::path::Path;
+use std::sync::Arc;
+use std::{fs, io};
 
 const PAGE_RUNS: usize = 200;
 

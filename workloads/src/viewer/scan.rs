@@ -1,18 +1,15 @@
 //! Finds the stored runs.
 
-use crate::{
-    report::{self, Conclusion, Results},
-    search::Outcome,
-};
+use crate::campaigns::search::Outcome;
+use crate::report::{self, Conclusion, Results};
 use checker::sort::SharedSort;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use std::{
-    collections::HashMap,
-    fs, io,
-    path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
-    time::SystemTime,
-};
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::SystemTime;
+use std::{fs, io};
 
 /// Maximum depth of runs below the store's folder.
 const DEPTH_MAX: usize = 5;
@@ -208,7 +205,7 @@ impl RunFolders {
     }
 
     fn summary(&self, name: String, results: &Path, modified: SystemTime, bytes: u64) -> Arc<RunSummary> {
-        let lock = || self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let lock = || self.known.lock();
         if let Some((when, size, summary)) = lock().get(results)
             && (*when, *size) == (modified, bytes)
         {
@@ -273,7 +270,7 @@ mod tests {
         report::write(&search.join("round-0001"), &run("2026-01-01")).unwrap();
         Outcome::new(String::new(), 1).write(&search, "assay").unwrap();
         let runs = RunFolders::open(dir.path()).unwrap().runs();
-        let found = Vec::from_iter(runs.iter().map(|run| (&*run.path, run.kind, run.has_page)));
+        let found: Vec<_> = runs.iter().map(|run| (&*run.path, run.kind, run.has_page)).collect();
         assert_eq!(found, [("search/round-0001", Kind::Run, false), ("search", Kind::Search, true)]);
     }
 

@@ -1,29 +1,23 @@
 //! The routes of the web server, and its access control.
 
-use super::{
-    compare::compare,
-    files,
-    index::{Filter, index},
-    scan::RunFolders,
-};
+use super::compare::compare;
+use super::files;
+use super::index::{Filter, index};
+use super::scan::RunFolders;
 use crate::report::document;
-use axum::{
-    Router,
-    extract::{Path, Query, Request, State},
-    http::{StatusCode, header},
-    middleware::{Next, from_fn_with_state},
-    response::{IntoResponse, Redirect, Response},
-    routing::get,
-};
+use axum::Router;
+use axum::extract::{Path, Query, Request, State};
+use axum::http::{StatusCode, header};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::get;
 use maud::html;
 use serde::Deserialize;
-use std::{
-    future::Future,
-    io,
-    net::{IpAddr, SocketAddr},
-    path::Path as FilePath,
-    sync::Arc,
-};
+use std::future::Future;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::path::Path as FilePath;
+use std::sync::Arc;
 use tokio::net::TcpListener;
 
 /// A bound server, ready to run.

@@ -12,14 +12,39 @@ mod request;
 mod trace;
 
 #[doc(hidden)]
-pub use job::{EPOCH, Job, Outcome, Stopped};
+pub use job::EPOCH;
 #[doc(hidden)]
-pub use request::{
-    Action, Counts, DiskState, Effect, Failpoint, Host, PROBE_PORT, Request, Rule, is_supervised,
-};
-use std::{io, process::Command};
+pub use job::Job;
 #[doc(hidden)]
-pub use trace::{Event, first_difference};
+pub use job::Outcome;
+#[doc(hidden)]
+pub use job::Stopped;
+#[doc(hidden)]
+pub use request::Action;
+#[doc(hidden)]
+pub use request::Counts;
+#[doc(hidden)]
+pub use request::DiskState;
+#[doc(hidden)]
+pub use request::Effect;
+#[doc(hidden)]
+pub use request::Failpoint;
+#[doc(hidden)]
+pub use request::Host;
+#[doc(hidden)]
+pub use request::PROBE_PORT;
+#[doc(hidden)]
+pub use request::Request;
+#[doc(hidden)]
+pub use request::Rule;
+#[doc(hidden)]
+pub use request::is_supervised;
+use std::io;
+use std::process::Command;
+#[doc(hidden)]
+pub use trace::Event;
+#[doc(hidden)]
+pub use trace::first_difference;
 
 /// Runs `command` until it ends. The caller must have a single thread, and be root in pid and network namespaces of its own,
 /// which end with it.

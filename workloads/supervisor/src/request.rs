@@ -1,11 +1,16 @@
 //! Requests of a supervised program to its supervisor. They travel as JSON in a `prctl` that the kernel does not know.
 
-use nix::{errno::Errno, libc};
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use std::{
-    io, net::Ipv4Addr, os::unix::process::CommandExt, path::PathBuf, process::Command, sync::LazyLock,
-    time::Duration,
-};
+use nix::errno::Errno;
+use nix::libc;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::io;
+use std::net::Ipv4Addr;
+use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+use std::process::Command;
+use std::sync::LazyLock;
+use std::time::Duration;
 
 /// "Asay" in ASCII.
 pub(crate) const OPTION: i32 = 0x4173_6179;

@@ -1,11 +1,9 @@
 //! The record of a run's system calls. Two runs are the same execution only if their traces are equal.
 
 use crate::Host;
-use std::{
-    fs::File,
-    io::{self, BufRead, BufReader, BufWriter, Read, Write},
-    path::Path,
-};
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
+use std::path::Path;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Event {

@@ -3,19 +3,15 @@
 
 use crate::setup::{Bench, runtime, spec};
 use checker::history::event::What;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs,
-    os::unix::fs::PermissionsExt,
-    path::Path,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use tokio::sync::oneshot;
-use workloads::{
-    cluster::{Block, Cluster, ClusterError, Kind, Link, NodeIndex, Probe, ProcessState, System},
-    nemesis::{self, FaultSet, Options, Outcome, Pace, Plan, Summary},
-};
+use workloads::cluster::{Block, Cluster, ClusterError, Kind, Link, NodeIndex, Probe, ProcessState, System};
+use workloads::nemesis::{self, FaultSet, Options, Outcome, Pace, Plan, Summary};
 
 const N1: NodeIndex = NodeIndex(0);
 const N2: NodeIndex = NodeIndex(1);

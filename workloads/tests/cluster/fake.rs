@@ -1,21 +1,20 @@
 //! A fake etcd. It answers Status and Range requests, and sends data to its peers continuously, so that a blocked link
 //! has traffic to drop. `n1` is always the leader. It stores no data, and has no consensus.
 
+use proto::etcdserverpb::kv_server::{Kv, KvServer};
+use proto::etcdserverpb::maintenance_server::{Maintenance, MaintenanceServer};
 use proto::etcdserverpb::{
     AlarmRequest, AlarmResponse, CompactionRequest, CompactionResponse, DefragmentRequest,
     DefragmentResponse, DeleteRangeRequest, DeleteRangeResponse, DowngradeRequest, DowngradeResponse,
     HashKvRequest, HashKvResponse, HashRequest, HashResponse, MoveLeaderRequest, MoveLeaderResponse,
     PutRequest, PutResponse, RangeRequest, RangeResponse, ResponseHeader, SnapshotRequest, SnapshotResponse,
     StatusRequest, StatusResponse, TxnRequest, TxnResponse,
-    kv_server::{Kv, KvServer},
-    maintenance_server::{Maintenance, MaintenanceServer},
 };
-use std::{env, time::Duration};
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::{TcpListener, TcpStream},
-    time::sleep,
-};
+use std::env;
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::sleep;
 use tonic::{Request, Response, Status};
 
 #[derive(Clone)]

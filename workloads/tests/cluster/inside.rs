@@ -1,10 +1,9 @@
 //! Parts of test cases that run in a separate process.
 
-use crate::{
-    cases,
-    setup::{runtime, spec},
-};
-use std::{path::Path, time::Duration};
+use crate::cases;
+use crate::setup::{runtime, spec};
+use std::path::Path;
+use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 use workloads::cluster::{Cluster, Kind, netns};
 

@@ -15,15 +15,12 @@ mod setup;
 mod skip;
 
 use skip::skip;
-use std::{
-    env,
-    io::{self, Write as _},
-    path::Path,
-    process::{Command, exit},
-    sync::Mutex,
-    thread,
-    time::Instant,
-};
+use std::io::{self, Write as _};
+use std::path::Path;
+use std::process::{Command, exit};
+use std::sync::Mutex;
+use std::time::Instant;
+use std::{env, thread};
 
 /// Argument that runs a single case in this process.
 const CASE: &str = "--case=";

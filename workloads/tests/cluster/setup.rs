@@ -1,11 +1,9 @@
 //! Setup for the test cases: a folder with the programs, and helpers to inspect processes.
 
-use std::{
-    env, fs,
-    os::unix::fs::{PermissionsExt, symlink},
-    path::{Path, PathBuf},
-    time::{Duration, Instant},
-};
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+use std::{env, fs};
 use tempfile::TempDir;
 use workloads::cluster::{Kind, Spec, System};
 

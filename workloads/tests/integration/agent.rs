@@ -1,23 +1,17 @@
 //! Agents as children of the test, on hosts that are loopback addresses.
 
 use async_trait::async_trait;
-use std::{
-    fs,
-    net::{Ipv4Addr, SocketAddr},
-    path::Path,
-    sync::Arc,
-    time::Duration,
-};
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::{TcpSocket, TcpStream},
-    time::{sleep, timeout},
-};
-use workloads::cluster::{
-    ClusterError, NodeIndex, ProcessState,
-    remote::{Order, Powers, Seat, Shell, Site, lay_out},
-    testbed::Layout,
-};
+use std::fs;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpSocket, TcpStream};
+use tokio::time::{sleep, timeout};
+use workloads::cluster::remote::{Order, Powers, Seat, Shell, Site, lay_out};
+use workloads::cluster::testbed::Layout;
+use workloads::cluster::{ClusterError, NodeIndex, ProcessState};
 
 const NODE: NodeIndex = NodeIndex(0);
 const ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
@@ -50,7 +44,8 @@ async fn host(folder: &Path, ports: Vec<u16>) -> Result<Layout, ClusterError> {
     // The `sudo` of this machine takes no part.
     fs::create_dir_all(folder.join("bin")).unwrap();
     let _ = std::os::unix::fs::symlink("/bin/false", folder.join("bin/sudo"));
-    let (at, program) = (folder.display(), env!("CARGO_BIN_EXE_assay").to_owned());
+    let at = folder.display();
+    let program = env!("CARGO_BIN_EXE_assay").to_owned();
     let shell =
         Shell::new("a", ["env", "-i", &format!("TMPDIR={at}/host"), &format!("PATH={at}/bin:/usr/bin:/bin")]);
     let order = Order { nodes: vec![("n1".to_owned(), ports)], ..Order::default() };
@@ -127,7 +122,8 @@ async fn killed_agent_is_a_lost_host_and_no_crash() {
 
 #[tokio::test]
 async fn tunnel_forwards_refusals_and_isolates_stalls() {
-    let (folder, socket) = (tempfile::tempdir().unwrap(), TcpSocket::new_v4().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let socket = TcpSocket::new_v4().unwrap();
     socket.bind((ADDRESS, 0).into()).unwrap();
     let port = socket.local_addr().unwrap().port();
     let hosts = Arc::clone(&host(folder.path(), vec![port]).await.unwrap().hosts);
@@ -144,9 +140,11 @@ async fn tunnel_forwards_refusals_and_isolates_stalls() {
         }
     });
     // The echo is never read, so all buffers on its way fill up.
-    let (mut stalled, block) = (TcpStream::connect(near).await.unwrap(), vec![0; 1 << 16]);
+    let mut stalled = TcpStream::connect(near).await.unwrap();
+    let block = vec![0; 1 << 16];
     while timeout(Duration::from_millis(300), stalled.write_all(&block)).await.is_ok() {}
-    let (sent, mut echo) = (Vec::from_iter((0..1_000_000u32).map(|at| (at % 251) as u8)), Vec::new());
+    let sent = Vec::from_iter((0..1_000_000u32).map(|at| (at % 251) as u8));
+    let mut echo = Vec::new();
     let (mut from, mut to) = TcpStream::connect(near).await.unwrap().into_split();
     let send = async { to.write_all(&sent).await.and(to.shutdown().await) };
     tokio::try_join!(send, from.read_to_end(&mut echo)).unwrap();

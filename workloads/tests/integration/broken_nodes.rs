@@ -4,14 +4,11 @@
 
 use crate::program::{example, without_python};
 use serde_json::Value;
-use std::{
-    collections::BTreeSet,
-    env, fs,
-    io::{BufRead as _, BufReader},
-    process::{Command, Stdio},
-    sync::Mutex,
-    thread,
-};
+use std::collections::BTreeSet;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
+use std::sync::Mutex;
+use std::{env, fs, thread};
 
 /// Time limits in ms, and rates. A busy machine gets more time for the requests that show a bug.
 const ATTEMPTS: [(u32, u32); 4] = [(400, 400), (3_000, 150), (12_000, 60), (40_000, 30)];

@@ -2,7 +2,8 @@
 
 use crate::folder::{Folder, finish};
 use crate::program::example;
-use std::{process::Command, thread};
+use std::process::Command;
+use std::thread;
 
 const SYSTEM: &str = r#"
 nodes = 1

@@ -1,7 +1,8 @@
 //! The program's command line: what it refuses, with which message and exit status.
 
 use crate::folder::Folder;
-use std::{os::unix::process::CommandExt, process::Command};
+use std::os::unix::process::CommandExt;
+use std::process::Command;
 
 #[test]
 fn usage_errors_exit_with_2_and_leave_no_files() {

@@ -2,14 +2,12 @@
 //! these are missing.
 
 use super::verdict::assert_no_alarm;
-use std::{
-    env, fs,
-    io::{BufRead, BufReader, Read},
-    os::unix::fs::PermissionsExt,
-    path::Path,
-    process::{Child, Command, Output, Stdio},
-    time::{Duration, Instant},
-};
+use std::io::{BufRead, BufReader, Read};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::{Child, Command, Output, Stdio};
+use std::time::{Duration, Instant};
+use std::{env, fs};
 
 /// `assay run --cluster compose` with additional arguments.
 fn assay(arguments: &[&str]) -> Command {

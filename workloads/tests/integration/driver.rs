@@ -5,9 +5,11 @@ use proto::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse,
     RangeRequest, RangeResponse, ResponseHeader, TxnRequest, TxnResponse,
 };
+use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
-use std::{net::SocketAddr, time::Duration};
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::SeqCst;
+use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
@@ -214,7 +216,8 @@ async fn every_second_range_is_a_stream_of_chunks() {
             assert_eq!(client.range_or_stream(request.clone()).await.unwrap(), want);
         }
     }
-    let (mut socket, mut metrics) = (TcpStream::connect(address).await.unwrap(), String::new());
+    let mut socket = TcpStream::connect(address).await.unwrap();
+    let mut metrics = String::new();
     socket.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").await.unwrap();
     socket.read_to_string(&mut metrics).await.unwrap();
     let count = |series: &str| {

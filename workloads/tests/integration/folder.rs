@@ -2,12 +2,10 @@
 
 use crate::program::example;
 use serde_json::Value;
-use std::{
-    fs,
-    os::unix::fs::PermissionsExt,
-    path::PathBuf,
-    process::{Command, ExitStatus, Output, Stdio},
-};
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+use std::process::{Command, ExitStatus, Output, Stdio};
 
 pub struct Folder(tempfile::TempDir);
 

@@ -2,7 +2,9 @@
 
 use super::store::{Store, own_certificate, store, store_with, tls};
 use crate::folder::Folder;
-use server::{auth::Principal, backend::Backend as _, proto::internal::command::Request};
+use server::auth::Principal;
+use server::backend::Backend as _;
+use server::proto::internal::command::Request;
 use std::sync::Arc;
 
 /// Writes a key like another client of the store.

@@ -2,9 +2,13 @@
 
 use super::store::{own_certificate, store, store_with, tls};
 use checker::history::event::Header;
-use server::{auth::Principal, backend::Backend as _, proto::internal::command::Request};
-use std::sync::{Arc, atomic::AtomicBool};
-use std::{path::Path, time::Duration};
+use server::auth::Principal;
+use server::backend::Backend as _;
+use server::proto::internal::command::Request;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 use workloads::load::{
     Bench, BenchResults, Client, Endpoint, Interval, Load, Plan, Security, Trace, Watching, Workload,
 };

@@ -1,7 +1,8 @@
 //! `assay run --program`: verdicts, exit status, the folder of the run, and flags that do not apply.
 
 use crate::folder::Folder;
-use std::{fs, process::Command};
+use std::fs;
+use std::process::Command;
 
 pub(crate) fn example(name: &str) -> String {
     format!("{}/../examples/program/{name}", env!("CARGO_MANIFEST_DIR"))

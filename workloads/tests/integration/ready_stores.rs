@@ -1,12 +1,10 @@
 //! The stores that are built in, as far as that needs no server.
 
-use std::{
-    fs,
-    io::{BufRead, BufReader},
-    net::TcpStream,
-    path::Path,
-    process::{Command, Output, Stdio},
-};
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::net::TcpStream;
+use std::path::Path;
+use std::process::{Command, Output, Stdio};
 
 /// Runs `assay` on a machine without the servers of `$PACKAGES`.
 fn assay(dir: &Path, arguments: &str) -> (Option<i32>, String) {

@@ -27,7 +27,7 @@ for line in sys.stdin:
         values[key] = body["to" if kind == "cas" else "value"]
         print("stored", key, file=sys.stderr, flush=True)
     text = json.dumps({"src": message["dest"], "dest": message["src"], "body": {**answer, "in_reply_to": body["msg_id"]}})
-    delay = 0.6 if trouble == "slow" and kind in ("write", "cas") else 0
+    delay = 0.6 if trouble == "slow" and kind != "init" else 0
     threading.Timer(delay, os.write, (1, text.encode() + b"\n")).start()
 "#;
 

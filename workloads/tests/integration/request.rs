@@ -1,7 +1,8 @@
 //! A Rust program runs a request through the library.
 
 use crate::program::{example, without_python};
-use std::{path::Path, time::Duration};
+use std::path::Path;
+use std::time::Duration;
 use workloads::report::{Conclusion, Results};
 use workloads::request::{Failure, Nodes, Request};
 
@@ -32,6 +33,16 @@ fn request_gets_the_verdict_of_its_store() {
     assert_eq!(run(&request(2), &folder.path().join("broken")).unwrap().verdict, Conclusion::Anomaly);
     let again = run(&request(2), &folder.path().join("sound")).unwrap_err();
     assert!(again.to_string().contains("not empty"), "{again}");
+}
+
+#[test]
+fn request_reaches_a_child_that_moves_into_namespaces() {
+    let mut request = Request::default();
+    request.load.workload = Some("register".into());
+    request.load.time_limit = Some(Duration::from_secs(1));
+    request.faults.names = Some("none".into());
+    let results = run(&request, &tempfile::tempdir().unwrap().path().join("out")).unwrap();
+    assert!(results.workloads.iter().any(|workload| workload.name == "register"), "{:?}", results.reasons);
 }
 
 #[test]

@@ -3,7 +3,10 @@
 use crate::folder::{Finished, Folder, finish};
 use crate::verdict::assert_no_alarm;
 use serde_json::Value;
-use std::{fs, path::Path, process::Stdio, thread, time::Duration};
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+use std::{fs, thread};
 
 const ONE_NODE: &str = "run --cluster local --nodes 1 --faults none --seed 5";
 

@@ -1,9 +1,7 @@
 //! `assay share`.
 
-use crate::{
-    folder::{Folder, finish},
-    program::without_python,
-};
+use crate::folder::{Folder, finish};
+use crate::program::without_python;
 use std::process::Command;
 
 /// It logs its secrets, and answers each echo with them.

@@ -1,6 +1,7 @@
 //! What Assay asks of Kubernetes, with a script in place of `kubectl`. `.ci/kube-test` has real runs.
 
-use std::{fs, process::Command};
+use std::fs;
+use std::process::Command;
 
 /// Notes each call, and answers as a cluster with two pods. `$REFUSE` is a pattern of calls that fail with `$ERROR`.
 const KUBECTL: &str = r#"#!/bin/sh

@@ -1,14 +1,17 @@
 //! Runs our own server within the test's process.
 
 use server::api::{self, Limits};
-use server::proto::etcdserverpb::{
-    AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest, auth_client::AuthClient,
-};
+use server::backend::Backend;
+use server::fake::Fake;
+use server::metrics::Metrics;
+use server::proto::etcdserverpb::auth_client::AuthClient;
+use server::proto::etcdserverpb::{AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest};
 use server::tls::{Accept, Own, Tls};
-use server::{backend::Backend, fake::Fake, metrics::Metrics};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::{net::SocketAddr, sync::Arc};
-use tokio::{net::TcpListener, runtime::Runtime};
+use std::sync::Arc;
+use tokio::net::TcpListener;
+use tokio::runtime::Runtime;
 use workloads::load::Endpoint;
 
 /// A server on a free port. It stops when this is dropped.

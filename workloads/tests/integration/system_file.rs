@@ -1,12 +1,10 @@
 //! The keys of a system file, on servers that only keep files. Their adapter echoes while the file `up` exists.
 
 use serde_json::Value;
-use std::{
-    fs,
-    io::{BufRead, BufReader},
-    path::Path,
-    process::{Command, Output, Stdio},
-};
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::path::Path;
+use std::process::{Command, Output, Stdio};
 use tempfile::TempDir;
 
 const ADAPTER: &str = r#"

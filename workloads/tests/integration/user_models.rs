@@ -1,6 +1,7 @@
 //! `--model`: the verdicts of models in Python, and of broken ones.
 
-use crate::{folder::Folder, program::without_python};
+use crate::folder::Folder;
+use crate::program::without_python;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};

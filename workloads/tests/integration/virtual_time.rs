@@ -2,13 +2,11 @@
 
 use crate::program::without_python;
 use serde_json::Value;
-use std::{
-    fs,
-    io::{BufRead, BufReader},
-    os::unix::fs::PermissionsExt,
-    process::{Command, Stdio},
-    time::{Duration, Instant},
-};
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::os::unix::fs::PermissionsExt;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 /// A set on one node. It runs the code in `FIRST` at its start, and syncs its log if `SYNC` is set.

@@ -1,25 +1,22 @@
 //! `--on local:N`: loads and searches on several workers.
 
-use nix::{
-    sys::signal::{Signal, kill},
-    unistd::Pid,
-};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use proto::etcdserverpb::kv_server::{Kv, KvServer};
 use proto::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse,
     RangeRequest, RangeResponse, TxnRequest, TxnResponse,
-    kv_server::{Kv, KvServer},
 };
 use serde_json::Value;
-use std::{
-    collections::BTreeMap,
-    fs,
-    io::{BufRead, BufReader},
-    path::Path,
-    process::{Child, ChildStderr, Command, Stdio},
-    sync::{Arc, Mutex},
-    time::{Duration, Instant},
-};
-use tonic::{Request, Response, Status, transport::server::TcpIncoming};
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::path::Path;
+use std::process::{Child, ChildStderr, Command, Stdio};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+use tonic::transport::server::TcpIncoming;
+use tonic::{Request, Response, Status};
 
 fn assay(dir: &Path, words: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
@@ -103,8 +100,8 @@ fn merged_percentiles_are_those_of_all_raw_samples() {
         assert_eq!((raw.len(), &results["all"]["ok"]), (1000, &1000.into()), "{}", results["invalid"]);
         raw.sort_unstable();
         let errors = [("p50_ms", 500), ("p99_ms", 990), ("p999_ms", 999)].map(|(name, rank)| {
-            let (merged, raw) =
-                (results["all"]["service"][name].as_f64().unwrap(), raw[rank - 1].as_secs_f64() * 1000.0);
+            let merged = results["all"]["service"][name].as_f64().unwrap();
+            let raw = raw[rank - 1].as_secs_f64() * 1000.0;
             eprintln!("{name}: merged {merged:.1}, raw {raw:.1}");
             (merged / raw - 1.0).abs()
         });

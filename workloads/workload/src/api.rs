@@ -15,10 +15,8 @@ use super::{
     Completion, Definition, Generator, Invocation, Operations, Phase, Scope, Setup, Space, Workload,
     operations,
 };
-use crate::{
-    driver::{Client, DriverError},
-    generator::{Purpose, rng},
-};
+use crate::driver::{Client, DriverError};
+use crate::generator::{Purpose, rng};
 use calls::Calls;
 use checker::session::{Exchange, Session};
 use proto::etcdserverpb::CompactionRequest;
@@ -26,10 +24,9 @@ use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 use script::{Script, Step};
 use serde_json::json;
-use std::{
-    sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering::Relaxed},
-    time::Duration,
-};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
+use std::time::Duration;
 use watches::Watches;
 
 const STEPS: std::ops::Range<usize> = 5..30;
@@ -59,7 +56,9 @@ pub(crate) fn operations_in(setup: Setup, mut scope: Scope) -> Box<dyn Operation
     let calls = Calls::new(Space::new(space.prefix(), "calls"), seed, scope);
     // The sessions would fill a small quota at an unknown time.
     let has_sessions = scope.quota_bytes == 0;
-    let (sessions, compacted, is_over) = (AtomicU64::new(0), AtomicI64::new(base), AtomicBool::new(false));
+    let sessions = AtomicU64::new(0);
+    let compacted = AtomicI64::new(base);
+    let is_over = AtomicBool::new(false);
     operations(Api { space, may_compact, own_store, has_sessions, sessions, compacted, is_over, calls }, seed)
 }
 

@@ -6,19 +6,16 @@
 //! were appended. Appended numbers increase within a list, so they are unique. After Kingsbury and Alvaro, "Elle:
 //! Inferring Isolation Anomalies from Experimental Observations".
 
-use super::{
-    Completion, Definition, Invocation, OnlineCheck, Phase, Space, Workload,
-    list::{self, List},
-    operations, request,
-};
-use crate::{
-    driver::{Client, DriverError, revision},
-    generator::{Purpose, Shape, Source, Step, Weights, rng},
-    seeded::Seeded,
-};
+use super::list::{self, List};
+use super::{Completion, Definition, Invocation, OnlineCheck, Phase, Space, Workload, operations, request};
+use crate::driver::{Client, DriverError, revision};
+use crate::generator::{Purpose, Shape, Source, Step, Weights, rng};
+use crate::seeded::Seeded;
 use checker::online;
 use checker::sort::SharedSort;
-use proto::etcdserverpb::{ResponseOp, request_op::Request, response_op::Response};
+use proto::etcdserverpb::ResponseOp;
+use proto::etcdserverpb::request_op::Request;
+use proto::etcdserverpb::response_op::Response;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 

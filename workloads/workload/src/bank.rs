@@ -4,15 +4,12 @@
 //! both if neither has changed. Transfers that would overdraw an account are not executed.
 
 use super::{Completion, Definition, Invocation, Phase, Space, Workload, list, operations, request};
-use crate::{
-    driver::{Client, DriverError, revision},
-    generator::{Purpose, Shape, Source, Weights, rng},
-    seeded::Seeded,
-};
-use proto::{
-    etcdserverpb::{request_op::Request, response_op::Response},
-    mvccpb::KeyValue,
-};
+use crate::driver::{Client, DriverError, revision};
+use crate::generator::{Purpose, Shape, Source, Weights, rng};
+use crate::seeded::Seeded;
+use proto::etcdserverpb::request_op::Request;
+use proto::etcdserverpb::response_op::Response;
+use proto::mvccpb::KeyValue;
 use rand::RngExt;
 use serde_json::{Map, Value, json};
 

@@ -1,7 +1,8 @@
 //! Describes workloads to the harness. The file of each workload contains its [`Definition`].
 
 use crate::{Operations, Space};
-use checker::{Options, online::Check};
+use checker::Options;
+use checker::online::Check;
 
 /// A workload as `assay list` and the runner see it.
 #[derive(Clone, Copy, Debug)]

@@ -4,15 +4,10 @@
 //! The record's create revision is the term. Each campaign and each observation returns the leader and the term that it
 //! saw.
 
-use super::{
-    Completion, Definition, Generator, Invocation, Phase, Space, Workload,
-    lock::{make_under_lease, release},
-    operations, request,
-};
-use crate::{
-    driver::{Client, DriverError},
-    generator::{Purpose, rng},
-};
+use super::lock::{make_under_lease, release};
+use super::{Completion, Definition, Generator, Invocation, Phase, Space, Workload, operations, request};
+use crate::driver::{Client, DriverError};
+use crate::generator::{Purpose, rng};
 use checker::answers::Leader;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;

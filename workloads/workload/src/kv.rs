@@ -6,12 +6,11 @@
 //! checks account for every single revision, so there must be no other writer while this workload runs. The runner
 //! therefore gives it a separate phase.
 
+use super::kv_generator::{self, Places};
+use super::kv_seen::Seen;
 use super::{
     Completion, Definition, Invocation, OnlineCheck, Phase, Space, TxnRevisions, Workload,
-    kv_convert as convert,
-    kv_generator::{self, Places},
-    kv_seen::Seen,
-    operations,
+    kv_convert as convert, operations,
 };
 use crate::driver::{Client, DriverError, revision};
 use checker::online::KeyValues;

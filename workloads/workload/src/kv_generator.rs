@@ -1,17 +1,18 @@
 //! Generates the operations of the `kv` workload.
 
-use super::{Generator, Space, TxnRevisions, kv::only_reads, kv_seen::Seen};
+use super::kv::only_reads;
+use super::kv_seen::Seen;
+use super::{Generator, Space, TxnRevisions};
 use crate::generator::{Purpose, rng};
 use checker::spec::kv_types::{
     Compare, CompareOp, CompareTarget, DeleteRequest, KeyRange, PutRequest, RangeRequest, Request, Selection,
     SortTarget, TxnRequest,
 };
-use rand::{RngExt, seq::IndexedRandom};
+use rand::RngExt;
+use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
-use std::{
-    collections::{BTreeSet, VecDeque},
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// The keys, without their prefix.
 const KEYS: [&str; 10] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"];
@@ -172,8 +173,9 @@ impl KvGenerator {
         let keys = self.keys();
         let limit = if self.rng.random_bool(0.2) { self.rng.random_range(1..4) } else { 0 };
         let revision = if self.rng.random_bool(0.25) { self.revision(seen) } else { 0 };
-        let (serializable, count_only, keys_only) =
-            (self.rng.random_bool(0.15), self.rng.random_bool(0.08), self.rng.random_bool(0.08));
+        let serializable = self.rng.random_bool(0.15);
+        let count_only = self.rng.random_bool(0.08);
+        let keys_only = self.rng.random_bool(0.08);
         RangeRequest {
             keys,
             limit,
@@ -187,7 +189,8 @@ impl KvGenerator {
 
     /// Usually none. With a limit, the order must be unique, because it decides which pairs are returned.
     fn selection(&mut self, seen: &Seen, limited: bool) -> Selection {
-        let (sorted, filtered) = (self.rng.random_bool(0.15), self.rng.random_bool(0.1));
+        let sorted = self.rng.random_bool(0.15);
+        let filtered = self.rng.random_bool(0.1);
         let targets = if limited {
             &[SortTarget::Key, SortTarget::Value][..]
         } else {
@@ -374,7 +377,8 @@ fn only_free(txn: TxnRequest, free: &mut BTreeSet<String>) -> TxnRequest {
     };
     // Only one branch is executed, so both may put the same key.
     let mut free_in_failure = free.clone();
-    let (success, failure) = (keep(txn.success, free), keep(txn.failure, &mut free_in_failure));
+    let success = keep(txn.success, free);
+    let failure = keep(txn.failure, &mut free_in_failure);
     free.retain(|key| free_in_failure.contains(key));
     TxnRequest { compare: txn.compare, success, failure }
 }

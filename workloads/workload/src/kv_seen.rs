@@ -1,10 +1,8 @@
 //! Observations of the store by the `kv` workload. They only help to choose matching operands, and are not used by the
 //! checks.
 
-use checker::spec::{
-    kv::mutates,
-    kv_types::{KeyValue, RangeRequest, Request, Response},
-};
+use checker::spec::kv::mutates;
+use checker::spec::kv_types::{KeyValue, RangeRequest, Request, Response};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of remembered unresolved revisions: enough for all operations in flight, and for those that a fault

@@ -15,17 +15,17 @@ mod keys;
 use super::{
     Completion, Definition, Generator, Invocation, Phase, Space, Workload, operations, request, watch,
 };
-use crate::{
-    driver::{Client, Clock, DriverError, WatchStream},
-    generator::{Purpose, rng},
-};
+use crate::driver::{Client, Clock, DriverError, WatchStream};
+use crate::generator::{Purpose, rng};
 use checker::answers::{FinalLeaseRead, LeaseLife, RemainingKeys};
 use keys::{Keys, Rewrite, ends_with_lease};
 use proto::etcdserverpb::{LeaseGrantResponse, LeaseTimeToLiveRequest, PutRequest, RangeRequest};
-use rand::{RngExt, seq::IndexedRandom as _};
+use rand::RngExt;
+use rand::seq::IndexedRandom as _;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch as watch_channel;
 
 const TTL_S: std::ops::RangeInclusive<i64> = 2..=4;
@@ -128,9 +128,12 @@ impl LeaseGenerator {
     fn rewrites(&mut self) -> Vec<Rewrite> {
         let count = self.rng.random_range(1..4);
         let mut rewrites: Vec<Rewrite> = (0..count)
-            .map(|_| match self.rng.random_ratio(1, 2) {
-                true => *Rewrite::ALL.choose(&mut self.rng).expect("there are some"),
-                false => Rewrite::Untouched,
+            .map(|_| {
+                if self.rng.random_ratio(1, 2) {
+                    *Rewrite::ALL.choose(&mut self.rng).expect("there are some")
+                } else {
+                    Rewrite::Untouched
+                }
             })
             .collect();
         if !rewrites[0].stays() {

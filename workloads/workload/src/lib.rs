@@ -50,7 +50,8 @@ pub use watch::Watch;
 use crate::driver::{Certainty, Client, DriverError};
 use checker::history::event::OpError;
 use serde_json::Value;
-use std::{fmt::Debug, future::Future};
+use std::fmt::Debug;
+use std::future::Future;
 
 /// The outcome of an operation.
 #[derive(Clone, Debug, PartialEq)]

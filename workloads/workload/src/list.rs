@@ -2,10 +2,9 @@
 
 use super::{Space, request};
 use crate::driver::{DriverError, revision};
-use proto::{
-    etcdserverpb::{Compare, PutRequest, RangeResponse, compare::TargetUnion},
-    mvccpb::KeyValue,
-};
+use proto::etcdserverpb::compare::TargetUnion;
+use proto::etcdserverpb::{Compare, PutRequest, RangeResponse};
+use proto::mvccpb::KeyValue;
 
 /// A list, with the revision that guards a later write.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -7,17 +7,14 @@
 //! late holder overwrites the changes of the next one, with any store. `lock-unfenced` demonstrates this, and is
 //! therefore expected to fail.
 
-use super::{
-    Completion, Definition, Generator, Invocation, Phase, Space, Workload,
-    list::{self, List},
-    operations, request,
-};
-use crate::{
-    driver::{Client, DriverError},
-    generator::{KeyPool, Purpose, rng},
-};
+use super::list::{self, List};
+use super::{Completion, Definition, Generator, Invocation, Phase, Space, Workload, operations, request};
+use crate::driver::{Client, DriverError};
+use crate::generator::{KeyPool, Purpose, rng};
 use checker::answers::LockHold;
-use proto::etcdserverpb::{Compare, PutRequest, compare::TargetUnion, request_op::Request};
+use proto::etcdserverpb::compare::TargetUnion;
+use proto::etcdserverpb::request_op::Request;
+use proto::etcdserverpb::{Compare, PutRequest};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};

@@ -1,10 +1,12 @@
 //! The names of the workloads.
 
+use crate::generator::Shape;
 use crate::{
     Append, Bank, Definition, Operations, Register, Scope, Setup, Space, Txn, api, append, bank, election,
-    generator::Shape, kv, lease, lock, operations, register, roles, set, txn, watch,
+    kv, lease, lock, operations, register, roles, set, txn, watch,
 };
-use std::{fmt, str::FromStr};
+use std::fmt;
+use std::str::FromStr;
 
 macro_rules! workloads {
     ($($variant:ident = $definition:path,)*) => {
@@ -58,7 +60,9 @@ const fn count(by_default: bool) -> usize {
 }
 
 const fn select<const N: usize>(by_default: bool) -> [WorkloadName; N] {
-    let (mut selected, mut at, mut found) = ([WorkloadName::EVERY[0]; N], 0, 0);
+    let mut selected = [WorkloadName::EVERY[0]; N];
+    let mut at = 0;
+    let mut found = 0;
     while at < WorkloadName::EVERY.len() {
         if WorkloadName::EVERY[at].definition().by_default == by_default {
             selected[found] = WorkloadName::EVERY[at];

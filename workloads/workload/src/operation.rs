@@ -1,7 +1,11 @@
 //! Operations without the types of their workloads. Code that issues them is compiled once, not once per workload.
 
-use crate::{Completion, Generator as _, Invocation, Workload, driver::Client};
-use std::{fmt, future::Future, pin::Pin, sync::Arc};
+use crate::driver::Client;
+use crate::{Completion, Generator as _, Invocation, Workload};
+use std::fmt;
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::Arc;
 
 /// An operation of any workload.
 #[derive(Clone)]

@@ -4,16 +4,14 @@
 //! shows which write it saw. Some of the reads are serializable. They may be stale, and are marked in the history.
 
 use super::{Completion, Definition, Invocation, OnlineCheck, Phase, Space, Workload, operations, request};
-use crate::{
-    driver::{Client, DriverError, revision},
-    generator::{Act, Purpose, Shape, Source, Weights, rng},
-    seeded::Seeded,
-};
+use crate::driver::{Client, DriverError, revision};
+use crate::generator::{Act, Purpose, Shape, Source, Weights, rng};
+use crate::seeded::Seeded;
 use checker::online::Registers;
-use proto::{
-    etcdserverpb::{RangeRequest, compare::TargetUnion, request_op::Request},
-    mvccpb::KeyValue,
-};
+use proto::etcdserverpb::RangeRequest;
+use proto::etcdserverpb::compare::TargetUnion;
+use proto::etcdserverpb::request_op::Request;
+use proto::mvccpb::KeyValue;
 use serde_json::{Value, json};
 
 pub(crate) const DEFINITION: Definition = Definition {

@@ -4,10 +4,8 @@
 //! this workload detects its loss by a restart or a snapshot. Reads are linearizable.
 
 use super::{Completion, Definition, Generator, Invocation, Phase, Space, Workload, number, operations};
-use crate::{
-    driver::{Client, DriverError},
-    generator::{KeyPool, Purpose, rng},
-};
+use crate::driver::{Client, DriverError};
+use crate::generator::{KeyPool, Purpose, rng};
 use checker::sort::SharedSort;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;

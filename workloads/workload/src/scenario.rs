@@ -3,7 +3,8 @@
 pub use crate::WorkloadName;
 
 use crate::Phase;
-use std::{collections::BTreeSet, str::FromStr};
+use std::collections::BTreeSet;
+use std::str::FromStr;
 
 /// A combination of workloads and faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

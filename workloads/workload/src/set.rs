@@ -4,16 +4,11 @@
 //! process was faster, it reads again, a few times. This is a new request after a definite failure, and not a retry:
 //! after an uncertain outcome, the add ends as `info`. Sets rotate, so that their values stay small.
 
-use super::{
-    Completion, Definition, Invocation, OnlineCheck, Phase, Space, Workload,
-    list::{self, List},
-    operations, request,
-};
-use crate::{
-    driver::Client,
-    generator::{Purpose, Shape, Source, Step, Weights, rng},
-    seeded::Seeded,
-};
+use super::list::{self, List};
+use super::{Completion, Definition, Invocation, OnlineCheck, Phase, Space, Workload, operations, request};
+use crate::driver::Client;
+use crate::generator::{Purpose, Shape, Source, Step, Weights, rng};
+use crate::seeded::Seeded;
 use checker::online::Sets;
 use checker::sort::SharedSort;
 use serde_json::{Value, json};

@@ -4,15 +4,13 @@
 //! the revision at which each value was written, so the order of versions is known.
 
 use super::{Completion, Definition, Invocation, Phase, Space, Workload, operations, request};
-use crate::{
-    driver::{Client, DriverError, revision},
-    generator::{Purpose, Shape, Source, Step, Weights, rng},
-    seeded::Seeded,
-};
-use proto::{
-    etcdserverpb::{TxnResponse, request_op::Request, response_op::Response},
-    mvccpb::KeyValue,
-};
+use crate::driver::{Client, DriverError, revision};
+use crate::generator::{Purpose, Shape, Source, Step, Weights, rng};
+use crate::seeded::Seeded;
+use proto::etcdserverpb::TxnResponse;
+use proto::etcdserverpb::request_op::Request;
+use proto::etcdserverpb::response_op::Response;
+use proto::mvccpb::KeyValue;
 use serde_json::{Value, json};
 
 pub(crate) const DEFINITION: Definition = Definition {

@@ -2,7 +2,8 @@
 
 use super::bounds::Used;
 use raft::{Body, MembershipChange, Message, NodeId, Rename};
-use std::{collections::BTreeSet, fmt};
+use std::collections::BTreeSet;
+use std::fmt;
 
 /// One step of the model: an event at one node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -1,7 +1,8 @@
 //! The bounds of a model.
 
 use raft::{Membership, NodeId};
-use std::{fmt, str::FromStr};
+use std::fmt;
+use std::str::FromStr;
 
 /// The bounds of a model. All counts apply to the whole run.
 #[derive(Clone, Debug, PartialEq, Eq)]

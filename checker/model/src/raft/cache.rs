@@ -1,20 +1,19 @@
 //! One worker's copy of the tables, with its own cache of computed results. The data for each lookup of the search fits
 //! in one cache line, because the tables are far larger than the CPU caches.
 
-use super::{
-    PropertyViolation,
-    action::Act,
-    bounds::Used,
-    delivery::{MessageHeader, ReceiverState, has_no_effect},
-    effect::Effect,
-    local::{Node, Transition, logs_match},
-    observer::ObserverState,
-    possible::own_acts,
-    tables::{Hashes, Part, Pool, Tables, content_hash},
-};
+use super::PropertyViolation;
+use super::action::Act;
+use super::bounds::Used;
+use super::delivery::{MessageHeader, ReceiverState, has_no_effect};
+use super::effect::Effect;
+use super::local::{Node, Transition, logs_match};
+use super::observer::ObserverState;
+use super::possible::own_acts;
+use super::tables::{Hashes, Part, Pool, Tables, content_hash};
 use raft::{Message, NodeId, Rename, Role, Term};
 use rustc_hash::FxHashMap;
-use std::{hash::Hash, sync::Arc};
+use std::hash::Hash;
+use std::sync::Arc;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ActResult {

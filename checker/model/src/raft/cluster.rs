@@ -1,18 +1,18 @@
 //! The state of the cluster in numbers, and its successors.
 
-use super::{
-    Action, PropertyViolation,
-    bounds::Used,
-    cache::{ActResult, WorkerCache},
-    local::Node,
-    network::{SendResult, add_message},
-    observer::ObserverState,
-    tables::{Hashes, RENAMINGS, Tables, add, take},
-};
-use raft::NodeId;
-use std::ops::ControlFlow;
+use super::bounds::Used;
 #[cfg(test)]
-use {super::bounds::position, raft::Rename};
+use super::bounds::position;
+use super::cache::{ActResult, WorkerCache};
+use super::local::Node;
+use super::network::{SendResult, add_message};
+use super::observer::ObserverState;
+use super::tables::{Hashes, RENAMINGS, Tables, add, take};
+use super::{Action, PropertyViolation};
+use raft::NodeId;
+#[cfg(test)]
+use raft::Rename;
+use std::ops::ControlFlow;
 
 /// The state of the cluster. The numbers refer to [`Tables`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

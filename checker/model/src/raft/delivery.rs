@@ -1,6 +1,8 @@
 //! Tells which messages can still have an effect at their receivers.
 
-use super::{action::Act, bounds::position, local::Node};
+use super::action::Act;
+use super::bounds::position;
+use super::local::Node;
 use raft::{Body, Message, Role, Term};
 
 /// The part of a node's state that decides which messages to it are dead.

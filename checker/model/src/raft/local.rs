@@ -1,16 +1,17 @@
 //! One member and the effects of acts on it. These effects depend only on this member, so each needs to be computed
 //! only once, however many states of the cluster contain the same member state.
 
-use super::{PropertyViolation, action::Act, bounds::Bounds, effect::Effect};
+use super::PropertyViolation;
+use super::action::Act;
+use super::bounds::Bounds;
+use super::effect::Effect;
 use bytes::Bytes;
 use raft::{
     Body, Config, Durable, Input, LogIndex, Message, NodeId, Raft, ReadId, Ready, Rename, Role, StartError,
     StepError, Term, Write,
 };
-use std::{
-    collections::VecDeque,
-    panic::{AssertUnwindSafe, catch_unwind},
-};
+use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// A client's write that waits until its entry is applied at the member where it was proposed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -1,15 +1,11 @@
 //! The memory of an observer that sees all nodes, for properties that no single node can check.
 
-use super::{
-    PropertyViolation,
-    effect::{Effect, value_of},
-    local::Node,
-};
+use super::PropertyViolation;
+use super::effect::{Effect, value_of};
+use super::local::Node;
 use raft::{Entry, NodeId, Rename, Role, Term};
-use stateright::semantics::{
-    ConsistencyTester, LinearizabilityTester,
-    register::{Register, RegisterOp, RegisterRet},
-};
+use stateright::semantics::register::{Register, RegisterOp, RegisterRet};
+use stateright::semantics::{ConsistencyTester, LinearizabilityTester};
 
 /// An entry that was released to be applied, and the lowest term of a node that released it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -67,7 +63,9 @@ impl ObserverState {
     /// Records the effects of an act at node `id`. Returns the behaviour that it covered ([`mark`]) and the violation,
     /// if any.
     pub(super) fn record(&mut self, id: NodeId, effects: &[Effect]) -> (u8, Option<PropertyViolation>) {
-        let (mut marks, mut broken, mut asked) = (0, None, false);
+        let mut marks = 0;
+        let mut broken = None;
+        let mut asked = false;
         for effect in effects {
             let (mark, fault) = match effect {
                 Effect::Leads(term) => (mark::LED, self.leads(*term, id)),

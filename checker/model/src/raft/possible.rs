@@ -1,10 +1,8 @@
 //! Lists the events that may happen at a node.
 
-use super::{
-    action::{Act, Reconfiguration},
-    bounds::{Bounds, Used},
-    local::Node,
-};
+use super::action::{Act, Reconfiguration};
+use super::bounds::{Bounds, Used};
+use super::local::Node;
 use raft::{NodeId, Raft, Role};
 
 /// Adds all acts that may happen at a node, except the arrival of messages.

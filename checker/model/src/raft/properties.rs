@@ -1,10 +1,8 @@
 //! Properties that must always hold, and behaviour that must occur at least once to show that the model covers it.
 
-use super::{
-    Bounds,
-    observer::mark,
-    state::{RaftModel, State},
-};
+use super::Bounds;
+use super::observer::mark;
+use super::state::{RaftModel, State};
 use stateright::Property;
 
 /// Returns the behaviour that must occur at least once within these bounds: its bit and its name.

@@ -1,12 +1,10 @@
 //! Executes actions one after the other and describes their visible effects.
 
-use super::{
-    Act, Action, Bounds, PropertyViolation,
-    bounds::{Used, position},
-    effect::Effect,
-    local::{Node, Transition, logs_match},
-    observer::ObserverState,
-};
+use super::bounds::{Used, position};
+use super::effect::Effect;
+use super::local::{Node, Transition, logs_match};
+use super::observer::ObserverState;
+use super::{Act, Action, Bounds, PropertyViolation};
 use raft::{Message, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 

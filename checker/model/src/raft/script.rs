@@ -15,7 +15,8 @@
 
 use super::{Act, Action, Bounds, Counterexample, Named, Reconfiguration, Replay, Replayed};
 use raft::{MembershipChange, NodeId};
-use std::{collections::BTreeSet, fmt};
+use std::collections::BTreeSet;
+use std::fmt;
 
 /// A parsed script.
 #[derive(Clone, Debug, PartialEq)]
@@ -153,8 +154,8 @@ impl Script {
             }
         }
         self.bounds.validate().map_err(|errors| errors.join("; "))?;
-        let (named, known) =
-            (words.iter().find(|word| word.starts_with("learners=")), learners_of(&self.bounds));
+        let named = words.iter().find(|word| word.starts_with("learners="));
+        let known = learners_of(&self.bounds);
         match named {
             Some(named) if *named != known.trim_start() => {
                 Err(format!("the model's learners are the last members, here{known}"))

@@ -1,14 +1,18 @@
 //! Searches all states within the bounds, breadth first or depth first, visiting each state once.
 
+use super::cache::WorkerCache;
 use super::cluster::{Buffers, ClusterState, Parts, Successor, action};
-use super::{
-    Action, Bounds, Named, PropertyViolation, cache::WorkerCache, properties::sometimes, tables::Tables,
-    visited::Visited,
-};
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering::Relaxed};
+use super::properties::sometimes;
+use super::tables::Tables;
+use super::visited::Visited;
+use super::{Action, Bounds, Named, PropertyViolation};
+use std::hint::black_box;
+use std::ops::ControlFlow;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
 use std::sync::{Mutex, PoisonError, RwLock, mpsc};
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{hint::black_box, ops::ControlFlow, thread};
 
 /// The settings of a search.
 #[derive(Clone, Debug)]
@@ -268,7 +272,9 @@ impl<'a> Run<'a> {
         thread::scope(|scope| {
             let (done, finished) = mpsc::channel::<()>();
             for cache in caches.iter_mut() {
-                let (queue, next, done) = (&queue, &next, done.clone());
+                let queue = &queue;
+                let next = &next;
+                let done = done.clone();
                 scope.spawn(move || {
                     self.work(queue, next, cache);
                     drop(done);

@@ -1,26 +1,21 @@
 //! The model for stateright. States are plain values that share their parts, without caches between steps. This is
 //! slower than [`super::search`] and serves as its reference: both must find the same number of states.
 
-use super::{
-    PropertyViolation,
-    action::{Act, Action},
-    bounds::{Bounds, Used, position},
-    delivery::{MessageHeader, ReceiverState, has_no_effect},
-    local::{Node, Transition, logs_match},
-    network::add_message,
-    observer::ObserverState,
-    possible::own_acts,
-    properties,
-    tables::content_hash,
-};
+use super::action::{Act, Action};
+use super::bounds::{Bounds, Used, position};
+use super::delivery::{MessageHeader, ReceiverState, has_no_effect};
+use super::local::{Node, Transition, logs_match};
+use super::network::add_message;
+use super::observer::ObserverState;
+use super::possible::own_acts;
+use super::tables::content_hash;
+use super::{PropertyViolation, properties};
 use raft::{Message, NodeId};
 use stateright::{Model, Property};
-use std::{
-    fmt,
-    hash::{Hash, Hasher},
-    ops::Deref,
-    sync::Arc,
-};
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::ops::Deref;
+use std::sync::Arc;
 
 /// The stateright model of the Raft core.
 #[derive(Clone, Debug)]

@@ -7,18 +7,14 @@
 //! Each part has one hash for each renaming of the nodes. The sum of the parts' hashes for one renaming is a hash of
 //! the renamed cluster state, so the smallest of these sums identifies a state together with all symmetric ones.
 
-use super::{
-    action::Act,
-    bounds::{Bounds, position},
-    local::Node,
-    observer::ObserverState,
-};
+use super::action::Act;
+use super::bounds::{Bounds, position};
+use super::local::Node;
+use super::observer::ObserverState;
 use raft::{NodeId, Rename};
 use rustc_hash::FxHashMap;
-use std::{
-    hash::{DefaultHasher, Hash, Hasher},
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// Returns a hash of a value that is the same in every run of one build.
 pub(super) fn content_hash<T: Hash>(value: &T) -> u64 {

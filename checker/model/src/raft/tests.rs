@@ -1,10 +1,8 @@
-use super::{
-    cache::WorkerCache,
-    cluster::{Buffers, ClusterState},
-    tables::Tables,
-    walk::SplitMix64,
-    *,
-};
+use super::cache::WorkerCache;
+use super::cluster::{Buffers, ClusterState};
+use super::tables::Tables;
+use super::walk::SplitMix64;
+use super::*;
 use stateright::{Checker, Model};
 use std::ops::ControlFlow;
 

@@ -1,9 +1,8 @@
 //! The hashes of all visited states, each with the hash of its predecessor.
 
-use std::{
-    sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed},
-    thread,
-};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::thread;
 
 /// The hash of a state (0 if the slot is empty) and of its predecessor. The alignment keeps each slot within one cache
 /// line, so that a lookup costs at most one cache miss.

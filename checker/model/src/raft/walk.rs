@@ -1,8 +1,12 @@
 //! Random walks, which reach states that are too far from the initial state for an exhaustive search.
 
+use super::cache::WorkerCache;
 use super::cluster::{Buffers, ClusterState, action};
-use super::{Act, Bounds, Counterexample, cache::WorkerCache, properties::sometimes, tables::Tables};
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering::Relaxed};
+use super::properties::sometimes;
+use super::tables::Tables;
+use super::{Act, Bounds, Counterexample};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -181,8 +185,11 @@ impl Shared<'_> {
 
     fn walk(&self, number: u64, cache: &mut WorkerCache<'_>) -> Option<Counterexample> {
         let mut rng = SplitMix64(self.walks.seed ^ number.wrapping_mul(0xd605_1d87_92d5_a4b1));
-        let (mut cluster, mut room) = (ClusterState::first(cache), ClusterState::default());
-        let (mut buffers, mut acts, mut marks) = (Buffers::default(), Vec::new(), 0);
+        let mut cluster = ClusterState::first(cache);
+        let mut room = ClusterState::default();
+        let mut buffers = Buffers::default();
+        let mut acts = Vec::new();
+        let mut marks = 0;
         let mut taken: Vec<(raft::NodeId, u32)> = Vec::new();
         let mut found = None;
         let preferences = Preferences::draw(&mut rng, self.walks.bounds.nodes, self.walks.steps_max);

@@ -2,11 +2,9 @@
 
 use super::promises::{Forgotten, Promises};
 use raft::{Entry, LogIndex, Message, NodeId, NodeView, Role, Term};
-use std::{
-    collections::BTreeMap,
-    fmt,
-    hash::{DefaultHasher, Hash, Hasher},
-};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// A violated invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -205,7 +203,9 @@ mod tests {
     #[test]
     fn different_entries_and_different_states_are_seen() {
         let mut observer = Observer::new();
-        let (one, two, term) = (NodeId(1), NodeId(2), Term(3));
+        let one = NodeId(1);
+        let two = NodeId(2);
+        let term = Term(3);
         observer.applied(one, term, &entry(1, 1, "a"), Some(7)).unwrap();
         observer.applied(two, term, &entry(1, 1, "a"), Some(7)).unwrap();
         let digest = observer.applied(two, term, &entry(1, 1, "a"), Some(8));

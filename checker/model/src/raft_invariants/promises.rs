@@ -3,7 +3,8 @@
 
 use super::Violation;
 use raft::{Body, LogIndex, Message, NodeId, NodeView, Term};
-use std::{collections::BTreeMap, fmt};
+use std::collections::BTreeMap;
+use std::fmt;
 
 /// The information that a node had lost after a restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,11 +1,9 @@
 //! Which callers the store must deny.
 
 use super::state::{Input, ROOT, Span, State, User};
-use crate::calls::{
-    json::{flag, list, signed, text},
-    record::Caller,
-    refusal::Refusal,
-};
+use crate::calls::json::{flag, list, signed, text};
+use crate::calls::record::Caller;
+use crate::calls::refusal::Refusal;
 use serde_json::Value;
 
 /// Methods that ignore credentials.

@@ -1,15 +1,11 @@
 //! The Maintenance and Health services, and the effects of alarms.
 
-use super::{
-    keys::contains,
-    state::{Input, Outcome, State, refuse},
-};
-use crate::calls::{
-    json::{list, signed, text, unsigned},
-    pattern::{ANY, SOME, between, one_of, unordered},
-    record::Call,
-    refusal::Refusal,
-};
+use super::keys::contains;
+use super::state::{Input, Outcome, State, refuse};
+use crate::calls::json::{list, signed, text, unsigned};
+use crate::calls::pattern::{ANY, SOME, between, one_of, unordered};
+use crate::calls::record::Call;
+use crate::calls::refusal::Refusal;
 use serde_json::{Value, json};
 
 /// No store reaches this revision.
@@ -19,7 +15,8 @@ const NO_LEADER: &str = "etcdserver: no leader";
 
 /// Refusals that depend on timing, on the member's role, or on other clients.
 pub(super) fn possible_refusals(input: Input<'_>) -> Vec<Refusal> {
-    let (scope, revision) = (input.scope(), signed(&input.call.request["revision"]));
+    let scope = input.scope();
+    let revision = signed(&input.call.request["revision"]);
     match input.call.method.as_str() {
         "MemberAdd" | "MemberRemove" => vec![Refusal::Unhealthy, Refusal::NotEnoughStarted],
         // etcd looks at the progress of a member before it looks at its role.

@@ -2,11 +2,9 @@
 //! options.
 
 use super::state::{Outcome, Pair, Span, State, refuse};
-use crate::calls::{
-    json::{flag, list, signed, text},
-    pattern::known,
-    refusal::Refusal,
-};
+use crate::calls::json::{flag, list, signed, text};
+use crate::calls::pattern::known;
+use crate::calls::refusal::Refusal;
 use crate::sort::SharedSort;
 use serde_json::{Value, json};
 
@@ -76,8 +74,11 @@ impl State {
     }
 
     fn checked_put(&mut self, request: &Value, revision: i64) -> Result<(), Vec<Refusal>> {
-        let (key, value, lease) = (text(&request["key"]), text(&request["value"]), signed(&request["lease"]));
-        let (keeps_value, keeps_lease) = (flag(&request["ignore_value"]), flag(&request["ignore_lease"]));
+        let key = text(&request["key"]);
+        let value = text(&request["value"]);
+        let lease = signed(&request["lease"]);
+        let keeps_value = flag(&request["ignore_value"]);
+        let keeps_lease = flag(&request["ignore_lease"]);
         let padding = value.strip_prefix('*').and_then(|bytes| bytes.parse().ok()).unwrap_or(0);
         let old = self.pair(key).cloned();
         refuse([

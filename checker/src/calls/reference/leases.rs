@@ -1,11 +1,9 @@
 //! The Lease service. An episode ends long before its leases; the workload `lease` checks their expiry.
 
 use super::state::{Input, Outcome, State, refuse};
-use crate::calls::{
-    json::{flag, signed},
-    pattern::{SOME, between, unordered},
-    refusal::Refusal,
-};
+use crate::calls::json::{flag, signed};
+use crate::calls::pattern::{SOME, between, unordered};
+use crate::calls::refusal::Refusal;
 use serde_json::json;
 
 const TTL_S_MAX: i64 = 9_000_000_000;

@@ -1,11 +1,9 @@
 //! The Cluster service. The workload removes no voter, and adds only learners that never start.
 
 use super::state::{Input, Member, Outcome, State, refuse};
-use crate::calls::{
-    json::{flag, list, text, unsigned},
-    pattern::{ANY, SOME, known, unordered},
-    refusal::Refusal,
-};
+use crate::calls::json::{flag, list, text, unsigned};
+use crate::calls::pattern::{ANY, SOME, known, unordered};
+use crate::calls::refusal::Refusal;
 use serde_json::{Value, json};
 
 impl Member {
@@ -81,9 +79,10 @@ impl State {
             member.id = listed.find(|listed| listed.urls == member.urls).map_or(0, |listed| listed.id);
         }
         // The list is read after the change, so it may show a later one.
-        let members = match input.has_doubts && method != "MemberList" {
-            true => SOME.into(),
-            false => unordered(self.members.iter().map(|member| member.pattern(input))),
+        let members = if input.has_doubts && method != "MemberList" {
+            SOME.into()
+        } else {
+            unordered(self.members.iter().map(|member| member.pattern(input)))
         };
         Ok(json!({ "member": added, "members": members }))
     }

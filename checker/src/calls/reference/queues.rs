@@ -2,12 +2,10 @@
 //! turn.
 
 use super::state::{Input, Outcome, Pair, State, refuse};
-use crate::calls::{
-    json::{signed, text},
-    pattern::known,
-    record::Call,
-    refusal::Refusal,
-};
+use crate::calls::json::{signed, text};
+use crate::calls::pattern::known;
+use crate::calls::record::Call;
+use crate::calls::refusal::Refusal;
 use serde_json::{Value, json};
 
 fn key_of(request: &Value) -> String {
@@ -21,7 +19,9 @@ pub(in crate::calls) fn withdrawal(call: &Call) -> Option<Call> {
 
 impl State {
     pub(super) fn queue_call(&mut self, input: Input<'_>) -> Outcome {
-        let (method, request, revision) = (input.call.method.as_str(), &input.call.request, input.revision());
+        let method = input.call.method.as_str();
+        let request = &input.call.request;
+        let revision = input.revision();
         match method {
             "Lock" | "Campaign" => self.enqueue(input),
             "Unlock" => {
@@ -49,7 +49,9 @@ impl State {
 
     fn enqueue(&mut self, input: Input<'_>) -> Outcome {
         let request = &input.call.request;
-        let (key, value, lease) = (key_of(request), text(&request["value"]), signed(&request["lease"]));
+        let key = key_of(request);
+        let value = text(&request["value"]);
+        let lease = signed(&request["lease"]);
         refuse([(!self.leases.contains_key(&lease), Refusal::LeaseNotFound)])?;
         let is_campaign = input.call.method == "Campaign";
         match self.pair(&key) {

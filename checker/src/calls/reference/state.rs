@@ -1,12 +1,10 @@
 //! The state of the reference, and the input and output of its steps.
 
-use crate::calls::{
-    facts::Facts,
-    json::{signed, text},
-    pattern::known,
-    record::{Call, Scope},
-    refusal::Refusal,
-};
+use crate::calls::facts::Facts;
+use crate::calls::json::{signed, text};
+use crate::calls::pattern::known;
+use crate::calls::record::{Call, Scope};
+use crate::calls::refusal::Refusal;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,11 +1,9 @@
 //! The Auth service: users, roles, permissions and tokens.
 
 use super::state::{Input, Outcome, ROOT, Span, State, User, refuse};
-use crate::calls::{
-    json::{flag, text, unsigned},
-    pattern::{SOME, between, unordered},
-    refusal::Refusal,
-};
+use crate::calls::json::{flag, text, unsigned};
+use crate::calls::pattern::{SOME, between, unordered};
+use crate::calls::refusal::Refusal;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,7 +46,8 @@ impl State {
     }
 
     fn log_in(&mut self, input: Input<'_>) -> Outcome {
-        let (name, password) = (text(&input.call.request["name"]), text(&input.call.request["password"]));
+        let name = text(&input.call.request["name"]);
+        let password = text(&input.call.request["password"]);
         refuse([(!self.checks_callers(input), Refusal::AuthOff)])?;
         let right = self.users.get(name).and_then(|user| user.password.as_deref());
         refuse([(right != Some(password), Refusal::LoginFailed)])?;

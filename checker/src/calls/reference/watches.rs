@@ -1,11 +1,9 @@
 //! The Watch service, for watches that begin now: their ids, their ends, and which of them gets which event.
 
 use super::state::{Input, Outcome, Span, State, Watch, refuse};
-use crate::calls::{
-    json::{list, signed},
-    pattern::{between, unordered},
-    refusal::Refusal,
-};
+use crate::calls::json::{list, signed};
+use crate::calls::pattern::{between, unordered};
+use crate::calls::refusal::Refusal;
 use serde_json::json;
 
 /// The id in a response that concerns all watches of a stream.

@@ -25,7 +25,7 @@ pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>) -> Checked {
     // A node's total after an addition may lag like its reads.
     decoded.calls.iter_mut().filter(|call| !is_read(call)).for_each(|call| call.op.total = None);
     let mut result = counter::check(context, &decoded)?;
-    let early = Vec::from_iter(impossible.into_iter().filter(|wrong| !finals.contains(&wrong.read)));
+    let early: Vec<_> = impossible.into_iter().filter(|wrong| !finals.contains(&wrong.read)).collect();
     result.verdict = result.verdict.merge(conclude(&early, |wrong| explain(context, wrong)));
     Ok(result)
 }
@@ -82,9 +82,10 @@ impl Sums {
 
 fn explain(context: Context<'_>, &Impossible { read, found, bounds: (least, most) }: &Impossible) -> Anomaly {
     let operation = context.operation(read);
-    let why = match (least..=most).contains(&found) {
-        true => "no selection of the additions so far has that sum".to_owned(),
-        false => format!("the additions so far give {least} to {most}"),
+    let why = if (least..=most).contains(&found) {
+        "no selection of the additions so far has that sum".to_owned()
+    } else {
+        format!("the additions so far give {least} to {most}")
     };
     let sentence = format!(
         "impossible total: {} got {found}{}, but {why}",

@@ -69,7 +69,9 @@ pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>, due: Due) -> 
         sets.entry(&call.op.key).or_default().note(context.operation(call.id), &call.op.action);
     }
     let mut findings = Findings { context, anomalies: Vec::new() };
-    let (mut losses, mut latencies, mut is_unread) = (Losses::default(), Vec::new(), sets.is_empty());
+    let mut losses = Losses::default();
+    let mut latencies = Vec::new();
+    let mut is_unread = sets.is_empty();
     for set in sets.values_mut() {
         for at in 0..set.reads.len() {
             if let Err(stop) = context.budget.go_on() {
@@ -182,9 +184,10 @@ impl<'a> Set<'a> {
             let before = due.iter().take_while(|((at, _), ..)| *at < read.invoked);
             let missing: Vec<_> = before.filter(|(_, value, _)| !found.contains(value)).collect();
             let Some(((since, by), value, element)) = missing.first() else { continue };
-            let (kind, finding) = match element.is_in_final_read {
-                true => (AnomalyKind::StaleElement, "nodes do not converge"),
-                false => (AnomalyKind::LostElement, "lost element"),
+            let (kind, finding) = if element.is_in_final_read {
+                (AnomalyKind::StaleElement, "nodes do not converge")
+            } else {
+                (AnomalyKind::LostElement, "lost element")
             };
             let more = others(missing.iter().map(|(_, value, element)| (*value, element.add)).collect());
             let by = findings.context.operation(*by);

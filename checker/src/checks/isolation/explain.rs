@@ -316,9 +316,10 @@ impl Explainer<'_> {
                 let follows = way.windows(2).map(|pair| {
                     let (first, then) = (self.text(pair[0]), self.text(pair[1]));
                     let process = |txn: Txn| self.operation(txn).map(|operation| operation.process);
-                    match process(pair[0]) == process(pair[1]) {
-                        true => format!("{then} came after {first} in the same process"),
-                        false => format!("{then} read what {first} wrote"),
+                    if process(pair[0]) == process(pair[1]) {
+                        format!("{then} came after {first} in the same process")
+                    } else {
+                        format!("{then} read what {first} wrote")
                     }
                 });
                 let missed = format!(
@@ -419,7 +420,7 @@ fn shortened(cycle: &Cycle, explain: &Explainer<'_>) -> (Vec<(Txn, Mask)>, Vec<O
     let with_reason = |(at, edge): (usize, &(Txn, Mask))| {
         (*edge, (explain.reason)(edge.0, edges[(at + 1) % edges.len()].0, edge.1))
     };
-    let mut steps = Vec::from_iter(edges.iter().enumerate().map(with_reason));
+    let mut steps: Vec<_> = edges.iter().enumerate().map(with_reason).collect();
     let join = |first: &mut ((Txn, Mask), Option<Reason>), next: &((Txn, Mask), Option<Reason>)| match (
         first.0.1,
         next.0.1,

@@ -6,11 +6,10 @@ use super::findings::{Findings, Known};
 use super::{Transactions, Unordered};
 use crate::budget::Stop;
 use crate::history::OpId;
-use crate::isolation::VersionAnomaly;
 use crate::isolation::key_order::KeyOrder;
 use crate::isolation::lists::Versions;
 use crate::isolation::txns::{ListAccess, Lists, Txn, Txns};
-use crate::isolation::{dependencies, list_sessions};
+use crate::isolation::{VersionAnomaly, dependencies, list_sessions};
 use crate::verdict::CheckResult;
 
 pub(in crate::checks) fn lists(context: Context<'_>, lists: &Lists) -> CheckResult {

@@ -114,7 +114,7 @@ impl<'a> Register<'a> {
     /// Returns the position of each acknowledgement in ascending order, with the write so far that began last.
     fn acknowledgements(&self) -> Vec<(u64, &'a RegisterCall)> {
         let writes = self.calls.iter().filter(|call| written(&call.op).is_some());
-        let mut all = Vec::from_iter(writes.filter_map(|write| Some((write.returned?, *write))));
+        let mut all: Vec<_> = writes.filter_map(|write| Some((write.returned?, *write))).collect();
         all.shared_sort_by_key(|(returned, _)| *returned);
         for at in 1..all.len() {
             if all[at - 1].1.invoked > all[at].1.invoked {
@@ -245,7 +245,7 @@ impl Findings<'_> {
             self.describe(read.id),
             call_of(self.context.operation(newer.id))
         );
-        let ids = Vec::from_iter(source.into_iter().chain([*newer, read]).map(|call| call.id));
+        let ids: Vec<_> = source.into_iter().chain([*newer, read]).map(|call| call.id).collect();
         self.context.report(&mut self.anomalies, AnomalyKind::StaleRead, sentence, &ids);
         true
     }

@@ -117,10 +117,12 @@ impl Index {
 
     fn note_lost(&mut self, context: Context<'_>, calls: &[Call<SetOp>]) {
         let finals = calls.iter().filter(|call| context.history.is_final(context.operation(call.id)));
-        let finals = Vec::from_iter(finals.filter_map(|call| match &call.op.action {
-            SetAction::Read(found) => call.returned.map(|_| found),
-            SetAction::Add(_) => None,
-        }));
+        let finals: Vec<_> = finals
+            .filter_map(|call| match &call.op.action {
+                SetAction::Read(found) => call.returned.map(|_| found),
+                SetAction::Add(_) => None,
+            })
+            .collect();
         let kept = FxHashSet::from_iter(finals.iter().copied().flatten());
         let acknowledged = self.acknowledged.iter().map(|known| known.element);
         self.lost = acknowledged.filter(|element| !finals.is_empty() && !kept.contains(element)).collect();

@@ -15,7 +15,7 @@ pub(super) fn request(line: &Line) -> Option<Json> {
     let step = |[name, key, value]: [&str; 3]| {
         format!("[{name},{key},{}]", if name == "\"r\"" { NULL } else { value })
     };
-    let steps = Vec::from_iter(line.value.triples()?.into_iter().map(step));
+    let steps: Vec<_> = line.value.triples()?.into_iter().map(step).collect();
     Some(Json::from_parts(format!("[{}]", steps.join(","))))
 }
 

@@ -77,7 +77,8 @@ impl Date {
             // No country writes the month first with points.
             [day, month, year] if year > 31 && text.contains('.') => days(year, month, day).map(Date::Known),
             [one, other, year] if year > 31 => {
-                let (month_first, day_first) = (days(year, one, other), days(year, other, one));
+                let month_first = days(year, one, other);
+                let day_first = days(year, other, one);
                 month_first.or(day_first).map(|_| Date::YearLast { month_first, day_first })
             }
             [year, month, day] => days(year, month, day).map(Date::Known),

@@ -42,8 +42,9 @@ impl<'a> Digits<'a> {
         let Some(at) = unsigned.rfind([',', '.']) else {
             return is_whole(unsigned).then_some(Digits { text, marks: Marks::None });
         };
-        let (whole, mark, parts) =
-            (&unsigned[..at], char::from(unsigned.as_bytes()[at]), &unsigned[at + 1..]);
+        let whole = &unsigned[..at];
+        let mark = char::from(unsigned.as_bytes()[at]);
+        let parts = &unsigned[at + 1..];
         let marks = match (is_grouped(unsigned, &[mark]), is_digits(parts) && is_whole(whole)) {
             (true, true) => Marks::Either(mark),
             (true, false) => Marks::Thousands(mark),

@@ -107,9 +107,10 @@ impl Mapping {
             return read_once(open(path, budget)?, path, self);
         }
         // Nearly all files have their events in order, so first try without keeping them in memory for sorting.
-        let read = match file.is_ok_and(|file| file.len() >= LARGE_BYTES) {
-            true => read_ahead(path, budget, self),
-            false => read_text(open(path, budget)?, path, Lines::AsTheyStand, self),
+        let read = if file.is_ok_and(|file| file.len() >= LARGE_BYTES) {
+            read_ahead(path, budget, self)
+        } else {
+            read_text(open(path, budget)?, path, Lines::AsTheyStand, self)
         };
         match read {
             Ok(Some(read)) => Ok(read),
@@ -142,7 +143,9 @@ impl Mapping {
     ) -> Result<(Form, History), ReadError> {
         let paths: Vec<&Path> = paths.iter().map(AsRef::as_ref).collect();
         let first = paths.first().copied().unwrap_or(Path::new(""));
-        let (mut lines, mut dialect, mut first_form) = (Vec::new(), Dialect::new(self), None);
+        let mut lines = Vec::new();
+        let mut dialect = Dialect::new(self);
+        let mut first_form = None;
         for (file, path) in paths.iter().enumerate() {
             let (form, text) = text(open(path, budget)?, path, self)?;
             if !matches!(form, Form::Edn | Form::Json) {
@@ -229,9 +232,10 @@ enum Lines {
 /// Opens a file and decompresses it if necessary.
 fn open<'a>(path: &Path, budget: &'a Budget) -> Result<Box<dyn Read + 'a>, ReadError> {
     let io = |error| ReadError::new(path, 0, ReadErrorKind::Io(error));
-    let file: Box<dyn Read> = match path == Path::new(STDIN) {
-        true => Box::new(io::stdin()),
-        false => Box::new(File::open(path).map_err(io)?),
+    let file: Box<dyn Read> = if path == Path::new(STDIN) {
+        Box::new(io::stdin())
+    } else {
+        Box::new(File::open(path).map_err(io)?)
     };
     let mut input = BufReader::with_capacity(BUFFER_BYTES, file);
     let start = input.fill_buf().map_err(io)?;

@@ -20,7 +20,6 @@ use super::super::conventions::Totals;
 use super::super::event::{CLOCK_POSITION, Event, Header, What};
 use super::super::file::{ReadError, ReadErrorKind};
 use super::super::{Builder, History, Json, Moment, OpId, Operation};
-use super::answers;
 use super::columns::Columns;
 use super::dialect::Dialect;
 use super::elements::Notation;
@@ -30,7 +29,6 @@ use super::hints::Hints;
 use super::line::{Client, Line, tells_more};
 use super::mapping::Mapping;
 use super::names::Names;
-use super::nemesis;
 use super::normalize::{normalize, take_key};
 use super::order::{self, Sorted, Watch};
 use super::time::{Clock, NS_PER_S};
@@ -39,7 +37,9 @@ use super::unused::{self, UnusedArguments};
 use super::versions::Versions;
 use super::words::{Kind, READS};
 use super::workload::Survey;
-use super::{arguments, completions, function, maelstrom, objects, results, totals, verbatim};
+use super::{
+    answers, arguments, completions, function, maelstrom, nemesis, objects, results, totals, verbatim,
+};
 use crate::workloads::Spec;
 
 /// Returns whether a function neither changes nor reads a store.
@@ -81,7 +81,8 @@ pub(super) fn as_it_stands(
     path: &Path,
     mapping: &Mapping,
 ) -> Result<Option<History>, ReadError> {
-    let (mut reading, mut watch) = (JepsenReader::new(mapping), Watch::default());
+    let mut reading = JepsenReader::new(mapping);
+    let mut watch = Watch::default();
     while let Some((number, line)) = next()? {
         if !watch.is_next(&line)
             || reading.builder.operations().is_empty() && completions::request(&line).is_some()
@@ -367,7 +368,8 @@ impl JepsenReader {
 
     /// Infers the workload, and converts the operations to its form.
     fn interpret(mut self) -> History {
-        let (keyed, mut guess) = (self.seen.is_keyed() && !self.is_key_named, self.seen.guess());
+        let keyed = self.seen.is_keyed() && !self.is_key_named;
+        let mut guess = self.seen.guess();
         self.offsets.clear_answers(self.builder.operations_mut(), self.seen.knows("append"));
         answers::settle(self.builder.operations_mut(), &self.seen);
         if keyed {
@@ -415,7 +417,7 @@ impl JepsenReader {
         if is_unanswered && hints.conditions.is_empty() && !spec.is_conditional() {
             hints.conditions.extend(self.columns.of_answers());
         }
-        let judged = Vec::from_iter(objects.into_iter().chain(hints.versions.clone()));
+        let judged: Vec<_> = objects.into_iter().chain(hints.versions.clone()).collect();
         hints.attach(&mut history);
         unused::note_version(&mut history, &self.mapping);
         history.count_rest();

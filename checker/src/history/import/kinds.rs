@@ -56,7 +56,8 @@ pub(crate) fn mismatch(history: &History) -> Option<Problem> {
     if found().any(|kind| kind == first) {
         return None;
     }
-    let (written, found) = (BTreeSet::from_iter(written()), BTreeSet::from_iter(found()));
+    let written = BTreeSet::from_iter(written());
+    let found = BTreeSet::from_iter(found());
     let told = |kinds: BTreeSet<Kind>| Vec::from_iter(kinds.iter().map(Kind::to_string)).join(" and ");
     (!found.is_empty() && written.is_disjoint(&found)).then(|| {
         let kind = ProblemKind::OtherKind { written: told(written), found: told(found) };

@@ -296,9 +296,10 @@ impl Fields<'_> {
             index,
             time,
             list: 0,
-            addition_answers: match is_plain {
-                true => AdditionAnswers::default(),
-                false => function::addition_answers(&name, is_apart, self.get(Field::Value).is_some()),
+            addition_answers: if is_plain {
+                AdditionAnswers::default()
+            } else {
+                function::addition_answers(&name, is_apart, self.get(Field::Value).is_some())
             },
             others: std::mem::take(&mut self.others),
             source,

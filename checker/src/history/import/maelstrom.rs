@@ -55,7 +55,8 @@ pub(super) fn mark_final_reads(history: &mut History) {
 
 /// Returns the reads at the end, one of each client, that follow a pause as long as Maelstrom's.
 fn after_recovery(history: &History) -> &[Operation] {
-    let (operations, mut clients) = (history.operations(), FxHashSet::default());
+    let operations = history.operations();
+    let mut clients = FxHashSet::default();
     let is_last_read = |operation: &&Operation| operation.f == "read" && clients.insert(operation.process);
     let reads = operations.iter().rev().take_while(is_last_read).count();
     let is_first = |at: &usize| {

@@ -153,7 +153,8 @@ fn take_refusal(operation: &mut Operation, spec: Spec) {
     if value.as_bool() != Some(false) || operation.value.as_bool() == Some(false) {
         return;
     }
-    let (at, error) = (*at, OpError { kind: "refused".to_owned(), text: ANSWERED.to_owned() });
+    let at = *at;
+    let error = OpError { kind: "refused".to_owned(), text: ANSWERED.to_owned() };
     match operation.f.as_str() {
         "acquire" | "release" if matches!(spec, Spec::Mutex | Spec::TryLock) => {
             operation.outcome = Outcome::Fail { at, error }
@@ -341,7 +342,9 @@ fn bare_read(part: &str) -> Option<[&str; 3]> {
 
 /// Returns the name, key and argument of a step that is an object.
 fn named_step(part: &str) -> Option<[&str; 3]> {
-    let (mut name, mut key, mut argument) = (None, None, "null");
+    let mut name = None;
+    let mut key = None;
+    let mut argument = "null";
     for (field, value) in fields(part)? {
         match field {
             "\"f\"" | "\"op\"" | "\"type\"" | "\"kind\"" => name = Some(value),

@@ -128,7 +128,8 @@ pub(super) fn may_name(history: &History, column: &Column) -> bool {
     let changes = |operation: &&Operation| matches!(operation.f.as_str(), "write" | "put" | "add" | "cas");
     let calls = || history.operations().iter().zip(&column.of_calls);
     let of_writes = calls().filter(|(operation, _)| changes(operation)).map(|(_, name)| *name);
-    let (writes, names) = (of_writes.clone().count(), of_writes.collect::<FxHashSet<u32>>().len());
+    let writes = of_writes.clone().count();
+    let names = of_writes.collect::<FxHashSet<u32>>().len();
     OBJECTS.iter().chain(&CONTAINERS).any(|known| is_same(&column.name, known))
         || !names_clients(history, column)
             && !tokens(&column.name).iter().any(|word| OTHERS.contains(&word.as_str()))

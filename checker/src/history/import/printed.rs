@@ -150,7 +150,9 @@ fn spaced_columns(line: &str) -> Option<Vec<String>> {
         rest = after;
         (!word.is_empty()).then(|| word.to_owned())
     };
-    let (process, kind, f) = (word()?, word()?, word()?);
+    let process = word()?;
+    let kind = word()?;
+    let f = word()?;
     if !is_usual_process(&process) || !TYPES.contains(&kind.as_str()) {
         return None;
     }
@@ -162,7 +164,9 @@ fn spaced_columns(line: &str) -> Option<Vec<String>> {
 
 /// Returns the length of the EDN value at the start of a text.
 fn form_length(text: &str) -> usize {
-    let (mut depth, mut quoted, mut escaped) = (0_usize, false, false);
+    let mut depth = 0_usize;
+    let mut quoted = false;
+    let mut escaped = false;
     for (at, letter) in text.char_indices() {
         match letter {
             _ if escaped => escaped = false,

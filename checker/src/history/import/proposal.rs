@@ -38,7 +38,8 @@ pub(super) fn columns(input: impl Read, notation: Notation) -> Vec<Column> {
             None => {}
         }
     }
-    let (mut elements, mut columns) = (Elements::new(input, notation), Vec::new());
+    let mut elements = Elements::new(input, notation);
+    let mut columns = Vec::new();
     for _ in 0..EVENTS_MAX {
         let Ok(Some(element)) = elements.next_text() else { break };
         for (name, value) in element.fields().into_iter().flatten() {
@@ -221,8 +222,9 @@ pub(super) fn text(columns: &[Column], mapping: &Mapping) -> Option<String> {
 }
 
 fn quoted(argument: &str) -> String {
-    match argument.chars().all(|letter| letter.is_alphanumeric() || "=._-/@".contains(letter)) {
-        true => argument.to_owned(),
-        false => format!("'{}'", argument.replace('\'', "'\\''")),
+    if argument.chars().all(|letter| letter.is_alphanumeric() || "=._-/@".contains(letter)) {
+        argument.to_owned()
+    } else {
+        format!("'{}'", argument.replace('\'', "'\\''"))
     }
 }

@@ -41,7 +41,10 @@ pub(super) fn content(text: &str, name: &str) -> Value {
 
 /// Splits a text at the commas outside of quotes and brackets.
 fn parts(text: &str) -> Vec<&str> {
-    let (mut parts, mut start, mut depth, mut quote) = (Vec::new(), 0, 0_usize, None);
+    let mut parts = Vec::new();
+    let mut start = 0;
+    let mut depth = 0_usize;
+    let mut quote = None;
     for (at, letter) in text.char_indices() {
         match letter {
             _ if quote.is_some() => quote = quote.filter(|quote| *quote != letter),

@@ -15,8 +15,14 @@ use super::{endless, time};
 #[inline]
 pub(super) fn event(parser: &mut Parser<'_>) -> Option<Line> {
     expect(parser, b'{')?;
-    let (mut kind, mut f, mut process, mut index, mut time) = (None, None, None, None, None);
-    let (mut key, mut value, mut error) = (None, Json::default(), None);
+    let mut kind = None;
+    let mut f = None;
+    let mut process = None;
+    let mut index = None;
+    let mut time = None;
+    let mut key = None;
+    let mut value = Json::default();
+    let mut error = None;
     loop {
         skip_space(parser);
         if expect(parser, b'}').is_some() {

@@ -90,7 +90,8 @@ impl Time {
         if self.seconds {
             let ns = (by.number * by.unit_ns.unwrap_or(NS_PER_S as f64)).round() as i64;
             let ns = self.ns().saturating_add(sign * ns);
-            let (units, billionths) = (ns.div_euclid(NS_PER_S), ns.rem_euclid(NS_PER_S));
+            let units = ns.div_euclid(NS_PER_S);
+            let billionths = ns.rem_euclid(NS_PER_S);
             return Some(Time { units, billionths, seconds: true });
         }
         let more = match scale(self.units) {
@@ -126,7 +127,8 @@ fn fraction(number: f64) -> Option<Time> {
     // A 64-bit fraction of a Unix time is exact to less than a microsecond, and one of a small number to nanoseconds.
     let exact = if number.abs() < 1e6 { NS_PER_S as f64 } else { 1e7 };
     let parts = ((number - number.floor()) * exact).round().min(exact - 1.0);
-    let (units, billionths) = (number.floor(), parts * (NS_PER_S as f64 / exact));
+    let units = number.floor();
+    let billionths = parts * (NS_PER_S as f64 / exact);
     let seconds = billionths != 0.0 || UNIX_SECONDS.contains(&(units as i64));
     (units.abs() < 1e18).then_some(Time { units: units as i64, billionths: billionths as i64, seconds })
 }
@@ -160,9 +162,12 @@ impl Clock {
 
     /// Returns whether the times are those of a calendar, and not those since the start of a program.
     pub(super) fn has_dates(self) -> bool {
-        self.first.is_some_and(|first| match self.seconds {
-            true => first.units > SECONDS_PER_YEAR,
-            false => scale(first.units).0 > 0 || self.unix_seconds().is_some(),
+        self.first.is_some_and(|first| {
+            if self.seconds {
+                first.units > SECONDS_PER_YEAR
+            } else {
+                scale(first.units).0 > 0 || self.unix_seconds().is_some()
+            }
         })
     }
 

@@ -55,7 +55,9 @@ impl AnonymousCalls {
     pub(super) fn process(&mut self, line: &Line) -> Result<ProcessId, String> {
         if line.kind == Kind::Invoke {
             let process = self.new_process();
-            let (f, key, value) = (line.f.clone(), line.key.clone(), line.value.read().into_owned());
+            let f = line.f.clone();
+            let key = line.key.clone();
+            let value = line.value.read().into_owned();
             self.open.push(Call { process, id: line.call.clone(), f, key, value });
             return Ok(process);
         }

@@ -1,9 +1,8 @@
 //! Applies requests to a store.
 
 use std::cmp::Ordering;
-use std::fmt;
-use std::slice;
 use std::sync::Arc;
+use std::{fmt, slice};
 
 use super::super::kv_types::{
     Compare, CompareOp, CompareTarget, DeleteRequest, KeyRange, PutRequest, RangeRequest, Request, Response,

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
-use std::iter;
 use std::ops::Bound;
-use std::ptr;
 use std::sync::Arc;
+use std::{iter, ptr};
 
 use rustc_hash::FxHasher;
 

@@ -64,7 +64,9 @@ pub(super) fn decide(
     let mut pace = budget.pace();
     let mut puts: FxHashMap<i64, usize> = FxHashMap::default();
     let mut takes: FxHashMap<i64, usize> = FxHashMap::default();
-    let (mut emptied, mut unknown, mut twice) = (Vec::new(), Vec::new(), None);
+    let mut emptied = Vec::new();
+    let mut unknown = Vec::new();
+    let mut twice = None;
     for (index, call) in calls.iter().enumerate() {
         pace.step()?;
         match call.op.action {
@@ -205,7 +207,8 @@ fn without_lowest(elements: &[Element], budget: &Budget) -> Result<Option<Vec<El
             if together.len() == 1 {
                 continue;
             }
-            let (first_put, last_take) = (Extreme::first_put(together), Extreme::last_take(together));
+            let first_put = Extreme::first_put(together);
+            let last_take = Extreme::last_take(together);
             let mut above = Vec::with_capacity(together.len() - 1);
             for (at, element) in together.iter().enumerate() {
                 pace.step()?;

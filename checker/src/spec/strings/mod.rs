@@ -12,8 +12,7 @@ use rustc_hash::FxHashSet;
 use super::SequentialSpec;
 use crate::budget::{Budget, Stop};
 use crate::history::OpId;
-use crate::linearizability::Call;
-use crate::linearizability::unique;
+use crate::linearizability::{Call, unique};
 use crate::sort::SharedSort;
 use pieces::PieceMatch;
 

@@ -159,7 +159,8 @@ impl<'a> Tree<'a> {
         let from = self.text.len();
         // A string that does not consist of written pieces is impossible.
         let pieces = self.spec.taken_apart(&found[from..]).ok_or_else(|| vec![self.calls[index].id])?;
-        let (mut end, mut node) = (from, self.last.last().map_or(ROOT, |(_, node)| *node));
+        let mut end = from;
+        let mut node = self.last.last().map_or(ROOT, |(_, node)| *node);
         for (text, piece) in &pieces {
             let Some(writers) = self.writes.get(piece) else { return Err(vec![self.calls[index].id]) };
             // A put replaces everything before it.

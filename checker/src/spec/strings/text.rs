@@ -1,9 +1,8 @@
 //! Strings that share common prefixes. An append costs only the appended text, and the hash is always up to date.
 
-use std::fmt;
 use std::hash::{Hash, Hasher};
-use std::iter;
 use std::sync::Arc;
+use std::{fmt, iter};
 
 /// The multiplier of the hash: odd, with bits spread over the whole word.
 const FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
@@ -110,7 +109,8 @@ mod tests {
             text.hash(&mut hasher);
             hasher.finish()
         };
-        let (one, other) = (Text::from("ab").with("c"), Text::from("a").with("").with("bc"));
+        let one = Text::from("ab").with("c");
+        let other = Text::from("a").with("").with("bc");
         assert_eq!((&one, hash(&one)), (&other, hash(&other)));
         assert_eq!(one.to_string(), "abc");
         assert!(one.is("abc") && other.is("abc"));

@@ -92,10 +92,7 @@ fn change_part(value: &mut Value, draw: &mut Draw) {
         Value::Array(parts) => change_list(parts, draw),
         Value::Object(fields) => {
             let Some(name) = draw.any(fields.keys().cloned()) else { return };
-            match draw.chance(10) {
-                true => _ = fields.remove(&name),
-                false => change_part(&mut fields[&name], draw),
-            }
+            if draw.chance(10) { _ = fields.remove(&name) } else { change_part(&mut fields[&name], draw) }
         }
         Value::Bool(flag) => *flag = !*flag,
         _ => {

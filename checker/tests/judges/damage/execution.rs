@@ -56,7 +56,8 @@ struct Execution<'a, R: Reference> {
 /// Returns a history; `None` if it gave no occasion for the mistake.
 pub fn execute<R: Reference>(reference: &R, draw: &mut Draw, mistake: Option<Mistake>) -> Option<Vec<Op>> {
     let keys = reference.keys(draw);
-    let (count, clients) = (5 + draw.below(4) + 2 * keys.len(), 1 + draw.below(CLIENTS_MAX));
+    let count = 5 + draw.below(4) + 2 * keys.len();
+    let clients = 1 + draw.below(CLIENTS_MAX);
     let mistake = mistake.map(|mistake| (mistake, draw.below(count - 2)));
     let states = vec![vec![R::State::default()]; keys.len()];
     let mut run =
@@ -167,7 +168,8 @@ impl<R: Reference> Execution<'_, R> {
         let state = self.state(key);
         let (mut outcome, next) = self.step(&state, &request);
         let earlier = self.draw.any(self.states[key].iter().filter(|earlier| **earlier != state)).cloned();
-        let (changes, may_lag) = (next != state, self.reference.reads_may_lag() && !self.ops[index].is_final);
+        let changes = next != state;
+        let may_lag = self.reference.reads_may_lag() && !self.ops[index].is_final;
         match (self.mistake.filter(|(_, from)| index >= *from).map(|(mistake, _)| mistake), earlier) {
             (Some(Mistake::Dropped), _) if changes => {}
             (Some(Mistake::Doubled), _) if changes => {

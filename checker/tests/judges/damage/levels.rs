@@ -46,7 +46,9 @@ fn weakly_isolated(draw: &mut Draw, lists: bool) -> Vec<Op> {
             seen
         };
         let (mut seen, mut after) = (snapshot(draw), latest.clone());
-        let (mut asked, mut answered, mut intermediate) = (Vec::new(), Vec::new(), Vec::new());
+        let mut asked = Vec::new();
+        let mut answered = Vec::new();
+        let mut intermediate = Vec::new();
         let only_reads = draw.chance(35);
         let first = draw.below(keys);
         for step in 0..if only_reads { keys } else { 1 + draw.below(steps_max) } {
@@ -75,7 +77,8 @@ fn weakly_isolated(draw: &mut Draw, lists: bool) -> Vec<Op> {
         states.push(if matches!(outcome, Outcome::Fail(_)) { latest } else { after });
         // Times end in different digits, so no two events share one.
         let start = txn + 4 - draw.below(5);
-        let (invoked, ended) = (100 * start + txn, 100 * (start + draw.below(5)) + 50 + txn);
+        let invoked = 100 * start + txn;
+        let ended = 100 * (start + draw.below(5)) + 50 + txn;
         let request = request("txn", asked);
         ops.push(Op { process: txn, key: None, request, outcome, invoked, ended, is_final: false });
     }
@@ -116,8 +119,8 @@ fn is_always_decided(level: &str, lists: bool) -> bool {
 
 #[test]
 fn levels_that_are_ruled_out_do_not_depend_on_the_request() {
-    let (first, histories) =
-        (variable("ASSAY_SEED").unwrap_or(0), variable("ASSAY_DAMAGED").unwrap_or(HISTORIES));
+    let first = variable("ASSAY_SEED").unwrap_or(0);
+    let histories = variable("ASSAY_DAMAGED").unwrap_or(HISTORIES);
     let mut verdicts: BTreeMap<(&str, &str), BTreeMap<&str, u64>> = BTreeMap::new();
     for seed in first..first + histories {
         let mut draw = Draw::new(seed);

@@ -75,10 +75,13 @@ fn every_spec_has_a_damage_test() {
 #[test]
 fn verdicts_on_damaged_histories_are_right() {
     let histories = variable("ASSAY_DAMAGED").unwrap_or(HISTORIES);
-    let (selected, shows_unknown) = (env::var("ASSAY_SPEC").ok(), variable("ASSAY_SHOW_UNKNOWN").is_some());
+    let selected = env::var("ASSAY_SPEC").ok();
+    let shows_unknown = variable("ASSAY_SHOW_UNKNOWN").is_some();
     let is_selected =
         |spec: &str| selected.as_ref().is_none_or(|names| names.split(',').any(|name| name == spec));
-    let (mut all, mut rows, mut harmless) = (Tally::default(), Vec::new(), Vec::<&str>::new());
+    let mut all = Tally::default();
+    let mut rows = Vec::new();
+    let mut harmless = Vec::<&str>::new();
     for (spec, trial) in specs::ALL.iter().filter(|(spec, _)| is_selected(spec)) {
         let mut tally = Tally::default();
         let seeds = variable("ASSAY_SEED").unwrap_or(0)..;
@@ -89,7 +92,9 @@ fn verdicts_on_damaged_histories_are_right() {
             let with = |verdict: &str| trial.files.iter().find(|file| file.verdict == verdict);
             let shown = with(wrong).filter(|_| tally.wrong < SHOWN_MAX);
             if let Some(file) = shown.or(with("unknown").filter(|_| shows_unknown)) {
-                let (damage, format, verdict) = (&trial.damage, file.format, file.verdict);
+                let damage = &trial.damage;
+                let format = file.format;
+                let verdict = file.verdict;
                 println!("{spec}, seed {seed}, {damage}, {format:?}: {verdict} instead of {right}");
                 println!("{}{}", file.text, file.report);
             }

@@ -18,7 +18,8 @@ pub fn has_order<R: Reference>(reference: &R, ops: &[Op], precedes: impl Fn(usiz
         Outcome::Ok(..) | Outcome::Info => true,
     };
     let all: Vec<usize> = (0..ops.len()).filter(|index| counts(&ops[*index])).collect();
-    let (mut pending, mut seen) = (vec![(all, R::State::default())], HashSet::new());
+    let mut pending = vec![(all, R::State::default())];
+    let mut seen = HashSet::new();
     while let Some((left, state)) = pending.pop() {
         if left.iter().all(|index| ops[*index].outcome == Outcome::Info) {
             return true;

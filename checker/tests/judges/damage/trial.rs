@@ -35,7 +35,8 @@ pub fn trial<R: Guarantee>(spec: &'static str, seed: u64) -> Option<Trial> {
         let mistake = draw.pick(&Mistake::ALL);
         (format!("{mistake:?}"), execute(&reference, &mut draw, Some(mistake))?)
     } else {
-        let (change, sound) = (draw.pick(&Change::ALL), execute(&reference, &mut draw, None)?);
+        let change = draw.pick(&Change::ALL);
+        let sound = execute(&reference, &mut draw, None)?;
         assert!(reference.allows(&sound), "{spec}, seed {seed}: the judge rejects its reference: {sound:#?}");
         (format!("{change:?}"), change.apply(&reference, sound, &mut draw)?)
     };

@@ -50,7 +50,8 @@ pub fn encode<T: Message + Name>(message: &T) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcdserverpb::{RangeRequest, TxnRequest, request_op::Request};
+    use crate::etcdserverpb::request_op::Request;
+    use crate::etcdserverpb::{RangeRequest, TxnRequest};
     use tonic::Code;
 
     #[test]

@@ -5,10 +5,8 @@
 //! decoded. The input here is a value that `scan` has already found to be valid JSON.
 
 use crate::table::{Field, Kind, fields};
-use base64::{
-    Engine as _, alphabet,
-    engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig},
-};
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use base64::{Engine as _, alphabet};
 use prost::{Message, Name};
 use std::borrow::Cow;
 
@@ -131,7 +129,9 @@ impl<'a> Reader<'a> {
             Some(Value::Bytes(bytes)) => put_bytes(to, field.number, &bytes),
             Some(Value::Nothing) => {}
             None => {
-                let (kind, name, raw) = (kind_name(field.kind), field.json, shown(token.raw));
+                let kind = kind_name(field.kind);
+                let name = field.json;
+                let raw = shown(token.raw);
                 return Err(self.wrong(&token, &format!("invalid value for {kind} field {name}: {raw}")));
             }
         }
@@ -362,7 +362,8 @@ fn whole(number: &str) -> Option<i128> {
     let (mantissa, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
     let (sign, mantissa) = mantissa.strip_prefix('-').map_or((1, mantissa), |rest| (-1, rest));
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-    let (whole, fraction) = (whole.trim_start_matches('0'), fraction.trim_end_matches('0'));
+    let whole = whole.trim_start_matches('0');
+    let fraction = fraction.trim_end_matches('0');
     if whole.is_empty() && fraction.is_empty() {
         return Some(0);
     }

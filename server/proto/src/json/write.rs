@@ -1,12 +1,11 @@
 //! Writes messages in protobuf's JSON mapping, with field names as in the definitions, like etcd's gateway.
 
 use crate::table::{Field, Kind, fields};
-use base64::{Engine as _, prelude::BASE64_STANDARD};
-use prost::{
-    Message, Name,
-    bytes::Buf as _,
-    encoding::{WireType, decode_key, decode_varint},
-};
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use prost::bytes::Buf as _;
+use prost::encoding::{WireType, decode_key, decode_varint};
+use prost::{Message, Name};
 
 pub(super) fn message<T: Message + Name>(message: &T) -> Vec<u8> {
     let encoded = message.encode_to_vec();

@@ -9,10 +9,8 @@ mod liveness;
 mod observer;
 mod world;
 
-use std::{
-    collections::BTreeMap,
-    panic::{AssertUnwindSafe, catch_unwind},
-};
+use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use world::{Setup, World};
 
 const SEEDS_DEFAULT: u64 = 500;

@@ -1,15 +1,14 @@
 //! The simulated cluster with its network and disks.
 
 use super::observer::Observer;
-use crate::{disk::Disk, test_rng::TestRng};
+use crate::disk::Disk;
+use crate::test_rng::TestRng;
 use raft::{
     Body, Config, Durable, Entry, Input, LogIndex, Mark, Membership, Message, NodeId, Payload, Raft, ReadId,
     Ready, Role, SnapshotMeta, StepError,
 };
-use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
-    hash::{DefaultHasher, Hash, Hasher},
-};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// The parameters of a run, all derived from its seed.
 #[derive(Clone, Debug)]
@@ -243,7 +242,9 @@ impl World {
         self.note(|| format!("  {id} <- {input:?}"));
         let server = self.servers.get_mut(&id).expect("it was added");
         let raft = server.raft.as_mut().expect("it is alive");
-        let (commit_before, last_before, term_before) = (raft.commit(), raft.last_index(), raft.term());
+        let commit_before = raft.commit();
+        let last_before = raft.last_index();
+        let term_before = raft.term();
         let was_leader = raft.role() == Role::Leader;
         let result = raft.step(input);
         // An audit after every step would make these tests much slower.

@@ -1,8 +1,11 @@
 //! The commands of the scripts.
 
-use super::{cluster::Cluster, format};
+use super::cluster::Cluster;
+use super::format;
 use raft::{Config, Durable, Input, LogIndex, Membership, MembershipChange, NodeId, ReadId};
-use std::{collections::BTreeSet, error::Error, str::FromStr};
+use std::collections::BTreeSet;
+use std::error::Error;
+use std::str::FromStr;
 
 /// A list of ids, for example `1,2,3`.
 #[derive(Clone, Debug, Default)]

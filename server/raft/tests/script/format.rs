@@ -1,10 +1,8 @@
 //! Formats each event as one line.
 
-use raft::{
-    Body, Entry, Message, NodeId, Payload, SnapshotMeta, Write,
-    log::Log,
-    progress::{Progress, ProgressState},
-};
+use raft::log::Log;
+use raft::progress::{Progress, ProgressState};
+use raft::{Body, Entry, Message, NodeId, Payload, SnapshotMeta, Write};
 
 pub fn entry(entry: &Entry) -> String {
     let payload = match &entry.payload {

@@ -1,19 +1,27 @@
 //! Every call checks its permission, over gRPC and through the gateway.
 
 use super::Server;
-use crate::api::{Api, Limits, SERVED, tokens::Tokens};
+use crate::api::tokens::Tokens;
+use crate::api::{Api, Limits, SERVED};
+use crate::backend::Backend;
+use crate::error::ApiError;
+use crate::proto::etcdserverpb::auth_client::AuthClient;
+use crate::proto::etcdserverpb::kv_client::KvClient;
+use crate::proto::etcdserverpb::lease_client::LeaseClient;
+use crate::proto::etcdserverpb::permission::Type;
 use crate::proto::etcdserverpb::{
     AuthEnableRequest, AuthRoleAddRequest, AuthRoleGrantPermissionRequest, AuthUserAddRequest,
     AuthUserGrantRoleRequest, AuthenticateRequest, LeaseGrantRequest, Permission, PutRequest,
-    auth_client::AuthClient, kv_client::KvClient, lease_client::LeaseClient, permission::Type,
 };
-use crate::{backend::Backend, error::ApiError};
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use prost::Message;
 use proto::bytes_codec::BytesCodec;
 use serde_json::Value;
-use std::{collections::BTreeSet, pin::pin, sync::mpsc, time::Duration};
+use std::collections::BTreeSet;
+use std::pin::pin;
+use std::sync::mpsc;
+use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tonic::Code;
 
@@ -263,7 +271,9 @@ async fn users_may_read_themselves_and_their_roles() {
 
 #[test]
 fn login_fails_if_the_password_changes_during_its_comparison() {
-    use crate::proto::internal::{AuthChange, AuthUserSecret, auth_change::Change, command::Request};
+    use crate::proto::internal::auth_change::Change;
+    use crate::proto::internal::command::Request;
+    use crate::proto::internal::{AuthChange, AuthUserSecret};
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().max_blocking_threads(1).build();
     runtime.expect("a runtime").block_on(async {
         let (server, _) = server().await;
@@ -299,9 +309,9 @@ async fn authentication_is_disabled_by_default() {
 
 #[tokio::test]
 async fn a_watch_needs_the_right_to_read_all_of_its_keys() {
-    use crate::proto::etcdserverpb::{
-        WatchCreateRequest, WatchRequest, watch_client::WatchClient, watch_request::RequestUnion,
-    };
+    use crate::proto::etcdserverpb::watch_client::WatchClient;
+    use crate::proto::etcdserverpb::watch_request::RequestUnion;
+    use crate::proto::etcdserverpb::{WatchCreateRequest, WatchRequest};
     let (server, [root, with, without]) = server().await;
     let denied = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
     for (token, key, range_end, want) in [

@@ -2,13 +2,16 @@
 
 use super::Server;
 use super::auth::{self, by};
-use crate::proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, lease_client::LeaseClient};
+use crate::proto::etcdserverpb::lease_client::LeaseClient;
+use crate::proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest};
+use crate::proto::v3electionpb::election_client::ElectionClient;
 use crate::proto::v3electionpb::{
     CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest,
-    ResignRequest, election_client::ElectionClient,
+    ResignRequest,
 };
 use std::time::Duration;
-use tonic::{Code, Status, Streaming, transport::Channel};
+use tonic::transport::Channel;
+use tonic::{Code, Status, Streaming};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 

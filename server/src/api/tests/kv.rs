@@ -1,13 +1,15 @@
 //! KV requests and etcd's response to each kind of them.
 
 use super::{Call, Server, run};
+use crate::api::Limits;
+use crate::error::ApiError;
 use crate::proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use crate::proto::etcdserverpb::kv_client::KvClient;
 use crate::proto::etcdserverpb::range_request::{SortOrder, SortTarget};
+use crate::proto::etcdserverpb::request_op::Request;
 use crate::proto::etcdserverpb::{
     CompactionRequest, Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
-    kv_client::KvClient, request_op::Request,
 };
-use crate::{api::Limits, error::ApiError};
 use tonic::Code;
 
 const EMPTY_KEY: &str = "InvalidArgument: etcdserver: key is not provided";

@@ -3,13 +3,14 @@
 use super::Server;
 use super::auth::{self, by};
 use crate::api::{Api, Caller, Limits};
-use crate::proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseRevokeRequest, RangeRequest, lease_client::LeaseClient,
-};
-use crate::proto::v3lockpb::{LockRequest, LockResponse, UnlockRequest, lock_client::LockClient};
+use crate::proto::etcdserverpb::lease_client::LeaseClient;
+use crate::proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, RangeRequest};
+use crate::proto::v3lockpb::lock_client::LockClient;
+use crate::proto::v3lockpb::{LockRequest, LockResponse, UnlockRequest};
 use bytes::Bytes;
 use std::time::Duration;
-use tonic::{Code, Status, transport::Channel};
+use tonic::transport::Channel;
+use tonic::{Code, Status};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 

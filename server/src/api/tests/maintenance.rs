@@ -1,22 +1,23 @@
 //! Tests of the Cluster, Maintenance and health services.
 
 use super::Server;
-use crate::{
-    api::{ETCD_VERSION, Limits},
-    backup::{self, HashCheck, Revisions},
-    fake::MEMBER,
-    proto::{
-        etcdserverpb::{
-            AlarmMember, AlarmRequest, AlarmType, CompactionRequest, DefragmentRequest, DeleteRangeRequest,
-            DowngradeRequest, HashKvRequest, HashRequest, MemberAddRequest, MemberListRequest,
-            MemberPromoteRequest, MemberRemoveRequest, MemberUpdateRequest, MoveLeaderRequest, PutRequest,
-            RangeRequest, RequestOp, SnapshotRequest, StatusRequest, TxnRequest, alarm_request::AlarmAction,
-            cluster_client::ClusterClient, downgrade_request::DowngradeAction, kv_client::KvClient,
-            maintenance_client::MaintenanceClient, request_op::Request,
-        },
-        health::{HealthCheckRequest, health_client::HealthClient},
-    },
+use crate::api::{ETCD_VERSION, Limits};
+use crate::backup::{self, HashCheck, Revisions};
+use crate::fake::MEMBER;
+use crate::proto::etcdserverpb::alarm_request::AlarmAction;
+use crate::proto::etcdserverpb::cluster_client::ClusterClient;
+use crate::proto::etcdserverpb::downgrade_request::DowngradeAction;
+use crate::proto::etcdserverpb::kv_client::KvClient;
+use crate::proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use crate::proto::etcdserverpb::request_op::Request;
+use crate::proto::etcdserverpb::{
+    AlarmMember, AlarmRequest, AlarmType, CompactionRequest, DefragmentRequest, DeleteRangeRequest,
+    DowngradeRequest, HashKvRequest, HashRequest, MemberAddRequest, MemberListRequest, MemberPromoteRequest,
+    MemberRemoveRequest, MemberUpdateRequest, MoveLeaderRequest, PutRequest, RangeRequest, RequestOp,
+    SnapshotRequest, StatusRequest, TxnRequest,
 };
+use crate::proto::health::HealthCheckRequest;
+use crate::proto::health::health_client::HealthClient;
 use std::time::Duration;
 use tonic::{Code, Status};
 
@@ -149,7 +150,8 @@ async fn full_store_refuses_writes_until_the_alarm_is_disarmed() {
     let quota_bytes = Some(20_000);
     let server = Server::with(Limits { quota_bytes, ..Limits::default() }).await;
     let channel = server.channel().await;
-    let (mut kv, mut maintenance) = (KvClient::new(channel.clone()), MaintenanceClient::new(channel));
+    let mut kv = KvClient::new(channel.clone());
+    let mut maintenance = MaintenanceClient::new(channel);
     let put =
         |key: String| PutRequest { key: key.into(), value: vec![0; 1000].into(), ..PutRequest::default() };
     let mut written = 0;
@@ -186,7 +188,8 @@ async fn full_store_refuses_writes_until_the_alarm_is_disarmed() {
 async fn corrupt_alarm_refuses_writes() {
     let server = Server::start().await;
     let channel = server.channel().await;
-    let (mut kv, mut maintenance) = (KvClient::new(channel.clone()), MaintenanceClient::new(channel));
+    let mut kv = KvClient::new(channel.clone());
+    let mut maintenance = MaintenanceClient::new(channel);
     let alarm = |action| alarm_request(action, 7, AlarmType::Corrupt);
     maintenance.alarm(alarm(AlarmAction::Activate)).await.expect("raised");
     let put = PutRequest { key: "k".into(), ..PutRequest::default() };

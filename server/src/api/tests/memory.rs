@@ -1,12 +1,15 @@
 //! Tests the bounds on the memory of requests and responses.
 
 use super::Server;
+use crate::backend::Backend;
+use crate::error::ApiError;
+use crate::proto::etcdserverpb::kv_client::KvClient;
+use crate::proto::etcdserverpb::watch_client::WatchClient;
+use crate::proto::etcdserverpb::watch_request::RequestUnion;
 use crate::proto::etcdserverpb::{
     DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest, WatchCreateRequest, WatchRequest,
-    kv_client::KvClient, watch_client::WatchClient, watch_request::RequestUnion,
 };
 use crate::proto::internal::command::Request;
-use crate::{backend::Backend, error::ApiError};
 use std::time::Duration;
 use store::pool::{Claim, Pool};
 use tokio::io::AsyncWriteExt as _;
@@ -187,7 +190,8 @@ async fn transaction_that_would_visit_too_many_keys_is_refused() {
     let writes = (0..4).map(|part| {
         nested(&|at| PutRequest { key: format!("{part}/{at}").into(), ..PutRequest::default() }.into(), 1_600)
     });
-    let (writes, reads) = (Vec::from_iter(writes), vec![nested(&count_all, 1_600); 4]);
+    let writes = Vec::from_iter(writes);
+    let reads = vec![nested(&count_all, 1_600); 4];
 
     // 6,400 ranges of 6,400 keys, which the transaction writes itself or finds in the store.
     assert_refused(kv.txn(txn([writes.clone(), reads.clone()].concat())).await, ApiError::TXN_TOO_COSTLY);

@@ -1,11 +1,11 @@
 //! Tests `RangeStream` against `Range`.
 
 use super::Server;
-use crate::{
-    api::{Api, Limits, range_stream::range_stream},
-    fake::Fake,
-    proto::etcdserverpb::{CompactionRequest, PutRequest, RangeRequest, RangeResponse, kv_client::KvClient},
-};
+use crate::api::range_stream::range_stream;
+use crate::api::{Api, Limits};
+use crate::fake::Fake;
+use crate::proto::etcdserverpb::kv_client::KvClient;
+use crate::proto::etcdserverpb::{CompactionRequest, PutRequest, RangeRequest, RangeResponse};
 use futures_util::StreamExt as _;
 use prost::Message as _;
 use std::sync::Arc;

@@ -1,15 +1,12 @@
 //! A server for a single test.
 
-use crate::{
-    api::{Limits, app, serve},
-    fake::Fake,
-};
-use std::{net::SocketAddr, sync::Arc};
-use tokio::{
-    net::{TcpListener, TcpStream},
-    sync::oneshot,
-    task::JoinHandle,
-};
+use crate::api::{Limits, app, serve};
+use crate::fake::Fake;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::oneshot;
+use tokio::task::JoinHandle;
 use tonic::transport::{Channel, Endpoint};
 
 /// A server on a free loopback port.

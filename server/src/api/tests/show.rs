@@ -1,13 +1,16 @@
 //! Short texts for calls and their outcomes, so that a test can be a table.
 
 use super::Server;
+use crate::proto::etcdserverpb::kv_client::KvClient;
+use crate::proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use crate::proto::etcdserverpb::response_op::Response;
 use crate::proto::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, HashKvRequest, PutRequest, RangeRequest, RangeResponse,
-    ResponseHeader, TxnRequest, TxnResponse, kv_client::KvClient, maintenance_client::MaintenanceClient,
-    response_op::Response,
+    ResponseHeader, TxnRequest, TxnResponse,
 };
 use crate::proto::mvccpb::KeyValue;
-use tonic::{Status, transport::Channel};
+use tonic::Status;
+use tonic::transport::Channel;
 
 #[derive(Clone, Debug)]
 pub(super) enum Call {

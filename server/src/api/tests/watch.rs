@@ -2,17 +2,21 @@
 
 use super::Server;
 use crate::api::Limits;
+use crate::proto::etcdserverpb::kv_client::KvClient;
+use crate::proto::etcdserverpb::watch_client::WatchClient;
+use crate::proto::etcdserverpb::watch_create_request::FilterType;
+use crate::proto::etcdserverpb::watch_request::RequestUnion;
 use crate::proto::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, WatchCancelRequest,
-    WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse, kv_client::KvClient, request_op,
-    watch_client::WatchClient, watch_create_request::FilterType, watch_request::RequestUnion,
+    WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse, request_op,
 };
 use crate::proto::mvccpb::Event;
 use bytes::Bytes;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Code, Status, Streaming, transport::Channel};
+use tonic::transport::Channel;
+use tonic::{Code, Status, Streaming};
 
 /// Timeout for a response.
 const PATIENCE: Duration = Duration::from_secs(30);

@@ -1,16 +1,17 @@
 //! Tests at the level of the connection: malformed and oversized requests, metadata, and stopping a server.
 
 use super::Server;
-use crate::proto::etcdserverpb::{PutRequest, RangeRequest, RangeResponse, TxnRequest, kv_client::KvClient};
+use crate::proto::etcdserverpb::kv_client::KvClient;
+use crate::proto::etcdserverpb::{PutRequest, RangeRequest, RangeResponse, TxnRequest};
 use http::uri::PathAndQuery;
 use prost::Message as _;
-use proto::{
-    bytes_codec::BytesCodec,
-    internal::{Command, command},
-};
+use proto::bytes_codec::BytesCodec;
+use proto::internal::{Command, command};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tonic::{Code, Request, Status, client::Grpc, transport::Channel};
+use tonic::client::Grpc;
+use tonic::transport::Channel;
+use tonic::{Code, Request, Status};
 
 async fn send(channel: &Channel, path: &'static str, body: &[u8]) -> Result<(), Status> {
     let mut grpc = Grpc::new(channel.clone());

@@ -14,10 +14,8 @@ pub(crate) use session::Session;
 pub(crate) use wire::Outgoing;
 
 use super::Api;
-use crate::{
-    backend::Backend,
-    proto::etcdserverpb::{WatchRequest, WatchResponse},
-};
+use crate::backend::Backend;
+use crate::proto::etcdserverpb::{WatchRequest, WatchResponse};
 use futures_util::{Stream, StreamExt as _};
 use std::sync::Arc;
 use tonic::Status;

@@ -1,28 +1,24 @@
 //! One watch stream.
 
 use super::Outgoing;
-use crate::{
-    api::{
-        Api, Caller,
-        account::{Account, Held},
-        memory::WATCH_BYTES,
-        streams::End,
-    },
-    auth::Needs,
-    backend::{Backend, Timer},
-    proto::{
-        etcdserverpb::{
-            WatchCreateRequest, WatchRequest, watch_create_request::FilterType, watch_request::RequestUnion,
-        },
-        mvccpb::Event,
-    },
-    watch::{Block, Filters, Hub, Interest, Item, Outbox, Slow, Ticket},
-};
+use crate::api::account::{Account, Held};
+use crate::api::memory::WATCH_BYTES;
+use crate::api::streams::End;
+use crate::api::{Api, Caller};
+use crate::auth::Needs;
+use crate::backend::{Backend, Timer};
+use crate::proto::etcdserverpb::watch_create_request::FilterType;
+use crate::proto::etcdserverpb::watch_request::RequestUnion;
+use crate::proto::etcdserverpb::{WatchCreateRequest, WatchRequest};
+use crate::proto::mvccpb::Event;
+use crate::watch::{Block, Filters, Hub, Interest, Item, Outbox, Slow, Ticket};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use prost::Message as _;
 use rustc_hash::FxHashMap;
-use std::{borrow::Cow, collections::VecDeque, sync::Arc};
+use std::borrow::Cow;
+use std::collections::VecDeque;
+use std::sync::Arc;
 use tokio::sync::watch;
 use tonic::Status;
 

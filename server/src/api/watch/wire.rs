@@ -1,15 +1,12 @@
 //! A response of a watch stream, assembled from shared events.
 
-use crate::{
-    proto::etcdserverpb::{ResponseHeader, WatchResponse},
-    watch::Block,
-};
-use prost::{
-    DecodeError, Message,
-    bytes::{Buf, BufMut, Bytes},
-    encoding::{self, DecodeContext, WireType},
-};
-use std::{borrow::Cow, sync::Arc};
+use crate::proto::etcdserverpb::{ResponseHeader, WatchResponse};
+use crate::watch::Block;
+use prost::bytes::{Buf, BufMut, Bytes};
+use prost::encoding::{self, DecodeContext, WireType};
+use prost::{DecodeError, Message};
+use std::borrow::Cow;
+use std::sync::Arc;
 
 /// A response that encodes like a [`WatchResponse`], but uses events that are already encoded.
 #[derive(Clone, Debug, Default)]

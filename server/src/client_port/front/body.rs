@@ -1,25 +1,19 @@
 //! Requests that have a task of their own, and the messages from that task to the connection.
 
-use crate::{
-    api::{CommonName, deadline},
-    backend::Backend,
-    client_port::App,
-    http2::code,
-    runtime,
-};
+use crate::api::{CommonName, deadline};
+use crate::backend::Backend;
+use crate::client_port::App;
+use crate::http2::code;
+use crate::runtime;
 use bytes::Bytes;
 use http::{HeaderMap, Request};
 use hyper::body::{Body, Frame};
-use std::{
-    convert::Infallible,
-    pin::{Pin, pin},
-    sync::Arc,
-    task::{Context, Poll, ready},
-};
-use tokio::sync::{
-    Semaphore,
-    mpsc::{UnboundedReceiver, UnboundedSender},
-};
+use std::convert::Infallible;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+use tokio::sync::Semaphore;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tonic::Status;
 
 /// Number of response parts per stream that may wait for window space; further ones wait in the task that produces

@@ -7,34 +7,27 @@
 //! delayed further.
 
 use super::body::{self, Incoming, PARTS_MAX, ResponseSender, StreamMessage};
-use crate::{
-    api::{
-        CommonName, ConnectionLimits,
-        account::{Account, Held},
-        memory::{self, CALL_BYTES},
-        unary::{Call, Unary, is_one_message},
-    },
-    backend::{Backend, Timer},
-    client_port::App,
-    http2::{Broken, Connection, Event, code},
-    runtime::{self, OwnedTask},
-};
+use crate::api::account::{Account, Held};
+use crate::api::memory::{self, CALL_BYTES};
+use crate::api::unary::{Call, Unary, is_one_message};
+use crate::api::{CommonName, ConnectionLimits};
+use crate::backend::{Backend, Timer};
+use crate::client_port::App;
+use crate::http2::{Broken, Connection, Event, code};
+use crate::runtime::{self, OwnedTask};
 use bytes::Bytes;
-use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use http::{HeaderMap, Request};
 use rustc_hash::FxHashMap;
-use std::{
-    cell::RefCell,
-    future::{Future, poll_fn},
-    pin::{Pin, pin},
-    sync::Arc,
-    task::{Context, Poll, ready},
-    time::Instant,
-};
-use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
-    sync::{Semaphore, mpsc, watch},
-};
+use std::cell::RefCell;
+use std::future::{Future, poll_fn};
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+use std::time::Instant;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::sync::{Semaphore, mpsc, watch};
 use tonic::Status;
 
 /// Size of the read buffer in bytes.

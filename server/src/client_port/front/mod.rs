@@ -3,22 +3,21 @@
 mod body;
 mod driver;
 
-use super::{App, counted::Counted};
-use crate::{api::CommonName, backend::Backend, http2::frame::PREFACE};
+use super::App;
+use super::counted::Counted;
+use crate::api::CommonName;
+use crate::backend::Backend;
+use crate::http2::frame::PREFACE;
 use bytes::{Bytes, BytesMut};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use std::{
-    convert::Infallible,
-    io,
-    pin::Pin,
-    sync::Arc,
-    task::{Context, Poll},
-};
-use tokio::{
-    io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf},
-    sync::watch,
-};
+use std::convert::Infallible;
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
+use tokio::sync::watch;
 
 /// Memory of a connection in bytes, without the buffers of its protocol.
 const CONNECTION_BYTES: usize = 12 << 10;

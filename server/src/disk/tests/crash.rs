@@ -1,9 +1,7 @@
 //! A crash between any two disk operations.
 
-use super::{
-    super::{Birth, DataDir, Images, OpenError},
-    *,
-};
+use super::super::{Birth, DataDir, Images, OpenError};
+use super::*;
 
 fn birth() -> Birth {
     Birth { membership: meta(0, 0).membership, roster: Bytes::from_static(b"who is who") }

@@ -1,6 +1,7 @@
 //! Truncated, changed and foreign data never causes a panic, a silent error, or the loss of an acknowledged record.
 
-use super::{super::OpenError, *};
+use super::super::OpenError;
+use super::*;
 
 #[test]
 fn a_cut_anywhere_keeps_every_record_before_it() {

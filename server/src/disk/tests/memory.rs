@@ -2,12 +2,10 @@
 
 use super::super::{AppendFile, Files};
 use parking_lot::Mutex;
-use std::{
-    collections::BTreeMap,
-    io,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 #[derive(Clone, Debug, Default)]
 pub struct MemoryFiles(Arc<Mutex<Disk>>);

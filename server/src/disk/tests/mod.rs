@@ -6,13 +6,12 @@ mod peers;
 mod private;
 mod whole;
 
-use super::{Files, Identity, Wal, wal::Recovered};
+use super::wal::Recovered;
+use super::{Files, Identity, Wal};
 use bytes::Bytes;
 use memory::MemoryFiles;
-use raft::{
-    ready::{Storage, Write},
-    types::{Entry, HardState, LogIndex, Membership, NodeId, Payload, SnapshotMeta, Term},
-};
+use raft::ready::{Storage, Write};
+use raft::types::{Entry, HardState, LogIndex, Membership, NodeId, Payload, SnapshotMeta, Term};
 use std::path::Path;
 
 const LOG: &str = "/log";

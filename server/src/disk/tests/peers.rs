@@ -1,9 +1,7 @@
 //! Tests the record of data directories: which members may take part, and which are refused.
 
-use super::{
-    super::{Birth, DataDir, Introduction, KnownPeers, Meeting},
-    *,
-};
+use super::super::{Birth, DataDir, Introduction, KnownPeers, Meeting};
+use super::*;
 
 const DIR: &str = "/data";
 

@@ -4,12 +4,10 @@ use super::super::{Birth, DataDir, Lock, RealFiles};
 use super::{OWNER, meta, turn};
 use bytes::Bytes;
 use raft::ready::Storage as _;
-use std::{
-    fs,
-    os::unix::fs::PermissionsExt as _,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 fn all_below(path: &Path) -> Vec<PathBuf> {
     let mut found = vec![path.to_path_buf()];

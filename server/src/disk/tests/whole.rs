@@ -1,9 +1,7 @@
 //! Normal operation on the real file system.
 
-use super::{
-    super::{Lock, OpenError, RealFiles, Restoring, segment},
-    *,
-};
+use super::super::{Lock, OpenError, RealFiles, Restoring, segment};
+use super::*;
 
 fn real() -> RealFiles {
     RealFiles { fsync: true, metrics: Default::default() }

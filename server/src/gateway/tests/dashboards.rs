@@ -1,6 +1,9 @@
 //! The metrics page has every series that etcd's alerts and Grafana dashboard (`contrib/mixin`) use.
 
-use crate::{api::MethodCounters, fake::Fake, gateway::exposition, metrics::Metrics};
+use crate::api::MethodCounters;
+use crate::fake::Fake;
+use crate::gateway::exposition;
+use crate::metrics::Metrics;
 use raft::types::NodeId;
 
 /// Series names, and the labels that the expressions select or group by.

@@ -1,16 +1,13 @@
 //! Tests leases, locks and elections, and streamed responses.
 
 use super::{post, refusal, send};
-use crate::api::{ConnectionLimits, Limits, tests::Server};
+use crate::api::tests::Server;
+use crate::api::{ConnectionLimits, Limits};
 use serde_json::{Value, json};
-use std::{
-    sync::atomic::{AtomicBool, Ordering},
-    time::Duration,
-};
-use tokio::{
-    io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
-    net::TcpStream,
-};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::TcpStream;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 

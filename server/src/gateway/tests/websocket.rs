@@ -1,7 +1,8 @@
 //! Tests calls over WebSockets.
 
 use super::{post, refusal, send_with};
-use crate::api::{Limits, tests::Server};
+use crate::api::Limits;
+use crate::api::tests::Server;
 use futures_util::{SinkExt as _, StreamExt as _};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -100,7 +101,8 @@ async fn token_comes_from_subprotocol_cookie_or_header() {
         assert_eq!(post(&server, &format!("/v3/auth/{path}"), body).await.code, 200, "{path}");
     }
     let login = post(&server, "/v3/auth/authenticate", root).await.json();
-    let (token, put) = (login["token"].as_str().expect("a token"), r#"{"key":"Zm9v"}"#);
+    let token = login["token"].as_str().expect("a token");
+    let put = r#"{"key":"Zm9v"}"#;
     let mut anonymous = Socket::open(&server, "kv/put", "", put).await;
     assert_eq!(anonymous.document().await, refusal(3, "etcdserver: user name is empty"));
     for header in ["Sec-WebSocket-Protocol: Bearer, ", "Cookie: a=b; token=", "Authorization: "] {

@@ -1,10 +1,8 @@
 //! Tests encrypted connections over loopback, and the refusal of callers without valid certificates.
 
 use super::*;
-use crate::{
-    metrics::Metrics,
-    tls::{Accept, Own, PeerTls},
-};
+use crate::metrics::Metrics;
+use crate::tls::{Accept, Own, PeerTls};
 
 /// The TLS settings of a member with a self-signed certificate.
 fn certificate(dir: &tempfile::TempDir) -> Arc<PeerTls> {
@@ -13,7 +11,8 @@ fn certificate(dir: &tempfile::TempDir) -> Arc<PeerTls> {
 }
 
 fn settings(node: NodeId, tls: Option<Arc<PeerTls>>) -> Settings {
-    let (heartbeat, election) = (Duration::from_millis(20), Duration::from_secs(3));
+    let heartbeat = Duration::from_millis(20);
+    let election = Duration::from_secs(3);
     Settings { own: Party { cluster: 5, node }, heartbeat, election, tls, metrics: Arc::default() }
 }
 
@@ -37,7 +36,8 @@ fn messages_images_and_questions_are_encrypted() {
     let tls = certificate(&dir);
     let (listener, address) = bind();
     let receivers = [Arc::new(RecordingReceiver::default()), Arc::new(RecordingReceiver::default())];
-    let (metrics, port) = (Arc::new(Metrics::default()), Port { listener: bind().0, tls: true });
+    let metrics = Arc::new(Metrics::default());
+    let port = Port { listener: bind().0, tls: true };
     let settings_of_one = Settings { metrics: metrics.clone(), ..settings(ONE, Some(tls.clone())) };
     let mut one = Network::start(settings_of_one, vec![port], receivers[0].clone()).unwrap();
     let two = network(TWO, listener, &tls, &receivers[1]);

@@ -1,25 +1,20 @@
 //! The ways into a stepped node: connections of peers and of clients, and its pages.
 
-use super::{Stepped, line::Line};
-use crate::{
-    client_port::{App, front},
-    disk::Files,
-    net::{
-        Party,
-        handshake::{self, Call, HandshakeError, Purpose},
-        introduce,
-    },
-    node::Node,
-};
+use super::Stepped;
+use super::line::Line;
+use crate::client_port::{App, front};
+use crate::disk::Files;
+use crate::net::handshake::{self, Call, HandshakeError, Purpose};
+use crate::net::{Party, introduce};
+use crate::node::Node;
 use bytes::Bytes;
-use futures_util::{FutureExt as _, future::BoxFuture};
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use http::Request;
 use http_body_util::{BodyExt as _, Empty};
 use std::sync::Arc;
-use tokio::{
-    io::DuplexStream,
-    sync::{oneshot, watch},
-};
+use tokio::io::DuplexStream;
+use tokio::sync::{oneshot, watch};
 
 // These two are not generic, so that the simulator does not compile the whole API again.
 fn serve(socket: DuplexStream, app: Arc<App<Node>>, stopping: watch::Receiver<()>) -> BoxFuture<'static, ()> {
@@ -53,7 +48,9 @@ impl<F: Files> Stepped<F> {
     /// # Panics
     /// If they cannot understand each other.
     pub fn connect(&self, called: &Stepped<F>) -> bool {
-        let (own, other, mut accepted) = (self.party(), called.party(), None);
+        let own = self.party();
+        let other = called.party();
+        let mut accepted = None;
         let mut line = Line::new(|end| {
             called.with_receiver(|receiver| match (accepted.take(), receiver.introduction()) {
                 (

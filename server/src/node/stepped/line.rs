@@ -1,9 +1,7 @@
 //! A connection in memory on which two members take turns: for handshakes and questions.
 
-use std::{
-    collections::VecDeque,
-    io::{self, Read, Write},
-};
+use std::collections::VecDeque;
+use std::io::{self, Read, Write};
 
 /// The end of the called member.
 #[derive(Default)]

@@ -5,47 +5,36 @@ mod connections;
 mod line;
 mod wire;
 
-pub use super::{
-    outside::{Observer, Step},
-    tuning::Tuning,
-};
+pub use super::outside::{Observer, Step};
+pub use super::tuning::Tuning;
 pub use wire::{Directory, Packet};
 
-use super::{
-    apply_loop::{ApplyWorker, Work},
-    corruption,
-    handle::Node,
-    lease_loop,
-    options::Options,
-    parts::{Parts, Setting, StartError},
-    queue::Queue,
-    raft_loop::{Next, RaftLoop},
-    shared::{Event, Shared},
-    startup,
-};
-use crate::{
-    api::{self, App, Limits},
-    disk::{Files, Opened},
-    metrics::Metrics,
-    mvcc::Scrub,
-    net::{Address, Receiver},
-    replica::{Input, Unsaved},
-    runtime::Simulated,
-    state_machine::StateMachine,
-};
+use super::apply_loop::{ApplyWorker, Work};
+use super::handle::Node;
+use super::options::Options;
+use super::parts::{Parts, Setting, StartError};
+use super::queue::Queue;
+use super::raft_loop::{Next, RaftLoop};
+use super::shared::{Event, Shared};
+use super::{corruption, lease_loop, startup};
+use crate::api::{self, App, Limits};
+use crate::disk::{Files, Opened};
+use crate::metrics::Metrics;
+use crate::mvcc::Scrub;
+use crate::net::{Address, Receiver};
+use crate::replica::{Input, Unsaved};
+use crate::runtime::Simulated;
+use crate::state_machine::StateMachine;
 use parking_lot::Mutex;
 use raft::{LogIndex, NodeId, Raft};
-use std::{
-    collections::BTreeSet,
-    future::Future,
-    ops::Deref,
-    rc::Rc,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
-    time::{Duration, Instant},
-};
+use std::collections::BTreeSet;
+use std::future::Future;
+use std::ops::Deref;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use wire::Wire;
 
@@ -114,7 +103,9 @@ impl<F: Files> Stepped<F> {
         } = setup;
         let runtime = Simulated::new(clock, options.seed, preemption);
         let _entered = runtime.enter();
-        let (id, commit, metrics) = (options.id, opened.hard_state.commit, Arc::new(Metrics::default()));
+        let id = options.id;
+        let commit = opened.hard_state.commit;
+        let metrics = Arc::new(Metrics::default());
         let setting = Setting { options, tuning, metrics, ask: directory.ask(id), observer: Some(observer) };
         let wire = Wire::new(id);
         let Parts { shared, raft_loop, worker, work, lease_questions, receiver } =
@@ -353,7 +344,9 @@ impl<F: Files> Stepped<F> {
     /// # Panics
     /// If one differs.
     pub fn audit(&self, of_store: bool) {
-        let (shared, raft, state) = (&self.shared, self.raft(), self.state());
+        let shared = &self.shared;
+        let raft = self.raft();
+        let state = self.state();
         raft.audit();
         if of_store {
             state.audit();

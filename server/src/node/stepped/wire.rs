@@ -1,23 +1,16 @@
 //! The peer connections of a stepped node: the bytes that it would write to sockets.
 
 use super::line::Line;
-use crate::{
-    net::{
-        Address, ImageSource, Receiver,
-        frame::{self, Frame, FrameBuffer, FrameReader},
-        image, question,
-    },
-    node::outside::{Ask, Transport},
-    replica::PeerMessage,
-};
+use crate::net::frame::{self, Frame, FrameBuffer, FrameReader};
+use crate::net::{Address, ImageSource, Receiver, image, question};
+use crate::node::outside::{Ask, Transport};
+use crate::replica::PeerMessage;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use raft::{Message, NodeId};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    io::{self, Write},
-    sync::{Arc, Weak},
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Write};
+use std::sync::{Arc, Weak};
 
 /// Maximum size of an image in bytes, far above any simulated state. One without an end would use all memory.
 const IMAGE_BYTES_MAX: usize = 128 << 20;

@@ -2,13 +2,11 @@
 //! leaders.
 
 use super::{Cluster, PATIENCE, eventually, get, put_surely, runtime};
-use crate::{
-    api::{Api, Limits},
-    backend::Backend as _,
-    error::ApiError,
-    node::Node,
-    proto::etcdserverpb::{LeaseGrantRequest, LeaseTimeToLiveRequest, PutRequest},
-};
+use crate::api::{Api, Limits};
+use crate::backend::Backend as _;
+use crate::error::ApiError;
+use crate::node::Node;
+use crate::proto::etcdserverpb::{LeaseGrantRequest, LeaseTimeToLiveRequest, PutRequest};
 use std::time::{Duration, Instant};
 
 const TTL: Duration = Duration::from_secs(2);

@@ -1,11 +1,13 @@
 //! Tests watches in a cluster.
 
 use super::{Cluster, PATIENCE, put_surely, runtime};
-use crate::api::{Api, Limits, streams::End, watch::Session};
-use crate::proto::etcdserverpb::{
-    PutRequest, WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
-};
-use crate::{backend::Backend as _, node::Node};
+use crate::api::streams::End;
+use crate::api::watch::Session;
+use crate::api::{Api, Limits};
+use crate::backend::Backend as _;
+use crate::node::Node;
+use crate::proto::etcdserverpb::watch_request::RequestUnion;
+use crate::proto::etcdserverpb::{PutRequest, WatchCreateRequest, WatchRequest, WatchResponse};
 use futures_util::{StreamExt as _, stream};
 use std::sync::Arc;
 

@@ -1,6 +1,7 @@
 //! Checks whether permissions cover a range of keys.
 
-use crate::proto::etcdserverpb::{Permission, permission::Type};
+use crate::proto::etcdserverpb::Permission;
+use crate::proto::etcdserverpb::permission::Type;
 
 /// The keys from `start` to `end` (exclusive), or to the last key if `end` is `None`.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,7 +3,8 @@
 use super::range;
 use crate::error::ApiError;
 use crate::proto::etcdserverpb::Permission;
-use crate::proto::internal::{AuthChange, AuthState, RoleRecord, UserRecord, auth_change::Change};
+use crate::proto::internal::auth_change::Change;
+use crate::proto::internal::{AuthChange, AuthState, RoleRecord, UserRecord};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 

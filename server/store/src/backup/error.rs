@@ -1,6 +1,7 @@
 //! Errors of a backup.
 
-use crate::{mvcc::Damage, state_machine::RestoreError};
+use crate::mvcc::Damage;
+use crate::state_machine::RestoreError;
 use std::{fmt, io};
 
 /// Why a file is not a usable backup.

@@ -1,29 +1,21 @@
 //! Creates a state from the rows of a backup, and summarises a backup's content.
 
-use super::{
-    BackupError,
-    reader::{Reader, Rows},
-    rows::{
-        APPLIED, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, COMPACTIONS, KEY, LEASE, MEMBERS,
-        MEMBERS_REMOVED, META, Member,
-    },
-    send::HASH_BYTES,
+use super::BackupError;
+use super::reader::{Reader, Rows};
+use super::rows::{
+    APPLIED, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, COMPACTIONS, KEY, LEASE, MEMBERS,
+    MEMBERS_REMOVED, META, Member,
 };
-use crate::{
-    mvcc::{Record, Revision},
-    proto::{
-        internal::{MemberRecord, RoleRecord, StoredLease, StoredRole, StoredUser, UserRecord},
-        mvccpb::KeyValue,
-    },
-    state_machine::{Parts, StateMachine},
-};
+use super::send::HASH_BYTES;
+use crate::mvcc::{Record, Revision};
+use crate::proto::internal::{MemberRecord, RoleRecord, StoredLease, StoredRole, StoredUser, UserRecord};
+use crate::proto::mvccpb::KeyValue;
+use crate::state_machine::{Parts, StateMachine};
 use prost::Message;
 use ring::digest::{Context, SHA256};
-use std::{
-    fs::File,
-    io::{BufRead, BufReader, Cursor, Read, Seek, SeekFrom},
-    path::Path,
-};
+use std::fs::File;
+use std::io::{BufRead, BufReader, Cursor, Read, Seek, SeekFrom};
+use std::path::Path;
 
 /// Databases consist of blocks of this many bytes, so a file of another length ends with a hash. As in etcd.
 const BLOCK_BYTES: u64 = 512;
@@ -240,7 +232,8 @@ impl Rows for StateLoader {
 impl StateLoader {
     /// Handles a row of any bucket except the history.
     fn small_row(&mut self, key: &[u8], value: &[u8]) -> Result<(), &'static str> {
-        let (auth, is) = (&mut self.parts.auth, |name: &str| key == name.as_bytes());
+        let auth = &mut self.parts.auth;
+        let is = |name: &str| key == name.as_bytes();
         match &self.bucket[..] {
             LEASE => {
                 let StoredLease { id, ttl_s } = decode(value)?;

@@ -1,12 +1,9 @@
 //! Reads the rows of a bbolt file. The file is not trusted: each page is read at most once, so that neither loops nor
 //! wrong lengths can cost more time or memory than the file's size justifies.
 
-use super::{
-    BackupError,
-    page::{
-        BUCKET_BYTES, ELEMENT_BYTES, FLAG_BUCKET, HEADER_BYTES, Header, Kind, META_BYTES, Meta, u32_at,
-        u64_at,
-    },
+use super::BackupError;
+use super::page::{
+    BUCKET_BYTES, ELEMENT_BYTES, FLAG_BUCKET, HEADER_BYTES, Header, Kind, META_BYTES, Meta, u32_at, u64_at,
 };
 use std::io::{Read, Seek, SeekFrom};
 
@@ -181,7 +178,10 @@ impl<R: Read + Seek> Reader<R> {
 /// The element at this index of a leaf page, if it lies completely within the page.
 fn element(page: &[u8], at: usize) -> Option<Element<'_>> {
     let number = |n: usize| u32_at(page, at + 4 * n).map(|number| number as usize);
-    let (flags, place, key_len, value_len) = (u32_at(page, at)?, number(1)?, number(2)?, number(3)?);
+    let flags = u32_at(page, at)?;
+    let place = number(1)?;
+    let key_len = number(2)?;
+    let value_len = number(3)?;
     let (key, rest) = page.get(at..)?.get(place..)?.split_at_checked(key_len)?;
     Some(Element { is_bucket: flags & FLAG_BUCKET != 0, key, value: rest.get(..value_len)? })
 }

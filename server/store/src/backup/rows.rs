@@ -1,14 +1,11 @@
 //! The rows that represent a state in etcd 3.5, in the order of buckets and keys.
 
-use super::{Origin, writer::Writer};
-use crate::{
-    mvcc::{Record, Revision},
-    proto::{
-        etcdserverpb::UserAddOptions,
-        internal::{AuthState, MemberRecord, StoredLease, StoredRole, StoredUser},
-    },
-    state_machine::Export,
-};
+use super::Origin;
+use super::writer::Writer;
+use crate::mvcc::{Record, Revision};
+use crate::proto::etcdserverpb::UserAddOptions;
+use crate::proto::internal::{AuthState, MemberRecord, StoredLease, StoredRole, StoredUser};
+use crate::state_machine::Export;
 use prost::Message as _;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};

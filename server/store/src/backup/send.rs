@@ -3,20 +3,17 @@
 //! A database begins with its root and its length. So a quick pass over the history adds up its size first, which
 //! avoids a temporary file.
 
-use super::{
-    rows,
-    writer::{Layout, Writer},
-};
-use crate::{mvcc::Record, state_machine::Export};
+use super::rows;
+use super::writer::{Layout, Writer};
+use crate::mvcc::Record;
+use crate::state_machine::Export;
 use bytes::Bytes;
 use raft::types::Term;
 use ring::digest::{Context, Digest, SHA256};
-use std::{
-    io::{self, Write},
-    mem,
-    sync::mpsc::{self, SyncSender},
-    thread::{self, JoinHandle},
-};
+use std::io::{self, Write};
+use std::mem;
+use std::sync::mpsc::{self, SyncSender};
+use std::thread::{self, JoinHandle};
 
 /// Size in bytes of the hash at the end.
 pub(super) const HASH_BYTES: u64 = 32;

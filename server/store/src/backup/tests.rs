@@ -1,25 +1,21 @@
+use super::member_dir::wal::tests::write_log;
+use super::page::{ELEMENT_BYTES, HEADER_BYTES, Meta, PAGE_BYTES};
+use super::reader::{Reader, Rows};
+use super::writer::{Layout, Writer};
 use super::{
-    Backup, BackupError, HashCheck, MoveError, Origin, Revisions, data_dir_of, database_of,
-    member_dir::wal::tests::write_log,
-    page::{ELEMENT_BYTES, HEADER_BYTES, Meta, PAGE_BYTES},
-    read, read_from, read_member,
-    reader::{Reader, Rows},
-    status,
-    writer::{Layout, Writer},
+    Backup, BackupError, HashCheck, MoveError, Origin, Revisions, data_dir_of, database_of, read, read_from,
+    read_member, status,
 };
-use crate::{
-    cluster::Roster,
-    proto::{
-        etcdserverpb::{
-            CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, Permission, PutRequest, RangeRequest,
-        },
-        internal::{
-            AuthChange, AuthEnable, AuthName, AuthRolePermission, AuthUserRole, AuthUserSecret, Command,
-            auth_change::Change, command::Request,
-        },
-    },
-    state_machine::{RestoreError, StateMachine},
+use crate::cluster::Roster;
+use crate::proto::etcdserverpb::{
+    CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, Permission, PutRequest, RangeRequest,
 };
+use crate::proto::internal::auth_change::Change;
+use crate::proto::internal::command::Request;
+use crate::proto::internal::{
+    AuthChange, AuthEnable, AuthName, AuthRolePermission, AuthUserRole, AuthUserSecret, Command,
+};
+use crate::state_machine::{RestoreError, StateMachine};
 use bytes::Bytes;
 use raft::types::{LogIndex, NodeId, Term};
 use rand::{Rng as _, RngExt as _, SeedableRng as _};

@@ -34,7 +34,9 @@ impl Layout {
     pub(super) fn with_rows(self, rows: u64, key_bytes: u64, value_bytes: u64) -> Layout {
         let [node, page, header, element] =
             [NODE_BYTES, PAGE_BYTES, HEADER_BYTES, ELEMENT_BYTES].map(|n| n as u64);
-        let (mut rows, mut value_bytes, mut pages) = (rows, value_bytes, 0);
+        let mut rows = rows;
+        let mut value_bytes = value_bytes;
+        let mut pages = 0;
         loop {
             let bytes = rows * (element + key_bytes) + value_bytes;
             // Two neighbours have more than fits into one node. Each node wastes less than a page.

@@ -1,11 +1,9 @@
 //! Adapts Raft's membership to the roster.
 
 use super::{Member, Roster};
-use raft::{
-    Raft,
-    membership::MembershipChange,
-    types::{LogIndex, Membership, NodeId, Role},
-};
+use raft::Raft;
+use raft::membership::MembershipChange;
+use raft::types::{LogIndex, Membership, NodeId, Role};
 use std::collections::BTreeMap;
 
 /// Maximum number of missing entries with which a new member gets its vote.

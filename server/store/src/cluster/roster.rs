@@ -1,11 +1,9 @@
 //! The members that the cluster should have, a part of the replicated state.
 
 use super::ids::{cluster_id, member_id};
-use crate::{
-    codec::{self, DecodeError, Decoder},
-    error::ApiError,
-    proto::internal::MemberRecord,
-};
+use crate::codec::{self, DecodeError, Decoder};
+use crate::error::ApiError;
+use crate::proto::internal::MemberRecord;
 use bytes::{BufMut, Bytes};
 use raft::types::{Membership, NodeId};
 use std::collections::{BTreeMap, BTreeSet};

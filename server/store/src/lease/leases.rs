@@ -1,10 +1,8 @@
 //! The replicated leases.
 
 use super::TTL_S_MAX;
-use crate::{
-    error::ApiError,
-    mvcc::{Key, Moved},
-};
+use crate::error::ApiError;
+use crate::mvcc::{Key, Moved};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A lease as known to all members.

@@ -7,11 +7,9 @@
 use super::{Change, Leases};
 use raft::rare;
 use rustc_hash::{FxHashMap, FxHashSet};
-use std::{
-    cmp::Reverse,
-    collections::BinaryHeap,
-    time::{Duration, Instant},
-};
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::time::{Duration, Instant};
 
 /// A scan that comes this much after the previous one was delayed, because the process was paused or the machine was
 /// overloaded. Renewals that arrived in the meantime may still be waiting, so that scan expires no lease.

@@ -3,12 +3,11 @@
 //! A read beyond a limit is refused. A committed write is always applied completely, because every member must apply
 //! it alike, whatever its release and its load; only its response is dropped. `forecast` makes that rare.
 
-use super::{Key, Store, version::Version};
-use crate::{
-    error::ApiError,
-    pool::{Claim, Progress, UNCOUNTED_BYTES_MAX},
-    proto::mvccpb::KeyValue,
-};
+use super::version::Version;
+use super::{Key, Store};
+use crate::error::ApiError;
+use crate::pool::{Claim, Progress, UNCOUNTED_BYTES_MAX};
+use crate::proto::mvccpb::KeyValue;
 use bytes::Bytes;
 
 /// Maximum size of a response in bytes, in addition to the size of the store. So only a transaction that returns the

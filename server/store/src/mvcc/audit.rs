@@ -1,6 +1,10 @@
 //! Compares the store's index, counts and sums with its versions.
 
-use super::{Key, Store, checksum::checksum, log::Sum, restore::is_possible, version::Version};
+use super::checksum::checksum;
+use super::log::Sum;
+use super::restore::is_possible;
+use super::version::Version;
+use super::{Key, Store};
 
 /// A version that the last compaction keeps.
 struct Kept<'a> {
@@ -14,12 +18,16 @@ impl Store {
     /// # Panics
     /// If derived state differs from the versions.
     pub(crate) fn audit(&self) {
-        let (scrubbed, compacted, newest) = (self.scrubbed, self.compacted, self.revision());
+        let scrubbed = self.scrubbed;
+        let compacted = self.compacted;
+        let newest = self.revision();
         assert!(
             scrubbed <= compacted && compacted <= newest,
             "the store is scrubbed to {scrubbed} and compacted at {compacted}, but its revision is {newest}"
         );
-        let (first, next, oldest) = (self.log.first(), self.scrub_next.0, self.oldest());
+        let first = self.log.first();
+        let next = self.scrub_next.0;
+        let oldest = self.oldest();
         assert!(
             first <= next && next <= oldest,
             "the scrub continues at revision {next}, outside of the compacted log, {first} to {oldest}"
@@ -92,7 +100,8 @@ impl Store {
     /// Checks the sums that later compactions will subtract.
     fn audit_dropped(&self, kept: &mut [Kept<'_>]) {
         kept.sort_unstable_by_key(|kept| kept.dropped_at);
-        let (mut rest, mut sum) = (kept.iter().peekable(), self.log.dropped_at(self.oldest()));
+        let mut rest = kept.iter().peekable();
+        let mut sum = self.log.dropped_at(self.oldest());
         for revision in self.oldest() + 1..=self.revision() + 1 {
             while let Some(dropped) = rest.next_if(|kept| kept.dropped_at <= revision) {
                 sum += dropped.sum();
@@ -115,13 +124,9 @@ impl Kept<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::{
-        super::{
-            log::{Delta, Keys},
-            tests::requests::{delete, put},
-        },
-        *,
-    };
+    use super::super::log::{Delta, Keys};
+    use super::super::tests::requests::{delete, put};
+    use super::*;
     use std::panic::{AssertUnwindSafe, catch_unwind};
 
     #[test]

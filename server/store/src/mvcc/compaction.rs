@@ -1,7 +1,10 @@
 //! Compaction: hides old history from readers at once, and frees its memory step by step.
 
-use super::{Store, history::Dropped, write::header};
-use crate::{error::ApiError, proto::etcdserverpb::CompactionResponse};
+use super::Store;
+use super::history::Dropped;
+use super::write::header;
+use crate::error::ApiError;
+use crate::proto::etcdserverpb::CompactionResponse;
 use raft::rare;
 use std::sync::Arc;
 

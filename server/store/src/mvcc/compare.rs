@@ -1,10 +1,10 @@
 //! The conditions of a transaction.
 
-use super::{Store, key_range::KeyRange, version::Version};
-use crate::proto::etcdserverpb::{
-    Compare,
-    compare::{CompareResult, CompareTarget, TargetUnion},
-};
+use super::Store;
+use super::key_range::KeyRange;
+use super::version::Version;
+use crate::proto::etcdserverpb::Compare;
+use crate::proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use bytes::Bytes;
 use std::cmp::Ordering;
 

@@ -5,10 +5,8 @@
 //! and the sum of all versions that a compaction at it would drop. The versions visible between a compaction and a
 //! revision are the difference of two such sums, independently of the scrub's progress.
 
-use super::{
-    Store,
-    checksum::{checksum, digest},
-};
+use super::Store;
+use super::checksum::{checksum, digest};
 use crate::error::ApiError;
 
 /// A hash of the visible history, as `HashKV` reports it.

@@ -1,11 +1,11 @@
 //! Bounds the time that a transaction may take. Nesting lets one request hold 100,000 ranges of the whole store, and a
 //! member applies nothing else until they are done.
 
-use super::{Store, key_range::KeyRange};
-use crate::{
-    error::ApiError,
-    proto::etcdserverpb::{TxnRequest, request_op::Request},
-};
+use super::Store;
+use super::key_range::KeyRange;
+use crate::error::ApiError;
+use crate::proto::etcdserverpb::TxnRequest;
+use crate::proto::etcdserverpb::request_op::Request;
 use bytes::Bytes;
 
 /// Maximum number of keys that the operations of a transaction visit together. That takes about a second.

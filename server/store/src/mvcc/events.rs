@@ -1,10 +1,12 @@
 //! Reads the changes of revisions for watchers.
 
-use super::{Revision, Store, history::KeyHistory, key_range::KeyRange, version::Version};
-use crate::{
-    error::ApiError,
-    proto::mvccpb::{Event, KeyValue, event::EventType},
-};
+use super::history::KeyHistory;
+use super::key_range::KeyRange;
+use super::version::Version;
+use super::{Revision, Store};
+use crate::error::ApiError;
+use crate::proto::mvccpb::event::EventType;
+use crate::proto::mvccpb::{Event, KeyValue};
 use raft::rare;
 
 /// Maximum number of revisions that one call checks, which limits the delay of readers and writers. Each takes about 30

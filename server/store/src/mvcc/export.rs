@@ -4,11 +4,14 @@
 //! divides the history into parts of about equal size. Each further pass copies the writes of the next parts, and each
 //! part is sorted when it is due.
 
-use super::{Key, Revision, Store, image::Pinned, version::Version};
+use super::image::Pinned;
+use super::version::Version;
+use super::{Key, Revision, Store};
 use crate::proto::mvccpb::KeyValue;
 use bytes::{Bytes, BytesMut};
 use prost::{Message as _, length_delimiter_len};
-use std::{collections::VecDeque, ops::Bound};
+use std::collections::VecDeque;
+use std::ops::Bound;
 
 /// Keys and versions that one call looks at; a copy counts once more for each 256 B. Small in tests, as are the next two.
 const STEPS_MAX: usize = if cfg!(test) { 3 } else { 4096 };
@@ -153,7 +156,8 @@ impl Store {
                 }
             }
             Stage::Copy(buffer) => {
-                let (after, ends) = (ends[..*copied].last().copied(), &ends[*copied..][..parts.len()]);
+                let after = ends[..*copied].last().copied();
+                let ends = &ends[*copied..][..parts.len()];
                 self.pass(place, compacted, (after, ends[ends.len() - 1]), |key, version| {
                     parts[ends.partition_point(|end| *end < version.modified())]
                         .push(record(key, version, buffer));
@@ -226,11 +230,10 @@ fn record(key: &[u8], version: &Version, buffer: &mut BytesMut) -> Record {
         buffer.split().freeze()
     };
     let (key, is_tombstone) = (copy(key), version.is_tombstone());
-    let kv = match is_tombstone {
-        true => KeyValue { key, ..KeyValue::default() },
-        false => {
-            version.with_bytes(key, version.shared_value().cloned().unwrap_or_else(|| copy(version.value())))
-        }
+    let kv = if is_tombstone {
+        KeyValue { key, ..KeyValue::default() }
+    } else {
+        version.with_bytes(key, version.shared_value().cloned().unwrap_or_else(|| copy(version.value())))
     };
     Record { at: version.modified(), is_tombstone, kv }
 }

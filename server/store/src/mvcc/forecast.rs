@@ -1,10 +1,13 @@
 //! Estimates the response to a write before the write is proposed, while a refusal still has no effect.
 
+use super::Store;
 use super::answer::{pair_bytes, pairs_bytes};
-use super::{Store, key_range::KeyRange, range::check_range};
+use super::key_range::KeyRange;
+use super::range::check_range;
+use crate::error::ApiError;
+use crate::pool::Claim;
 use crate::proto::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest, request_op};
 use crate::proto::internal::command::Request;
-use crate::{error::ApiError, pool::Claim};
 use bytes::Bytes;
 use std::borrow::Cow;
 

@@ -1,7 +1,9 @@
 //! All stored versions of one key.
 
-use super::{Revision, version::Version};
-use std::{collections::VecDeque, mem};
+use super::Revision;
+use super::version::Version;
+use std::collections::VecDeque;
+use std::mem;
 
 /// Stands for the older versions of a key that has none.
 static NO_VERSIONS: VecDeque<Version> = VecDeque::new();

@@ -4,12 +4,11 @@
 //! revision. A record consists of a tag byte; the key, unless it is the same as in the previous record of the piece;
 //! main and sub revision; and, for a put, creation revision, version number, lease and value.
 
-use super::{
-    Key, Revision, Store,
-    codec::{put_bytes, put_i64, put_u64},
-    version::Version,
-};
-use std::{ops::Bound, sync::Arc};
+use super::codec::{put_bytes, put_i64, put_u64};
+use super::version::Version;
+use super::{Key, Revision, Store};
+use std::ops::Bound;
+use std::sync::Arc;
 
 /// Tag bit: the record contains its key.
 pub(super) const TAG_KEY: u8 = 1;

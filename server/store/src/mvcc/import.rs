@@ -1,10 +1,12 @@
 //! Creates a store from its writes in order, as stored by another program. The input is not trusted. Versions that a
 //! compaction had not removed yet are dropped.
 
-use super::{
-    Damage, Key, Store, export::Record, history::KeyHistory, restore::Builder, store::NOT_COMPACTED,
-    version::Version,
-};
+use super::export::Record;
+use super::history::KeyHistory;
+use super::restore::Builder;
+use super::store::NOT_COMPACTED;
+use super::version::Version;
+use super::{Damage, Key, Store};
 use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]

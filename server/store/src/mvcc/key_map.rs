@@ -4,9 +4,11 @@
 //! The pairs are in sorted leaves, and a standard map finds the leaf of a key. A leaf grows in small steps, so it has
 //! few unused places.
 
-use super::{Key, key_range::Bounds};
+use super::Key;
+use super::key_range::Bounds;
 use raft::rare;
-use std::{collections::BTreeMap, ops::Bound};
+use std::collections::BTreeMap;
+use std::ops::Bound;
 
 /// Maximum number of pairs in a leaf. Small in tests, so that small stores have several leaves.
 const LEAF_MAX: usize = if cfg!(test) { 8 } else { 16 };
@@ -90,7 +92,8 @@ impl<V> KeyMap<V> {
     /// Joins the leaf of a key with a neighbour if they are small enough together.
     fn join_leaf(&mut self, key: &[u8]) {
         let mut lower = self.leaves.range::<[u8], _>(up_to(key)).rev().map(|(bound, _)| bound.clone());
-        let (bound, before) = (lower.next().expect("there is a first leaf"), lower.next());
+        let bound = lower.next().expect("there is a first leaf");
+        let before = lower.next();
         let mut higher = self.leaves.range::<[u8], _>((Bound::Excluded(&bound[..]), Bound::Unbounded));
         let after = higher.next().map(|(bound, _)| bound.clone());
         for (lower, upper) in [(before, Some(bound.clone())), (Some(bound), after)] {
@@ -189,7 +192,8 @@ fn find<V>(leaf: &[(Key, V)], key: &[u8]) -> Result<usize, usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use proptest::{collection::vec, prelude::*};
+    use proptest::collection::vec;
+    use proptest::prelude::*;
 
     fn key(number: u8) -> Key {
         Key::from(&[number][..])

@@ -2,7 +2,8 @@
 
 use super::Key;
 use raft::rare;
-use std::{collections::VecDeque, ops};
+use std::collections::VecDeque;
+use std::ops;
 
 /// Number of revisions in a segment. Because of the segments, a long log is never moved or freed as a whole. A
 /// simulated run fills several; in debug tests, the smallest stores do.

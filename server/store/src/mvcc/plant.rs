@@ -1,10 +1,11 @@
 //! The bug of a single store, and the longer parts of planted bugs.
 
-use super::{Store, key_range::KeyRange, version::Version};
-use crate::{
-    plant::{self, Plant},
-    proto::etcdserverpb::{RequestOp, request_op::Request},
-};
+use super::Store;
+use super::key_range::KeyRange;
+use super::version::Version;
+use crate::plant::{self, Plant};
+use crate::proto::etcdserverpb::RequestOp;
+use crate::proto::etcdserverpb::request_op::Request;
 
 impl Store {
     /// Plants a bug in this store.

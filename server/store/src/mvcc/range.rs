@@ -1,10 +1,14 @@
 //! Reads.
 
+use super::Store;
 use super::answer::{Answer, Pair};
-use super::{Store, key_range::KeyRange, version::Version, write::header};
+use super::key_range::KeyRange;
+use super::version::Version;
+use super::write::header;
+use crate::error::ApiError;
+use crate::pool::Progress;
 use crate::proto::etcdserverpb::range_request::{SortOrder, SortTarget};
 use crate::proto::etcdserverpb::{RangeRequest, RangeResponse};
-use crate::{error::ApiError, pool::Progress};
 
 impl Store {
     /// Reads keys at the newest revision, or at an older one (a negative revision means the newest).

@@ -1,17 +1,13 @@
 //! Reads a range in chunks, while the store changes between them.
 
-use super::{
-    Store,
-    answer::{Answer, pairs_bytes},
-    key_range::KeyRange,
-    range::{Direction, Order, check_range, has_filters},
-    write::header,
-};
-use crate::{
-    error::ApiError,
-    pool::Progress,
-    proto::etcdserverpb::{RangeRequest, RangeResponse},
-};
+use super::Store;
+use super::answer::{Answer, pairs_bytes};
+use super::key_range::KeyRange;
+use super::range::{Direction, Order, check_range, has_filters};
+use super::write::header;
+use crate::error::ApiError;
+use crate::pool::Progress;
+use crate::proto::etcdserverpb::{RangeRequest, RangeResponse};
 use bytes::Bytes;
 
 /// Number of pairs in the first chunk. Few, so that the client can begin early.

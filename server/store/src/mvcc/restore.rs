@@ -1,16 +1,14 @@
 //! Creates a store from the bytes of an image. The input is not trusted: data that no store could have written is
 //! refused.
 
-use super::{
-    Key, Revision, Store,
-    codec::{Malformed, Reader},
-    history::KeyHistory,
-    image::{TAG_KEY, TAG_PUT, Totals},
-    key_map::KeyMap,
-    log::{Delta, Keys, RevisionLog, Sum},
-    store::{FIRST_REVISION, NOT_COMPACTED},
-    version::Version,
-};
+use super::codec::{Malformed, Reader};
+use super::history::KeyHistory;
+use super::image::{TAG_KEY, TAG_PUT, Totals};
+use super::key_map::KeyMap;
+use super::log::{Delta, Keys, RevisionLog, Sum};
+use super::store::{FIRST_REVISION, NOT_COMPACTED};
+use super::version::Version;
+use super::{Key, Revision, Store};
 use bytes::Bytes;
 
 /// Maximum of counters in an image. No real store reaches it, and larger ones could overflow with the next writes.

@@ -1,15 +1,14 @@
 //! The store and its statistics.
 
-use super::{
-    Key,
-    history::KeyHistory,
-    key_map::KeyMap,
-    key_range::KeyRange,
-    log::{Keys, RevisionLog, Sum},
-    version::Version,
-};
+use super::Key;
+use super::history::KeyHistory;
+use super::key_map::KeyMap;
+use super::key_range::KeyRange;
+use super::log::{Keys, RevisionLog, Sum};
+use super::version::Version;
 use crate::pool::Pool;
-use std::{mem, sync::Arc};
+use std::mem;
+use std::sync::Arc;
 
 /// The revision of an empty store; the first write creates the next one.
 pub(super) const FIRST_REVISION: i64 = 1;

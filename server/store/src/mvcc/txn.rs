@@ -5,14 +5,19 @@
 //! that could fail is checked. Finally the path is executed; this cannot fail, and each operation sees the writes
 //! before it.
 
+use super::Store;
+use super::answer::Answer;
+use super::key_range::KeyRange;
 use super::range::{Order, check_range};
 use super::write::{LeaseExists, Write, check_delete, check_put, header};
-use super::{Store, answer::Answer, key_range::KeyRange};
+use crate::error::ApiError;
+use crate::pool::Progress;
+use crate::proto::etcdserverpb::request_op::Request;
+use crate::proto::etcdserverpb::response_op::Response;
 use crate::proto::etcdserverpb::{
     DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, ResponseHeader, ResponseOp, TxnRequest,
-    TxnResponse, request_op::Request, response_op::Response,
+    TxnResponse,
 };
-use crate::{error::ApiError, pool::Progress};
 
 /// Whether the transaction has no write operation in any branch.
 pub fn is_read_only(request: &TxnRequest) -> bool {

@@ -1,11 +1,10 @@
 //! One write of a key, packed: a store has millions of them.
 
-use super::{
-    Revision,
-    checksum::{checksum, digest},
-    codec::{Reader, encoded_len, put_i64},
-};
-use crate::{codec::OWNED_BYTES, proto::mvccpb::KeyValue};
+use super::Revision;
+use super::checksum::{checksum, digest};
+use super::codec::{Reader, encoded_len, put_i64};
+use crate::codec::OWNED_BYTES;
+use crate::proto::mvccpb::KeyValue;
 use bytes::Bytes;
 
 /// Estimated memory overhead of a version in bytes, in addition to its key and value: the version itself, its entry in
@@ -166,7 +165,9 @@ impl Version {
             _ => {
                 let mut reader = Reader::new(packed);
                 let mut next = || reader.i64().expect("it was encoded here");
-                let (age, number, lease) = (next(), next(), next());
+                let age = next();
+                let number = next();
+                let lease = next();
                 ([self.main.wrapping_sub(age), number, lease], reader.rest())
             }
         }

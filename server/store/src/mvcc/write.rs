@@ -1,16 +1,19 @@
 //! Writes: the creation of a revision, and the requests that create one each.
 
 use super::answer::{Answer, Pair};
+use super::history::KeyHistory;
+use super::key_range::KeyRange;
 use super::log::{Delta, Keys, Sum};
-use super::{
-    Key, Revision, Store, history::KeyHistory, key_range::KeyRange, range::Order, store::Moved,
-    version::Version,
-};
+use super::range::Order;
+use super::store::Moved;
+use super::version::Version;
+use super::{Key, Revision, Store};
+use crate::error::ApiError;
+use crate::pool::Progress;
 use crate::proto::etcdserverpb::{
     DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
     ResponseHeader,
 };
-use crate::{error::ApiError, pool::Progress};
 
 pub type LeaseExists<'a> = &'a dyn Fn(i64) -> bool;
 

@@ -1,15 +1,19 @@
 //! Applies the log's entries one by one, in order.
 
+use crate::alarm::Alarms;
 use crate::auth::{self, AuthStore, Principal};
+use crate::cluster::Roster;
+use crate::error::ApiError;
 use crate::lease::{Change, Leases};
 use crate::mvcc::{Scrub, Store};
+use crate::proto::etcdserverpb::downgrade_request::DowngradeAction;
 use crate::proto::etcdserverpb::{
     AlarmResponse, CompactionResponse, DeleteRangeResponse, DowngradeRequest, LeaseGrantResponse,
-    LeaseRevokeResponse, PutResponse, ResponseHeader, TxnResponse, downgrade_request::DowngradeAction,
+    LeaseRevokeResponse, PutResponse, ResponseHeader, TxnResponse,
 };
-use crate::proto::internal::{Command, command::Request};
+use crate::proto::internal::Command;
+use crate::proto::internal::command::Request;
 use crate::proto::mvccpb::Event;
-use crate::{alarm::Alarms, cluster::Roster, error::ApiError};
 use raft::rare;
 use raft::types::{LogIndex, NodeId};
 
@@ -343,7 +347,8 @@ fn principal(command: &Command) -> Principal {
 #[cfg(feature = "plant")]
 mod plant {
     use super::*;
-    use crate::{mvcc::Key, plant::Plant};
+    use crate::mvcc::Key;
+    use crate::plant::Plant;
     use std::collections::BTreeSet;
 
     impl StateMachine {

@@ -1,14 +1,13 @@
 //! Exports the state in parts, for backups: the small parts at once, the history piece by piece.
 
-use super::{RestoreError, StateMachine, restore::ImageHead};
-use crate::{
-    alarm::Alarms,
-    auth::AuthStore,
-    cluster::Roster,
-    lease::Leases,
-    mvcc::{self, Damage, Import, Record},
-    proto::internal::{AuthState, ClusterState},
-};
+use super::restore::ImageHead;
+use super::{RestoreError, StateMachine};
+use crate::alarm::Alarms;
+use crate::auth::AuthStore;
+use crate::cluster::Roster;
+use crate::lease::Leases;
+use crate::mvcc::{self, Damage, Import, Record};
+use crate::proto::internal::{AuthState, ClusterState};
 use raft::types::LogIndex;
 
 /// An export of the state. While it exists, superseded versions are not freed.

@@ -13,7 +13,8 @@
 use super::StateMachine;
 use crate::mvcc::Pinned;
 use crate::mvcc::codec::{put_bytes, put_i64, put_u64};
-use crate::proto::{etcdserverpb::AlarmType, internal::ClusterState};
+use crate::proto::etcdserverpb::AlarmType;
+use crate::proto::internal::ClusterState;
 use prost::Message as _;
 use raft::types::LogIndex;
 use std::mem;

@@ -2,9 +2,13 @@
 
 use super::StateMachine;
 use super::image::{KIND_END, KIND_HEAD, KIND_RECORDS, MAGIC, VERSION, lacks_pieces};
+use crate::alarm::Alarms;
+use crate::auth::AuthStore;
+use crate::cluster::Roster;
+use crate::lease::Leases;
 use crate::mvcc::codec::{Malformed, Reader};
 use crate::mvcc::{Builder, Damage, Moved, Store, Totals};
-use crate::{alarm::Alarms, auth::AuthStore, cluster::Roster, lease::Leases, proto::internal::ClusterState};
+use crate::proto::internal::ClusterState;
 use prost::Message as _;
 use raft::types::LogIndex;
 

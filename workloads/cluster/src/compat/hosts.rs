@@ -1,17 +1,12 @@
 //! Hosts for servers of any kind. Each has an address of its own, and links between hosts can be cut if they are network
 //! namespaces.
 
-use crate::{
-    Block, ClusterError, Hindrance, Kind, Link, NodeIndex, Probe,
-    local::Plain,
-    netns::{Clients, Lab},
-    testbed,
-};
-use std::{
-    io,
-    net::{IpAddr, Ipv4Addr},
-    process::Command,
-};
+use crate::local::Plain;
+use crate::netns::{Clients, Lab};
+use crate::{Block, ClusterError, Hindrance, Kind, Link, NodeIndex, Probe, testbed};
+use std::io;
+use std::net::{IpAddr, Ipv4Addr};
+use std::process::Command;
 use tokio::process::Child;
 
 /// Maximum number of probes of an open link. On a busy machine, some are late.

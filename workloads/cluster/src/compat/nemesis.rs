@@ -1,16 +1,16 @@
 //! The nemesis of a [`Cluster`], with a fixed list of faults. Everything here converts to and from [`faults`].
 
-use crate::{Ability, Cluster, Crash, Kind, Lack, Spec, System, etcd, faults, testbed::Need};
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use crate::testbed::Need;
+use crate::{Ability, Cluster, Crash, Kind, Lack, Spec, System, etcd, faults};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt, io,
-    path::Path,
-    str::FromStr,
-    sync::Arc,
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::str::FromStr;
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fmt, io};
 
 pub use faults::{
     Call, Change, ClockTrouble, DiskTrouble, Effect, Laggard, Moment, Pace, PlanHeader, Result, Shape, Sink,

@@ -2,18 +2,14 @@
 #![expect(deprecated, reason = "this module defines it")]
 
 use super::containers::{Containers, Setup};
-use crate::{
-    Block, ClusterError, Hindrance, Link, NodeIndex,
-    testbed::{Hosts, Need, Script},
-    tool::run,
-};
-use std::{
-    net::{IpAddr, Ipv4Addr},
-    panic::AssertUnwindSafe,
-    path::{Path, PathBuf},
-    process::Command,
-    time::Duration,
-};
+use crate::testbed::{Hosts, Need, Script};
+use crate::tool::run;
+use crate::{Block, ClusterError, Hindrance, Link, NodeIndex};
+use std::net::{IpAddr, Ipv4Addr};
+use std::panic::AssertUnwindSafe;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
 use tokio::sync::Mutex;
 
 /// A started compose project. [`Services::remove`] removes it; the watchdog does so if this process is killed.

@@ -1,18 +1,16 @@
 //! A container as the server of a node.
 
-use super::{
-    engine::{Engine, EngineError, Inspection, State},
-    follower::Follower,
-};
-use crate::{
-    ClusterError, Crash, Ended, MemoryLimit, Node, ProcessState,
-    process::log_tail,
-    testbed::{Hosts, Launcher, Server},
-};
+use super::engine::{Engine, EngineError, Inspection, State};
+use super::follower::Follower;
+use crate::process::log_tail;
+use crate::testbed::{Hosts, Launcher, Server};
+use crate::{ClusterError, Crash, Ended, MemoryLimit, Node, ProcessState};
 use async_trait::async_trait;
 use nix::unistd::geteuid;
 use serde_json::{Value, json};
-use std::{fmt::Debug, fs, time::Duration};
+use std::fmt::Debug;
+use std::fs;
+use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 /// Time limit for a container to end after SIGKILL.

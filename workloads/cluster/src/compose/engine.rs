@@ -7,22 +7,21 @@ use super::frames::Frames;
 use crate::ClusterError;
 use crate::task::erased;
 use http_body_util::{BodyExt, Full};
-use hyper::{Method, Request, Response, StatusCode, body::Bytes, body::Incoming, client::conn::http1};
+use hyper::body::{Bytes, Incoming};
+use hyper::client::conn::http1;
+use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
-use serde::{Deserialize, de::DeserializeOwned};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use std::{
-    collections::BTreeMap,
-    fmt::Write,
-    net::{IpAddr, Ipv4Addr},
-    path::PathBuf,
-    time::Duration,
-};
-use tokio::{
-    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
-    net::UnixStream,
-    time::timeout,
-};
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::net::{IpAddr, Ipv4Addr};
+use std::path::PathBuf;
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::UnixStream;
+use tokio::time::timeout;
 
 /// Path of the engine's socket in the harness's container.
 const SOCKET: &str = "/var/run/docker.sock";
@@ -258,8 +257,8 @@ impl Engine {
     }
 
     pub(super) async fn disconnect(&self, network: &str, container: &str) -> Result<(), EngineError> {
-        let (path, request) =
-            (format!("/networks/{}/disconnect", escaped(network)), json!({ "Container": container }));
+        let path = format!("/networks/{}/disconnect", escaped(network));
+        let request = json!({ "Container": container });
         self.exchange(Method::POST, &path, Some(&request)).await.map(drop)
     }
 
@@ -517,10 +516,8 @@ fn escaped(value: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tokio::{
-        io::{AsyncReadExt, AsyncWriteExt},
-        net::UnixListener,
-    };
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::UnixListener;
 
     /// A mock engine that sends one response. Returns the request too.
     async fn answering(

@@ -1,30 +1,24 @@
 //! The machines (containers for a node's network and disk) of a run, as seen by the harness on the same network.
 
-use super::{
-    engine::{Engine, Inspection},
-    inside::inside,
-    labels,
-    machine::Machine,
-    server,
-};
-use crate::{
-    ClusterError, Hindrance, Link, Node, NodeIndex, Probe, System,
-    address::Address,
-    remote::{End, Network},
-    testbed::{self, Hosts},
-};
+use super::engine::{Engine, Inspection};
+use super::inside::inside;
+use super::machine::Machine;
+use super::{labels, server};
+use crate::address::Address;
+use crate::remote::{End, Network};
+use crate::testbed::{self, Hosts};
+use crate::{ClusterError, Hindrance, Link, Node, NodeIndex, Probe, System};
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
-use std::{
-    collections::BTreeMap,
-    fs, io,
-    net::IpAddr,
-    path::PathBuf,
-    process::Command,
-    sync::Arc,
-    time::{Duration, Instant},
-};
-use tokio::{process::Child, time::sleep};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::process::Command;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use std::{fs, io};
+use tokio::process::Child;
+use tokio::time::sleep;
 
 /// Maximum number of nodes: docker-compose.yml defines this many machines.
 pub const NODES_MAX: usize = 5;

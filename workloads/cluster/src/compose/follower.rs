@@ -1,13 +1,15 @@
 //! Copies a container's output to its node's log while the container runs.
 
-use super::{
-    engine::{Engine, Inspection},
-    frames::Frames,
-};
-use crate::{ClusterError, process::TimedLog, task::erased};
+use super::engine::{Engine, Inspection};
+use super::frames::Frames;
+use crate::ClusterError;
+use crate::process::TimedLog;
+use crate::task::erased;
 use http_body_util::BodyExt;
-use std::{path::Path, time::Duration};
-use tokio::{task::JoinHandle, time::timeout};
+use std::path::Path;
+use std::time::Duration;
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
 
 /// Time limit for copying the remaining output after the container has ended.
 const REST_TIMEOUT: Duration = Duration::from_secs(2);

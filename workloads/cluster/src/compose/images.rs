@@ -3,7 +3,8 @@
 use super::engine::Engine;
 use crate::{ClusterError, System};
 use serde_json::Value;
-use std::{env, path::PathBuf};
+use std::env;
+use std::path::PathBuf;
 
 /// The script that builds our images.
 const BUILD: &str = ".docker/build-images";

@@ -1,12 +1,11 @@
 //! Functions for a harness that runs in a container on the nodes' network.
 
-use super::{engine::Engine, fleet, server};
+use super::engine::Engine;
+use super::{fleet, server};
 use crate::ClusterError;
-use std::{
-    env, fs, io,
-    os::unix::fs::{MetadataExt, lchown},
-    path::Path,
-};
+use std::os::unix::fs::{MetadataExt, lchown};
+use std::path::Path;
+use std::{env, fs, io};
 
 /// Environment variable that is `inside` in the harness's container.
 const PART: &str = "ASSAY_COMPOSE";

@@ -1,15 +1,12 @@
 //! A machine: the container that holds a node's network, disk and firewall rules. The harness starts an agent in it.
 
 use super::engine::Engine;
-use crate::{
-    ClusterError,
-    remote::{Agent, Host, Shell},
-};
-use std::{io, net::Ipv4Addr};
-use tokio::{
-    io::AsyncReadExt,
-    signal::unix::{SignalKind, signal},
-};
+use crate::ClusterError;
+use crate::remote::{Agent, Host, Shell};
+use std::io;
+use std::net::Ipv4Addr;
+use tokio::io::AsyncReadExt;
+use tokio::signal::unix::{SignalKind, signal};
 
 /// The agent's errors go to the container's log.
 const START_AGENT: &str = "echo 'assay-connection '; exec assay agent 2>/proc/1/fd/2";

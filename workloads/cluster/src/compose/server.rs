@@ -1,14 +1,14 @@
 //! The server of a node, in its own container that shares its machine's network and disk.
 
-use super::{
-    container::{Container, Origin},
-    engine::{Engine, EngineError},
-    frames::Frames,
-    images::Image,
-    labels::PROJECT,
-    machine::Machine,
-};
-use crate::{ClusterError, System, system::version_in, testbed::Launcher};
+use super::container::{Container, Origin};
+use super::engine::{Engine, EngineError};
+use super::frames::Frames;
+use super::images::Image;
+use super::labels::PROJECT;
+use super::machine::Machine;
+use crate::system::version_in;
+use crate::testbed::Launcher;
+use crate::{ClusterError, System};
 use async_trait::async_trait;
 use http_body_util::BodyExt;
 use serde_json::json;

@@ -1,15 +1,13 @@
 //! Damages the files of a server that does not run.
 
 use super::files::{self, Fingerprint, SECTOR};
-use rand::{Rng, RngExt, seq::IndexedRandom};
-use std::{
-    collections::BTreeMap,
-    fmt,
-    fs::{self, File},
-    io,
-    os::unix::fs::FileExt,
-    path::{Path, PathBuf},
-};
+use rand::seq::IndexedRandom;
+use rand::{Rng, RngExt};
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::{fmt, io};
 
 /// Maximum number of flipped bits.
 const FLIPS_MAX: usize = 8;
@@ -82,7 +80,8 @@ pub(crate) struct Flips {
 impl Flips {
     /// Flips one bit in each of a few sectors, more often near the end of the data.
     pub(crate) fn make(path: &Path, rng: &mut impl Rng) -> io::Result<Flips> {
-        let (used, file) = (used(path)?, File::options().read(true).write(true).open(path)?);
+        let used = used(path)?;
+        let file = File::options().read(true).write(true).open(path)?;
         let mut flips = Flips { path: path.to_owned(), sectors: BTreeMap::new() };
         let last = &used[used.len().saturating_sub(some_of(used.len() as u64, rng) as usize)..];
         let count = rng.random_range(1..=FLIPS_MAX);
@@ -129,9 +128,10 @@ pub(crate) fn put_back(path: &Path, older: &Path) -> io::Result<()> {
 pub(crate) fn copy(from: &Path, to: &Path) -> io::Result<()> {
     let mut command = std::process::Command::new("cp");
     let output = command.args(["-a", "--sparse=always", "-T", "--"]).arg(from).arg(to).output()?;
-    match output.status.success() {
-        true => Ok(()),
-        false => Err(io::Error::other(String::from_utf8_lossy(&output.stderr).trim().to_owned())),
+    if output.status.success() {
+        Ok(())
+    } else {
+        Err(io::Error::other(String::from_utf8_lossy(&output.stderr).trim().to_owned()))
     }
 }
 

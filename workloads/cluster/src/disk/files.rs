@@ -1,12 +1,10 @@
 //! Lists and reads the files of a data folder.
 
-use std::{
-    cmp::Reverse,
-    fmt,
-    fs::{self, File, Metadata},
-    io::{self, BufReader, Read},
-    path::{Path, PathBuf},
-};
+use std::cmp::Reverse;
+use std::fmt;
+use std::fs::{self, File, Metadata};
+use std::io::{self, BufReader, Read};
+use std::path::{Path, PathBuf};
 
 /// The unit that a disk writes atomically, in bytes.
 pub(super) const SECTOR: usize = 512;

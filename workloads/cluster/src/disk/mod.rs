@@ -12,20 +12,19 @@ pub(crate) mod work;
 pub(crate) use throttle::Throttle;
 use torn::Cached;
 
-use crate::{ClusterError, NodeIndex, process::Cleanup, tool::run};
-use nix::{
-    errno::Errno,
-    mount::{MntFlags, umount2},
-    sys::statvfs::statvfs,
-};
-use std::{
-    fs::{self, File},
-    os::{fd::AsRawFd, unix::fs::MetadataExt},
-    path::{self, Path, PathBuf},
-    process::Command,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::{Duration, Instant},
-};
+use crate::process::Cleanup;
+use crate::tool::run;
+use crate::{ClusterError, NodeIndex};
+use nix::errno::Errno;
+use nix::mount::{MntFlags, umount2};
+use nix::sys::statvfs::statvfs;
+use std::fs::{self, File};
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::MetadataExt;
+use std::path::{self, Path, PathBuf};
+use std::process::Command;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 /// Size of a disk in bytes. The file is sparse, so only written data takes space.

@@ -6,13 +6,11 @@
 
 use crate::process::{Cleanup, has_ended, mark_prefix};
 use nix::unistd::Pid;
-use std::{
-    env, fs, io,
-    path::{Path, PathBuf},
-    process::{Command, Stdio},
-    sync::OnceLock,
-    time::{Duration, Instant},
-};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::OnceLock;
+use std::time::{Duration, Instant};
+use std::{env, fs, io};
 
 const BLKIO: &str = "/sys/fs/cgroup/blkio";
 const UNIFIED: &str = "/sys/fs/cgroup";
@@ -138,9 +136,10 @@ impl Throttle {
         let took = start.elapsed();
         // The file may not exist.
         let _ = fs::remove_file(file);
-        match output.status.success() {
-            true => Ok(took),
-            false => Err(io::Error::other(String::from_utf8_lossy(&output.stderr).trim().to_owned())),
+        if output.status.success() {
+            Ok(took)
+        } else {
+            Err(io::Error::other(String::from_utf8_lossy(&output.stderr).trim().to_owned()))
         }
     }
 

@@ -5,13 +5,11 @@
 
 use super::files::{self, SECTOR};
 use rand::{Rng, RngExt};
-use std::{
-    fs::{File, Metadata},
-    io,
-    os::unix::fs::{FileExt, MetadataExt},
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::fs::{File, Metadata};
+use std::io;
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 /// The kernel writes data back after 30 s (`vm.dirty_expire_centisecs`), so older files have none that is unsynced.
 const AGE_MAX: Duration = Duration::from_secs(120);
@@ -78,7 +76,8 @@ impl Cached {
             lost.iter().try_for_each(|(offset, sector)| file.write_all_at(sector, *offset))?;
             torn.kept += lost.len() - lost.iter().filter(|sector| differs(&file, sector)).count();
             // A file that grows may end at any byte.
-            let (last, bytes) = (lost.last().map_or(0, |(offset, _)| *offset), file.metadata()?.len());
+            let last = lost.last().map_or(0, |(offset, _)| *offset);
+            let bytes = file.metadata()?.len();
             if bytes > synced_bytes.max(last) + 1 {
                 file.set_len(rng.random_range(synced_bytes.max(last) + 1..bytes))?;
             }

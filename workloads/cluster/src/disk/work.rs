@@ -1,23 +1,19 @@
 //! Everything that faults do to the disk and the files of a node, as data. The host of the node executes it: the harness
 //! itself, or an agent.
 
-use super::{
-    Cached, Disk, blocking,
-    damage::{self, Flips},
-    files,
-};
-use crate::{ClusterError, Node, NodeIndex, process::written_files};
+use super::damage::{self, Flips};
+use super::{Cached, Disk, blocking, files};
+use crate::process::written_files;
+use crate::{ClusterError, Node, NodeIndex};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::{
-    fs, io,
-    os::unix::fs::MetadataExt,
-    path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::{Duration, SystemTime, UNIX_EPOCH},
-};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::{fs, io};
 
 /// A comment names the result, if there is one.
 #[derive(Clone, Debug, Serialize, Deserialize)]

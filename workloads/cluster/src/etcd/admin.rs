@@ -1,13 +1,18 @@
 //! Requests of an operator to a member: maintenance and membership changes.
 
-use super::{credentials::Credentials, status::MemberClient};
+use super::credentials::Credentials;
+use super::status::MemberClient;
+use proto::etcdserverpb::cluster_client::ClusterClient;
+use proto::etcdserverpb::kv_client::KvClient;
+use proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use proto::etcdserverpb::{
     CompactionRequest, DefragmentRequest, Member, MemberAddRequest, MemberListRequest, MemberPromoteRequest,
     MemberRemoveRequest, MoveLeaderRequest, RangeRequest, SnapshotRequest, SnapshotResponse,
-    cluster_client::ClusterClient, kv_client::KvClient, maintenance_client::MaintenanceClient,
 };
 use std::time::Duration;
-use tonic::{Status, Streaming, service::interceptor::InterceptedService, transport::Channel};
+use tonic::service::interceptor::InterceptedService;
+use tonic::transport::Channel;
+use tonic::{Status, Streaming};
 
 /// Timeout of a maintenance request. Defragmentation and snapshots take long.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);

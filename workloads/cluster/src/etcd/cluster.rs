@@ -1,16 +1,14 @@
 //! A running cluster of etcd or of our server.
 
-use super::{
-    MemberStatus,
-    database::Etcd,
-    layout::{lay_out, lay_out_on, version_of},
-};
-use crate::{ClusterError, Kind, NodeIndex, ProcessState, Spec, System, remote::Site, testbed::Testbed};
-use std::{
-    collections::BTreeMap,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use super::MemberStatus;
+use super::database::Etcd;
+use super::layout::{lay_out, lay_out_on, version_of};
+use crate::remote::Site;
+use crate::testbed::Testbed;
+use crate::{ClusterError, Kind, NodeIndex, ProcessState, Spec, System};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use tonic::metadata::{Ascii, MetadataValue};
 
@@ -184,7 +182,8 @@ impl Cluster {
     }
 
     fn not_ready(&self, index: NodeIndex, after: Duration, answer: &tonic::Status) -> ClusterError {
-        let (last_error, log_tail) = (answer.message().to_owned(), self.testbed.log_tail(index));
+        let last_error = answer.message().to_owned();
+        let log_tail = self.testbed.log_tail(index);
         ClusterError::NotReady { node: index.to_string(), after, last_error, log_tail }
     }
 

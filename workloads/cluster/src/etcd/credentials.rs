@@ -1,11 +1,9 @@
 //! The token that the requests of an operator carry if the cluster has users.
 
 use std::sync::{Arc, PoisonError, RwLock};
-use tonic::{
-    Request, Status,
-    metadata::{Ascii, MetadataValue},
-    service::Interceptor,
-};
+use tonic::metadata::{Ascii, MetadataValue};
+use tonic::service::Interceptor;
+use tonic::{Request, Status};
 
 /// A token for one member, which all clones share. Requests carry none before the first one is set.
 #[derive(Clone, Debug, Default)]

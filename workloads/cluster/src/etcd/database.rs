@@ -1,29 +1,21 @@
 //! The members of a cluster, as the nemesis sees them.
 
-use super::{
-    layout::listen_urls,
-    status::{MemberClient, MemberStatus},
-};
-use crate::{
-    ClusterError, Node, NodeIndex, Spec, System,
-    task::erased,
-    testbed::{Admin, Database, Launch, Layout, Members, SnapshotParts, View},
-};
+use super::layout::listen_urls;
+use super::status::{MemberClient, MemberStatus};
+use crate::task::erased;
+use crate::testbed::{Admin, Database, Launch, Layout, Members, SnapshotParts, View};
+use crate::{ClusterError, Node, NodeIndex, Spec, System};
 use async_trait::async_trait;
 use serde_json::{Value, json};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs, io,
-    path::Path,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
-    task::JoinSet,
-    time::timeout,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use std::{fs, io};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
 use tokio_stream::StreamExt;
 use tonic::{Code, Status};
 
@@ -99,8 +91,8 @@ impl Etcd {
     }
 
     async fn member_id(&self, by: NodeIndex, node: NodeIndex) -> Result<Option<u64>, String> {
-        let (members, url) =
-            (self.clients[by.0].members().await.map_err(text)?, &self.nodes[node.0].peer_url);
+        let members = self.clients[by.0].members().await.map_err(text)?;
+        let url = &self.nodes[node.0].peer_url;
         Ok(members.iter().find(|member| member.peer_ur_ls.contains(url)).map(|member| member.id))
     }
 }
@@ -113,9 +105,10 @@ fn text(status: Status) -> String {
 impl Database for Etcd {
     fn launch(&self, node: &Node) -> Result<Launch, ClusterError> {
         let (Spec { token, tuning, .. }, known) = (&self.spec, self.known());
-        let (system, version) = match known.upgraded.contains(&node.index) {
-            true => (&self.spec.system, &self.versions[1]),
-            false => (&self.first, &self.versions[0]),
+        let (system, version) = if known.upgraded.contains(&node.index) {
+            (&self.spec.system, &self.versions[1])
+        } else {
+            (&self.first, &self.versions[0])
         };
         let node = &Node { client_url: self.listen_urls[node.index.0].clone(), ..node.clone() };
         Ok(system

@@ -1,16 +1,14 @@
 //! Single faults and requests of an operator, for programs that drive a [`Cluster`] without the nemesis.
 
 use super::Cluster;
+use crate::testbed::{Armed, Failpoint, Port};
 use crate::{
     Block, ClusterError, Crash, Disturbed, Ended, Hindrance, Link, MemoryLimit, Node, NodeIndex, Probe,
     ProcessState,
-    testbed::{Armed, Failpoint, Port},
 };
 use proto::etcdserverpb::{Member, SnapshotResponse};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 use tonic::{Status, Streaming};
 
 /// Declares methods that call the method of the same name of the testbed, or of a member's client.

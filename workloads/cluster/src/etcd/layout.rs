@@ -1,20 +1,16 @@
 //! The hosts of a cluster, and the URLs of its members.
 
-use crate::{
-    ClusterError, Kind, Node, NodeIndex, SERVER_ARGV0, Spec, System,
-    address::Address,
-    compose::Fleet,
-    layout::{data_on_disk, make_folder, make_network},
-    local::Loopback,
-    netns::Clients,
-    remote::{self, Order, Site},
-    testbed::Layout,
-};
-use std::{
-    io,
-    net::{IpAddr, SocketAddr},
-    sync::Arc,
-};
+use crate::address::Address;
+use crate::compose::Fleet;
+use crate::layout::{data_on_disk, make_folder, make_network};
+use crate::local::Loopback;
+use crate::netns::Clients;
+use crate::remote::{self, Order, Site};
+use crate::testbed::Layout;
+use crate::{ClusterError, Kind, Node, NodeIndex, SERVER_ARGV0, Spec, System};
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 
 const CLIENT_PORT: u16 = 2379;
 const PEER_PORT: u16 = 2380;
@@ -29,7 +25,8 @@ pub(super) async fn lay_out(spec: &Spec, first: &System) -> Result<(Layout, Stri
                 make_network(vec![CLIENT_PORT; spec.nodes], Clients::InHub, &spec.dir, spec.disks).await?;
             let address = |index| {
                 let url = |port| url(lab.address(index), port);
-                let (client_url, data) = (url(CLIENT_PORT), data_on_disk(&*lab, &spec.dir, index));
+                let client_url = url(CLIENT_PORT);
+                let data = data_on_disk(&*lab, &spec.dir, index);
                 Address { index, client_url, peer_url: url(PEER_PORT), peer_listen_url: url(PEER_PORT), data }
             };
             let nodes = nodes((0..spec.nodes).map(NodeIndex).map(address).collect());
@@ -41,7 +38,8 @@ pub(super) async fn lay_out(spec: &Spec, first: &System) -> Result<(Layout, Stri
         }
         Kind::Compose => {
             let (fleet, addresses) = Fleet::muster(spec.nodes).await?;
-            let (version, servers) = (fleet.version(first).await?, fleet.servers(first));
+            let version = fleet.version(first).await?;
+            let servers = fleet.servers(first);
             return Ok((Layout::new(Arc::new(fleet), nodes(addresses), servers), version));
         }
     };
@@ -55,7 +53,8 @@ pub(super) async fn lay_out_on(
     spec: &Spec,
     first: &System,
 ) -> Result<(Layout, String), ClusterError> {
-    let (version, own) = (version_of(first).await?, std::env::current_exe().ok());
+    let version = version_of(first).await?;
+    let own = std::env::current_exe().ok();
     let name = |system: &System| if matches!(system, System::Etcd { .. }) { "etcd" } else { SERVER_ARGV0 };
     let mut programs = Vec::from([first, &spec.system].map(|system| (system.program(), name(system))));
     programs.dedup();

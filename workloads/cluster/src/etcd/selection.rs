@@ -1,10 +1,8 @@
 //! The faults that a cluster of etcd or of our server can have.
 
-use crate::{
-    Ability, Kind, Lack, Spec, System,
-    faults::{Call, CrashPoint, Fault, KillPoint},
-    testbed::Need,
-};
+use crate::faults::{Call, CrashPoint, Fault, KillPoint};
+use crate::testbed::Need;
+use crate::{Ability, Kind, Lack, Spec, System};
 
 /// Number of log entries between two images, whose files get their names by a rename.
 const SNAPSHOT_COUNT: u64 = 100;

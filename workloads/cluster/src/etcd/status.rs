@@ -1,14 +1,12 @@
 //! The status of a member, and a check whether it serves requests.
 
 use super::credentials::Credentials;
-use proto::etcdserverpb::{
-    RangeRequest, StatusRequest, kv_client::KvClient, maintenance_client::MaintenanceClient,
-};
+use proto::etcdserverpb::kv_client::KvClient;
+use proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use proto::etcdserverpb::{RangeRequest, StatusRequest};
 use std::time::Duration;
-use tonic::{
-    Code, Status,
-    transport::{Channel, Endpoint},
-};
+use tonic::transport::{Channel, Endpoint};
+use tonic::{Code, Status};
 
 /// Timeout of a request to a member.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(1000);

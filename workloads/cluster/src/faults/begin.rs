@@ -1,23 +1,16 @@
 //! Starts a planned fault, and ends it.
 
-use super::{
-    Family, Planned, Trigger, View,
-    data::DataFolders,
-    injection::{Active, FaultError, Held, Injection, Scene, merged},
-    shape::minority,
-    target,
-};
-use crate::{
-    NodeIndex,
-    testbed::{Need, Testbed},
-};
+use super::data::DataFolders;
+use super::injection::{Active, FaultError, Held, Injection, Scene, merged};
+use super::shape::minority;
+use super::{Family, Planned, Trigger, View, target};
+use crate::NodeIndex;
+use crate::testbed::{Need, Testbed};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 /// Time limit for the roles of the nodes in a rough plan, if the fault can do without them.
 const VIEW_TIMEOUT: Duration = Duration::from_millis(500);

@@ -1,18 +1,22 @@
 //! All faults and their names.
 
+use super::injection::{Definition, FaultError, Injection, Scene};
+use super::kinds::{
+    admin, client, clock, cpu, crash_point, custom, delete, disk, file, kill, lag, member, memory, message,
+    moment, packet, partition, pause, power, rolling, stop, syscall, vanish,
+};
+use super::words::Word;
 use super::{
     Call, Change, ClockTrouble, CrashPoint, CustomName, Damage, DiskTrouble, Effect, Family, KillPoint,
-    Laggard, MessageTrouble, Moment, PowerLoss, Shape, Target, Task, admin, client, clock, cpu, crash_point,
-    custom, delete, disk, file,
-    injection::{Definition, FaultError, Injection, Scene},
-    kill,
-    kinds::Word,
-    lag, member, memory, message, moment, packet, partition, pause, power, rolling, stop, syscall, vanish,
+    Laggard, MessageTrouble, Moment, PowerLoss, Shape, Target, Task,
 };
-use crate::{Ability, testbed::Need};
+use crate::Ability;
+use crate::testbed::Need;
 use futures_util::future::BoxFuture;
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
-use std::{fmt, str::FromStr};
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::fmt;
+use std::str::FromStr;
 
 /// Stands for the detail of a fault, or for `()` if its kind has none.
 macro_rules! detail {

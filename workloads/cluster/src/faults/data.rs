@@ -3,11 +3,9 @@
 //! Only a file that changes under load counts. A server also writes at each start, such as its process id.
 
 use super::{Family, Fault, Plan, Reach};
-use crate::{
-    NodeIndex,
-    disk::work::{OnFiles, Stamp},
-    testbed::Testbed,
-};
+use crate::NodeIndex;
+use crate::disk::work::{OnFiles, Stamp};
+use crate::testbed::Testbed;
 use std::path::PathBuf;
 use tokio::sync::Mutex;
 

@@ -1,25 +1,19 @@
 //! Types shared by all kinds of faults: the selection of nodes, and the parts of a fault.
 
-use super::{
-    Family, Target, View,
-    kinds::{SINGLE, Word},
-    target,
-};
-use crate::{
-    ClusterError, NodeIndex,
-    task::erased,
-    testbed::{Admin, Members, Need, Testbed},
-};
-use rand::{RngExt, seq::SliceRandom};
+use super::words::{SINGLE, Word};
+use super::{Family, Target, View, target};
+use crate::task::erased;
+use crate::testbed::{Admin, Members, Need, Testbed};
+use crate::{ClusterError, NodeIndex};
+use rand::RngExt;
+use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-    pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::{Duration, Instant},
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 #[derive(Debug)]
 pub(super) enum FaultError {

@@ -5,74 +5,52 @@
 //! and the most lagging member. [`run`] executes a plan during the load. The start and the end of every fault are
 //! proved by something other than the call that caused them, and all faults are undone at the end in any case. A
 //! [`PlanFile`] stores the executed faults, so that they can be repeated.
-mod admin;
 mod begin;
 mod catalog;
-mod client;
-mod clock;
-mod cpu;
-mod crash_point;
-mod custom;
 mod data;
-mod delete;
-mod disk;
-mod file;
 mod injection;
-mod kill;
 mod kinds;
-mod lag;
-mod lost_disk;
-mod member;
-mod memory;
-mod message;
-mod moment;
-mod packet;
-mod partition;
-mod pause;
 mod plan;
-mod plan_file;
-mod power;
 mod reach;
-mod recovery;
 mod rename;
 mod repeat;
-mod rolling;
-mod rough;
 mod run;
 mod set;
 mod shape;
-mod stop;
-mod summary;
-mod syscall;
 mod target;
 mod trigger;
-mod turns;
-mod vanish;
+mod words;
 
 pub use crate::testbed::View;
-pub use admin::Task;
 pub use catalog::{Fault, UnknownFault};
-pub use clock::ClockTrouble;
+pub use kinds::admin::Task;
+pub use kinds::clock::ClockTrouble;
 #[doc(hidden)]
-pub use crash_point::{CrashPoint, KillPoint};
-pub use custom::CustomName;
-pub use disk::DiskTrouble;
-pub use file::Damage;
-pub use kinds::{Family, Target};
-pub use lag::Laggard;
-pub use member::Change;
+pub use kinds::crash_point::CrashPoint;
 #[doc(hidden)]
-pub use message::MessageTrouble;
-pub use moment::Moment;
-pub use packet::Effect;
-pub use plan::{Options, Pace, Plan, Planned};
-pub use plan_file::{PlanFile, PlanHeader, PlanLine};
-pub use power::PowerLoss;
+pub use kinds::crash_point::KillPoint;
+pub use kinds::custom::CustomName;
+pub use kinds::disk::DiskTrouble;
+pub use kinds::file::Damage;
+pub use kinds::lag::Laggard;
+pub use kinds::member::Change;
+#[doc(hidden)]
+pub use kinds::message::MessageTrouble;
+pub use kinds::moment::Moment;
+pub use kinds::packet::Effect;
+pub use kinds::power::PowerLoss;
+pub use kinds::syscall::Call;
+pub use plan::file::{PlanFile, PlanHeader, PlanLine};
+#[doc(hidden)]
+pub use plan::rough::Rough;
+pub use plan::schedule::{Options, Pace, Plan, Planned};
+pub use plan::summary::{FaultRecord, Result, Summary};
+pub use plan::turns::Turns;
+#[doc(hidden)]
+pub use reach::Reach;
 pub use run::{Sink, run, run_with_recovery};
 pub use set::FaultSet;
 pub use shape::Shape;
-pub use summary::{FaultRecord, Result, Summary};
-pub use syscall::Call;
-pub use turns::Turns;
 #[doc(hidden)]
-pub use {reach::Reach, rough::Rough, trigger::Trigger};
+pub use trigger::Trigger;
+pub use words::{Family, Target};

@@ -31,7 +31,8 @@ pub(super) fn text(nodes: &[Node], text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{NodeIndex, address::Address};
+    use crate::NodeIndex;
+    use crate::address::Address;
     use serde_json::json;
 
     #[test]

@@ -2,8 +2,10 @@
 
 use super::injection::FaultError;
 use crate::task::erased;
-use std::{fmt, time::Duration};
-use tokio::{sync::watch, task::JoinHandle};
+use std::fmt;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
 
 /// A task that can be asked to end.
 pub(super) struct Repeating<T> {

@@ -1,17 +1,20 @@
 //! Executes a plan.
 
+use super::data::DataFolders;
 use super::injection::{FaultError, Held};
+use super::plan::rough;
 use super::{
-    Family, Fault, FaultRecord, Plan, Planned, Reach, Result as FaultResult, Summary, begin,
-    data::DataFolders, rename, rough,
+    Family, Fault, FaultRecord, Plan, Planned, Reach, Result as FaultResult, Summary, begin, rename,
 };
+use crate::task::erased;
 use crate::testbed::{Need, Testbed, lock};
-use crate::{Link, Probe, ProcessState, task::erased};
+use crate::{Link, Probe, ProcessState};
 use checker::history::event::What;
 use checker::sort::SharedSort;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -127,7 +130,9 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
                 previous = Some(planned.fault);
                 let (sender, running) = watch::channel(());
                 begun.push((planned, sender));
-                let (shared, stopped, planned) = (Arc::clone(&shared), stopping.subscribe(), planned.clone());
+                let shared = Arc::clone(&shared);
+                let stopped = stopping.subscribe();
+                let planned = planned.clone();
                 under_way.spawn(erased(async move {
                     let outcome = shared.carry_out(planned, stopped).await;
                     drop((lane, running));
@@ -255,7 +260,8 @@ impl Shared {
         self.active.fetch_add(1, Ordering::SeqCst);
         let active = Arc::clone(&self.active);
         let others_active = Arc::new(move || active.load(Ordering::SeqCst) > 1);
-        let (began_ms, is_last) = (self.now_ms(), self.last == Some(planned.number));
+        let began_ms = self.now_ms();
+        let is_last = self.last == Some(planned.number);
         let result = match begin::begin(
             &self.testbed,
             (&self.held, &self.data),

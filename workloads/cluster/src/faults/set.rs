@@ -1,7 +1,8 @@
 //! Sets of faults, as `--faults` names them.
 
 use super::{Effect, Family, Fault, UnknownFault};
-use crate::{Lack, testbed::Need, virtual_time};
+use crate::testbed::Need;
+use crate::{Lack, virtual_time};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The requested faults.
@@ -42,7 +43,9 @@ impl FaultSet {
     /// Splits the faults into those whose needs are met, and the others with the first lack. `lack` is asked at most once
     /// for each need, since it may run programs.
     pub fn possible(self, lack: impl Fn(Need) -> Option<Lack>) -> (FaultSet, Vec<(Fault, Lack)>) {
-        let (mut lacks, mut possible, mut left_out) = (BTreeMap::new(), BTreeSet::new(), Vec::new());
+        let mut lacks = BTreeMap::new();
+        let mut possible = BTreeSet::new();
+        let mut left_out = Vec::new();
         for fault in self.0 {
             let lack = |need| lacks.entry(need).or_insert_with(|| lack(need)).clone();
             match fault.needs().into_iter().find_map(lack).or_else(|| lack_on_virtual_time(fault)) {
@@ -97,10 +100,8 @@ impl FromIterator<Fault> for FaultSet {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::{
-        Kind, System, etcd,
-        faults::{Shape, Target},
-    };
+    use crate::faults::{Shape, Target};
+    use crate::{Kind, System, etcd};
 
     pub(in crate::faults) fn set(text: &str) -> FaultSet {
         FaultSet::parse(text, &[], |_| None).expect(text)

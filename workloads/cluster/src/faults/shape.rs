@@ -1,9 +1,10 @@
 //! Computes the links that each shape of partition blocks, without side effects.
 
-use super::kinds::words;
+use super::words::words;
 use crate::{Block, Link, NodeIndex};
 use checker::sort::SharedSort;
-use rand::{RngExt, seq::SliceRandom};
+use rand::RngExt;
+use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
 

@@ -1,14 +1,15 @@
 //! Selects the nodes for faults on processes.
 
-use super::{
-    Target, View,
-    shape::{majority, minority},
-};
-use crate::{NodeIndex, testbed::Testbed};
+use super::shape::{majority, minority};
+use super::{Target, View};
+use crate::NodeIndex;
+use crate::testbed::Testbed;
 use checker::sort::SharedSort;
-use rand::{RngExt, seq::SliceRandom};
+use rand::RngExt;
+use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
-use std::{collections::BTreeSet, time::Duration};
+use std::collections::BTreeSet;
+use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// The wait for a leader is this share of the time for a start: about the duration of an election.
@@ -101,7 +102,8 @@ mod tests {
     #[test]
     fn without_a_leader_its_fault_hits_a_member() {
         for seed in 0..100 {
-            let (view, mut rng) = (View { leader: None, lagging: None }, ChaCha8Rng::seed_from_u64(seed));
+            let view = View { leader: None, lagging: None };
+            let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let hit = draw(Target::Leader, (6, 2), view, &BTreeSet::new(), &mut rng);
             assert!(matches!(hit[..], [NodeIndex(0 | 1)]), "seed {seed}: {hit:?}");
         }

@@ -1,11 +1,12 @@
 //! Events at which a fault begins, so that it falls into an election, a snapshot or a recovery.
 
-use crate::{
-    NodeIndex,
-    testbed::{Testbed, Types},
-};
+use crate::NodeIndex;
+use crate::testbed::{Testbed, Types};
 use serde::{Deserialize, Serialize};
-use std::{fs::File, os::unix::fs::FileExt, path::Path, time::Duration};
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 /// Time limit for an event that the user has named, and for any rare one.

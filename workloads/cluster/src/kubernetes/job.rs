@@ -1,11 +1,9 @@
 //! An Indexed Job whose pods each run one command on a stream from the harness.
 
-use super::{
-    Kubectl,
-    namespace::START_TIME,
-    template::{WORKER, security_context},
-    waiting::text,
-};
+use super::Kubectl;
+use super::namespace::START_TIME;
+use super::template::{WORKER, security_context};
+use super::waiting::text;
 use crate::ClusterError;
 use checker::sort::SharedSort;
 use serde_json::{Value, json};

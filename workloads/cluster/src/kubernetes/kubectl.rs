@@ -2,8 +2,12 @@
 
 use crate::{ClusterError, Tool, tool};
 use serde_json::Value;
-use std::{io, process::Stdio, time::Duration};
-use tokio::{io::AsyncWriteExt, process::Command, time::timeout};
+use std::io;
+use std::process::Stdio;
+use std::time::Duration;
+use tokio::io::AsyncWriteExt;
+use tokio::process::Command;
+use tokio::time::timeout;
 
 /// Time limit of a command that does not wait for anything.
 const LIMIT: Duration = Duration::from_secs(30);

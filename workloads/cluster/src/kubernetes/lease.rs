@@ -1,13 +1,12 @@
 //! Keeps a pod of the run's own alive only while the harness is. A deadline would not do, since the length of a run is open.
 
 use super::Kubectl;
-use std::{
-    io::{self, Write},
-    process::Stdio,
-    sync::mpsc::{self, RecvTimeoutError::Timeout},
-    thread,
-    time::Duration,
-};
+use std::io::{self, Write};
+use std::process::Stdio;
+use std::sync::mpsc;
+use std::sync::mpsc::RecvTimeoutError::Timeout;
+use std::thread;
+use std::time::Duration;
 
 /// The command of each container. It ends when the lease has not changed for 40 s, or has not begun in 5 minutes. As process 1,
 /// the shell also reaps orphans.

@@ -1,12 +1,11 @@
 //! Finds and removes what runs have left in a cluster: their namespaces, and their rules in the pods of StatefulSets.
 
-use super::{
-    Kubectl,
-    existing::{heal, unhealed},
-    namespace::removal,
-    waiting::{items, text},
-};
-use crate::{ClusterError, remote::Leftover};
+use super::Kubectl;
+use super::existing::{heal, unhealed};
+use super::namespace::removal;
+use super::waiting::{items, text};
+use crate::ClusterError;
+use crate::remote::Leftover;
 use futures_util::future::join_all;
 use serde_json::Value;
 use std::time::Duration;

@@ -1,21 +1,19 @@
 //! A namespace of the run's own, which does not outlive the run.
 
-use super::{
-    Kubectl,
-    kubectl::quoted,
-    template::{NODE, WORKER},
-    waiting::{items, text},
-};
-use crate::{ClusterError, process::Cleanup, testbed::lock};
+use super::Kubectl;
+use super::kubectl::quoted;
+use super::template::{NODE, WORKER};
+use super::waiting::{items, text};
+use crate::ClusterError;
+use crate::process::Cleanup;
+use crate::testbed::lock;
 use serde_json::{Value, json};
-use std::{
-    hash::{BuildHasher, RandomState},
-    io::{self, Write},
-    ops::Deref,
-    process::{Command, Stdio},
-    sync::Mutex,
-    time::{Duration, UNIX_EPOCH},
-};
+use std::hash::{BuildHasher, RandomState};
+use std::io::{self, Write};
+use std::ops::Deref;
+use std::process::{Command, Stdio};
+use std::sync::Mutex;
+use std::time::{Duration, UNIX_EPOCH};
 
 /// Time limit for the controller that gives a new namespace its service account. Pods are refused without one.
 const ACCOUNT_LIMIT: Duration = Duration::from_secs(40);

@@ -1,16 +1,12 @@
 //! Pods of the run's own as hosts. A pod only idles, and its agent starts the server: so signals reach the server, and it
 //! restarts at once. The pods serve all runs of one command.
 
-use super::{
-    Kubectl, Namespace,
-    lease::Lease,
-    template::{NETWORK, NODE, Rights, Template},
-    waiting::text,
-};
-use crate::{
-    ClusterError,
-    remote::{Agent, Powers, Seat, Shell, Site},
-};
+use super::lease::Lease;
+use super::template::{NETWORK, NODE, Rights, Template};
+use super::waiting::text;
+use super::{Kubectl, Namespace};
+use crate::ClusterError;
+use crate::remote::{Agent, Powers, Seat, Shell, Site};
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
 use serde_json::{Value, json};
@@ -92,8 +88,8 @@ impl Pods {
         let status = &pod["status"];
         let ended = &status["containerStatuses"][0]["state"]["terminated"];
         let (true, Ok(address)) = (ended.is_null(), text(&status["podIP"]).parse()) else {
-            let (image, why) =
-                (&self.template.image, [&ended["reason"], &ended["message"]].map(text).join(" "));
+            let image = &self.template.image;
+            let why = [&ended["reason"], &ended["message"]].map(text).join(" ");
             return Err(ClusterError::Spec(format!(
                 "pod {name} has ended: {why}; the image {image} needs `sh` and `sleep`"
             )));

@@ -1,11 +1,9 @@
 //! The definition of a pod of the run's own, with no more rights than the run needs.
 
 use super::lease::IDLE;
-use crate::{
-    Ability,
-    faults::{Family, Fault, FaultSet},
-    testbed::Need,
-};
+use crate::Ability;
+use crate::faults::{Family, Fault, FaultSet};
+use crate::testbed::Need;
 use serde_json::{Value, json};
 
 /// The container of the server, and that of the agent which cuts links.

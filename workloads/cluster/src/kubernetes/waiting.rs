@@ -1,6 +1,7 @@
 //! Waits for pods to start, and tells why they do not.
 
-use super::{Kubectl, kubectl::explain};
+use super::Kubectl;
+use super::kubectl::explain;
 use crate::{ClusterError, Tool};
 use checker::sort::SharedSort;
 use serde_json::Value;
@@ -37,7 +38,8 @@ impl Kubectl {
         count: usize,
         limit: Duration,
     ) -> Result<Vec<Value>, ClusterError> {
-        let (deadline, command) = (Instant::now() + limit, format!("kubectl get pods --selector={selector}"));
+        let deadline = Instant::now() + limit;
+        let command = format!("kubectl get pods --selector={selector}");
         loop {
             let mut pods = self.list("pods", selector).await?;
             for pod in &pods {
@@ -84,7 +86,8 @@ fn has_started(pod: &Value) -> bool {
 /// Fails if the container with this status will not start without the user's help.
 pub(super) fn check_can_start(pod: &Value, status: &Value) -> Result<(), ClusterError> {
     let waiting = &status["state"]["waiting"];
-    let (name, reason) = (text(&pod["metadata"]["name"]), text(&waiting["reason"]));
+    let name = text(&pod["metadata"]["name"]);
+    let reason = text(&waiting["reason"]);
     let remedy = if NO_IMAGE.contains(&reason) {
         "check the image's name, and push it to a registry that the nodes can reach, or load it into them"
     } else if MISCONFIGURED.contains(&reason) {

@@ -1,12 +1,10 @@
 //! Finds the process at the other end of a connection.
 
 use crate::NodeIndex;
-use std::{
-    collections::BTreeMap,
-    fs,
-    io::{BufRead as _, BufReader},
-    net::SocketAddrV4,
-};
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::net::SocketAddrV4;
 
 /// The node whose process has the socket bound to `client` and connected to `server`; `None` if it belongs to no node,
 /// or is already closed.

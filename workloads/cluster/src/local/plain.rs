@@ -1,15 +1,14 @@
 //! Plain processes with a loopback address each, and no links that could be cut.
 
-use crate::{
-    ClusterError, Hindrance, Link, NodeIndex, Probe, disk::Disk, netns, place::Place, testbed::Hosts,
-};
+use crate::disk::Disk;
+use crate::place::Place;
+use crate::testbed::Hosts;
+use crate::{ClusterError, Hindrance, Link, NodeIndex, Probe, netns};
 use async_trait::async_trait;
-use std::{
-    collections::BTreeMap,
-    io,
-    net::{IpAddr, Ipv4Addr},
-    process::Command,
-};
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr};
+use std::process::Command;
 use tokio::process::Child;
 
 #[derive(Debug)]

@@ -1,21 +1,25 @@
 //! The proxies of a `local` cluster.
 
 use super::owner::owner;
+use crate::address::Address;
+use crate::place::Place;
 use crate::probe::{ACCEPT_RETRY, Responder};
-use crate::{
-    Block, ClusterError, Hindrance, Link, NodeIndex, Probe, address::Address, place::Place, task::erased,
-    testbed::Hosts,
-};
+use crate::task::erased;
+use crate::testbed::Hosts;
+use crate::{Block, ClusterError, Hindrance, Link, NodeIndex, Probe};
 use async_trait::async_trait;
 use held_port::HeldPort;
+use std::collections::BTreeMap;
+use std::io;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::process::Command;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::{collections::BTreeMap, io, process::Command};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::process::Child;
+use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
-use tokio::{process::Child, sync::watch};
 
 const ANY_PORT: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
 
@@ -66,7 +70,9 @@ impl Loopback {
             responder: listener.local_addr()?,
         });
         responder.listen(listener);
-        let (mut proxies, mut ports, mut addresses) = (Vec::new(), Vec::new(), Vec::new());
+        let mut proxies = Vec::new();
+        let mut ports = Vec::new();
+        let mut addresses = Vec::new();
         let mut tasks = JoinSet::new();
         for node in (0..nodes).map(NodeIndex) {
             let (client, peer) = (HeldPort::any()?, HeldPort::any()?);

@@ -11,14 +11,17 @@ use crate::disk::Throttle;
 use nix::errno::Errno;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
+use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{SigSet, Signal, kill};
+use nix::sys::signalfd::SignalFd;
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
-use nix::sys::{prctl::set_pdeathsig, signalfd::SignalFd};
 use nix::unistd::{Pid, getegid, geteuid};
+use std::ffi::OsString;
 use std::io::{self, Write};
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio, exit};
-use std::{env, ffi::OsString, fmt, fs, os::unix::process::CommandExt};
+use std::{env, fmt, fs};
 
 /// Environment variable with the role of a process: `init:PID` for process 1 of a new pid namespace, whose parent is
 /// PID outside; `inside:NETNS` for the harness in network namespace NETNS.
@@ -102,8 +105,8 @@ pub fn available() -> Result<(), Why> {
     // If the test fails before it reads its input, its output contains the reason.
     let _ = child.stdin.take().expect("its input is a pipe").write_all(super::rules::trial().as_bytes());
     let output = child.wait_with_output().map_err(refused)?;
-    let (said, complaint) =
-        (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let said = String::from_utf8_lossy(&output.stdout);
+    let complaint = String::from_utf8_lossy(&output.stderr);
     if output.status.success() && said.trim_end().ends_with("works") {
         return Ok(());
     }

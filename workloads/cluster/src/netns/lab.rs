@@ -1,34 +1,25 @@
 //! The network of a `netns` cluster: a hub that routes, and a network namespace for every node.
 
-use super::{
-    Why,
-    enter::entered,
-    rules::{self, PROBE_PORT},
-    shaper::Shaper,
-};
-use crate::{
-    ClusterError, Disturbance, Disturbed, Hindrance, Link, Node, NodeIndex, Probe,
-    disk::Disk,
-    iptables,
-    place::Place,
-    probe::Responder,
-    subnet::{HUB, address},
-    testbed::{Hosts, Port},
-    tool::{run, run_in},
-};
+use super::Why;
+use super::enter::entered;
+use super::rules::{self, PROBE_PORT};
+use super::shaper::Shaper;
+use crate::disk::Disk;
+use crate::place::Place;
+use crate::probe::Responder;
+use crate::subnet::{HUB, address};
+use crate::testbed::{Hosts, Port};
+use crate::tool::{run, run_in};
+use crate::{ClusterError, Disturbance, Disturbed, Hindrance, Link, Node, NodeIndex, Probe, iptables};
 use async_trait::async_trait;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt::Write,
-    fs, io,
-    net::{IpAddr, Ipv4Addr, SocketAddr},
-    process::Command,
-};
-use tokio::{
-    net::TcpSocket,
-    process::Child,
-    sync::{Mutex, OnceCell},
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::process::Command;
+use std::{fs, io};
+use tokio::net::TcpSocket;
+use tokio::process::Child;
+use tokio::sync::{Mutex, OnceCell};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Clients {
@@ -112,7 +103,9 @@ impl Lab {
             };
             responder.listen(listen.await.map_err(listening)?);
         }
-        let (counters, shaper, unreachable) = (Mutex::default(), OnceCell::new(), Mutex::default());
+        let counters = Mutex::default();
+        let shaper = OnceCell::new();
+        let unreachable = Mutex::default();
         Ok(Lab { places, ports, clients, unreachable, responder, counters, shaper, disks })
     }
 
@@ -121,8 +114,8 @@ impl Lab {
         if !entered() {
             return Err(ClusterError::Namespaces(Why::NotEntered));
         }
-        let (shaper, rules) =
-            (Shaper::start(rules::DELAY_QUEUE)?, rules::render_delays(delays.keys().copied()));
+        let shaper = Shaper::start(rules::DELAY_QUEUE)?;
+        let rules = rules::render_delays(delays.keys().copied());
         shaper.shape(delays);
         run(Command::new("iptables-restore").arg("-w"), &rules).await?;
         Ok(shaper)

@@ -17,9 +17,11 @@ mod shaper;
 pub use crate::netns_error::Why;
 pub(super) use crate::subnet::address;
 pub(super) use enter::entered;
-pub use enter::{available, enter};
 #[doc(hidden)]
-pub use enter::{outer_pid, set_apart};
+pub use enter::outer_pid;
+#[doc(hidden)]
+pub use enter::set_apart;
+pub use enter::{available, enter};
 pub(super) use lab::{Clients, Lab, raise_loopback};
 pub(super) use payload::available as payload_available;
 pub(super) use shaper::{Shaper, available as packets_available};

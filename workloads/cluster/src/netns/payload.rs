@@ -2,10 +2,8 @@
 //! containers lack.
 
 use crate::iptables::PAYLOAD;
-use std::{
-    io::{self, Write},
-    process::{Command, Stdio},
-};
+use std::io::{self, Write};
+use std::process::{Command, Stdio};
 
 /// Installs a test rule in an unused chain, and removes the chain.
 ///
@@ -27,8 +25,9 @@ fn restore(rules: &str) -> io::Result<()> {
     // If the program ends without reading its input, its output contains the reason.
     let _ = child.stdin.take().expect("its input is a pipe").write_all(rules.as_bytes());
     let output = child.wait_with_output()?;
-    match output.status.success() {
-        true => Ok(()),
-        false => Err(io::Error::other(String::from_utf8_lossy(&output.stderr).trim().replace('\n', "; "))),
+    if output.status.success() {
+        Ok(())
+    } else {
+        Err(io::Error::other(String::from_utf8_lossy(&output.stderr).trim().replace('\n', "; ")))
     }
 }

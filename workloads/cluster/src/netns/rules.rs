@@ -1,13 +1,9 @@
 //! Converts blocked links to iptables rules in a separate chain.
 
-use crate::{
-    Block, Hindrance, Link, NodeIndex, iptables,
-    subnet::{HUB, address, node_at},
-};
-use std::{
-    collections::BTreeMap,
-    net::{IpAddr, Ipv4Addr},
-};
+use crate::subnet::{HUB, address, node_at};
+use crate::{Block, Hindrance, Link, NodeIndex, iptables};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr};
 
 /// Creates the chain, and sends every packet between nodes, and from the hub to nodes, through it.
 pub(super) const INSTALL: &str = "*filter\n:ASSAY - [0:0]\n-A FORWARD -j ASSAY\n-A OUTPUT -j ASSAY\nCOMMIT\n";

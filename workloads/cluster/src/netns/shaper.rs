@@ -5,20 +5,22 @@
 
 use super::rules::QUEUE;
 use crate::shape::{Fate, Lane};
-use crate::{ClusterError, Disturbance, Disturbed, Link, subnet::node_at};
+use crate::subnet::node_at;
+use crate::{ClusterError, Disturbance, Disturbed, Link};
 use nfq::{Message, Queue, Verdict};
 use nix::sys::socket::{
     AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, SockaddrIn, sendto, socket,
 };
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
+use std::collections::BTreeMap;
+use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
-use std::{collections::BTreeMap, io};
 
 /// Resolution of delays.
 const TICK: Duration = Duration::from_millis(1);

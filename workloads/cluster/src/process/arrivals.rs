@@ -2,12 +2,10 @@
 //! a line `OFFSET MICROSECONDS` says that the log from this byte on arrived so long after 1970.
 
 use checker::sort::SharedSort;
-use std::{
-    fs::{self, File},
-    io::{self, Seek, Write},
-    path::{Path, PathBuf},
-    time::{Duration, SystemTime, UNIX_EPOCH},
-};
+use std::fs::{self, File};
+use std::io::{self, Seek, Write};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Output that follows within this time gets no time of its own.
 const RESOLUTION: Duration = Duration::from_millis(1);

@@ -1,10 +1,8 @@
 //! Removes things outside the run's namespaces if the harness is killed.
 
-use std::{
-    ffi::OsStr,
-    os::unix::process::CommandExt,
-    process::{Child, Command, Stdio},
-};
+use std::ffi::OsStr;
+use std::os::unix::process::CommandExt;
+use std::process::{Child, Command, Stdio};
 
 /// A shell that runs a script when this process ends, unless this value was dropped before. It must be started outside the
 /// run's pid namespace, whose processes all die with the harness.

@@ -1,12 +1,10 @@
 //! The files and sockets that processes have open. Source: proc(5).
 
-use std::{
-    collections::BTreeMap,
-    fs, io,
-    net::{IpAddr, SocketAddr},
-    os::unix::fs::{MetadataExt, PermissionsExt},
-    path::PathBuf,
-};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::path::PathBuf;
+use std::{fs, io};
 
 /// The state of a listening socket in `/proc/net/tcp`.
 const LISTEN: &str = "0A";
@@ -91,11 +89,9 @@ fn socket(line: &str, state: &str) -> Option<(PathBuf, SocketAddr)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::{
-        io::Read,
-        net::TcpListener,
-        process::{Command, Stdio},
-    };
+    use std::io::Read;
+    use std::net::TcpListener;
+    use std::process::{Command, Stdio};
 
     #[test]
     fn listener_belongs_to_one_process() {

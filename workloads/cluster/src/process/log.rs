@@ -1,14 +1,14 @@
 //! The output of processes: copied to a file of bounded size, and quoted in errors.
 
-use super::{arrivals::TimedLog, colours::without_colours};
-use std::{
-    fs::File,
-    io::{self, PipeWriter, Read, Seek, SeekFrom},
-    path::Path,
-    thread,
-    time::Duration,
-};
-use tokio::{sync::oneshot, time::timeout};
+use super::arrivals::TimedLog;
+use super::colours::without_colours;
+use std::fs::File;
+use std::io::{self, PipeWriter, Read, Seek, SeekFrom};
+use std::path::Path;
+use std::thread;
+use std::time::Duration;
+use tokio::sync::oneshot;
+use tokio::time::timeout;
 
 /// Maximum size of a log in bytes. Beyond it, only the end of each process's output is kept.
 const LOG_BYTES_MAX: u64 = 64 << 20;
@@ -28,7 +28,9 @@ impl Output {
         let ((mut reader, writer), (sender, receiver)) = (io::pipe()?, oneshot::channel());
         let mut size = log.as_ref().map_or(Ok(0), TimedLog::size)?;
         let copy = move || {
-            let (mut buffer, mut tail, mut dropped) = (vec![0; LOG_TAIL_BYTES], Vec::new(), 0);
+            let mut buffer = vec![0; LOG_TAIL_BYTES];
+            let mut tail = Vec::new();
+            let mut dropped = 0;
             while let Ok(read @ 1..) = reader.read(&mut buffer) {
                 tail.extend(&buffer[..read]);
                 if tail.len() > 2 * LOG_TAIL_BYTES {

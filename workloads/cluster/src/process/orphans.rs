@@ -1,10 +1,10 @@
 //! Finds what a harness has left on this machine, if it was killed together with the shells that clean up after it.
 
-use super::{
-    tree::{ids_in, stat},
-    watchdog::MARK,
-};
-use nix::{errno::Errno, sys::signal::kill, unistd::Pid};
+use super::tree::{ids_in, stat};
+use super::watchdog::MARK;
+use nix::errno::Errno;
+use nix::sys::signal::kill;
+use nix::unistd::Pid;
 use std::fs;
 
 /// Whether the harness with this mark has ended. A process that is younger than `ticks` has only got the same id.
@@ -32,10 +32,8 @@ pub(crate) fn orphans() -> Vec<Pid> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::{
-        io::Read,
-        process::{Command, Stdio},
-    };
+    use std::io::Read;
+    use std::process::{Command, Stdio};
 
     #[test]
     fn only_a_process_of_an_ended_harness_is_an_orphan() {

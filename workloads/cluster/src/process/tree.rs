@@ -2,14 +2,18 @@
 //! such as PostgreSQL give each connection a process with a group of its own.
 
 use super::watchdog;
+use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
-use nix::{errno::Errno, unistd::Pid};
+use nix::unistd::Pid;
+use std::collections::BTreeSet;
 use std::process::{Command, ExitStatus};
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
-use std::{collections::BTreeSet, fs, io};
-use tokio::{process::Child, time::sleep};
+use std::{fs, io};
+use tokio::process::Child;
+use tokio::time::sleep;
 
 /// Time limit for a signal to take effect.
 pub(crate) const SIGNAL_TIMEOUT: Duration = Duration::from_secs(5);

@@ -4,14 +4,12 @@
 //! end of a pipe from the harness, and then kills the process groups that it was told of, and every marked process.
 
 use nix::unistd::Pid;
-use std::{
-    collections::BTreeSet,
-    io::Write,
-    os::unix::process::CommandExt,
-    process::{Child, Command, Stdio},
-    sync::{LazyLock, Mutex, PoisonError},
-    time::{SystemTime, UNIX_EPOCH},
-};
+use std::collections::BTreeSet;
+use std::io::Write;
+use std::os::unix::process::CommandExt;
+use std::process::{Child, Command, Stdio};
+use std::sync::{LazyLock, Mutex, PoisonError};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Variable that marks a process and everything that it starts.
 pub(super) const MARK: &str = "ASSAY_PROCESS";

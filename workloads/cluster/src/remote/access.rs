@@ -2,16 +2,13 @@
 //!
 //! The agents listen in place of the servers, since a firewall that rejects a connection looks like a closed port.
 
-use super::{
-    Host, RemoteError,
-    network::End,
-    protocol::{Fence, Request},
-};
-use crate::{address::own_address, testbed::Port};
-use std::{
-    net::{IpAddr, SocketAddr},
-    sync::Arc,
-};
+use super::network::End;
+use super::protocol::{Fence, Request};
+use super::{Host, RemoteError};
+use crate::address::own_address;
+use crate::testbed::Port;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use tokio::net::TcpStream;
 
 /// Attempts before a port counts as blocked. The first may wait for ARP.

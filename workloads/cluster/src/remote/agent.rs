@@ -1,25 +1,23 @@
 //! The harness's end of the stream to an agent.
 
-use super::{
-    Leftover, Login, RemoteError, Shell,
-    install::marked,
-    protocol::{Facts, GREETING, PING_INTERVAL, Request, SILENCE_LIMIT, Threads, VERSION},
-    shell::{ANSWER_LIMIT, pipes},
-    stream::{self, CONNECTION_WINDOW, STREAM_WINDOW, Stream},
-};
+use super::install::marked;
+use super::protocol::{Facts, GREETING, PING_INTERVAL, Request, SILENCE_LIMIT, Threads, VERSION};
+use super::shell::{ANSWER_LIMIT, pipes};
+use super::stream::{self, CONNECTION_WINDOW, STREAM_WINDOW, Stream};
+use super::{Leftover, Login, RemoteError, Shell};
 use crate::process::last_lines;
 use crate::task::erased;
 use bytes::Bytes;
 use h2::client::SendRequest;
 use serde::de::DeserializeOwned;
-use std::{io, net::SocketAddr, time::Duration};
-use tokio::{
-    io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader},
-    process::Child,
-    sync::watch,
-    task::JoinSet,
-    time::{sleep, timeout},
-};
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
+use tokio::process::Child;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
 
 /// Starts the program `$1` as the agent, through sudo if that needs no password. The login's variables are kept if sudo's
 /// rules allow it. Even `-E` replaces `PATH`, and the C library hides the other two from a setuid program.
@@ -239,7 +237,8 @@ impl Line {
 
 /// Reads lines up to the agent's greeting, or to the end of the output.
 async fn read_preamble(stdout: &mut BufReader<impl AsyncRead + Unpin>) -> String {
-    let (mut limited, mut text) = (stdout.take(NOISE_BYTES_MAX as u64), String::new());
+    let mut limited = stdout.take(NOISE_BYTES_MAX as u64);
+    let mut text = String::new();
     let mut line = Vec::new();
     while !String::from_utf8_lossy(&line).contains(GREETING) {
         line.clear();

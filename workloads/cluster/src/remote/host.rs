@@ -1,11 +1,11 @@
 //! The host of one node.
 
-use super::{Agent, RemoteError, protocol::Request};
+use super::protocol::Request;
+use super::{Agent, RemoteError};
 use crate::testbed::Port;
-use std::{
-    net::{IpAddr, SocketAddr},
-    sync::{Arc, Mutex, PoisonError},
-};
+use parking_lot::Mutex;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 
 /// An agent, and the address at which other nodes reach its host. Both change if a pod is replaced.
 #[derive(Debug)]
@@ -17,15 +17,15 @@ impl Host {
     }
 
     pub fn replace(&self, agent: Agent, address: IpAddr) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = (Arc::new(agent), address);
+        *self.0.lock() = (Arc::new(agent), address);
     }
 
     pub fn agent(&self) -> Arc<Agent> {
-        Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner).0)
+        Arc::clone(&self.0.lock().0)
     }
 
     pub fn address(&self) -> IpAddr {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).1
+        self.0.lock().1
     }
 
     /// Makes the agent listen on these ports and no others. Returns those that it could open.

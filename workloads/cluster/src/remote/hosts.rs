@@ -1,32 +1,26 @@
 //! The hosts of a site as those of a testbed. Each has one node, whose server is a child of the host's agent.
 
-use super::{
-    Agent, End, Host, Network, RemoteError, Seat, Site,
-    access::Access,
-    protocol::{Paths, Request, Role},
-    server::RemoteServer,
-    service::DEFAULT_USER,
-};
-use crate::{
-    ClusterError, Disturbed, Hindrance, Link, Node, NodeIndex, Probe,
-    disk::work::Work,
-    layout::make_folder,
-    place::Place,
-    task::erased,
-    testbed::{Hosts, Layout, Port, Script, Server},
-};
+use super::access::Access;
+use super::protocol::{Paths, Request, Role};
+use super::server::RemoteServer;
+use super::service::DEFAULT_USER;
+use super::{Agent, End, Host, Network, RemoteError, Seat, Site};
+use crate::disk::work::Work;
+use crate::layout::make_folder;
+use crate::place::Place;
+use crate::task::erased;
+use crate::testbed::{Hosts, Layout, Port, Script, Server};
+use crate::{ClusterError, Disturbed, Hindrance, Link, Node, NodeIndex, Probe};
 use async_trait::async_trait;
 use futures_util::future::{join_all, select_all, try_join_all};
 use serde_json::Value;
-use std::{
-    collections::BTreeMap,
-    fs, io,
-    net::{IpAddr, SocketAddr},
-    os::unix::fs::PermissionsExt,
-    path::{Path, PathBuf},
-    process::Command,
-    sync::Arc,
-};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::Arc;
+use std::{fs, io};
 use tokio::process::Child;
 
 /// What a store needs on its hosts.
@@ -96,7 +90,8 @@ pub async fn lay_out(site: &dyn Site, order: &Order, dir: &Path) -> Result<Layou
     for (index, Equipped { agent, data, programs, .. }) in (0..).map(NodeIndex).zip(equipped) {
         let (name, ports) = order.nodes[index.0].clone();
         let url = |port: &u16| format!("tcp://{}", SocketAddr::new(network.client_address(index), *port));
-        let (client_url, log) = (ports.first().map(url).unwrap_or_default(), dir.join(format!("{name}.log")));
+        let client_url = ports.first().map(url).unwrap_or_default();
+        let log = dir.join(format!("{name}.log"));
         let server = RemoteServer::new(agent, Role::Server, &log, programs)
             .map_err(ClusterError::io(format!("opening {}", log.display())))?;
         let (peer_url, peer_listen_url) = Default::default();

@@ -2,12 +2,10 @@
 //! or until `assay clean`.
 
 use super::{RemoteError, Shell};
-use std::{
-    collections::BTreeSet,
-    env::consts::ARCH,
-    fs,
-    path::{Path, PathBuf},
-};
+use std::collections::BTreeSet;
+use std::env::consts::ARCH;
+use std::fs;
+use std::path::{Path, PathBuf};
 use tokio::sync::OnceCell;
 
 /// Calls the function `visit` with each place for copies as `$cache`. Later ones stand in for a home that is read-only or

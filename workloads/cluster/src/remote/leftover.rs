@@ -2,7 +2,8 @@
 
 use crate::tool::{quoted, run};
 use serde::{Deserialize, Serialize};
-use std::{path::Path, process::Command};
+use std::path::Path;
+use std::process::Command;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leftover {

@@ -1,14 +1,10 @@
 //! Paces logins. An SSH server drops connections while too many are not yet authenticated, and a jump host sees all of them.
 //! Source: `MaxStartups` in sshd_config(5).
 
-use std::{
-    hash::{BuildHasher, RandomState},
-    time::Duration,
-};
-use tokio::{
-    sync::{Semaphore, SemaphorePermit},
-    time::sleep,
-};
+use std::hash::{BuildHasher, RandomState};
+use std::time::Duration;
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::sleep;
 
 /// The default limit is 10.
 static AT_ONCE: Semaphore = Semaphore::const_new(8);

@@ -1,24 +1,18 @@
 //! The links between hosts with agents, and the clients' way to each node.
 
-use super::{
-    Agent, Host, RemoteError,
-    protocol::{PROBE_PORT, Request, Rule},
-    tunnel,
-};
-use crate::{
-    Block, ClusterError, Disturbed, Hindrance, Link, NodeIndex, Probe, iptables,
-    local::loopback_address,
-    task::erased,
-    testbed::{Port, lock},
-};
+use super::protocol::{PROBE_PORT, Request, Rule};
+use super::{Agent, Host, RemoteError, tunnel};
+use crate::local::loopback_address;
+use crate::task::erased;
+use crate::testbed::{Port, lock};
+use crate::{Block, ClusterError, Disturbed, Hindrance, Link, NodeIndex, Probe, iptables};
 use futures_util::future::{join_all, select_all, try_join_all};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::{IpAddr, SocketAddr},
-    sync::{Arc, Mutex},
-    time::{Duration, Instant},
-};
-use tokio::{task::JoinSet, time::sleep};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
 
 /// Time between two readings of the counters of disturbed links.
 const COUNTER_POLL: Duration = Duration::from_millis(100);
@@ -211,7 +205,8 @@ impl Network {
     pub async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {
         let agents = self.agents();
         let readings = agents.iter().map(|agent| agent.call::<BTreeMap<IpAddr, u64>>(&Request::Dropped));
-        let (readings, mut all) = (try_join_all(readings.collect::<Vec<_>>()).await?, BTreeMap::new());
+        let readings = try_join_all(readings.collect::<Vec<_>>()).await?;
+        let mut all = BTreeMap::new();
         let owners = lock(&self.owners);
         for (to, counters) in readings.iter().enumerate() {
             let of_link = |(from, packets): (&IpAddr, &u64)| {
@@ -276,7 +271,7 @@ impl End {
     /// their ports come last.
     async fn choose_probe_port(&mut self, all: &[Arc<Host>]) -> Result<(), RemoteError> {
         for port in [&[PROBE_PORT][..], &self.peer_ports, &self.ports].concat() {
-            let knocks = Vec::from_iter(all.iter().map(|other| other.knock(&self.host, port)));
+            let knocks: Vec<_> = all.iter().map(|other| other.knock(&self.host, port)).collect();
             if try_join_all(knocks).await?.into_iter().all(answers) {
                 self.probe_port = port;
                 break;

@@ -4,15 +4,14 @@
 //!
 //! No message holds a time of day, so the hosts' clocks do not matter. Later releases add requests, and fields with defaults.
 
-use crate::{Disturbance, ProcessState, disk::work::Work};
+use crate::disk::work::Work;
+use crate::{Disturbance, ProcessState};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::{IpAddr, SocketAddr},
-    path::PathBuf,
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
 
 pub(super) const GREETING: &str = "assay-agent-protocol";
 pub(super) const VERSION: u32 = 1;

@@ -1,34 +1,27 @@
 //! A server or an adapter that is the child of an agent, and the copy of its log on this machine.
 
-use super::{
-    Agent, RemoteError,
-    protocol::{Action, Request, Role, ServerReply},
-    stream::Stream,
-};
-use crate::{
-    ClusterError, Crash, Ended, MemoryLimit, Node, ProcessState,
-    process::TimedLog,
-    task::erased,
-    testbed::{Hosts, Launch, Launcher, Server, Talk},
-};
+use super::protocol::{Action, Request, Role, ServerReply};
+use super::stream::Stream;
+use super::{Agent, RemoteError};
+use crate::process::TimedLog;
+use crate::task::erased;
+use crate::testbed::{Hosts, Launch, Launcher, Server, Talk};
+use crate::{ClusterError, Crash, Ended, MemoryLimit, Node, ProcessState};
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use std::{
-    collections::BTreeMap,
-    ffi::OsStr,
-    io,
-    net::SocketAddr,
-    path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
-use tokio::{
-    io::AsyncReadExt,
-    net::unix::pipe,
-    process::{ChildStdin, ChildStdout},
-    task::JoinSet,
-};
+use std::collections::BTreeMap;
+use std::ffi::OsStr;
+use std::io;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::AsyncReadExt;
+use tokio::net::unix::pipe;
+use tokio::process::{ChildStdin, ChildStdout};
+use tokio::task::JoinSet;
 
 /// The copy of a node's log. Its times are those of the arrival here, so they are on the clock of the history.
 #[derive(Debug)]
@@ -42,12 +35,12 @@ struct LogCopy {
 impl LogCopy {
     /// Fetches what the server has written since. With `waits`, waits a while if that is nothing.
     async fn update(&self, waits: bool) -> Result<(), RemoteError> {
-        let offset = self.file.lock().unwrap_or_else(PoisonError::into_inner).1;
+        let offset = self.file.lock().1;
         let ((), mut stream) = self.agent.open(&Request::Log { role: self.role, offset, waits }, b"").await?;
         let mut bytes = Vec::new();
         // After an error, the next call fetches the rest.
         let _ = stream.read_to_end(&mut bytes).await;
-        let (log, copied) = &mut *self.file.lock().unwrap_or_else(PoisonError::into_inner);
+        let (log, copied) = &mut *self.file.lock();
         // Another call may have been faster.
         if let Some(new @ [_, ..]) = bytes.get((*copied - offset) as usize..) {
             *copied += new.len() as u64;

@@ -1,21 +1,18 @@
 //! Runs commands on another machine, through a program of the user's: `ssh` or `kubectl exec`.
 
 use super::{Login, RemoteError};
-use crate::{process::last_lines, tool::quoted};
-use std::{
-    ffi::OsString,
-    io,
-    os::unix::process::CommandExt,
-    path::{Path, PathBuf},
-    process::{Command, Stdio},
-    sync::LazyLock,
-    time::Duration,
-};
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    process::Child,
-    time::timeout,
-};
+use crate::process::last_lines;
+use crate::tool::quoted;
+use std::ffi::OsString;
+use std::io;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::LazyLock;
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::process::Child;
+use tokio::time::timeout;
 
 /// Time limit for a login and a short script, and for each part of a script's input.
 pub(super) const ANSWER_LIMIT: Duration = Duration::from_secs(30);
@@ -159,7 +156,8 @@ impl Shell {
             drop(stdin);
             timeout(ANSWER_LIMIT, child.wait()).await?
         };
-        let (mut stdout, mut stderr) = (stdout.take(CHUNK as u64), stderr.take(CHUNK as u64));
+        let mut stdout = stdout.take(CHUNK as u64);
+        let mut stderr = stderr.take(CHUNK as u64);
         match tokio::try_join!(feed, stdout.read_to_end(&mut output), stderr.read_to_end(&mut said)) {
             Ok((status, ..)) if status.success() => Ok(String::from_utf8_lossy(&output).into_owned()),
             Ok((status, ..)) => Err(self.explain(&String::from_utf8_lossy(&said), &status.to_string())),

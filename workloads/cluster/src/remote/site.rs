@@ -1,9 +1,11 @@
 //! Where the hosts of a run come from.
 
 use super::{Powers, Shell};
-use crate::{Ability, ClusterError, Lack, testbed::Need};
+use crate::testbed::Need;
+use crate::{Ability, ClusterError, Lack};
 use async_trait::async_trait;
-use std::{fmt::Debug, net::IpAddr};
+use std::fmt::Debug;
+use std::net::IpAddr;
 
 /// A provider of hosts, whose powers are known.
 #[async_trait]

@@ -1,19 +1,16 @@
 //! Hosts that the user reaches with `ssh`.
 
-use super::{
-    Agent, Host, Leftover, Powers, RemoteError, Seat, Shell, Site,
-    access::first_blocked,
-    protocol::{PROBE_PORT, Request},
-};
-use crate::{ClusterError, tool::quoted};
+use super::access::first_blocked;
+use super::protocol::{PROBE_PORT, Request};
+use super::{Agent, Host, Leftover, Powers, RemoteError, Seat, Shell, Site};
+use crate::ClusterError;
+use crate::tool::quoted;
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
-use std::{
-    collections::BTreeSet,
-    net::IpAddr,
-    path::{Path, PathBuf},
-    sync::{Arc, OnceLock},
-};
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 
 #[derive(Debug)]
 pub struct SshHosts {

@@ -3,8 +3,10 @@
 use crate::task::erased;
 use bytes::Bytes;
 use h2::{RecvStream, SendStream};
-use serde::{Serialize, de::DeserializeOwned};
-use std::{future::poll_fn, io};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::future::poll_fn;
+use std::io;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, DuplexStream};
 
 /// Bytes in flight on one stream, and on all. The second is so large that connections to a paused server hold up no others.

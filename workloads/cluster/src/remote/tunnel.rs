@@ -1,13 +1,17 @@
 //! Carries clients' connections from a port of this machine through an agent to a port of its host.
 
-use super::{Host, protocol::Request};
-use crate::{probe::ACCEPT_RETRY, task::erased, testbed::Port};
-use std::{io, net::SocketAddr, sync::Arc, time::Duration};
-use tokio::{
-    net::{TcpListener, TcpStream},
-    task::JoinSet,
-    time::sleep,
-};
+use super::Host;
+use super::protocol::Request;
+use crate::probe::ACCEPT_RETRY;
+use crate::task::erased;
+use crate::testbed::Port;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
 
 /// Time between two looks whether a server listens again.
 const POLL: Duration = Duration::from_millis(20);

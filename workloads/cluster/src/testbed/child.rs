@@ -1,20 +1,18 @@
 //! A server or an adapter that is a child of the harness.
 
 use super::{Hosts, Launch, Launcher, Server};
-use crate::{
-    ClusterError, Crash, Ended, MemoryLimit, Node, ProcessState, memory,
-    process::{self, Output, SIGNAL_TIMEOUT, TimedLog, Tree, log_tail},
-};
+use crate::process::{self, Output, SIGNAL_TIMEOUT, TimedLog, Tree, log_tail};
+use crate::{ClusterError, Crash, Ended, MemoryLimit, Node, ProcessState, memory};
 use async_trait::async_trait;
-use nix::{sys::signal::Signal, unistd::Pid};
+use nix::sys::signal::Signal;
+use nix::unistd::Pid;
 use serde_json::{Value, json};
-use std::{
-    io,
-    net::SocketAddr,
-    process::{Command, Stdio},
-    time::Duration,
-};
-use tokio::{task::JoinSet, time::timeout};
+use std::io;
+use std::net::SocketAddr;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
 
 /// Time limit for the kernel to remove a killed process that waits for a disk, before a new one starts.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -106,9 +104,10 @@ impl Server for Process {
                 format!("--- start {} of {}: {}\n", self.starts, node.name, line(command)).as_bytes(),
             )?;
             let (output, pipe) = Output::begin(Some(log))?;
-            match talk.is_some() {
-                true => command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(pipe),
-                false => command.stdin(Stdio::null()).stdout(pipe.try_clone()?).stderr(pipe),
+            if talk.is_some() {
+                command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(pipe)
+            } else {
+                command.stdin(Stdio::null()).stdout(pipe.try_clone()?).stderr(pipe)
             };
             Ok(output)
         };

@@ -1,11 +1,10 @@
 //! Faults on the clocks of a node.
 
-use super::{Testbed, handle::lock};
-use crate::{
-    ClusterError, NodeIndex, ProcessState, clocks,
-    subnet::address,
-    virtual_time::{self, ask},
-};
+use super::Testbed;
+use super::handle::lock;
+use crate::subnet::address;
+use crate::virtual_time::{self, ask};
+use crate::{ClusterError, NodeIndex, ProcessState, clocks};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use supervisor::Request;
 

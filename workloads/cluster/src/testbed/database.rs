@@ -5,7 +5,10 @@ use crate::{ClusterError, Node, NodeIndex};
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::{fmt::Debug, path::Path, pin::Pin, time::Duration};
+use std::fmt::Debug;
+use std::path::Path;
+use std::pin::Pin;
+use std::time::Duration;
 use tokio_stream::Stream;
 
 /// A store: how its servers start, and what they say about themselves. Only the first two methods are required; each of the

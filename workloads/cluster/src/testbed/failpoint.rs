@@ -6,21 +6,20 @@
 //! takes the place of strace.
 
 use super::Testbed;
-use crate::{
-    ClusterError, NodeIndex, ProcessState,
-    disk::files,
-    subnet::address,
-    task::erased,
-    virtual_time::{self, ask},
-};
+use crate::disk::files;
+use crate::subnet::address;
+use crate::task::erased;
+use crate::virtual_time::{self, ask};
+use crate::{ClusterError, NodeIndex, ProcessState};
 use checker::sort::SharedSort;
-use std::{fs, path::PathBuf, process::Stdio, time::Duration};
+use std::fs;
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::time::Duration;
 use supervisor::{Action, Request};
-use tokio::{
-    io::{AsyncBufReadExt, BufReader},
-    process::{Child, Command},
-    time::timeout,
-};
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::process::{Child, Command};
+use tokio::time::timeout;
 
 /// Time limit for strace to attach or detach on a busy machine.
 const STRACE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -185,7 +184,9 @@ impl Testbed {
         let mut strace = command.spawn().map_err(doing())?;
         let mut said = BufReader::new(strace.stderr.take().expect("it is piped")).lines();
         let attached = timeout(STRACE_TIMEOUT, async {
-            let (mut attached, mut ended, mut last) = (0, 0, String::new());
+            let mut attached = 0;
+            let mut ended = 0;
+            let mut last = String::new();
             while let Ok(Some(line)) = said.next_line().await {
                 // For a link, strace first prints a line with the file's path.
                 attached += usize::from(line.contains("attached"));

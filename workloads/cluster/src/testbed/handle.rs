@@ -1,17 +1,17 @@
 //! The nodes of a run: their servers and links.
 
 use super::{Database, Hosts, Launch, Port, Process, Server};
+use crate::disk::work::Storage;
+use crate::process::log_tail;
 use crate::{
     Block, ClusterError, Crash, Cuts, Disturbed, Ended, Hindrance, Link, Node, NodeIndex, Probe,
-    ProcessState, clocks, disk::work::Storage, process::log_tail, virtual_time,
+    ProcessState, clocks, virtual_time,
 };
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::SocketAddr,
-    ops::Range,
-    sync::{Arc, Mutex as StdMutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::ops::Range;
+use std::sync::{Arc, Mutex as StdMutex, MutexGuard, PoisonError};
+use std::time::Duration;
 use tokio::sync::Mutex;
 
 pub(crate) fn lock<T>(mutex: &StdMutex<T>) -> MutexGuard<'_, T> {
@@ -130,7 +130,8 @@ impl Testbed {
     /// The same for a server that may refuse to run: its end is no crash, however early it comes.
     pub(crate) async fn start_doubtful(&self, index: NodeIndex) -> Result<(), ClusterError> {
         lock(&self.excused).push((index, self.log_bytes(index)..u64::MAX));
-        let (node, mut server) = (self.node(index), self.servers[index.0].lock().await);
+        let node = self.node(index);
+        let mut server = self.servers[index.0].lock().await;
         server.start(node, &|| self.launch(node), self.hosts()).await?;
         server.expect_end();
         Ok(())

@@ -9,10 +9,16 @@ use crate::{
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use std::collections::BTreeMap;
+use std::fmt::Debug;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::{collections::BTreeMap, fmt::Debug, fs, io, process::Command, time::Duration};
-use tokio::{net::TcpStream, process::Child, time::timeout};
+use std::process::Command;
+use std::time::Duration;
+use std::{fs, io};
+use tokio::net::TcpStream;
+use tokio::process::Child;
+use tokio::time::timeout;
 
 /// Time after which a port that neither accepts nor refuses a connection counts as silent.
 const KNOCK_TIMEOUT: Duration = Duration::from_millis(400);

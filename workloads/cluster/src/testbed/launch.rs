@@ -1,7 +1,9 @@
 //! How a server starts.
 
 use super::Script;
-use std::{fmt, pin::Pin, process::Command};
+use std::fmt;
+use std::pin::Pin;
+use std::process::Command;
 use tokio::process::{ChildStdin, ChildStdout};
 
 /// Exchanges messages with a process. The future is dropped after the process has ended.

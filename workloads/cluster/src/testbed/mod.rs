@@ -15,12 +15,10 @@ mod resources;
 mod script;
 mod traffic;
 
+pub use crate::disk::Disk;
 #[doc(hidden)]
 pub use crate::disk::work::Work;
-pub use crate::{
-    disk::Disk,
-    process::{last_lines, log_arrivals},
-};
+pub use crate::process::{last_lines, log_arrivals};
 pub use child::Process;
 pub use database::{Admin, Custom, Database, Limits, Members, SnapshotParts, View};
 pub use failpoint::{Armed, Failpoint, Tampering};
@@ -31,6 +29,8 @@ pub use hosts::{Hosts, Launcher, Port, Server};
 pub use launch::{Launch, Talk};
 pub use need::Need;
 pub use script::{RunAs, Script};
-pub(crate) use traffic::{Action, Rule, Types};
 #[doc(hidden)]
-pub use traffic::{Traffic, Treatment};
+pub use traffic::Traffic;
+#[doc(hidden)]
+pub use traffic::Treatment;
+pub(crate) use traffic::{Action, Rule, Types};

@@ -1,16 +1,16 @@
 //! Scripts of a store's description.
 
 use crate::process::{Output, SIGNAL_TIMEOUT, TimedLog, Tree, last_lines};
-use nix::{sys::signal::Signal, unistd::User};
-use std::{
-    collections::BTreeMap,
-    io,
-    os::unix::process::CommandExt,
-    path::PathBuf,
-    process::{Command, Stdio},
-    time::{Duration, Instant},
-};
-use tokio::{process::Child, time::sleep};
+use nix::sys::signal::Signal;
+use nix::unistd::User;
+use std::collections::BTreeMap;
+use std::io;
+use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+use tokio::process::Child;
+use tokio::time::sleep;
 
 /// Time between two looks whether a script has ended.
 const POLL: Duration = Duration::from_millis(3);

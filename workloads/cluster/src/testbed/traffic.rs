@@ -4,11 +4,9 @@
 use crate::{Link, NodeIndex};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::{Duration, Instant},
-};
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
 /// Further types, and longer ones, count as [`OTHER_TYPE`].

@@ -6,12 +6,14 @@ use super::lines::{Generator, Lines, Ongoing};
 use super::message::NOT_SUPPORTED;
 use super::nodes::{ADAPTER_SUFFIX, Nodes, Requests};
 use crate::drive::{Plan, run_workers};
+use crate::http2::Failure;
+use crate::interval::Interval;
 use crate::mix::{Action, Workload};
+use crate::part::Part;
+use crate::resources::FindProcess;
 use crate::source::{KeySpace, Source};
-use crate::{
-    http2::Failure, interval::Interval, part::Part, resources::FindProcess, summary::BenchResults,
-    trace::Tracer,
-};
+use crate::summary::BenchResults;
+use crate::trace::Tracer;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -135,7 +137,8 @@ impl Adapters {
 
     /// Does `action` on the first `keys` keys, again and again until it succeeds on all.
     fn sweep(&self, plan: &Plan, action: Action, keys: u64, stop: &AtomicBool) -> Result<(), String> {
-        let (plan, until) = (plan.sweep(action, keys, self.sweep_clients()), Instant::now() + SWEEP_LIMIT);
+        let plan = plan.sweep(action, keys, self.sweep_clients());
+        let until = Instant::now() + SWEEP_LIMIT;
         loop {
             let (mut sum, give_up) = (Interval::new(0, 1), AtomicBool::new(false));
             self.drive(&plan, &give_up, |interval| {

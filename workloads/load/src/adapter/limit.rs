@@ -1,10 +1,8 @@
 //! Decides from observations whether the adapters, and not the store, limited a load.
 
 use super::nodes::ADAPTER_SUFFIX;
-use crate::{
-    resources::Usage,
-    summary::{BenchResults, Row},
-};
+use crate::resources::Usage;
+use crate::summary::{BenchResults, Row};
 use std::ops::RangeInclusive;
 
 /// A process that uses this many cores needs all of one core, and cannot use a second one. An interpreter with a global
@@ -171,7 +169,8 @@ fn fills_machine(all: &[(&String, &Vec<Usage>)], row: &Row, results: &BenchResul
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{outage::Outage, summary::Machine};
+    use crate::outage::Outage;
+    use crate::summary::Machine;
 
     /// Judges 8 s on four cores, with 100 requests in flight of which `unread` are unread in the first `seconds`.
     fn judge(

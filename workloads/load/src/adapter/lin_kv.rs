@@ -1,11 +1,9 @@
 //! Maps the operations of a mix to the requests of `lin-kv`: `read`, `write` and `cas`.
 
 use super::message::{Body, KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, push_number};
-use crate::{
-    http2::{Answer, Failure},
-    mix::{Action, Kind, Workload},
-    source::{CALLS_MAX, Source, Token},
-};
+use crate::http2::{Answer, Failure};
+use crate::mix::{Action, Kind, Workload};
+use crate::source::{CALLS_MAX, Source, Token};
 
 /// Values up to this size in bytes are integers, which every adapter takes. Larger ones are strings.
 pub(super) const INTEGER_BYTES: usize = 8;

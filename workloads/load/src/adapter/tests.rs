@@ -2,14 +2,18 @@
 
 use super::{Adapters, Nodes, Pipes};
 use crate::{Interval, Load, Plan, Size, Trace, Workload};
-use checker::history::{event::Header, recorder::Recorder};
+use checker::history::event::Header;
+use checker::history::recorder::Recorder;
 use checker::{History, Verdict};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
-use std::sync::{Arc, Mutex, atomic::AtomicBool};
-use std::{collections::BTreeMap, thread, time::Duration};
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::Duration;
 
 /// Returns the bodies that answer a request; `None` ends the node's process.
 type Handler = dyn FnMut(&Value) -> Option<Vec<Value>> + Send;
@@ -87,7 +91,8 @@ fn adapters(handler: impl FnMut(&Value) -> Option<Vec<Value>> + Send + 'static) 
 
 /// A `lin-kv` store that logs its requests, and acknowledges writes after the first `writes` without storing them.
 fn store(mut writes: usize) -> (Adapters, Arc<Mutex<Vec<Value>>>) {
-    let (mut values, log) = (BTreeMap::new(), Arc::<Mutex<Vec<Value>>>::default());
+    let mut values = BTreeMap::new();
+    let log = Arc::<Mutex<Vec<Value>>>::default();
     let requests = Arc::clone(&log);
     let handler = move |request: &Value| {
         requests.lock().unwrap().push(request.clone());

@@ -5,7 +5,8 @@ use ::http2::frame::{self, HEAD_BYTES, Head, flag, kind, setting};
 use proptest::prelude::*;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use std::{fs, path::Path};
+use std::fs;
+use std::path::Path;
 
 type Outcome = (u32, Result<Answer, Failure>);
 

@@ -1,10 +1,8 @@
 //! Compares runs of two systems, metric by metric.
 
-use super::{
-    bootstrap::draw,
-    correlation::correlation_time,
-    sample::{Metric, Run},
-};
+use super::bootstrap::draw;
+use super::correlation::correlation_time;
+use super::sample::{Metric, Run};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use serde::Serialize;
@@ -118,7 +116,8 @@ fn compare_metric(
     metric: Metric,
     rules: Rules,
 ) -> Comparison {
-    let (first, second) = (value_over_all_runs(before, metric), value_over_all_runs(after, metric));
+    let first = value_over_all_runs(before, metric);
+    let second = value_over_all_runs(after, metric);
     let ratio = second / first;
     let scale = correction([before, after], metric, rules.alpha);
     let logs = a.iter().zip(b).map(|(a, b)| ratio.ln() + ((b / a).ln() - ratio.ln()) * scale);
@@ -203,7 +202,8 @@ fn correct(compared: &mut [Comparison]) {
 
 fn verdict(comparison: &Comparison, rules: Rules) -> Verdict {
     let (low, high) = comparison.interval;
-    let (least, most) = (1.0 / (1.0 + rules.effect_min), 1.0 + rules.effect_min);
+    let least = 1.0 / (1.0 + rules.effect_min);
+    let most = 1.0 + rules.effect_min;
     if comparison.p < rules.alpha && !(least..=most).contains(&comparison.ratio) {
         let better = (comparison.ratio > 1.0) == comparison.metric.more_is_better();
         return if better { Verdict::Better } else { Verdict::Worse };

@@ -1,11 +1,9 @@
 //! Compares the share of errors of each kind of operation. A store that refuses an operation answers it fast, so
 //! throughput and latency may hide that.
 
-use super::{
-    compare::{Rules, Verdict, normal_quantile, student_quantile},
-    correlation::correlation_time,
-    sample::{Outcomes, Run},
-};
+use super::compare::{Rules, Verdict, normal_quantile, student_quantile};
+use super::correlation::correlation_time;
+use super::sample::{Outcomes, Run};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -33,7 +31,8 @@ pub fn compare_errors(before: &[Run], after: &[Run], rules: Rules) -> Vec<ErrorC
     let operations: BTreeSet<&String> = before.iter().flat_map(|run| run.outcomes.keys()).collect();
     let z = normal_quantile(rules.alpha / (2 * operations.len().max(1)) as f64);
     let compare = |operation: &String| {
-        let (one, other) = (Share::of(before, operation)?, Share::of(after, operation)?);
+        let one = Share::of(before, operation)?;
+        let other = Share::of(after, operation)?;
         let pooled = one.total.plus(other.total).error_share();
         let deviation = (one.variance(pooled) + other.variance(pooled)).sqrt();
         let margin = student_quantile(z, (one.parts + other.parts - 2.0).max(1.0)) * deviation;

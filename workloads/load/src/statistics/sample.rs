@@ -1,10 +1,10 @@
 //! The intervals of a run, in a form that is fast to resample.
 
-use crate::{
-    files::{HLOG, read_hlog, read_results},
-    summary::{BenchResults, OpSummary, Quantiles},
-};
-use std::{collections::BTreeMap, fmt, path::Path};
+use crate::files::{HLOG, read_hlog, read_results};
+use crate::summary::{BenchResults, OpSummary, Quantiles};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::Path;
 
 /// Ratio between consecutive latency steps, smaller than any relevant change.
 const STEP: f64 = 1.02;

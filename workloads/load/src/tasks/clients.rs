@@ -1,9 +1,7 @@
 //! The clients of streaming loads.
 
-use crate::{
-    drive::{Load, Plan},
-    endpoint::Endpoint,
-};
+use crate::drive::{Load, Plan};
+use crate::endpoint::Endpoint;
 use tonic::transport::Channel;
 
 /// Returns the endpoint and the connection of each client: those of a closed loop, or `open_max` for an open one.

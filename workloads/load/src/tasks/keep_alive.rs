@@ -1,25 +1,22 @@
 //! Renews leases, each on its own stream, like etcd's `benchmark lease-keepalive`.
 
-use super::{
-    clients::clients,
-    pacer::{Call, Caller, LoadClock, Outcome},
-    pool::Pool,
-    unary::failure,
-};
-use crate::{
-    drive::Plan,
-    endpoint::Endpoint,
-    http2::{Answer, Failure},
-    source::Token,
-};
+use super::clients::clients;
+use super::pacer::{Call, Caller, LoadClock, Outcome};
+use super::pool::Pool;
+use super::unary::failure;
+use crate::drive::Plan;
+use crate::endpoint::Endpoint;
+use crate::http2::{Answer, Failure};
+use crate::source::Token;
+use proto::etcdserverpb::lease_client::LeaseClient;
 use proto::etcdserverpb::{
     LeaseGrantRequest, LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseRevokeRequest,
-    lease_client::LeaseClient,
 };
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Status, Streaming, transport::Channel};
+use tonic::transport::Channel;
+use tonic::{Request, Status, Streaming};
 
 /// TTL of the leases, in s. Longer than any pause of a run.
 const TTL_S: i64 = 600;

@@ -9,7 +9,9 @@ mod pool;
 mod replay;
 mod unary;
 
-use super::{drive::Plan, interval::Interval, mix::Kind};
+use super::drive::Plan;
+use super::interval::Interval;
+use super::mix::Kind;
 use pacer::Pacer;
 use std::sync::atomic::AtomicBool;
 

@@ -2,12 +2,16 @@
 
 use crate::drive::{Load, Plan};
 use crate::http2::{Answer, Failure};
-use crate::{interval::Interval, schedule::Schedule, source::Token};
+use crate::interval::Interval;
+use crate::schedule::Schedule;
+use crate::source::Token;
 use nix::time::{ClockId, clock_gettime};
+use std::collections::VecDeque;
+use std::future::Future;
+use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
-use std::{collections::VecDeque, future::Future, pin::Pin};
 use tokio::task::JoinSet;
 
 /// Interval between checks for due operations.

@@ -1,6 +1,7 @@
 //! A pool of resources, such as streams or leases, of which each operation needs one of its own.
 
-use std::{cell::RefCell, rc::Rc};
+use std::cell::RefCell;
+use std::rc::Rc;
 
 /// A pool. Each resource is used by one operation at a time.
 pub(super) struct Pool<S>(Rc<RefCell<Vec<S>>>, usize);

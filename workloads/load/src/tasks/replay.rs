@@ -1,26 +1,23 @@
 //! Measures how long a new watch takes to receive all past events, like etcd's `benchmark watch-get`.
 
-use super::{
-    clients::clients,
-    pacer::{Call, Caller, LoadClock, Outcome},
-    pool::Pool,
-    unary::failure,
-};
-use crate::{
-    drive::Plan,
-    endpoint::Endpoint,
-    http2::{Answer, Failure},
-    source::Token,
-};
+use super::clients::clients;
+use super::pacer::{Call, Caller, LoadClock, Outcome};
+use super::pool::Pool;
+use super::unary::failure;
+use crate::drive::Plan;
+use crate::endpoint::Endpoint;
+use crate::http2::{Answer, Failure};
+use crate::source::Token;
 use bytes::Bytes;
-use proto::etcdserverpb::{
-    PutRequest, WatchCancelRequest, WatchCreateRequest, WatchRequest, WatchResponse, kv_client::KvClient,
-    watch_client::WatchClient, watch_request::RequestUnion,
-};
+use proto::etcdserverpb::kv_client::KvClient;
+use proto::etcdserverpb::watch_client::WatchClient;
+use proto::etcdserverpb::watch_request::RequestUnion;
+use proto::etcdserverpb::{PutRequest, WatchCancelRequest, WatchCreateRequest, WatchRequest, WatchResponse};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Status, Streaming, transport::Channel};
+use tonic::transport::Channel;
+use tonic::{Request, Status, Streaming};
 
 /// Number of streams in an open loop, which limits the number of watches in progress.
 const STREAMS: usize = 64;
@@ -136,7 +133,9 @@ fn gone() -> Status {
 
 impl Caller for Replay {
     fn begin(&mut self, due_ns: u64, clock: LoadClock) -> Call {
-        let (mut stream, past, deadline) = (self.streams.take(), self.past.clone(), self.deadline);
+        let mut stream = self.streams.take();
+        let past = self.past.clone();
+        let deadline = self.deadline;
         Box::pin(async move {
             let sent_ns = clock.now_ns();
             let replayed = tokio::time::timeout(deadline, stream.get().replay(&past)).await;

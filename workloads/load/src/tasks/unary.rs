@@ -2,22 +2,21 @@
 //! client, so that only the clients differ.
 
 use super::pacer::{Call, Caller, LoadClock, Outcome};
-use crate::{
-    drive::Plan,
-    http2::{Answer, Failure, Method},
-    source::{KeySpace, Source, Token},
-};
+use crate::drive::Plan;
+use crate::http2::{Answer, Failure, Method};
+use crate::source::{KeySpace, Source, Token};
 use proto::bytes_codec::BytesCodec;
-use std::{sync::Arc, time::Duration};
-use tonic::{Code, Request, Status, client::Grpc, metadata::MetadataMap, transport::Channel};
+use std::sync::Arc;
+use std::time::Duration;
+use tonic::client::Grpc;
+use tonic::metadata::MetadataMap;
+use tonic::transport::Channel;
+use tonic::{Code, Request, Status};
 
 pub(super) fn failure(status: &Status) -> Failure {
     // tonic creates statuses of its own if the connection fails.
     let lost = status.code() == Code::Unknown || std::error::Error::source(status).is_some();
-    match lost {
-        true => Failure::Lost,
-        false => Failure::Status(u32::try_from(i32::from(status.code())).unwrap_or(2)),
-    }
+    if lost { Failure::Lost } else { Failure::Status(u32::try_from(i32::from(status.code())).unwrap_or(2)) }
 }
 
 pub(super) struct Unary {

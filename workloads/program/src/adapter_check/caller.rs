@@ -1,16 +1,18 @@
 //! Sends single requests to a process of the adapter.
 
 use super::outcome::CheckError;
-use crate::{
-    calls::{HARNESS, Response},
-    connections::Connections,
-    error_code::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED},
-    message::body,
-};
-use cluster::{NodeIndex, task::erased};
+use crate::calls::{HARNESS, Response};
+use crate::connections::Connections;
+use crate::error_code::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED};
+use crate::message::body;
+use cluster::NodeIndex;
+use cluster::task::erased;
 use serde_json::Value;
-use std::{fmt, sync::Arc, time::Duration};
-use tokio::{sync::watch, time::timeout};
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::timeout;
 
 /// Maximum length of a quoted answer, in characters.
 const QUOTE_CHARS_MAX: usize = 160;

@@ -1,19 +1,17 @@
 //! A process of the adapter behind the relay.
 
-use super::{caller::Caller, outcome::CheckError};
-use crate::{
-    Program, Store,
-    connections::Connections,
-    message::Body,
-    network::Network,
-    store::{Adapter, crash_text},
-};
-use cluster::{
-    Node,
-    relay::Relay,
-    testbed::{Process, Server},
-};
-use std::{sync::Arc, time::Duration};
+use super::caller::Caller;
+use super::outcome::CheckError;
+use crate::connections::Connections;
+use crate::message::Body;
+use crate::network::Network;
+use crate::store::{Adapter, crash_text};
+use crate::{Program, Store};
+use cluster::Node;
+use cluster::relay::Relay;
+use cluster::testbed::{Process, Server};
+use std::sync::Arc;
+use std::time::Duration;
 use tokio::time::sleep;
 
 /// Time between two looks at a condition.

@@ -3,20 +3,18 @@
 //!
 //! The fault is between the servers, so these trials use the nodes' own adapters, and no relay.
 
-use super::{
-    caller::{Answer, Call, Caller},
-    candidate::POLL,
-    outcome::{CheckError, Mistake},
-    probe::Kind,
-    trial::Trials,
-};
-use crate::{Store, error_code::is_definite};
-use cluster::{Ability, Block, Link, NodeIndex, testbed::Need};
+use super::caller::{Answer, Call, Caller};
+use super::candidate::POLL;
+use super::outcome::{CheckError, Mistake};
+use super::probe::Kind;
+use super::trial::Trials;
+use crate::Store;
+use crate::error_code::is_definite;
+use cluster::testbed::Need;
+use cluster::{Ability, Block, Link, NodeIndex};
 use harness::Driver;
-use std::{
-    fmt,
-    time::{Duration, Instant},
-};
+use std::fmt;
+use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 /// The other members must be a majority without the leader.

@@ -1,6 +1,7 @@
 //! The situations of a check, and their outcomes in words.
 
-use cluster::{ClusterError, relay::Half};
+use cluster::ClusterError;
+use cluster::relay::Half;
 use std::fmt;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

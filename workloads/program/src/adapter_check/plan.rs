@@ -1,11 +1,9 @@
 //! Takes each kind of request through all situations, and repeats trials whose fault has missed.
 
-use super::{
-    failover::{self, Recipient},
-    outcome::{CheckError, Ending, Line, Outcome, Situation},
-    probe::Kind,
-    trial::{Reach, Seen, Trials},
-};
+use super::failover::{self, Recipient};
+use super::outcome::{CheckError, Ending, Line, Outcome, Situation};
+use super::probe::Kind;
+use super::trial::{Reach, Seen, Trials};
 use crate::{Mix, Store, WorkloadName};
 use cluster::relay::Half;
 use std::time::Duration;

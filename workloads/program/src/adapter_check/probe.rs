@@ -1,13 +1,9 @@
 //! For each kind of write: a request, and a way to count how often it took effect.
 
-use super::{
-    caller::{Answer, Caller},
-    outcome::{CheckError, Mistake},
-};
-use crate::{
-    Mix, WorkloadName,
-    error_code::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, is_definite},
-};
+use super::caller::{Answer, Caller};
+use super::outcome::{CheckError, Mistake};
+use crate::error_code::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, is_definite};
+use crate::{Mix, WorkloadName};
 use serde_json::{Value, json};
 
 /// An addition to a counter. The other writes of a trial add far less in all.

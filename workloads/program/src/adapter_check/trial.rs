@@ -1,16 +1,14 @@
 //! One request in one situation: the fault, the adapter's recovery, and the judgement.
 
-use super::{
-    caller::{Answer, Call, Caller},
-    candidate::{Candidate, POLL},
-    outcome::{CheckError, Ending, Mistake, Situation},
-    probe::{Kind, Probe, VALUES},
-};
-use crate::{Mix, Store, WorkloadName, error_code::is_about_data, workload::Workload};
-use cluster::{
-    NodeIndex,
-    relay::{Cut, Half, Relay},
-};
+use super::caller::{Answer, Call, Caller};
+use super::candidate::{Candidate, POLL};
+use super::outcome::{CheckError, Ending, Mistake, Situation};
+use super::probe::{Kind, Probe, VALUES};
+use crate::error_code::is_about_data;
+use crate::workload::Workload;
+use crate::{Mix, Store, WorkloadName};
+use cluster::NodeIndex;
+use cluster::relay::{Cut, Half, Relay};
 use serde_json::Value;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;

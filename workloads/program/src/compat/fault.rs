@@ -1,8 +1,10 @@
 //! The names of the faults.
 
 use crate::toml_file::unknown;
-use serde::{Deserialize, Deserializer, de::Error as _};
-use std::{fmt, str::FromStr};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
+use std::fmt;
+use std::str::FromStr;
 
 /// The faults that a run can have.
 #[deprecated = "use `cluster::faults::Fault`"]

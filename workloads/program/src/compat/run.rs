@@ -1,21 +1,20 @@
 //! A run without a verdict, with four kinds of faults.
 
 use super::{Fault, System};
-use crate::{
-    Complaint, Conditions, Mix, RunError, Store, Subject, WorkloadName, drain::NOT_DRAINED, executable,
-    message::is_client, services::is_service,
-};
-use checker::history::{
-    event::{Header, VERSION, What},
-    recorder::Recorder,
-};
-use cluster::{
-    Kind, Spec,
-    faults::{Family, FaultSet, Plan},
-};
+use crate::drain::NOT_DRAINED;
+use crate::message::is_client;
+use crate::services::is_service;
+use crate::{Complaint, Conditions, Mix, RunError, Store, Subject, WorkloadName, executable};
+use checker::history::event::{Header, VERSION, What};
+use checker::history::recorder::Recorder;
+use cluster::faults::{Family, FaultSet, Plan};
+use cluster::{Kind, Spec};
 use harness::{Flag, GapKind, Phase, Settings, Show};
 use serde_json::json;
-use std::{io, path::PathBuf, sync::Arc, time::Duration};
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
 
 const NODES_MAX: usize = Spec::NODES_MAX;
 
@@ -209,8 +208,8 @@ async fn phase(
         nodes: 0,
         clock: "monotonic_ns".to_owned(),
     };
-    let (recorder, ids) =
-        (Arc::new(Recorder::create(&config.history, &header)?), store.connections.ids.clone());
+    let recorder = Arc::new(Recorder::create(&config.history, &header)?);
+    let ids = store.connections.ids.clone();
     let is_up = interrupt.run_until_cancelled(store.start()).await.transpose()?;
     if is_up != Some(true) || !store.is_empty(config.deadline).await {
         return Ok(None);

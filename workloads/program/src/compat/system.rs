@@ -1,19 +1,15 @@
 //! The keys of the first version of the system file.
 
 use super::Fault;
-use crate::{
-    Level, SystemFile,
-    system_file::{set, three},
-    system_keys::environment,
-    toml_file::{self, SystemError},
-    workload::{WorkloadName, Workloads},
-};
+use crate::system_file::{set, three};
+use crate::system_keys::environment;
+use crate::toml_file::{self, SystemError};
+use crate::workload::{WorkloadName, Workloads};
+use crate::{Level, SystemFile};
 use serde::Deserialize;
-use std::{
-    collections::BTreeMap,
-    fs,
-    path::{Path, PathBuf},
-};
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
 
 /// A store of servers, as described in a TOML file. Its commands are scripts for `sh`; they run in the folder of the
 /// file, with the variables that the [`TEMPLATE`](crate::TEMPLATE) lists.

@@ -1,22 +1,17 @@
 //! The process of a model. Reads and writes its pipes on the caller's thread, with limits on time and size.
 
 use crate::wide;
-use checker::{
-    Cancel,
-    user_model::{Channel, Failure},
-};
+use checker::Cancel;
+use checker::user_model::{Channel, Failure};
 use cluster::testbed::last_lines;
 use harness::duration;
-use nix::{
-    fcntl::{FcntlArg, OFlag, fcntl},
-    poll::{PollFd, PollFlags, poll},
-};
-use std::{
-    io::{self, ErrorKind, PipeReader, PipeWriter, Read, Write},
-    os::{fd::AsFd, unix::process::CommandExt},
-    process::{Child, Command, ExitStatus, Stdio},
-    time::{Duration, Instant},
-};
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::poll::{PollFd, PollFlags, poll};
+use std::io::{self, ErrorKind, PipeReader, PipeWriter, Read, Write};
+use std::os::fd::AsFd;
+use std::os::unix::process::CommandExt;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::{Duration, Instant};
 
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 const LOG_BYTES: usize = 1000;

@@ -1,20 +1,14 @@
 //! Finds and starts a model.
 
-use super::{
-    process::Process,
-    ready::{self, MODEL_LIBRARY},
-};
+use super::process::Process;
+use super::ready::{self, MODEL_LIBRARY};
 use crate::executable;
-use checker::{
-    CheckReport, History, Options,
-    user_model::{self, Failure, Session},
-};
-use std::{
-    env, fs, io,
-    path::{Path, PathBuf},
-    process::Command,
-    sync::{Arc, OnceLock},
-};
+use checker::user_model::{self, Failure, Session};
+use checker::{CheckReport, History, Options};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::{Arc, OnceLock};
+use std::{env, fs, io};
 
 /// A ready model, a program, a file of Python, or a command for `sh`.
 #[derive(Clone, Debug, PartialEq, Eq)]

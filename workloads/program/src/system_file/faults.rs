@@ -2,13 +2,12 @@
 
 use super::SystemFile;
 use crate::system_keys::{OwnFault, OwnTarget};
-use cluster::{
-    Ability, Lack,
-    faults::{CustomName, Fault, Target},
-    testbed::Need,
-};
+use cluster::faults::{CustomName, Fault, Target};
+use cluster::testbed::Need;
+use cluster::{Ability, Lack};
 use serde::Deserialize;
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -4,8 +4,9 @@ use super::SystemFile;
 use crate::requirements::{OWN_PROGRAMS, Requirement, expanded};
 use crate::toml_file::SystemError;
 use cluster::testbed::{Script, last_lines};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
-use std::{io, process::Stdio, thread};
+use std::{io, thread};
 
 impl SystemFile {
     /// The name of each requirement whose check fails, with the command that installs it.
@@ -105,7 +106,8 @@ impl SystemFile {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::{fs, path::Path};
+    use std::fs;
+    use std::path::Path;
 
     fn file(folder: &Path, more: &str) -> SystemFile {
         let path = folder.join("store.toml");

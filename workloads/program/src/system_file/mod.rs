@@ -12,24 +12,20 @@ pub(crate) use faults::OwnScripts;
 pub(crate) use roles::Role;
 pub(crate) use variables::set;
 
-use crate::{
-    endpoints::{EndpointScripts, Endpoints},
-    requirements::Requirement,
-    server_choice::ServerChoice,
-    system_keys::{
-        FaultName, Folder, Glob, GroupName, Level, OwnFault, Pattern, Size, duration, environment, list, vary,
-    },
-    toml_file::SystemError,
-    workload::{Tables, WorkloadName, Workloads},
+use crate::endpoints::{EndpointScripts, Endpoints};
+use crate::requirements::Requirement;
+use crate::server_choice::ServerChoice;
+use crate::system_keys::{
+    FaultName, Folder, Glob, GroupName, Level, OwnFault, Pattern, Size, duration, environment, list, vary,
 };
+use crate::toml_file::SystemError;
+use crate::workload::{Tables, WorkloadName, Workloads};
 use faults::Upgrade;
 use roles::Group;
 use serde::Deserialize;
-use std::{
-    collections::BTreeMap,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 /// A store of servers, as described in a TOML file. Its commands are scripts for `sh`; they run in the folder of the file.
 /// `docs/system-file.md` explains the keys.

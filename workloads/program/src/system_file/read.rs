@@ -1,18 +1,14 @@
 //! Reads a system file, from disk or built in, and checks that its keys agree.
 
 use super::SystemFile;
-use crate::{
-    server_choice::{CONFIG, PROGRAMS, VERSION},
-    toml_file::{self, SystemError, suggestion, unknown},
-    workload::Tables,
-};
+use crate::server_choice::{CONFIG, PROGRAMS, VERSION};
+use crate::toml_file::{self, SystemError, suggestion, unknown};
+use crate::workload::Tables;
 use serde::Deserialize;
-use std::{
-    fs,
-    io::{self, Write},
-    os::unix::fs::OpenOptionsExt,
-    path::Path,
-};
+use std::fs;
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
 
 /// What the released fields of [`SystemFile`] cannot hold.
 #[derive(Default, Deserialize)]

@@ -1,14 +1,13 @@
 //! The environment of a system file's scripts.
 
 use super::{Role, SystemFile};
-use crate::{
-    requirements::packages,
-    server_choice::{CONFIG, OWN_PATH, PROGRAMS},
-    system_keys::GroupName,
-    toml_file::{SystemError, suggestion, unknown},
-};
+use crate::requirements::packages;
+use crate::server_choice::{CONFIG, OWN_PATH, PROGRAMS};
+use crate::system_keys::GroupName;
+use crate::toml_file::{SystemError, suggestion, unknown};
 use cluster::NodeIndex;
-use std::{collections::BTreeMap, path::Path};
+use std::collections::BTreeMap;
+use std::path::Path;
 
 impl SystemFile {
     /// Replaces a variable of the file's `environment`.
@@ -92,7 +91,8 @@ impl SystemFile {
         variables.extend(own.map(|(name, value)| (name.to_owned(), value)));
         let mut rest = &addresses[members..];
         for (GroupName(name), group) in &self.groups {
-            let (of_group, name) = (rest.split_off(..usize::from(group.nodes)), name.to_uppercase());
+            let of_group = rest.split_off(..usize::from(group.nodes));
+            let name = name.to_uppercase();
             variables.insert(format!("{name}_IPS"), of_group.unwrap_or_default().join(" "));
             variables.extend(group.port.map(|port| (format!("{name}_PORT"), port.to_string())));
         }
@@ -108,9 +108,10 @@ pub(crate) fn set(
     value: &str,
 ) -> Result<(), SystemError> {
     let Some(variable) = all.get_mut(name) else {
-        let text = match all.is_empty() {
-            true => format!("`{name}`: {} has no [environment]", path.display()),
-            false => unknown("variable", name, all.keys().map(String::as_str)),
+        let text = if all.is_empty() {
+            format!("`{name}`: {} has no [environment]", path.display())
+        } else {
+            unknown("variable", name, all.keys().map(String::as_str))
         };
         return Err(SystemError(format!("{text}{}", suggestion(&text))));
     };

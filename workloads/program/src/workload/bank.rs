@@ -2,10 +2,8 @@
 //! the requests name, so the store needs no preparation.
 
 use super::{Definition, Request, Workload};
-use crate::{
-    error_code::{PRECONDITION_FAILED, name},
-    message::Body,
-};
+use crate::error_code::{PRECONDITION_FAILED, name};
+use crate::message::Body;
 use checker::history::event::OpError;
 use harness::Completion;
 use rand_chacha::ChaCha8Rng;
@@ -131,7 +129,8 @@ impl Workload for Bank {
 }
 
 fn balances(request: &Request, answer: &Body) -> Option<Value> {
-    let (accounts, balances) = (request.body["accounts"].as_array()?, answer.get("balances")?.as_array()?);
+    let accounts = request.body["accounts"].as_array()?;
+    let balances = answer.get("balances")?.as_array()?;
     let fits = accounts.len() == balances.len() && balances.iter().all(Value::is_i64);
     let by_account = accounts.iter().map(Value::to_string).zip(balances.iter().cloned());
     fits.then(|| by_account.collect::<Map<_, _>>().into())

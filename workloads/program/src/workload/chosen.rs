@@ -1,12 +1,12 @@
 //! The workload of a run: a built-in one or that of a model, with its settings.
 
-use super::{
-    Mix, Workload,
-    WorkloadName::{self, Broadcast, GCounter, GSet, PnCounter},
-    generated::Generated,
-};
+use super::WorkloadName::{self, Broadcast, GCounter, GSet, PnCounter};
+use super::generated::Generated;
+use super::{Mix, Workload};
 use crate::model::Model;
-use checker::{isolation::levels::STRONGEST, quorum_levels::QuorumLevel, workloads::BANK_WITH_DEBT};
+use checker::isolation::levels::STRONGEST;
+use checker::quorum_levels::QuorumLevel;
+use checker::workloads::BANK_WITH_DEBT;
 use serde_json::json;
 
 /// Where the requests come from.

@@ -1,10 +1,8 @@
 //! The parts of a workload: its definition, its generator, and its requests.
 
 use super::mix::Mix;
-use crate::{
-    message::{Body, body},
-    wide,
-};
+use crate::message::{Body, body};
+use crate::wide;
 use checker::history::event::OpError;
 use harness::Completion;
 use rand_chacha::ChaCha8Rng;

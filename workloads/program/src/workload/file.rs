@@ -1,20 +1,15 @@
 //! Workloads with their settings, as tables of a workload file or a system file.
 
 use super::{Chosen, Mix, Source, WorkloadName};
-use crate::{
-    model::{Model, ready_models},
-    toml_file::{self, SystemError, unknown},
-};
-use checker::{isolation::levels::STRONGEST, workloads::BANK_WITH_DEBT};
-use serde::{
-    Deserialize, Deserializer,
-    de::{DeserializeSeed, Error as _, MapAccess, Visitor},
-};
-use std::{
-    collections::BTreeMap,
-    fmt,
-    path::{Path, PathBuf},
-};
+use crate::model::{Model, ready_models};
+use crate::toml_file::{self, SystemError, unknown};
+use checker::isolation::levels::STRONGEST;
+use checker::workloads::BANK_WITH_DEBT;
+use serde::de::{DeserializeSeed, Error as _, MapAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::{Path, PathBuf};
 
 /// Workloads with settings that apply to them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,12 +1,11 @@
 //! A workload whose requests come from a model.
 
 use super::{Request, Workload};
-use crate::{message::Body, model::Model};
-use checker::{
-    Options,
-    history::event::OpError,
-    user_model::{Failure, GENERATOR_FAILED, Session},
-};
+use crate::message::Body;
+use crate::model::Model;
+use checker::Options;
+use checker::history::event::OpError;
+use checker::user_model::{Failure, GENERATOR_FAILED, Session};
 use harness::Completion;
 use rand_chacha::ChaCha8Rng;
 use serde::Deserialize;

@@ -113,7 +113,8 @@ impl Workload for Kafka {
     fn final_reads(&self) -> Vec<Request> {
         let read = |key: u64| {
             // A node may starve a log if a poll names several. So the logs next to it are polled too, at their ends.
-            let (name, is_written) = (key.to_string(), |(_, log): &(&String, &Log)| log.end > 0);
+            let name = key.to_string();
+            let is_written = |(_, log): &(&String, &Log)| log.end > 0;
             let before = self.logs.range(..name.clone()).rfind(is_written);
             let after = self.logs.range(name.clone()..).filter(is_written).find(|(other, _)| **other != name);
             let others = before.into_iter().chain(after).map(|(other, log)| (other.clone(), log.end.into()));
@@ -156,7 +157,8 @@ fn poll_to_end(key: String, mut offsets: Map<String, Value>) -> Request {
         Some(messages(answer)?.remove(request.key.as_deref()?).unwrap_or_else(|| json!([])))
     }
     let more = |request: &Request, answer: &Body| {
-        let (before, found) = (request.body.get("offsets")?.as_object()?, messages(answer)?);
+        let before = request.body.get("offsets")?.as_object()?;
+        let found = messages(answer)?;
         let advanced = |(name, from): (&String, &Value)| {
             (name.clone(), json!(from.as_u64().max(found.get(name).and_then(next_offset))))
         };

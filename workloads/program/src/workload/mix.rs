@@ -5,10 +5,8 @@ use crate::toml_file::unknown;
 use checker::quorum_levels::QuorumLevel;
 use serde::Deserialize;
 use serde_json::Value;
-use std::{
-    collections::BTreeMap,
-    time::{SystemTime, UNIX_EPOCH},
-};
+use std::collections::BTreeMap;
+use std::time::{SystemTime, UNIX_EPOCH};
 use workload::generator::{Shape, Weights};
 
 const RATE_MAX: u32 = 1_000_000;

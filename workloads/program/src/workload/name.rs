@@ -5,14 +5,14 @@ use super::{
     unique_ids,
 };
 use crate::toml_file::unknown;
-use checker::{
-    Options,
-    isolation::levels::STRONGEST,
-    online::{Check, Lists, Registers},
-    workloads::BANK_WITH_DEBT,
-};
-use serde::{Deserialize, Deserializer, de::Error as _};
-use std::{fmt, str::FromStr};
+use checker::Options;
+use checker::isolation::levels::STRONGEST;
+use checker::online::{Check, Lists, Registers};
+use checker::workloads::BANK_WITH_DEBT;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
+use std::fmt;
+use std::str::FromStr;
 use workload::generator::Shape;
 
 macro_rules! workloads {

@@ -1,9 +1,7 @@
 //! The settings of workloads that flags can change.
 
-use super::{
-    Mix, Topology, WorkloadName,
-    mix::{SETTINGS, in_range},
-};
+use super::mix::{SETTINGS, in_range};
+use super::{Mix, Topology, WorkloadName};
 use crate::toml_file::{suggestion, unknown};
 
 /// Settings that flags make for all workloads. As in Maelstrom, those of keys apply only to transactions and `kafka`.
@@ -76,9 +74,10 @@ impl Mix {
     #[must_use]
     pub fn with(mut self, workload: WorkloadName, given: &Overrides) -> Mix {
         for (at, (name, _)) in SETTINGS.into_iter().enumerate().filter(|(at, _)| given.load[*at].is_some()) {
-            match workload.settings().contains(&name) {
-                true => *self.numbers()[at] = given.load[at],
-                false => self.needless = Some(name),
+            if workload.settings().contains(&name) {
+                *self.numbers()[at] = given.load[at]
+            } else {
+                self.needless = Some(name)
             }
         }
         self.topology = given.topology.unwrap_or(self.topology);

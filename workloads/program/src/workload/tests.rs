@@ -9,7 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Draws requests and acknowledges them.
 fn load(name: WorkloadName) -> (Box<dyn Workload>, Vec<Request>) {
-    let (mut workload, mut rng) = (name.create(&Mix::default()), ChaCha8Rng::seed_from_u64(1));
+    let mut workload = name.create(&Mix::default());
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
     let mut draw = |_| {
         let request = workload.next(&mut rng);
         workload.on_ok(&request, &Value::Null);
@@ -50,7 +51,8 @@ fn replaced_keys_are_read_again() {
 
 #[test]
 fn late_repetition_of_a_write_stays_visible() {
-    let (mut workload, mut rng) = (WorkloadName::LinKv.create(&Mix::default()), ChaCha8Rng::seed_from_u64(1));
+    let mut workload = WorkloadName::LinKv.create(&Mix::default());
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
     let mut writes: BTreeMap<_, Vec<Request>> = BTreeMap::new();
     for _ in 0..1000 {
         let request = workload.probe(&mut rng).unwrap_or_else(|| workload.next(&mut rng));
@@ -146,7 +148,8 @@ fn held_locks_are_released_at_the_end() {
 /// Checks a store online that answers three requests at a time, loses some answers, and may forget its values.
 fn check_online(forgets_at: Option<u64>) -> Result<u64, String> {
     let (_, mut check) = WorkloadName::LinKv.online(&checker::Options::default()).unwrap();
-    let (mut workload, mut rng) = (WorkloadName::LinKv.create(&Mix::default()), ChaCha8Rng::seed_from_u64(2));
+    let mut workload = WorkloadName::LinKv.create(&Mix::default());
+    let mut rng = ChaCha8Rng::seed_from_u64(2);
     let (mut values, mut whats) = (BTreeMap::new(), Vec::new());
     let error = |kind: &str| OpError { kind: kind.to_owned(), text: String::new() };
     for round in 0..500 {
@@ -199,7 +202,8 @@ fn lin_kv_is_checked_during_the_load() {
 fn fresh_keys_spare_those_of_earlier_runs() {
     let mix = Mix::default().with_fresh_keys();
     for name in WorkloadName::ALL {
-        let (mut workload, mut rng) = (name.create(&mix), ChaCha8Rng::seed_from_u64(1));
+        let mut workload = name.create(&mix);
+        let mut rng = ChaCha8Rng::seed_from_u64(1);
         let mut requests: Vec<Request> = (0..100).map(|_| workload.next(&mut rng)).collect();
         requests.iter().for_each(|request| workload.on_ok(request, &Value::Null));
         requests.push(workload.last_write());

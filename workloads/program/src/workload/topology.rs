@@ -1,7 +1,8 @@
 //! The neighbours that the nodes of a `broadcast` are told. They are those of Maelstrom, in the same order.
 
 use serde_json::{Map, Value};
-use std::{fmt, str::FromStr};
+use std::fmt;
+use std::str::FromStr;
 
 /// How the nodes are arranged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -2,13 +2,11 @@
 
 use checker::{History, Options, Verdict};
 use program::{Complaint, ComplaintKind, Conditions, Config, Fault, Mix, Outcome, WorkloadName};
-use std::{
-    fs,
-    os::unix::fs::PermissionsExt,
-    path::{Path, PathBuf},
-    process::Command,
-    time::Duration,
-};
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
 
 /// Whether Python is missing, so that the calling test is skipped.
 pub(crate) fn without_python() -> bool {

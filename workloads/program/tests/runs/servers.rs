@@ -4,12 +4,10 @@ use crate::nodes::{self, without_python};
 use checker::{History, Options};
 use cluster::Kind;
 use program::{Config, Fault, Outcome, RunError, System, TEMPLATE, TEMPLATE_PROGRAMS, WorkloadName};
-use std::{
-    fs,
-    path::Path,
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::fs;
+use std::path::Path;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
 /// Writes the template into a folder, with `to` instead of `from`, and configures a run of it.
 fn config(folder: &Path, from: &str, to: &str) -> Config {

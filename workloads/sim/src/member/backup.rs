@@ -1,15 +1,11 @@
 //! Takes a backup of a member as `etcdctl snapshot save` does, and restores it.
 
 use super::digest::{Digester, StateDigest};
-use crate::{
-    port::{MemberApi, SimPort, Streamed},
-    time::SimTime,
-};
+use crate::port::{MemberApi, SimPort, Streamed};
+use crate::time::SimTime;
 use server::proto::etcdserverpb::{SnapshotRequest, SnapshotResponse};
-use std::{
-    task::{Context, Poll, Waker},
-    time::Duration,
-};
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 
 pub(super) struct Backup {
     blobs: Streamed<SnapshotResponse>,

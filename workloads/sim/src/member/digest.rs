@@ -1,12 +1,10 @@
 //! Digests of replicated states, which show whether members with equal logs agree.
 
 use rustc_hash::FxHasher;
-use server::{
-    auth::{AuthStore, User},
-    cluster::Member,
-    proto::etcdserverpb::AlarmType,
-    state_machine::StateMachine,
-};
+use server::auth::{AuthStore, User};
+use server::cluster::Member;
+use server::proto::etcdserverpb::AlarmType;
+use server::state_machine::StateMachine;
 use std::hash::{Hash, Hasher as _};
 
 /// Digests of the parts of a replicated state, which members with equal logs share.

@@ -1,17 +1,16 @@
 //! Follows the steps of a node: checks its reads, and collects its effects.
 
-use super::{Effects, digest::Digester, reads::OpenReads};
+use super::Effects;
+use super::digest::Digester;
+use super::reads::OpenReads;
 use crate::time::{Micros, SimTime};
 use parking_lot::Mutex;
 use raft::{LogIndex, NodeId};
-use server::{
-    node::stepped::{Observer, Step},
-    replica::Input,
-};
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
-};
+use server::node::stepped::{Observer, Step};
+use server::replica::Input;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 
 #[derive(Clone, Default)]
 pub(super) struct Steps(Arc<Inner>);

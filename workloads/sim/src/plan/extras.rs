@@ -5,13 +5,12 @@
 //! stream, and its place among the draws from that stream. A new choice takes a new stream.
 
 use super::{Plan, stream};
-use crate::{
-    faults::{Fault, FaultKind, LeaderFault},
-    time::{Micros, SECOND, TICK_US},
-};
+use crate::faults::{Fault, FaultKind, LeaderFault};
+use crate::time::{Micros, SECOND, TICK_US};
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
-use std::{collections::BTreeMap, ops::RangeInclusive};
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use workload::scenario::WorkloadName;
 
 /// The weights of the rare workloads: each is drawn in one run of so many, from that stream. Of several, the last wins.
@@ -214,17 +213,18 @@ impl Plan {
         kind: &FaultKind,
     ) {
         for _ in 0..count {
-            let (at_us, for_us) =
-                (rng.random_range(SECOND..self.safety_us), rng.random_range(for_us.clone()));
+            let at_us = rng.random_range(SECOND..self.safety_us);
+            let for_us = rng.random_range(for_us.clone());
             self.faults.push(Fault { at_us, for_us, kind: kind.clone() });
         }
     }
 
     fn lose_disk(&mut self, rng: &mut ChaCha8Rng) {
-        let (nodes, first) = (self.nodes as usize, rng.random_range(0..self.nodes as usize));
+        let nodes = self.nodes as usize;
+        let first = rng.random_range(0..self.nodes as usize);
         let [misses, loses, leaves] = [0, 1, 2].map(|offset| (first + offset) % nodes);
-        let (missing_us, away_us) =
-            (rng.random_range(SECOND / 2..=2 * SECOND), rng.random_range(0..=SECOND / 2));
+        let missing_us = rng.random_range(SECOND / 2..=2 * SECOND);
+        let away_us = rng.random_range(0..=SECOND / 2);
         let at_us = rng.random_range(SECOND..self.safety_us - 2 * SECOND);
         let lost_us = (at_us + missing_us).min(self.safety_us - 1);
         let faults = [

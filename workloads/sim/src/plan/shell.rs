@@ -2,7 +2,8 @@
 
 use super::{Plan, stream};
 use crate::time::{Micros, SECOND};
-use rand::{RngExt as _, seq::IndexedRandom as _};
+use rand::RngExt as _;
+use rand::seq::IndexedRandom as _;
 use rand_chacha::ChaCha8Rng;
 use workload::WorkloadName;
 

@@ -2,19 +2,18 @@
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use parking_lot::Mutex;
-use server::http2::{
-    frame::{self, HEAD_BYTES, Head, PAYLOAD_BYTES_MAX, PREFACE, WINDOW_BYTES_DEFAULT, flag, kind, setting},
-    hpack::{Decoder, Encoder},
+use server::http2::frame::{
+    self, HEAD_BYTES, Head, PAYLOAD_BYTES_MAX, PREFACE, WINDOW_BYTES_DEFAULT, flag, kind, setting,
 };
-use std::{
-    collections::BTreeMap,
-    mem::MaybeUninit,
-    pin::Pin,
-    sync::Arc,
-    task::{Context, Poll, Wake, Waker},
-};
+use server::http2::hpack::{Decoder, Encoder};
+use std::collections::BTreeMap;
+use std::mem::MaybeUninit;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Wake, Waker};
 use tokio::io::{AsyncRead as _, AsyncWrite as _, DuplexStream, ReadBuf};
-use tonic::{Code, Status, codegen::http::HeaderMap};
+use tonic::codegen::http::HeaderMap;
+use tonic::{Code, Status};
 use workload::driver::DriverError;
 
 /// Size in bytes of a message's prefix: the compression flag and the length.
@@ -122,7 +121,9 @@ impl Connection {
         } else {
             frame::write(&mut state.outgoing, kind::HEADERS, flag::END_HEADERS, id, &block);
         }
-        let (windows, unsent, received) = (state.first_windows, BytesMut::new(), BytesMut::new());
+        let windows = state.first_windows;
+        let unsent = BytesMut::new();
+        let received = BytesMut::new();
         state
             .streams
             .insert(id, Stream { is_json, status: 0, windows, unsent, ends: false, received, outcome: None });
@@ -234,8 +235,8 @@ impl State {
     fn read(&mut self) {
         let mut space = [MaybeUninit::uninit(); 4096];
         while self.is_open {
-            let (mut buffer, mut context) =
-                (ReadBuf::uninit(&mut space), Context::from_waker(&self.socket_waker));
+            let mut buffer = ReadBuf::uninit(&mut space);
+            let mut context = Context::from_waker(&self.socket_waker);
             if Pin::new(&mut self.socket).poll_read(&mut context, &mut buffer).is_pending() {
                 break;
             }
@@ -320,8 +321,8 @@ impl State {
         for (id, stream) in &mut self.streams {
             while !stream.unsent.is_empty() && stream.outcome.is_none() {
                 let window = usize::try_from(stream.windows.client.min(self.windows.client)).unwrap_or(0);
-                let (window, padding) =
-                    (window.min(PAYLOAD_BYTES_MAX), if is_unusual(*id) { 1 + PADDING.len() } else { 0 });
+                let window = window.min(PAYLOAD_BYTES_MAX);
+                let padding = if is_unusual(*id) { 1 + PADDING.len() } else { 0 };
                 let data = stream.unsent.split_to(stream.unsent.len().min(window.saturating_sub(padding)));
                 if data.is_empty() {
                     break;
@@ -354,7 +355,9 @@ impl State {
 
 /// The HTTP status and the gRPC status in a header block, as far as it has them.
 fn read_status(decoder: &mut Decoder, block: &[u8]) -> (Option<u16>, Option<Result<(), DriverError>>) {
-    let (mut status, mut code, mut headers) = (None, None, HeaderMap::new());
+    let mut status = None;
+    let mut code = None;
+    let mut headers = HeaderMap::new();
     let decoded = decoder.decode(block, |name, value| match name {
         b":status" => status = String::from_utf8_lossy(value).parse().ok(),
         b"grpc-status" => code = Some(Code::from_bytes(value)),

@@ -3,14 +3,13 @@
 //!
 //! Source: <https://protobuf.dev/programming-guides/json/>, and `HTTPStatusFromCode` of grpc-gateway.
 
-use base64::{
-    Engine as _,
-    prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD},
-};
+use base64::Engine as _;
+use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
 use bytes::Bytes;
 use prost::encoding::{WireType, decode_key, decode_varint, encode_key, encode_varint};
 use proto::table::{Field, Kind, fields};
-use rand::{RngExt as _, seq::IndexedRandom as _};
+use rand::RngExt as _;
+use rand::seq::IndexedRandom as _;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -30,8 +29,8 @@ pub(super) fn request(of: &[Field], mut encoded: &[u8], rng: &mut ChaCha8Rng) ->
     while !encoded.is_empty() {
         let (number, wire_type) = decode_key(&mut encoded).expect(OWN_ENCODING);
         let kind = of.iter().find(|field| field.number == number).expect(OWN_ENCODING).kind;
-        let (varint, values) =
-            (decode_varint(&mut encoded).expect(OWN_ENCODING), values.entry(number).or_default());
+        let varint = decode_varint(&mut encoded).expect(OWN_ENCODING);
+        let values = values.entry(number).or_default();
         if wire_type == WireType::Varint {
             values.push(spell_number(kind, varint, rng));
             continue;
@@ -61,11 +60,10 @@ pub(super) fn request(of: &[Field], mut encoded: &[u8], rng: &mut ChaCha8Rng) ->
 }
 
 fn spell_text(text: &str, rng: &mut ChaCha8Rng) -> String {
-    match rng.random_ratio(1, 8) {
-        true => {
-            format!("\"{}\"", String::from_iter(text.encode_utf16().map(|unit| format!("\\u{unit:04x}"))))
-        }
-        false => json!(text).to_string(),
+    if rng.random_ratio(1, 8) {
+        format!("\"{}\"", String::from_iter(text.encode_utf16().map(|unit| format!("\\u{unit:04x}"))))
+    } else {
+        json!(text).to_string()
     }
 }
 
@@ -97,7 +95,8 @@ pub(super) fn response(of: &[Field], status: u16, text: &[u8]) -> Result<Bytes, 
         _ if status != 200 => (&value, Some(status.into())),
         _ => return Ok(encode(of, value.get("result").unwrap_or(&value)).into()),
     };
-    let (code, text) = (error["code"].as_u64().unwrap_or(0) as usize, error["message"].as_str());
+    let code = error["code"].as_u64().unwrap_or(0) as usize;
+    let text = error["message"].as_str();
     assert!(
         code > 0 && HTTP_STATUS.get(code).map(|it| u64::from(*it)) == status,
         "{value} has status {status:?}"

@@ -5,7 +5,8 @@ use crate::time::Micros;
 use bytes::Bytes;
 use raft::{Body, Message, Role, StepError, Term};
 use rand::RngExt as _;
-use server::{node::stepped::Packet, replica::PeerMessage};
+use server::node::stepped::Packet;
+use server::replica::PeerMessage;
 
 const CAMPAIGN_MESSAGES_MAX: usize = 64;
 

@@ -1,7 +1,8 @@
 //! The simulated clients: starts their operations when they are due, and records them in the history.
 
 use super::{DEADLINE_US, Event, World};
-use crate::{clients::Process, time::SECOND};
+use crate::clients::Process;
+use crate::time::SECOND;
 use checker::history::event::What;
 use rand::RngExt as _;
 use std::time::Duration;
@@ -32,7 +33,9 @@ impl World {
         self.last_serial += 1;
         let serial = self.last_serial;
         process.begin(op, serial);
-        let (f, key, value) = (invocation.f.to_string(), invocation.key, invocation.value);
+        let f = invocation.f.to_string();
+        let key = invocation.key;
+        let value = invocation.value;
         self.log(|| format!("client {p} begins {f} {key:?} {value}"));
         self.record(What::Invoke { p, node, f, key, value: value.into() });
         self.poll(at);
@@ -49,7 +52,9 @@ impl World {
                 .for_each(|wake| self.queue_at(wake.max(self.now), Event::Wake(at, serial)));
         };
         let process = &mut self.processes[at];
-        let (p, f, key) = (process.number, process.f.to_string(), process.key.clone());
+        let p = process.number;
+        let f = process.f.to_string();
+        let key = process.key.clone();
         let what = match completion {
             Completion::Ok { value, rev } => What::Ok { p, f, key, value: value.into(), rev },
             Completion::Fail(error) => What::Fail { p, f, key, error },

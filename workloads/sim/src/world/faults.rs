@@ -1,21 +1,20 @@
 //! Injects the faults, tracks the membership, and heals the cluster at the end.
 
 use super::{Event, World};
-use crate::{
-    clients::Process,
-    disk::{Part, SimFiles},
-    faults::{FaultKind, LeaderFault, Moment},
-    member::{Effects, Member, peer_url},
-    time::{Micros, SECOND, TICK_US},
-};
+use crate::clients::Process;
+use crate::disk::{Part, SimFiles};
+use crate::faults::{FaultKind, LeaderFault, Moment};
+use crate::member::{Effects, Member, peer_url};
+use crate::time::{Micros, SECOND, TICK_US};
 use raft::Role;
-use rand::{RngExt as _, seq::IndexedRandom as _};
-use server::{
-    cluster::Roster,
-    proto::internal::{MemberAdd, MemberPromote, MemberRemove, command::Request},
-    replica::Input,
-};
-use std::{cmp::Reverse, collections::BTreeSet};
+use rand::RngExt as _;
+use rand::seq::IndexedRandom as _;
+use server::cluster::Roster;
+use server::proto::internal::command::Request;
+use server::proto::internal::{MemberAdd, MemberPromote, MemberRemove};
+use server::replica::Input;
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 const FLAP_DOWN_US: Micros = 200_000;
 /// Maximum time until it loses power again.
@@ -182,7 +181,8 @@ impl World {
             Moment::Acknowledges => 0.02,
         };
         if self.rng.random_bool(chance) {
-            let (after, down_us) = (self.rng.random_range(0..=after_us), self.rng.random_range(0..=down_us));
+            let after = self.rng.random_range(0..=after_us);
+            let down_us = self.rng.random_range(0..=down_us);
             let incarnation = self.members[at].incarnation;
             self.queue_in(after, Event::PowerLoss { at, incarnation, down_us });
         }

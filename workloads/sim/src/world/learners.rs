@@ -1,7 +1,8 @@
 //! Checks that new members get no rights too early.
 
 use super::World;
-use crate::{faults::FaultKind, plan::Plan};
+use crate::faults::FaultKind;
+use crate::plan::Plan;
 use raft::Role;
 
 /// The members that join as learners and are never promoted.
@@ -20,7 +21,8 @@ impl World {
         let Some(raft) = self.members[at].raft() else { return Ok(()) };
         let own = raft.id();
         for newcomer in self.plan.nodes as usize..self.members.len() {
-            let (id, is_learner) = (self.members[newcomer].id, self.learners.contains(&newcomer));
+            let id = self.members[newcomer].id;
+            let is_learner = self.learners.contains(&newcomer);
             if is_learner && id == own && raft.role() != Role::Follower {
                 return Err(format!("the learner {id} campaigns"));
             }

@@ -3,8 +3,10 @@
 use super::World;
 use crate::time::{SECOND, TICK_US};
 use raft::NodeId;
-use rand::{RngExt as _, seq::IteratorRandom as _};
-use server::proto::internal::{MemberUpdate, command::Request};
+use rand::RngExt as _;
+use rand::seq::IteratorRandom as _;
+use server::proto::internal::MemberUpdate;
+use server::proto::internal::command::Request;
 
 impl World {
     /// Takes the operator's next step, at a member's tick.

@@ -1,15 +1,14 @@
 //! The network between the members: delays, loses and duplicates packets.
 
 use super::{Event, World};
-use crate::{
-    diagram,
-    faults::Moment,
-    member::Effects,
-    time::{Micros, SECOND},
-};
+use crate::diagram;
+use crate::faults::Moment;
+use crate::member::Effects;
+use crate::time::{Micros, SECOND};
 use raft::{Body, NodeId};
 use rand::RngExt as _;
-use server::{node::stepped::Packet, replica::PeerMessage};
+use server::node::stepped::Packet;
+use server::replica::PeerMessage;
 
 /// Maximum additional delay of a late message.
 const LATE_US: Micros = 2 * SECOND;

@@ -1,16 +1,17 @@
 //! Requests that no workload sends, because they change no key: those of an operator, and probes.
 
 use super::World;
+use crate::member::Effects;
+use crate::service::OLD_LEASE;
 use crate::time::{SECOND, TICK_US};
-use crate::{member::Effects, service::OLD_LEASE};
 use rand::RngExt as _;
-use server::proto::etcdserverpb::{
-    AlarmRequest, AlarmType, DowngradeRequest, Permission, alarm_request::AlarmAction,
-    downgrade_request::DowngradeAction,
-};
+use server::proto::etcdserverpb::alarm_request::AlarmAction;
+use server::proto::etcdserverpb::downgrade_request::DowngradeAction;
+use server::proto::etcdserverpb::{AlarmRequest, AlarmType, DowngradeRequest, Permission};
+use server::proto::internal::auth_change::Change;
+use server::proto::internal::command::Request;
 use server::proto::internal::{
     AuthChange, AuthName, AuthRolePermission, AuthRoleRange, AuthUserRole, AuthUserSecret, MemberAttributes,
-    auth_change::Change, command::Request,
 };
 use workload::WorkloadName;
 

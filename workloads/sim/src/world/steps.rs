@@ -1,12 +1,10 @@
 //! Lets a member take a step, checks its effects, and schedules the parts of it that go on later.
 
 use super::{Event, Part, World};
-use crate::{
-    diagram,
-    faults::Moment,
-    member::{Effects, StateDigest},
-    time::TICK_US,
-};
+use crate::diagram;
+use crate::faults::Moment;
+use crate::member::{Effects, StateDigest};
+use crate::time::TICK_US;
 use rand::RngExt as _;
 use server::node::REMOVED;
 use std::hash::Hash as _;
@@ -147,7 +145,8 @@ impl World {
         let Some(running) = &mut member.running else { return };
         let has_input = running.node.has_woken_tasks() || member.api.has_sockets();
         if has_input && !std::mem::replace(&mut running.scheduled.tasks, true) {
-            let (after, incarnation) = (self.rng.random_range(50..500), member.incarnation);
+            let after = self.rng.random_range(50..500);
+            let incarnation = member.incarnation;
             self.queue_in(after, Event::Step(at, incarnation, Part::Tasks));
         }
     }

@@ -1,6 +1,7 @@
 //! The arguments of `assay bench`, and their validation.
 
-use crate::cli::{Failure, Format, compare::share};
+use crate::cli::compare::share;
+use crate::cli::{Failure, Format};
 use crate::load::{
     Adapters, Arrivals, Bench, Client, Distribution, Kind, Load, Mix, Plan, Shape, Size, Slo, Watching,
     Workload,

@@ -1,12 +1,10 @@
 //! The settings of a benchmark by flag, and the command that repeats it.
 
 use super::args::{BenchArgs, ClientArg};
-use crate::{
-    cli::compare::flag_of,
-    load::{Load, Workload},
-    request::{Cluster, Flag, flags_of},
-    words::Words,
-};
+use crate::cli::compare::flag_of;
+use crate::load::{Load, Workload};
+use crate::request::{Cluster, Flag, flags_of};
+use crate::words::Words;
 use clap::{Parser, ValueEnum};
 use harness::duration;
 use std::collections::BTreeMap;

@@ -1,13 +1,12 @@
 //! Finds the flags of `assay bench` that would have no effect, and refuses them or says so.
 
 use super::args::{BenchArgs, ClientArg, Suite};
-use crate::{
-    cli::Failure,
-    load::{Action, Adapters, Kind, Workload},
-    request::{self, Cluster, On},
-};
+use crate::cli::Failure;
+use crate::load::{Action, Adapters, Kind, Workload};
+use crate::request::{self, Cluster, On};
 use program::Model;
-use std::{collections::BTreeMap, io::IsTerminal};
+use std::collections::BTreeMap;
+use std::io::IsTerminal;
 
 /// A condition, the flags that have no effect if it holds, and the reason.
 type Rule = (bool, &'static str, &'static str);

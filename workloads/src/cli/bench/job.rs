@@ -1,25 +1,25 @@
 //! The load generator as the job of a phase.
 
-use crate::{
-    bench::SharedRequests,
-    cli::Failure,
-    load::{Adapters, Bench, BenchResults, Load, Row, Trace},
-    recorder::Recorder,
-    runner::Started,
-    workers::{self, Team},
-};
+use crate::campaigns::workers::{self, Team};
+use crate::cli::Failure;
+use crate::load::{Adapters, Bench, BenchResults, Load, Row, Trace};
+use crate::recorder::Recorder;
+use crate::run::bench::SharedRequests;
+use crate::run::runner::Started;
 use async_trait::async_trait;
 use checker::history::event::What;
 use checker::quorum_levels::QuorumLevel;
 use cluster::task::WaitFor;
 use harness::{Flag, Gap, GapKind, Job, Sent, Settings};
-use std::{
-    io,
-    path::{Path, PathBuf},
-    sync::{Arc, OnceLock, atomic::AtomicBool},
-    time::{Duration, Instant},
-};
-use tokio::{runtime::Runtime, sync::Mutex, task::spawn_blocking, time::sleep};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+use tokio::runtime::Runtime;
+use tokio::sync::Mutex;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
 
 pub(super) const JUDGED_AS: &str = "register";
 /// Length of the measurement intervals with faults or a check, short enough to show short outages.

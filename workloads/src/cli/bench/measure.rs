@@ -1,17 +1,20 @@
 //! One measurement, from the start of the store to its verdict and its files.
 
 use super::job::{BenchJob, JUDGED_AS, Route};
-use super::{session::Session, setup::Setup};
+use super::session::Session;
+use super::setup::Setup;
 use crate::cli::Failure;
 use crate::load::{self, BenchResults, Checked, Slo};
 use crate::report::{
     self, Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, JudgedBench, OBJECTIVE,
     Results, WorkloadResult,
 };
-use crate::runner::{Evidence, Started};
+use crate::run::runner::{Evidence, Started};
 use checker::History;
 use cluster::task::WaitFor;
-use std::{fs, io, path::Path, sync::Arc};
+use std::path::Path;
+use std::sync::Arc;
+use std::{fs, io};
 
 impl Session<'_> {
     pub(super) fn measure(&self, setup: &Setup, dir: &Path) -> Result<JudgedBench, Failure> {

@@ -18,8 +18,10 @@ mod workers;
 
 pub(super) use args::BenchArgs;
 
-use super::{Failure, Format, colour, log, output::print_notes, print, print_json};
-use crate::{load::Workload, report};
+use super::output::print_notes;
+use super::{Failure, Format, colour, log, print, print_json};
+use crate::load::Workload;
+use crate::report;
 use program::WorkloadName;
 use session::Session;
 use std::io::Write;

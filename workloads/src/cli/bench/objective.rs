@@ -1,15 +1,17 @@
 //! The search for the highest rate that meets an objective.
 
-use super::{job::Route, session::Session};
-use crate::{
-    cli::{Failure, Format, print},
-    load::{Found, Load, Machine, Probe, Shape, Slo, search},
-    report::{self, Conclusion},
-    runner::Evidence,
-};
+use super::job::Route;
+use super::session::Session;
+use crate::cli::{Failure, Format, print};
+use crate::load::{Found, Load, Machine, Probe, Shape, Slo, search};
+use crate::report::{self, Conclusion};
+use crate::run::runner::Evidence;
 use checker::sort::SharedSort;
 use cluster::task::WaitFor;
-use std::{io::Write, path::Path, sync::Arc, time::Duration};
+use std::io::Write;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
 
 /// Duration of each attempt in a search.
 const PROBE: Duration = Duration::from_secs(3);

@@ -1,12 +1,10 @@
 //! Programs, system files and compose files as targets.
 
 use super::args::BenchArgs;
-use crate::{
-    catalogue::Entry,
-    cli::Failure,
-    load::{Adapters, Size, Workload},
-    request::{self, Request, StoreName},
-};
+use crate::catalogue::Entry;
+use crate::cli::Failure;
+use crate::load::{Adapters, Size, Workload};
+use crate::request::{self, Request, StoreName};
 use program::{Chosen, SystemFile, WorkloadName};
 use std::path::PathBuf;
 

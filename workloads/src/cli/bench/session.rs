@@ -1,19 +1,21 @@
 //! State shared by all measurements of one command, and how their load reaches the store.
 
+use super::args::BenchArgs;
 use super::job::{Generator, Route};
-use super::{args::BenchArgs, setup::Setup};
+use super::setup::Setup;
+use crate::campaigns::workers::{Site, Team};
 use crate::cli::{Failure, out};
 use crate::load::{BenchResults, Endpoint, Load, Machine, Row, Workload};
 use crate::report::{self, BenchMetrics, Dashboard, StatusLine};
-use crate::runner::{Started, Stop};
-use crate::{
-    bench,
-    workers::{Site, Team},
-};
+use crate::run::bench;
+use crate::run::runner::{Started, Stop};
 use cluster::task::WaitFor;
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::{collections::BTreeMap, io::Write, path::PathBuf, time::SystemTime};
+use std::time::SystemTime;
 
 const TUNNEL: &str = "this machine reaches the nodes only through a tunnel, which is in every figure; generate the load near \
                       them with --on";

@@ -1,17 +1,22 @@
 //! Turns the flags of `assay bench` into the stores of runs.
 
-use super::{args::BenchArgs, protocol::has_containers};
-use crate::bench::access;
-use crate::cluster::{Ability, Kind, System, etcd_dir, faults::Fault, remote::Site, testbed::Need};
+use super::args::BenchArgs;
+use super::protocol::has_containers;
+use crate::cluster::faults::Fault;
+use crate::cluster::remote::Site;
+use crate::cluster::testbed::Need;
+use crate::cluster::{Ability, Kind, System, etcd_dir};
 use crate::failure::Failure;
 use crate::load::{self, Endpoint};
 use crate::request::{self, Cluster, Flag, Nodes, Request, flags_of};
-use crate::runner::{Deployment, Member, Recorded, RunSpec, Started, Stop, Store};
-use crate::setup::{self, EtcdApi, Run, Setting, StoreUnderTest, greet};
+use crate::run::bench::access;
+use crate::run::runner::{Deployment, Member, Recorded, RunSpec, Started, Stop, Store};
+use crate::run::setup::{self, EtcdApi, Run, Setting, StoreUnderTest, greet};
 use cluster::task::WaitFor;
 use program::{Placement, WorkloadName};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 /// Workloads of etcd's API that share one phase, and allow every fault. A benchmark sends none of their operations.
 const ONE_PHASE: &str = "register,set";

@@ -1,21 +1,16 @@
 //! `assay bench --suite`.
 
-use super::{
-    args::{BenchArgs, Suite},
-    session::stop_on_signals,
-};
-use crate::{
-    cli::{Failure, Format, UNKNOWN, out, print},
-    cluster::{Kind, System},
-    suites::{etcd, generator, large},
-};
+use super::args::{BenchArgs, Suite};
+use super::session::stop_on_signals;
+use crate::campaigns::suites::{etcd, generator, large};
+use crate::cli::{Failure, Format, UNKNOWN, out, print};
+use crate::cluster::{Kind, System};
 use cluster::task::WaitFor;
 use program::Placement;
-use std::{
-    io::Write as _,
-    path::Path,
-    sync::{Arc, atomic::AtomicBool},
-};
+use std::io::Write as _;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 pub(super) fn run(suite: Suite, args: &BenchArgs) -> Result<u8, Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;

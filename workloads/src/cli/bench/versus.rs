@@ -1,9 +1,11 @@
 //! Compares two systems in alternating runs.
 
-use super::{session::Session, setup::Setup};
+use super::session::Session;
+use super::setup::Setup;
 use crate::cli::compare::{self, Compared, Gate};
 use crate::cli::{Failure, Format, print};
-use crate::{load::statistics::Run, report::Conclusion};
+use crate::load::statistics::Run;
+use crate::report::Conclusion;
 
 impl Session<'_> {
     fn versus_command(&self, other: &str) -> String {
@@ -22,7 +24,9 @@ impl Session<'_> {
 
     /// Runs two systems alternately, in the order ABBA, and compares them.
     pub(super) fn versus(&self, other: &str, second: &Setup) -> Result<u8, Failure> {
-        let (mut before, mut after, mut notes) = (Vec::new(), Vec::new(), Vec::new());
+        let mut before = Vec::new();
+        let mut after = Vec::new();
+        let mut notes = Vec::new();
         let mut names = (String::new(), String::new());
         let mut verdict = Conclusion::Valid;
         for turn in 0..2 * self.args.rounds {

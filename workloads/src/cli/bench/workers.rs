@@ -1,13 +1,12 @@
 //! The flags of `assay bench` that go with `--on`.
 
 use super::args::{BenchArgs, ClientArg};
-use crate::{
-    cli::Failure,
-    load::{Kind, Workload},
-    request::On,
-    workers::Store,
-};
-use std::{fs, path::PathBuf};
+use crate::campaigns::workers::Store;
+use crate::cli::Failure;
+use crate::load::{Kind, Workload};
+use crate::request::On;
+use std::fs;
+use std::path::PathBuf;
 
 impl BenchArgs {
     /// Whether the load comes from other machines. Then this one need not reach a running store.

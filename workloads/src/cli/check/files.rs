@@ -1,12 +1,11 @@
 //! Finds histories in files and folders.
 
-use crate::{cluster::faults::PlanFile, report};
+use crate::cluster::faults::PlanFile;
+use crate::report;
 use checker::history::import::{Mapping, file};
 use checker::sort::SharedSort;
-use std::{
-    fs, io,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 /// File extensions of histories. An additional `.gz` or `.zst` is allowed.
 const ENDINGS: [&str; 7] = ["csv", "edn", "json", "jsonl", "log", "tsv", "txt"];
@@ -31,9 +30,10 @@ pub(super) fn histories(named: &[PathBuf], mapping: &Mapping) -> Result<Vec<Path
         let before = files.len();
         below(path, mapping, &mut files).map_err(|error| format!("{}: {error}", path.display()))?;
         if files.len() == before {
-            let why = match path.join("test.jepsen").is_file() {
-                true => "test.jepsen is binary; write the run's history as history.edn".to_owned(),
-                false => format!("no file there ends in .{}", ENDINGS.join(", .")),
+            let why = if path.join("test.jepsen").is_file() {
+                "test.jepsen is binary; write the run's history as history.edn".to_owned()
+            } else {
+                format!("no file there ends in .{}", ENDINGS.join(", ."))
             };
             return Err(format!("{}: {why}", path.display()));
         }

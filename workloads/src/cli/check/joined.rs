@@ -1,15 +1,12 @@
 //! Histories with a file for each client.
 
-use checker::{
-    History,
-    budget::Budget,
-    history::import::{Mapping, file::Form},
-    sort::SharedSort,
-};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    path::PathBuf,
-};
+use checker::History;
+use checker::budget::Budget;
+use checker::history::import::Mapping;
+use checker::history::import::file::Form;
+use checker::sort::SharedSort;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
 /// Joins files if they certainly are the logs of several clients of one run: no client is in two of them, or none names a
 /// client; their times are those of a calendar, and these overlap.

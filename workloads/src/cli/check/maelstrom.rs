@@ -1,16 +1,12 @@
 //! Reads the workload, levels and results from the folder of a run of Maelstrom or Jepsen.
 
+use checker::history::import::{Elements, Notation};
 use checker::isolation::levels;
-use checker::{
-    CheckReport, CheckResult, History, Options, Verdict, Why,
-    history::import::{Elements, Notation},
-};
-use std::{
-    fs::File,
-    io::Read as _,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use checker::{CheckReport, CheckResult, History, Options, Verdict, Why};
+use std::fs::File;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 const WORKLOADS: [&str; 10] = [
     "broadcast",
@@ -136,9 +132,12 @@ fn values(text: &str, name: &str) -> impl Iterator<Item = Vec<String>> {
     let in_word = |letter: char| letter.is_ascii_alphanumeric() || letter == '-';
     text.split(name).skip(1).filter_map(move |rest| {
         let (before, rest) = rest.split_at(rest.find(in_word)?);
-        let ends = |letter: char| match before.contains(['[', '(']) {
-            true => matches!(letter, ']' | ')'),
-            false => !in_word(letter) && letter != ',',
+        let ends = |letter: char| {
+            if before.contains(['[', '(']) {
+                matches!(letter, ']' | ')')
+            } else {
+                !in_word(letter) && letter != ','
+            }
         };
         let words = rest.split(ends).next()?.split(|letter| !in_word(letter));
         Some(words.filter(|word| !word.is_empty()).map(str::to_owned).collect())

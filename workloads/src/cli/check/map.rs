@@ -1,6 +1,7 @@
 //! The arguments of `--map`: settings, and files with a setting on each line.
 
-use checker::{history::import::Mapping, text_file};
+use checker::history::import::Mapping;
+use checker::text_file;
 use std::path::Path;
 
 pub(super) const HELP: &str = "\

@@ -1,24 +1,17 @@
 //! `assay search`: many short and rough runs of one store.
 
 use super::typed;
-use crate::{
-    cli::{
-        Failure, Format, colour, interrupt, log, out,
-        output::{print_notes, tell_ci},
-        print, print_json,
-    },
-    request::{Given, Request, RunArgs},
-    search::{Outcome, Search},
-    setup::{self, Resolved},
-    workers::{self, Crew, Site},
-};
+use crate::campaigns::search::{Outcome, Search};
+use crate::campaigns::workers::{self, Crew, Site};
+use crate::cli::output::{print_notes, tell_ci};
+use crate::cli::{Failure, Format, colour, interrupt, log, out, print, print_json};
+use crate::request::{Given, Request, RunArgs};
+use crate::run::setup::{self, Resolved};
 use clap::Arg;
 use harness::duration;
-use std::{
-    io::{self, Write},
-    num::NonZeroUsize,
-    time::{Duration, Instant},
-};
+use std::io::{self, Write};
+use std::num::NonZeroUsize;
+use std::time::{Duration, Instant};
 
 const TIME_LIMIT: Duration = Duration::from_secs(300);
 /// The flags of `run` that the help shows, each with its text here.

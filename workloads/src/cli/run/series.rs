@@ -1,11 +1,12 @@
 //! The profiles `regression` and `soak`: several consecutive runs.
 
 use super::typed;
-use crate::cli::{Failure, Format, colour, interrupt, log, out, output::tell_ci, print, print_json};
+use crate::campaigns::series::{Profiled, Series};
+use crate::campaigns::workers::{self, Crew, Site};
+use crate::cli::output::tell_ci;
+use crate::cli::{Failure, Format, colour, interrupt, log, out, print, print_json};
 use crate::request::{Profile, Request};
-use crate::series::{Profiled, Series};
-use crate::setup::{self, Setting, fresh_seed};
-use crate::workers::{self, Crew, Site};
+use crate::run::setup::{self, Setting, fresh_seed};
 
 pub(super) fn regression(request: &Request, setting: &Setting) -> Result<u8, Failure> {
     let runs = Profiled { request, setting, seed: request.seed.unwrap_or(1) };

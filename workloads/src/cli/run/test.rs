@@ -1,7 +1,8 @@
 //! `assay test`: a run with the command line and the defaults of `maelstrom test`.
 
+use crate::cli::Failure;
+use crate::generator::Rate;
 use crate::request::{Concurrency, Given, Nodes, Request, RunArgs};
-use crate::{cli::Failure, generator::Rate};
 use clap::Arg;
 use program::Latency;
 use std::time::Duration;
@@ -89,7 +90,7 @@ impl TestArgs {
 mod tests {
     use super::*;
     use crate::cli::{Command, parse};
-    use crate::setup::open;
+    use crate::run::setup::open;
 
     fn run(line: &str) -> Request {
         let words = ["assay"].into_iter().chain(line.split(' ')).map(Into::into).collect();

@@ -1,8 +1,6 @@
-use super::super::{
-    availability::Availability,
-    latency::Percentiles,
-    results::{FaultResult, Run, WorkloadResult},
-};
+use super::super::availability::Availability;
+use super::super::latency::Percentiles;
+use super::super::results::{FaultResult, Run, WorkloadResult};
 use super::*;
 
 const TOLERANCE: Tolerance = Tolerance { share: 0.25 };

@@ -1,15 +1,12 @@
 //! HTML page of a search for the highest rate that meets an objective: latency over rate.
 
 use super::page::{machine, problems};
-use crate::{
-    load::{Found, Machine, Probe},
-    report::{
-        Conclusion, Results,
-        chart::{Line, Scale, label},
-        page::{Across, Head},
-    },
-};
-use checker::{render::visible, sort::SharedSort};
+use crate::load::{Found, Machine, Probe};
+use crate::report::chart::{Line, Scale, label};
+use crate::report::page::{Across, Head};
+use crate::report::{Conclusion, Results};
+use checker::render::visible;
+use checker::sort::SharedSort;
 use maud::{Markup, html};
 
 /// Inputs and result of a search.
@@ -49,7 +46,7 @@ pub(crate) fn judged_curve_html(search: &Search<'_>, cluster: &Results) -> Strin
     ];
     let done = [line("done", "a", |probe| probe.per_s), line("due", "e", |probe| probe.rate)];
     let doubt = |doubt| format!("what bounds the rate may not be the server: {doubt}");
-    let doubts = Vec::from_iter(search.found.doubts().into_iter().map(doubt));
+    let doubts: Vec<_> = search.found.doubts().into_iter().map(doubt).collect();
     let is_found = search.found.rate.is_some() && doubts.is_empty();
     let reasons = [cluster.reasons.clone(), doubts].concat();
     let bracket = bracket(search);

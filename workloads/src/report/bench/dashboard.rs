@@ -1,7 +1,8 @@
 //! Live view of a running benchmark, redrawn in place on a terminal.
 
 use crate::load::Row;
-use std::{collections::VecDeque, fmt::Write as _};
+use std::collections::VecDeque;
+use std::fmt::Write as _;
 
 const WIDTH: usize = 60;
 /// Bar characters, from empty to full.

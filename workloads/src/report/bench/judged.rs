@@ -1,9 +1,7 @@
 //! The figures of a benchmark together with its verdict.
 
-use crate::{
-    load::BenchResults,
-    report::results::{Check, Conclusion, FaultResult},
-};
+use crate::load::BenchResults;
+use crate::report::results::{Check, Conclusion, FaultResult};
 use serde::Serialize;
 
 pub(crate) const OBJECTIVE: &str = "objective";

@@ -1,12 +1,14 @@
 //! Live metrics of a benchmark in Prometheus' text format.
 
 use crate::load::Row;
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
-use std::{collections::BTreeMap, fmt::Write as _, time::Duration};
+use std::time::Duration;
 
 /// Timeout for reading a scraper's request, and for writing the response.
 const SCRAPE_LIMIT: Duration = Duration::from_secs(2);

@@ -1,13 +1,9 @@
 //! The results of a benchmark as one self-contained HTML page.
 
 use super::judged::JudgedBench;
-use crate::{
-    load::{BenchResults, Machine, OpSummary, Quantiles, Row, Usage},
-    report::{
-        chart::{Axis, HEIGHT, Line, Scale, label},
-        page::{Across, Head},
-    },
-};
+use crate::load::{BenchResults, Machine, OpSummary, Quantiles, Row, Usage};
+use crate::report::chart::{Axis, HEIGHT, Line, Scale, label};
+use crate::report::page::{Across, Head};
 use checker::render::visible;
 use maud::{Markup, html};
 
@@ -58,8 +54,8 @@ fn page(results: &BenchResults, verdict: Head<'_>, reasons: &[String], notes: &[
     let is_new = |text: &&String| !reasons.iter().any(|reason| reason.contains(*text));
     let invalid =
         results.invalid.iter().filter(is_new).map(|reason| format!("the figures are invalid: {reason}"));
-    let mut all =
-        Vec::from_iter(reasons.iter().filter(|reason| **reason != head.sentence).cloned().chain(invalid));
+    let mut all: Vec<_> =
+        reasons.iter().filter(|reason| **reason != head.sentence).cloned().chain(invalid).collect();
     all.extend(results.partial.then(|| "the figures are partial: the run was interrupted".to_owned()));
     all.extend(results.shortfall());
     for (name, op) in &results.ops {

@@ -1,15 +1,10 @@
 //! The results of a benchmark on one screen.
 
-use super::{
-    judged::JudgedBench,
-    text::{QUANTILES_HEAD, quantiles, throughput},
-};
-use crate::report::{
-    PAGE,
-    fact::UNTESTED,
-    paint,
-    screen::{Priority, Screen},
-};
+use super::judged::JudgedBench;
+use super::text::{QUANTILES_HEAD, quantiles, throughput};
+use crate::report::fact::UNTESTED;
+use crate::report::screen::{Priority, Screen};
+use crate::report::{PAGE, paint};
 use checker::render::visible;
 use std::path::Path;
 
@@ -72,10 +67,8 @@ pub(crate) fn judged_screen(judged: &JudgedBench, dir: &Path, colour: bool) -> S
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        load::{BenchResults, OpSummary, Outage},
-        report::Conclusion,
-    };
+    use crate::load::{BenchResults, OpSummary, Outage};
+    use crate::report::Conclusion;
 
     #[test]
     fn many_operations_and_faults_fit_one_screen() {

@@ -3,7 +3,8 @@
 use super::judged::JudgedBench;
 use crate::load::{ADAPTER_SUFFIX, BenchResults, OpSummary, Outage, Quantiles, Usage};
 use checker::render::visible;
-use std::{fmt::Write, path::Path};
+use std::fmt::Write;
+use std::path::Path;
 
 pub(super) const QUANTILES_HEAD: &str =
     "ms                             count     mean      p50      p90      p99    p99.9      max";

@@ -8,10 +8,13 @@ use super::excerpt::{LogLine, lines_around};
 use super::focus::{Best, Focus, MARGIN_S, NEAR_S, Rank, Relevance, SPREAD_S};
 use super::logs::shown;
 use super::roles::{Roles, elections};
-use checker::{History, render, sort::SharedSort};
+use checker::sort::SharedSort;
+use checker::{History, render};
 use program::{Fate, Journaled};
 use serde_json::Value;
-use std::{cmp::Reverse, collections::BTreeSet, path::Path};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::path::Path;
 
 /// Number of messages during the operations of a witness, and of later ones, for all of them together. Replies come on top.
 const MESSAGES_MAX: usize = 30;
@@ -75,11 +78,11 @@ pub(super) fn causes(
     roles: &Roles,
     dir: &Path,
 ) -> Vec<Cause> {
-    let all = Vec::from_iter(anomalies.iter().map(|(anomaly, history)| Focus::of(anomaly, *history)));
+    let all: Vec<_> = anomalies.iter().map(|(anomaly, history)| Focus::of(anomaly, *history)).collect();
     let (mut messages, mut unjournaled) = (Vec::new(), 0);
     let start = time::parse(&results.run.started);
     let since_start = |us: u64| us as f64 / 1e6 - start.unwrap_or_default();
-    let spans = Vec::from_iter(all.iter().flatten().map(|focus| focus.from - NEAR_S..focus.to + SPREAD_S));
+    let spans: Vec<_> = all.iter().flatten().map(|focus| focus.from - NEAR_S..focus.to + SPREAD_S).collect();
     if start.is_some() && !spans.is_empty() {
         let is_near = |at: f64| spans.iter().any(|span| span.contains(&at));
         (messages, unjournaled) =

@@ -1,16 +1,16 @@
 //! The anomalies with their witnesses.
 
-use super::{
-    super::results::{Anomaly, Check, Results},
-    budget::{ANOMALIES_MAX, CAUSES_MAX, DRAWINGS_BYTES, WITNESS_CHARS, cut},
-    cause::{Cause, causes},
-    data::Histories,
-    roles::Roles,
-    sequence::sequence,
-};
+use super::super::results::{Anomaly, Check, Results};
+use super::budget::{ANOMALIES_MAX, CAUSES_MAX, DRAWINGS_BYTES, WITNESS_CHARS, cut};
+use super::cause::{Cause, causes};
+use super::data::Histories;
+use super::roles::Roles;
+use super::sequence::sequence;
 use checker::sort::SharedSort;
 use maud::{Markup, html};
-use std::{collections::BTreeMap, fs, path::Path};
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
 
 const LISTED_MAX: usize = 50;
 

@@ -1,14 +1,15 @@
 //! Chooses the few log lines that may explain an anomaly: those around its operations and around the last change of leader before
 //! them, and those that report trouble.
 
-use super::{
-    super::{Anomaly, Results, time},
-    focus::{Best, Focus, NEAR_S, SPREAD_S},
-    logs::Lines,
-    roles::{Roles, elections, roles},
-};
-use checker::{History, sort::SharedSort};
-use std::{cmp::Reverse, collections::BTreeMap, path::Path};
+use super::super::{Anomaly, Results, time};
+use super::focus::{Best, Focus, NEAR_S, SPREAD_S};
+use super::logs::Lines;
+use super::roles::{Roles, elections, roles};
+use checker::History;
+use checker::sort::SharedSort;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::path::Path;
 
 /// Lines around the operations, for all of them together.
 const AROUND_MAX: usize = 18;

@@ -1,9 +1,12 @@
 //! The operations of a witness whose surroundings are shown, and how relevant an event is to each.
 
-use super::super::{progress::plain, results::Anomaly};
-use checker::{History, history::Operation};
+use super::super::progress::plain;
+use super::super::results::Anomaly;
+use checker::History;
+use checker::history::Operation;
 use serde_json::Value;
-use std::{cmp::Reverse, collections::BTreeSet};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 /// Of a long witness, so many operations count at its start, where the cause lies, and at its end, where the contradiction shows.
 const FIRST_MAX: usize = 2;

@@ -2,11 +2,15 @@
 
 use super::super::fact::UNTESTED;
 use super::super::results::{self, Results};
+use super::super::series::Series;
 use super::super::summary::{self, percent};
-use super::super::{folder, junit, losses, series::Series};
+use super::super::{folder, junit, losses};
 use super::data::{Data, Histories};
+use super::evidence::anomalies;
+use super::frame::Head;
+use super::roles::roles;
+use super::stack::stack;
 use super::tables::{faults, nodes, workloads};
-use super::{evidence::anomalies, frame::Head, roles::roles, stack::stack};
 use maud::{Markup, PreEscaped, html};
 use std::path::Path;
 
@@ -138,7 +142,8 @@ mod tests {
     };
     use super::*;
     use serde_json::json;
-    use std::{collections::BTreeMap, fs};
+    use std::collections::BTreeMap;
+    use std::fs;
 
     const NASTY: &str = "</pre><script>alert(1)</script>\"'&";
 
@@ -231,7 +236,9 @@ mod tests {
         let header = Header { nodes: 1, ..Header::new("set", "assay") };
         let text = |n: u64| json!(format!("{n}{}", "<\"".repeat(20)));
         let events = (0..130_000u64).flat_map(|n| {
-            let (p, f, key) = (n % 9, "write".to_string(), Some(format!("key{n}")));
+            let p = n % 9;
+            let f = "write".to_string();
+            let key = Some(format!("key{n}"));
             let node = Some("n1".into());
             let invoke = What::Invoke { p, node, f: f.clone(), key: key.clone(), value: text(n).into() };
             [invoke, What::Ok { p, f, key, value: text(n).into(), rev: Some(1) }]

@@ -1,19 +1,18 @@
 //! Lines of the nodes' logs on the run's clock. Lines near important events take precedence.
 
-use super::{
-    super::{progress::plain, results::Results, time},
-    budget::{LOG_LINE_CHARS, LOG_TAIL_BYTES, LOGS_BYTES, cut, json_bytes},
-};
-use crate::cluster::{testbed::log_arrivals, without_colours};
+use super::super::progress::plain;
+use super::super::results::Results;
+use super::super::time;
+use super::budget::{LOG_LINE_CHARS, LOG_TAIL_BYTES, LOGS_BYTES, cut, json_bytes};
+use crate::cluster::testbed::log_arrivals;
+use crate::cluster::without_colours;
 use checker::sort::SharedSort;
 use serde::Serialize;
-use std::{
-    collections::VecDeque,
-    fs::{self, File},
-    io::{self, BufRead, BufReader, Read, Seek, SeekFrom},
-    path::Path,
-    time::Duration,
-};
+use std::collections::VecDeque;
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
+use std::path::Path;
+use std::time::Duration;
 
 /// Distance, in s, within which a line belongs to an event.
 const NEAR_S: f64 = 1.0;
@@ -64,7 +63,9 @@ impl Lines<BufReader<File>> {
 impl<R: BufRead> Lines<R> {
     /// Gives each line to `take`, with its time in s from the start of the run.
     pub(super) fn for_each(mut self, mut take: impl FnMut(f64, &str)) -> io::Result<()> {
-        let (mut buffer, mut offset, mut at) = (Vec::new(), 0, None);
+        let mut buffer = Vec::new();
+        let mut offset = 0;
+        let mut at = None;
         let mut untimed: VecDeque<String> = VecDeque::new();
         while self.input.by_ref().take(1 << 20).read_until(b'\n', &mut buffer)? > 0 {
             let line = String::from_utf8_lossy(&buffer);
@@ -107,7 +108,9 @@ fn select(
     };
     // Of the lines far from any event, the last ones are kept.
     let (mut close, mut far) = (Vec::new(), VecDeque::new());
-    let (mut close_bytes, mut far_bytes, mut left_out) = (0, 0, 0);
+    let mut close_bytes = 0;
+    let mut far_bytes = 0;
+    let mut left_out = 0;
     let mut number = 0;
     lines.for_each(|at, line| {
         let text = shown(line);

@@ -1,12 +1,9 @@
 //! The operations of a workload in columns, for the timeline.
 
 use super::budget::{TEXT_CHARS, cut, json_bytes};
-use checker::{
-    History,
-    history::{Operation, Outcome},
-    render,
-    sort::SharedSort,
-};
+use checker::history::{Operation, Outcome};
+use checker::sort::SharedSort;
+use checker::{History, render};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -109,7 +106,8 @@ impl Texts<'_> {
         if *self.bytes == 0 && !wanted {
             return -1;
         }
-        let (asked, answered) = (render::invocation(operation), render::answer(operation));
+        let asked = render::invocation(operation);
+        let answered = render::answer(operation);
         let text = format!("{} → {}", cut(&asked, TEXT_CHARS), cut(&answered, TEXT_CHARS));
         if let Some(known) = self.known.get(&text) {
             return *known;
@@ -199,7 +197,8 @@ fn lanes(all: &[Operation]) -> (BTreeMap<u64, usize>, Vec<String>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use checker::history::{Moment, OpId, event::OpError};
+    use checker::history::event::OpError;
+    use checker::history::{Moment, OpId};
     use serde_json::Value;
 
     /// Operation `n` of a process, 10 ms after operation `n - 1`.
@@ -207,9 +206,10 @@ mod tests {
         let at =
             |extra: u64| Moment { i: u64::from(n) * 2 + extra, t: u64::from(n) * 10_000_000 + extra * 1000 };
         let error = OpError { kind: "deadline".into(), text: String::new() };
-        let outcome = match ok {
-            true => Outcome::Ok { at: at(1), value: Value::Null.into(), rev: None },
-            false => Outcome::Info { at: Some(at(1)), error: Some(error) },
+        let outcome = if ok {
+            Outcome::Ok { at: at(1), value: Value::Null.into(), rev: None }
+        } else {
+            Outcome::Info { at: Some(at(1)), error: Some(error) }
         };
         Operation {
             id: OpId(n),

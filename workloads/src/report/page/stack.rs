@@ -1,10 +1,12 @@
 //! The timeline: rows for faults, leaders, throughput, latency and operations on one time axis.
 
 use super::super::chart::{Axis, HEIGHT, Line, Scale, chart, label, ticks};
+use super::super::progress::describe;
 use super::super::results::{FaultResult, Results};
-use super::super::{progress::describe, series::Series};
+use super::super::series::Series;
 use super::budget::{FAULTS_MAX, ROLES_MAX};
-use super::{data::Data, roles::Roles};
+use super::data::Data;
+use super::roles::Roles;
 use checker::sort::SharedSort;
 use maud::{Markup, html};
 

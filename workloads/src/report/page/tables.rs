@@ -1,9 +1,12 @@
 //! Tables of workloads, checks, faults and nodes.
 
+use super::super::progress::describe;
+use super::super::proof::proof_text;
 use super::super::results::{Check, Results, WorkloadResult};
-use super::super::{progress::describe, proof::proof_text, summary::percent};
+use super::super::summary::percent;
 use super::budget::{FAULTS_MAX, cut};
-use super::{frame::badge, logs::tail};
+use super::frame::badge;
+use super::logs::tail;
 use maud::{Markup, html};
 use std::path::Path;
 

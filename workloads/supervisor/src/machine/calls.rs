@@ -1,11 +1,9 @@
 //! The trapped system calls with their handlers, and the handlers that only describe the machine.
 
-use super::{
-    clock::SECOND,
-    state::{Call, Machine, Step},
-    sys::fail,
-    tracee::Unit,
-};
+use super::clock::SECOND;
+use super::state::{Call, Machine, Step};
+use super::sys::fail;
+use super::tracee::Unit;
 use crate::request;
 use nix::libc::{self, *};
 use rand::Rng;

@@ -4,11 +4,10 @@
 use super::sys;
 use crate::EPOCH;
 use nix::libc;
-use std::{
-    io,
-    mem::offset_of,
-    sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed},
-};
+use std::io;
+use std::mem::offset_of;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicI64};
 
 pub const MICROSECOND: i64 = 1000;
 pub const MILLISECOND: i64 = 1000 * MICROSECOND;

@@ -1,13 +1,11 @@
 //! UDP has no timers, so it stays the kernel's. The supervisor takes over only the datagrams on a link with a rule.
 
-use super::{
-    clock::NEVER,
-    descriptor::Descriptor,
-    sockets::read_address,
-    state::{Call, Datagram, InetSocket, Machine},
-    streams::{buffers, length},
-    sys::fail,
-};
+use super::clock::NEVER;
+use super::descriptor::Descriptor;
+use super::sockets::read_address;
+use super::state::{Call, Datagram, InetSocket, Machine};
+use super::streams::{buffers, length};
+use super::sys::fail;
 use nix::libc;
 use std::io;
 

@@ -2,18 +2,14 @@
 //! that follows `dup`, `fork` and `close`.
 
 use super::sys;
-use nix::{
-    fcntl::{FcntlArg, OFlag, fcntl},
-    libc,
-    sys::stat::{FileStat, fstat, makedev},
-};
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::libc;
+use nix::sys::stat::{FileStat, fstat, makedev};
 use socket2::{SockAddr, SockRef};
-use std::{
-    fs::{self, File},
-    io::{self, Write},
-    os::fd::AsRawFd,
-    path::PathBuf,
-};
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::os::fd::AsRawFd;
+use std::path::PathBuf;
 
 pub struct Descriptor {
     pub file: File,

@@ -6,14 +6,13 @@
 use super::sys::fail;
 use crate::DiskState;
 use nix::libc;
-use std::{
-    collections::{BTreeMap, btree_map::Entry},
-    fs::{self, File, Metadata},
-    io,
-    ops::Range,
-    os::unix::fs::{FileExt, MetadataExt, chown},
-    path::{Path, PathBuf},
-};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::fs::{self, File, Metadata};
+use std::io;
+use std::ops::Range;
+use std::os::unix::fs::{FileExt, MetadataExt, chown};
+use std::path::{Path, PathBuf};
 
 const PAGE: u64 = 4096;
 

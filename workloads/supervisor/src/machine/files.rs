@@ -1,24 +1,21 @@
 //! System calls that change files. They keep the undo log of the file's disk, and set virtual times of modification.
 
-use super::{
-    clock::{MICROSECOND, MILLISECOND},
-    descriptor::Descriptor,
-    disk::{Change, Disk},
-    state::{Call, Machine, On, Step},
-    streams::{buffers, length},
-    sys::{fail, fatal},
-};
+use super::clock::{MICROSECOND, MILLISECOND};
+use super::descriptor::Descriptor;
+use super::disk::{Change, Disk};
+use super::state::{Call, Machine, On, Step};
+use super::streams::{buffers, length};
+use super::sys::{fail, fatal};
 use crate::EPOCH;
-use nix::{fcntl::OFlag, libc};
+use nix::fcntl::OFlag;
+use nix::libc;
 use rand::RngExt;
-use std::{
-    fs::{self, File},
-    io::{self, Seek},
-    ops::Range,
-    os::unix::fs::MetadataExt,
-    path::{Path, PathBuf},
-    time::{Duration, UNIX_EPOCH},
-};
+use std::fs::{self, File};
+use std::io::{self, Seek};
+use std::ops::Range;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, UNIX_EPOCH};
 
 const SYNC_TIME: Range<i64> = 200 * MICROSECOND..2 * MILLISECOND;
 const LOGGING: &str = "saving the synced content of a file";

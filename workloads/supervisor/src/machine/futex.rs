@@ -1,10 +1,8 @@
 //! Futexes. Their users must expect needless wake-ups, so the supervisor wakes too many threads where that is simpler.
 
-use super::{
-    state::{Call, Machine, On, Step, Wait},
-    sys::fail,
-    tracee::Unit,
-};
+use super::state::{Call, Machine, On, Step, Wait};
+use super::sys::fail;
+use super::tracee::Unit;
 use nix::libc;
 use std::io;
 

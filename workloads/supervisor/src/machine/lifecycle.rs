@@ -1,14 +1,13 @@
 //! Lets threads run to their next stop, and follows their starts and ends.
 
-use super::{
-    clock::{MILLISECOND, NEVER, VDSO},
-    state::{Call, Machine, On, Process, Step, Thread, TimerKind, Wait},
-    sys::{self, Pid, fail},
-    tracee::Tracee,
-};
+use super::clock::{MILLISECOND, NEVER, VDSO};
+use super::state::{Call, Machine, On, Process, Step, Thread, TimerKind, Wait};
+use super::sys::{self, Pid, fail};
+use super::tracee::Tracee;
 use nix::libc::{self, user_regs_struct};
 use rand::RngExt;
-use std::{io, path::Path};
+use std::io;
+use std::path::Path;
 
 /// Results with which the kernel restarts an interrupted call. Source: Linux, include/linux/errno.h.
 const ERESTARTSYS: i32 = 512;

@@ -4,7 +4,8 @@ use super::clock::{MICROSECOND, MILLISECOND};
 use crate::{Counts, Effect, Host, PROBE_PORT, Rule};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use std::{collections::BTreeMap, ops::Range};
+use std::collections::BTreeMap;
+use std::ops::Range;
 
 /// Between two hosts without a fault.
 const LATENCY: Range<i64> = 50 * MICROSECOND..250 * MICROSECOND;

@@ -1,21 +1,17 @@
 //! Carries the bytes of TCP connections. The kernel's TCP follows real timers, so programs get Unix sockets instead, and the
 //! supervisor holds the other end of each.
 
-use super::{
-    clock::{MILLISECOND, NEVER, SECOND},
-    descriptor::{Descriptor, abstract_address},
-    links::{Links, Route},
-    sys::{self, Arrivals},
-};
+use super::clock::{MILLISECOND, NEVER, SECOND};
+use super::descriptor::{Descriptor, abstract_address};
+use super::links::{Links, Route};
+use super::sys::{self, Arrivals};
 use crate::{Host, Rule};
 use rand_chacha::ChaCha8Rng;
 use socket2::{Domain, SockAddr, Socket, Type};
-use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
-    io::{self, ErrorKind, Read},
-    net::{Ipv4Addr, Shutdown, SocketAddrV4},
-    ops::Range,
-};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::io::{self, ErrorKind, Read};
+use std::net::{Ipv4Addr, Shutdown, SocketAddrV4};
+use std::ops::Range;
 
 /// Bytes on their way in one direction, after which the sender has to wait.
 const WINDOW: usize = 1 << 20;

@@ -1,12 +1,10 @@
 //! `epoll_wait`, `poll` and `select`. The supervisor waits on copies of the descriptors, and the kernel then fills in the result.
 
-use super::{
-    clock::MILLISECOND,
-    descriptor::poll_entry,
-    state::{Call, Machine, On, Step, Wait},
-    sys::{self, fail},
-    tracee::Unit,
-};
+use super::clock::MILLISECOND;
+use super::descriptor::poll_entry;
+use super::state::{Call, Machine, On, Step, Wait};
+use super::sys::{self, fail};
+use super::tracee::Unit;
 use nix::libc;
 use std::io;
 

@@ -1,15 +1,15 @@
 //! Replaces the files of `/proc` and `/sys` that tell real times or the load of the machine. Source: proc(5).
 
-use super::{
-    calls::MEMORY,
-    clock::{EMPTY_STRING, SECOND},
-    state::{Call, Machine, Step},
-    sys::{Pid, fail},
-    tracee::Tracee,
-};
+use super::calls::MEMORY;
+use super::clock::{EMPTY_STRING, SECOND};
+use super::state::{Call, Machine, Step};
+use super::sys::{Pid, fail};
+use super::tracee::Tracee;
 use nix::libc;
 use rand::RngExt;
-use std::{io, os::unix::fs::FileExt, path::Path};
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
 
 /// Runtimes size their heaps by the control group's free memory. The JVM looks for other JVMs in `/tmp`.
 const HIDDEN: [&str; 7] = [

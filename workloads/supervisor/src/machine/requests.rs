@@ -1,14 +1,14 @@
 //! Executes the requests of supervised programs.
 
-use super::{
-    disk::Disk,
-    state::{Armed, Call, HostClock, Machine, Step, Thread},
-    sys::{fail, fatal},
-};
+use super::disk::Disk;
+use super::state::{Armed, Call, HostClock, Machine, Step, Thread};
+use super::sys::{fail, fatal};
 use crate::{DiskState, Request};
 use nix::libc;
 use serde_json::{Value, json};
-use std::{collections::BTreeMap, io, time::Duration};
+use std::collections::BTreeMap;
+use std::io;
+use std::time::Duration;
 
 const REQUEST_BYTES_MAX: u64 = 16 << 20;
 

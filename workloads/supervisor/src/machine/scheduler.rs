@@ -1,18 +1,19 @@
 //! Chooses the next thread, and runs it for a turn.
 
-use super::{
-    calls::{self, Trap},
-    clock::{MICROSECOND, MILLISECOND, NEVER, READ, SECOND},
-    descriptor::poll_entry,
-    state::{Call, Machine, On, Step, Wait},
-    sys::{self, Pid},
-    tracee::Tracee,
-    watchdog,
-};
+use super::calls::{self, Trap};
+use super::clock::{MICROSECOND, MILLISECOND, NEVER, READ, SECOND};
+use super::descriptor::poll_entry;
+use super::state::{Call, Machine, On, Step, Wait};
+use super::sys::{self, Pid};
+use super::tracee::Tracee;
+use super::watchdog;
 use crate::{Event, Job, Outcome, Stopped};
-use nix::{libc, sched::sched_setaffinity, unistd};
-use rand::{RngExt, seq::IndexedRandom};
-use std::{io, time::Duration};
+use nix::sched::sched_setaffinity;
+use nix::{libc, unistd};
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+use std::io;
+use std::time::Duration;
 
 const CALL_COST: i64 = 2 * MICROSECOND;
 /// Odds that a timed call ends the turn before it is handled.

@@ -1,31 +1,26 @@
 //! Starts the command below the supervisor.
 
-use super::{
-    calls::{CALLS, Trap},
-    clock::Clock,
-    network::Network,
-    state::{Machine, Process, Thread},
-    sys::{self, Pid},
-    tracee::Tracee,
-    watchdog::Watchdog,
-};
-use crate::{Job, Outcome, trace::Trace};
-use nix::{
-    libc::{self, sock_filter},
-    sched::{CloneFlags, CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity, unshare},
-    sys::resource::{Resource, getrlimit, setrlimit},
-    unistd,
-};
+use super::calls::{CALLS, Trap};
+use super::clock::Clock;
+use super::network::Network;
+use super::state::{Machine, Process, Thread};
+use super::sys::{self, Pid};
+use super::tracee::Tracee;
+use super::watchdog::Watchdog;
+use crate::trace::Trace;
+use crate::{Job, Outcome};
+use nix::libc::{self, sock_filter};
+use nix::sched::{CloneFlags, CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity, unshare};
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use nix::unistd;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs::File,
-    io::{self, Read},
-    mem::offset_of,
-    os::unix::process::CommandExt,
-    process::Command,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::{self, Read};
+use std::mem::offset_of;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
 
 const OPTIONS: i32 = libc::PTRACE_O_TRACESECCOMP
     | libc::PTRACE_O_TRACECLONE

@@ -1,11 +1,9 @@
 //! Signals. The kernel delivers them when their thread runs; the supervisor ends its wait, and does pauses and kills itself.
 
-use super::{
-    clock::NEVER,
-    state::{Call, Machine, On, Step},
-    sys::{self, Pid, fail},
-    tracee::{Tracee, Unit},
-};
+use super::clock::NEVER;
+use super::state::{Call, Machine, On, Step};
+use super::sys::{self, Pid, fail};
+use super::tracee::{Tracee, Unit};
 use nix::{libc, unistd};
 use std::io;
 

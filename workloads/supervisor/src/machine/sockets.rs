@@ -1,17 +1,13 @@
 //! Makes the Unix sockets of the network look like TCP over IPv4.
 
-use super::{
-    descriptor::Descriptor,
-    links::Route,
-    network::{addresses_of, listener_address},
-    state::{Call, InetSocket, Machine, Step},
-    sys::fail,
-};
+use super::descriptor::Descriptor;
+use super::links::Route;
+use super::network::{addresses_of, listener_address};
+use super::state::{Call, InetSocket, Machine, Step};
+use super::sys::fail;
 use nix::libc;
-use std::{
-    io,
-    net::{Ipv4Addr, SocketAddrV4},
-};
+use std::io;
+use std::net::{Ipv4Addr, SocketAddrV4};
 
 const UNBOUND: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
 

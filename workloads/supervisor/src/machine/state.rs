@@ -1,23 +1,21 @@
 //! The threads, processes and hosts of the machine.
 
-use super::{
-    clock::{Clock, MICROSECOND, NEVER},
-    descriptor::Descriptor,
-    disk::Disk,
-    network::Network,
-    sys::{self, Pid, fail},
-    tracee::Tracee,
-    watchdog::Watchdog,
-};
-use crate::{Failpoint, Host, Outcome, trace::Trace};
-use nix::{libc, sched::CpuSet};
+use super::clock::{Clock, MICROSECOND, NEVER};
+use super::descriptor::Descriptor;
+use super::disk::Disk;
+use super::network::Network;
+use super::sys::{self, Pid, fail};
+use super::tracee::Tracee;
+use super::watchdog::Watchdog;
+use crate::trace::Trace;
+use crate::{Failpoint, Host, Outcome};
+use nix::libc;
+use nix::sched::CpuSet;
 use rand_chacha::ChaCha8Rng;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs::File,
-    io,
-    net::SocketAddrV4,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io;
+use std::net::SocketAddrV4;
 
 /// The kernel's default delay of timeouts. Source: prctl(2), `PR_SET_TIMERSLACK`.
 pub const SLACK: i64 = 50 * MICROSECOND;

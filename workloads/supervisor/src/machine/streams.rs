@@ -1,10 +1,8 @@
 //! Reads and writes. The kernel executes them as soon as they cannot block.
 
-use super::{
-    descriptor::Descriptor,
-    state::{Call, Machine, On, Step},
-    sys::fail,
-};
+use super::descriptor::Descriptor;
+use super::state::{Call, Machine, On, Step};
+use super::sys::fail;
 use nix::libc;
 use socket2::Type;
 use std::io::{self, Read};

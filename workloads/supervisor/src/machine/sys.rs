@@ -4,13 +4,12 @@
     reason = "each call gets pointers to live buffers of the size that its manual page gives"
 )]
 
-use nix::{errno::Errno, libc};
-use std::{
-    fs::File,
-    io,
-    net::{Ipv4Addr, UdpSocket},
-    os::fd::{AsRawFd, FromRawFd},
-};
+use nix::errno::Errno;
+use nix::libc;
+use std::fs::File;
+use std::io;
+use std::net::{Ipv4Addr, UdpSocket};
+use std::os::fd::{AsRawFd, FromRawFd};
 
 pub type Pid = i32;
 

@@ -1,12 +1,10 @@
 //! Sleeps, alarms, POSIX timers and `timerfd`.
 
-use super::{
-    clock::{MILLISECOND, NEVER, SECOND},
-    descriptor::{Descriptor, abstract_address},
-    state::{Call, Machine, Mailbox, On, SLACK, Step, Timer, TimerKind},
-    sys::{self, Pid, fail},
-    tracee::Unit,
-};
+use super::clock::{MILLISECOND, NEVER, SECOND};
+use super::descriptor::{Descriptor, abstract_address};
+use super::state::{Call, Machine, Mailbox, On, SLACK, Step, Timer, TimerKind};
+use super::sys::{self, Pid, fail};
+use super::tracee::Unit;
 use nix::libc;
 use std::io::{self, Read};
 

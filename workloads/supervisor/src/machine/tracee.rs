@@ -1,11 +1,12 @@
 //! The memory of a stopped thread, and what `/proc` says about it.
 
-use super::{
-    clock::SECOND,
-    sys::{self, Pid, fail},
-};
+use super::clock::SECOND;
+use super::sys::{self, Pid, fail};
 use nix::libc;
-use std::{ffi::OsString, fs, io, os::unix::ffi::OsStringExt, path::PathBuf};
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStringExt;
+use std::path::PathBuf;
+use std::{fs, io};
 
 /// Longer times, of about 146 years, count as this one, so that sums do not overflow.
 const TIME_MAX: i64 = 1 << 62;

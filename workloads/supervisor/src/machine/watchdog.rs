@@ -1,15 +1,12 @@
 //! Notices on the real clock that virtual time has stopped.
 
-use super::{
-    clock::MILLISECOND,
-    sys::{self, Pid},
-    tracee::Tracee,
-};
+use super::clock::MILLISECOND;
+use super::sys::{self, Pid};
+use super::tracee::Tracee;
 use nix::libc;
-use std::{
-    io,
-    sync::atomic::{AtomicBool, Ordering::Relaxed},
-};
+use std::io;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// CPU time that a thread may use between two stops. Real time would depend on the load of the machine.
 const SPIN_S: u64 = 5;

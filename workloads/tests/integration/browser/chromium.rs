@@ -2,13 +2,11 @@
 //! zero byte.
 
 use serde_json::{Value, json};
-use std::{
-    io::{BufRead, BufReader, Write},
-    path::{Path, PathBuf},
-    process::{Child, ChildStdin, Command, Stdio},
-    sync::mpsc::{self, Receiver},
-    time::{Duration, Instant},
-};
+use std::io::{BufRead, BufReader, Write};
+use std::path::{Path, PathBuf};
+use std::process::{Child, ChildStdin, Command, Stdio};
+use std::sync::mpsc::{self, Receiver};
+use std::time::{Duration, Instant};
 
 /// Timeout of every wait. A busy machine may need much of it.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -56,7 +54,8 @@ impl Browser {
             .stdout(Stdio::piped())
             .spawn()
             .expect("sh starts");
-        let (to, output) = (child.stdin.take().unwrap(), child.stdout.take().unwrap());
+        let to = child.stdin.take().unwrap();
+        let output = child.stdout.take().unwrap();
         let (sender, from) = mpsc::channel();
         std::thread::spawn(move || {
             for message in BufReader::new(output).split(0).map_while(Result::ok) {

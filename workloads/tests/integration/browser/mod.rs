@@ -5,7 +5,8 @@ mod runs;
 
 use chromium::Browser;
 use serde_json::json;
-use std::{net::SocketAddr, path::Path};
+use std::net::SocketAddr;
+use std::path::Path;
 
 /// Starts the browser, or prints that there is none.
 fn browser(test: &str) -> Option<Browser> {

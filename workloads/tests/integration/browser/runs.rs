@@ -1,16 +1,14 @@
 //! Creates folders of artificial runs, with histories of sets and with faults.
 
-use checker::{
-    History, Options,
-    history::event::{Event, Header, OpError, What},
-};
+use checker::history::event::{Event, Header, OpError, What};
+use checker::{History, Options};
 use serde_json::{Value, json};
-use std::{fs, io::Write, path::Path};
-use workloads::{
-    recorder::ROLE,
-    report::{self, Conclusion, FaultResult, NodeResult, Results, Run, WorkloadResult},
-    runner,
-};
+use std::fs;
+use std::io::Write;
+use std::path::Path;
+use workloads::recorder::ROLE;
+use workloads::report::{self, Conclusion, FaultResult, NodeResult, Results, Run, WorkloadResult};
+use workloads::runner;
 
 /// Operations per second of the histories.
 const RATE: u64 = 2000;

@@ -1,14 +1,11 @@
 //! Draws the steps of a session. They do not depend on the store's answers.
 
-use crate::{
-    Space,
-    generator::{Purpose, rng},
-};
-use checker::{
-    session::{Put, Range, Request, Txn, ValueOrder, Watch},
-    spec::kv_types::{Compare, CompareOp, CompareTarget, DeleteRequest, KeyRange},
-};
-use rand::{RngExt as _, seq::IndexedRandom as _};
+use crate::Space;
+use crate::generator::{Purpose, rng};
+use checker::session::{Put, Range, Request, Txn, ValueOrder, Watch};
+use checker::spec::kv_types::{Compare, CompareOp, CompareTarget, DeleteRequest, KeyRange};
+use rand::RngExt as _;
+use rand::seq::IndexedRandom as _;
 use rand_chacha::ChaCha8Rng;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
@@ -142,7 +139,8 @@ impl Script {
     }
 
     fn put(&mut self) -> Put {
-        let (ignore_value, ignore_lease) = (self.rng.random_ratio(1, 5), self.rng.random_ratio(1, 5));
+        let ignore_value = self.rng.random_ratio(1, 5);
+        let ignore_lease = self.rng.random_ratio(1, 5);
         Put {
             key: self.key(),
             value: if ignore_value { String::new() } else { self.value() },

@@ -1,16 +1,14 @@
 //! The watches of a session. They share one stream, as in etcd's client libraries.
 
 use super::convert::pair;
-use crate::{
-    Space,
-    driver::{Client, Clock, DriverError, WatchStream},
-    kv_convert::key_range,
-};
+use crate::Space;
+use crate::driver::{Client, Clock, DriverError, WatchStream};
+use crate::kv_convert::key_range;
 use checker::session::{Event, Watch, WatchLog};
-use proto::{
-    etcdserverpb::{WatchCreateRequest, WatchResponse, watch_create_request::FilterType},
-    mvccpb::{self, event::EventType},
-};
+use proto::etcdserverpb::watch_create_request::FilterType;
+use proto::etcdserverpb::{WatchCreateRequest, WatchResponse};
+use proto::mvccpb;
+use proto::mvccpb::event::EventType;
 use std::time::Duration;
 
 /// The id in a response to a progress request, which concerns all watches of the stream.

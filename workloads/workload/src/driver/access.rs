@@ -1,14 +1,11 @@
 //! Access settings of a client: TLS and user.
 
 use super::error::DriverError;
-use std::{
-    fmt,
-    sync::{Arc, PoisonError, RwLock},
-};
-use tokio_rustls::{
-    TlsConnector,
-    rustls::{ClientConfig, pki_types::ServerName},
-};
+use std::fmt;
+use std::sync::{Arc, PoisonError, RwLock};
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::ClientConfig;
+use tokio_rustls::rustls::pki_types::ServerName;
 use tonic::metadata::{Ascii, MetadataMap, MetadataValue};
 
 /// Access settings of a client. The default is a plain connection without a user.

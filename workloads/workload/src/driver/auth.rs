@@ -1,11 +1,13 @@
 //! The calls of etcd's auth service.
 
-use super::{client::Client, error::DriverError};
+use super::client::Client;
+use super::error::DriverError;
+use proto::etcdserverpb::permission::Type;
 use proto::etcdserverpb::{
     AuthEnableRequest, AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGetRequest, AuthRoleGetResponse,
     AuthRoleGrantPermissionRequest, AuthRoleRevokePermissionRequest, AuthUserAddRequest,
     AuthUserChangePasswordRequest, AuthUserDeleteRequest, AuthUserGrantRoleRequest,
-    AuthUserRevokeRoleRequest, AuthenticateRequest, AuthenticateResponse, Permission, permission::Type,
+    AuthUserRevokeRoleRequest, AuthenticateRequest, AuthenticateResponse, Permission,
 };
 
 /// A change of users, roles or permissions.

@@ -1,12 +1,15 @@
 //! The calls of etcd's API that the workloads use.
 
+use super::access::Access;
+use super::clock::Clock;
+use super::connection::Connection;
+use super::error::DriverError;
 use super::padding::{Padding, Values};
-use super::{
-    access::Access, clock::Clock, connection::Connection, error::DriverError, range_stream::Streaming,
-    watch::Responses,
-};
+use super::range_stream::Streaming;
+use super::watch::Responses;
 use bytes::Bytes;
-use http::{Uri, uri::PathAndQuery};
+use http::Uri;
+use http::uri::PathAndQuery;
 use prost::Message;
 use proto::bytes_codec::BytesCodec;
 use proto::etcdserverpb::{
@@ -17,9 +20,13 @@ use proto::etcdserverpb::{
     LeaseTimeToLiveResponse, PutRequest, PutResponse, RangeRequest, RangeResponse, ResponseHeader,
     StatusRequest, StatusResponse, TxnRequest, TxnResponse, WatchRequest,
 };
-use std::{future::Future, pin::Pin, time::Duration};
-use tokio::{sync::mpsc, time::Instant};
-use tonic::{Code, Request, Response, Status, client::Grpc};
+use std::future::Future;
+use std::pin::Pin;
+use std::time::Duration;
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+use tonic::client::Grpc;
+use tonic::{Code, Request, Response, Status};
 
 /// The future response to a call.
 pub type Answer<T> = Pin<Box<dyn Future<Output = Result<T, DriverError>> + Send>>;

@@ -1,12 +1,10 @@
 //! Clocks for workloads: real time, or the virtual time of a simulation.
 
-use std::{
-    future::{Future, poll_fn},
-    pin::pin,
-    sync::{Arc, OnceLock},
-    task::Poll,
-    time::Duration,
-};
+use std::future::{Future, poll_fn};
+use std::pin::pin;
+use std::sync::{Arc, OnceLock};
+use std::task::Poll;
+use std::time::Duration;
 use tokio::time::Instant;
 
 /// Start of the real clock.
@@ -76,10 +74,9 @@ impl Clock {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::{
-        sync::atomic::{AtomicU64, Ordering::Relaxed},
-        task::{Context, Waker},
-    };
+    use std::sync::atomic::AtomicU64;
+    use std::sync::atomic::Ordering::Relaxed;
+    use std::task::{Context, Waker};
 
     #[derive(Default)]
     struct Seconds(AtomicU64);

@@ -4,22 +4,17 @@
 //! sent from one that was lost on the way. Here, each connection is a single TCP connection, and every error tells
 //! whether the request was sent.
 
-use super::{
-    access::{Access, handshake_failed},
-    error::{DriverError, chain},
-};
-use hyper::{body::Incoming, client::conn::http2};
+use super::access::{Access, handshake_failed};
+use super::error::{DriverError, chain};
+use hyper::body::Incoming;
+use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use std::{
-    future::Future,
-    pin::Pin,
-    task::{Context, Poll},
-    time::Duration,
-};
-use tokio::{
-    io::{AsyncRead, AsyncWrite},
-    net::TcpStream,
-};
+use std::future::Future;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
 use tonic::body::Body;
 
 /// A TCP stream, encrypted or not. As a trait object, since each type of stream would be a further copy of HTTP/2.

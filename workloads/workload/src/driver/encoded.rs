@@ -1,15 +1,15 @@
 //! Calls of any method, with encoded messages.
 
-use super::{
-    client::{Answer, Client, millis},
-    error::DriverError,
-};
+use super::client::{Answer, Client, millis};
+use super::error::DriverError;
 use bytes::Bytes;
 use http::uri::PathAndQuery;
 use proto::bytes_codec::BytesCodec;
 use proto::table::{MESSAGES, METHODS};
-use std::{sync::LazyLock, time::Duration};
-use tonic::{Request, client::Grpc};
+use std::sync::LazyLock;
+use std::time::Duration;
+use tonic::Request;
+use tonic::client::Grpc;
 
 /// Minimum timeout of a call. Some clients are meant to give up early, but here each unknown outcome costs precision.
 const DEADLINE_MIN: Duration = Duration::from_secs(1);
@@ -50,7 +50,8 @@ impl Signature {
             let names = [format!("{package}.{stem}{end}"), format!("{package}.{service}{stem}{end}")];
             MESSAGES.iter().map(|(name, _)| *name).find(|name| names.iter().any(|known| known == name))
         };
-        let (request, response) = (message(stems[0], "Request")?, message(stems[1], "Response")?);
+        let request = message(stems[0], "Request")?;
+        let response = message(stems[1], "Response")?;
         Some(Signature { path, name: format!("{prefix}{method}"), request, response })
     }
 }
@@ -85,7 +86,8 @@ impl Client {
         let Some((connection, access)) = self.open_connection() else {
             return not_sent("the connection is closed");
         };
-        let (mut request, deadline) = (Request::new(message), self.deadline().max(DEADLINE_MIN));
+        let mut request = Request::new(message);
+        let deadline = self.deadline().max(DEADLINE_MIN);
         request.set_timeout(deadline);
         if let Credentials::Operator = credentials {
             access.authorize(request.metadata_mut());

@@ -3,7 +3,8 @@
 //! `status.rs` maps gRPC codes and etcd's error texts to [`DriverError`].
 
 use checker::history::event::OpError;
-use std::{error::Error, fmt};
+use std::error::Error;
+use std::fmt;
 use tonic::{Code, Status};
 
 /// Why a request failed.

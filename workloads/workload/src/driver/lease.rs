@@ -1,12 +1,11 @@
 //! The calls of etcd's lease service.
 
-use super::{
-    client::{Client, millis},
-    error::DriverError,
-};
+use super::client::{Client, millis};
+use super::error::DriverError;
+use proto::etcdserverpb::lease_client::LeaseClient;
 use proto::etcdserverpb::{
     LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseRevokeRequest, LeaseRevokeResponse,
-    LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, lease_client::LeaseClient,
+    LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
 };
 use tokio::time::Instant;
 

@@ -2,9 +2,12 @@
 //! many sizes, while workloads and histories keep their short ones.
 
 use hyper::body::Bytes;
+use proto::etcdserverpb::compare::TargetUnion;
+use proto::etcdserverpb::request_op::Request;
+use proto::etcdserverpb::response_op::Response;
 use proto::etcdserverpb::{
     DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
-    TxnRequest, TxnResponse, WatchResponse, compare::TargetUnion, request_op::Request, response_op::Response,
+    TxnRequest, TxnResponse, WatchResponse,
 };
 use proto::mvccpb::KeyValue;
 use rand::{RngExt as _, SeedableRng as _};

@@ -1,17 +1,18 @@
 //! A stream of watches.
 
-use super::{
-    client::{Client, millis},
-    error::DriverError,
-    padding::Padding,
-};
+use super::client::{Client, millis};
+use super::error::DriverError;
+use super::padding::Padding;
+use proto::etcdserverpb::watch_client::WatchClient;
+use proto::etcdserverpb::watch_request::RequestUnion;
 use proto::etcdserverpb::{
     WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
-    watch_client::WatchClient, watch_request::RequestUnion,
 };
 use std::pin::Pin;
-use tokio::{sync::mpsc, time::Instant};
-use tokio_stream::{Stream, StreamExt as _, wrappers::ReceiverStream};
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+use tokio_stream::wrappers::ReceiverStream;
+use tokio_stream::{Stream, StreamExt as _};
 use tonic::Streaming;
 
 /// Maximum number of queued requests per stream.

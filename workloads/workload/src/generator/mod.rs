@@ -13,6 +13,12 @@ pub use keys::KeyPool;
 pub use rng::{Purpose, rng};
 pub use schedule::{Rate, due_ns};
 #[doc(hidden)]
-pub use shape::{Shape, Weights};
+pub use shape::Shape;
 #[doc(hidden)]
-pub use source::{Act, Source, Step};
+pub use shape::Weights;
+#[doc(hidden)]
+pub use source::Act;
+#[doc(hidden)]
+pub use source::Source;
+#[doc(hidden)]
+pub use source::Step;

@@ -1,6 +1,7 @@
 //! The open-loop schedule: due times of operations.
 
-use std::{fmt, str::FromStr};
+use std::fmt;
+use std::str::FromStr;
 
 /// Operations per second.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

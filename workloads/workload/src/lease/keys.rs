@@ -4,7 +4,8 @@ use crate::driver::{Client, DriverError, revision};
 use crate::request;
 use checker::answers::{AlteredValue, LeaseStatus};
 use checker::sort::SharedSort;
-use proto::etcdserverpb::{LeaseTimeToLiveRequest, PutRequest, request_op::Request};
+use proto::etcdserverpb::request_op::Request;
+use proto::etcdserverpb::{LeaseTimeToLiveRequest, PutRequest};
 use std::time::Duration;
 
 /// TTL in s of the lease to which keys are moved. It outlasts every first lease.
@@ -150,8 +151,8 @@ impl Keys {
         let pairs = client.start_operation().range(range).await.ok()?.kvs;
         self.all().find_map(|(key, rewrite)| {
             let pair = pairs.iter().find(|pair| pair.key == key.as_bytes())?;
-            let (written, read) =
-                (rewrite.value().to_owned(), String::from_utf8_lossy(&pair.value).into_owned());
+            let written = rewrite.value().to_owned();
+            let read = String::from_utf8_lossy(&pair.value).into_owned();
             (written != read).then_some(AlteredValue { key, written, read })
         })
     }

@@ -1,15 +1,14 @@
 //! Follows a watch from its creation to its end.
 
-use super::{Watch, generator::lock};
-use crate::{
-    driver::{Client, DriverError, revision},
-    number,
-};
+use super::Watch;
+use super::generator::lock;
+use crate::driver::{Client, DriverError, revision};
+use crate::number;
 use checker::watch::{Event, EventKind, PreviousState, Response, StopReason, WatchOutcome, WatchRequest};
-use proto::{
-    etcdserverpb::{RangeRequest, WatchCreateRequest, WatchResponse, watch_create_request::FilterType},
-    mvccpb::{self, event::EventType},
-};
+use proto::etcdserverpb::watch_create_request::FilterType;
+use proto::etcdserverpb::{RangeRequest, WatchCreateRequest, WatchResponse};
+use proto::mvccpb;
+use proto::mvccpb::event::EventType;
 use std::time::Duration;
 
 /// Interval of progress requests, for watches that send them.
@@ -205,7 +204,8 @@ fn told(response: &Response) -> i64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Space, WatchPace, watch::everything};
+    use crate::watch::everything;
+    use crate::{Space, WatchPace};
 
     #[test]
     fn a_watch_that_ended_is_resumed_after_its_last_event() {

@@ -1,17 +1,14 @@
 //! Generates writes, watches from estimated revisions, and compactions.
 
 use super::{WatchOp, everything};
-use crate::Generator;
-use crate::WatchPace;
+use crate::{Generator, WatchPace};
 use checker::watch::{Change, WatchRequest};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use std::{
-    collections::VecDeque,
-    ops::Range,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 const KEYS: u64 = 8;
 const WINDOW_MS: Range<u64> = 200..3_000;
@@ -215,9 +212,10 @@ impl WatchGenerator {
 
     /// Keeps a few or many revisions.
     fn compact(&mut self) -> WatchOp {
-        let left = match self.rng.random() {
-            true => self.rng.random_range(20..200),
-            false => self.rng.random_range(200..20_000),
+        let left = if self.rng.random() {
+            self.rng.random_range(20..200)
+        } else {
+            self.rng.random_range(200..20_000)
         };
         WatchOp::Compact((lock(&self.known).newest - left).max(1))
     }
@@ -238,9 +236,10 @@ impl WatchGenerator {
         // Long watches usually cover few keys, because all their events are kept in memory.
         // Usually from later than the end of the watch, so that it must get nothing.
         let far = from.is_none() && rng.random_ratio(1, FAR_ONE_IN);
-        let (windows, widths) = match (far || rng.random_ratio(1, LONG_ONE_IN)) && known.long < long_max {
-            true => (LONG_WINDOW_MS, 4..9),
-            false => (WINDOW_MS, 0..10),
+        let (windows, widths) = if (far || rng.random_ratio(1, LONG_ONE_IN)) && known.long < long_max {
+            (LONG_WINDOW_MS, 4..9)
+        } else {
+            (WINDOW_MS, 0..10)
         };
         let window = Duration::from_millis(rng.random_range(windows));
         let progress = rng.random_ratio(1, 3);
@@ -288,7 +287,8 @@ impl WatchGenerator {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Space, Workload, watch::Watch};
+    use crate::watch::Watch;
+    use crate::{Space, Workload};
     use std::collections::BTreeSet;
 
     #[test]
@@ -296,7 +296,11 @@ mod tests {
         let workload = Watch::new(Space::new("", "watch"), 1, WatchPace { per_s: 300, processes: 9 });
         lock(&workload.known).newest = 500;
         let mut generator = WatchGenerator { draws_invalid: true, ..workload.generator(7) };
-        let (mut values, mut old, mut now, mut future, mut several) = (BTreeSet::new(), 0, 0, 0, 0);
+        let mut values = BTreeSet::new();
+        let mut old = 0;
+        let mut now = 0;
+        let mut future = 0;
+        let mut several = 0;
         let (mut newest, mut invalid) = (0, 0);
         for _ in 0..20_000 {
             let op = generator.next();

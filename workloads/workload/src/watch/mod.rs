@@ -15,22 +15,18 @@ mod generator;
 pub use generator::WatchGenerator;
 
 use super::{Completion, Definition, Invocation, Phase, Space, WatchPace, Workload, operations, request};
-use crate::{
-    driver::{Client, DriverError, WatchStream, revision},
-    generator::{Purpose, rng},
-};
+use crate::driver::{Client, DriverError, WatchStream, revision};
+use crate::generator::{Purpose, rng};
 use checker::watch::{Change, WatchRequest};
 use follow::Until;
 use generator::{Known, lock};
-use proto::etcdserverpb::{
-    CompactionRequest, WatchCreateRequest, request_op::Request, response_op::Response as Answer,
-    watch_create_request::FilterType,
-};
+use proto::etcdserverpb::request_op::Request;
+use proto::etcdserverpb::response_op::Response as Answer;
+use proto::etcdserverpb::watch_create_request::FilterType;
+use proto::etcdserverpb::{CompactionRequest, WatchCreateRequest};
 use serde_json::{Value, json};
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use tokio::sync::watch;
 
 pub(crate) const DEFINITION: Definition = Definition {

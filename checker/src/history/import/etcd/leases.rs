@@ -23,9 +23,10 @@ impl Leases {
             }
             for put in call.puts().filter(|put| put.lease != 0) {
                 // The tests never put a value twice.
-                let is_attached = match call.is_answered() {
-                    true => json!({"key": put.key, "op": "=", "mod_revision": call.output.revision}),
-                    false => json!({"key": put.key, "op": "=", "value": put.value.text()}),
+                let is_attached = if call.is_answered() {
+                    json!({"key": put.key, "op": "=", "mod_revision": call.output.revision})
+                } else {
+                    json!({"key": put.key, "op": "=", "value": put.value.text()})
                 };
                 let deletion =
                     json!({"txn": {"compare": [is_attached], "success": [{"delete": {"key": put.key}}]}});

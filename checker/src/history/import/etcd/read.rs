@@ -53,11 +53,10 @@ pub(in crate::history::import) fn read<R: Read>(
         for call in serde_json::Deserializer::from_reader(BufReader::new(open(&file)?)).into_iter() {
             calls.push(call.map_err(|error| {
                 let line = error.line() as u64;
-                let kind = match error.is_io() {
-                    true => ReadErrorKind::Io(error.into()),
-                    false => {
-                        ReadErrorKind::Foreign(format!("not a call of etcd's robustness tests: {error}"))
-                    }
+                let kind = if error.is_io() {
+                    ReadErrorKind::Io(error.into())
+                } else {
+                    ReadErrorKind::Foreign(format!("not a call of etcd's robustness tests: {error}"))
                 };
                 ReadError::new(&file, line, kind)
             })?);

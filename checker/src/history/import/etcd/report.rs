@@ -250,7 +250,8 @@ impl Call {
 
     /// Returns the steps that ran, each with its result, or all steps if there was no response.
     fn steps(&self) -> impl Iterator<Item = (&Step, Option<&Found>)> {
-        let (txn, ran) = (self.input.txn.as_ref(), self.output.txn.as_ref().filter(|_| self.is_answered()));
+        let txn = self.input.txn.as_ref();
+        let ran = self.output.txn.as_ref().filter(|_| self.is_answered());
         let branches =
             [false, true].into_iter().filter(move |branch| ran.is_none_or(|ran| ran.failure == *branch));
         let steps = branches.flat_map(move |branch| txn.map_or(&[][..], |txn| txn.branch(branch)));

@@ -30,9 +30,10 @@ fn by_column(history: &History, column: &Column) -> Reading {
     Reading {
         history: other,
         assumes: format!("the field `{}` names what each call is about", column.name),
-        remedy: match has_keys {
-            true => "make it a part of the `key`, or leave it out".to_owned(),
-            false => "call the field `key`".to_owned(),
+        remedy: if has_keys {
+            "make it a part of the `key`, or leave it out".to_owned()
+        } else {
+            "call the field `key`".to_owned()
         },
     }
 }

@@ -94,9 +94,10 @@ impl Reference for Bank {
         let from = draw.below(ACCOUNTS);
         let (from, to) =
             (&self.accounts[from], &self.accounts[(from + 1 + draw.below(ACCOUNTS - 1)) % ACCOUNTS]);
-        match draw.chance(55) {
-            true => request("transfer", json!({"from": from, "to": to, "amount": 1 + draw.below(5)})),
-            false => request("read", ()),
+        if draw.chance(55) {
+            request("transfer", json!({"from": from, "to": to, "amount": 1 + draw.below(5)}))
+        } else {
+            request("read", ())
         }
     }
 
@@ -107,9 +108,10 @@ impl Reference for Bank {
         }
         let change = self.change(request);
         let next: Amounts = std::array::from_fn(|account| changes[account] + change[account]);
-        vec![match self.allows_debt || next.iter().all(|change| self.initial + change >= 0) {
-            true => (ok(()), next),
-            false => (Outcome::Fail(TOO_LOW), *changes),
+        vec![if self.allows_debt || next.iter().all(|change| self.initial + change >= 0) {
+            (ok(()), next)
+        } else {
+            (Outcome::Fail(TOO_LOW), *changes)
         }]
     }
 

@@ -66,9 +66,10 @@ impl Reference for ExclusiveRows {
 
     fn outcomes(&self, keys: &Vec<Value>, request: &Request) -> Vec<(Outcome, Vec<Value>)> {
         let key = &request.value[0];
-        vec![match keys.contains(key) {
-            true => (Outcome::Fail("too_late"), keys.clone()),
-            false => (ok(()), [&keys[..], std::slice::from_ref(key)].concat()),
+        vec![if keys.contains(key) {
+            (Outcome::Fail("too_late"), keys.clone())
+        } else {
+            (ok(()), [&keys[..], std::slice::from_ref(key)].concat())
         }]
     }
 

@@ -94,7 +94,8 @@ impl Reference for Kafka {
             separate_consumers(ops);
         }
         for op in ops {
-            let (log, asked) = (op.key.clone().expect("a log"), op.request.value.clone());
+            let log = op.key.clone().expect("a log");
+            let asked = op.request.value.clone();
             let answer = op.answer().cloned().unwrap_or_default();
             let (f, asked, answer) = match (self.form, op.request.f) {
                 (Form::Keys, _) | (Form::Objects, "send" | "poll_to_end") => continue,
@@ -167,7 +168,8 @@ fn logs(ops: &[Op]) -> Option<BTreeMap<&str, Log<'_>>> {
     // The next offset of each consumer in each log.
     let mut positions: BTreeMap<(usize, &str), i64> = BTreeMap::new();
     for op in ops {
-        let (asked, has_steps) = (&op.request.value, op.request.value[0].is_array());
+        let asked = &op.request.value;
+        let has_steps = op.request.value[0].is_array();
         match (op.request.f, op.answer()) {
             ("send", answer) if has_steps => {
                 let offset = answer.map_or(&Value::Null, |answer| &answer[0][2][0]);

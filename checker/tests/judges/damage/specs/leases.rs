@@ -46,8 +46,8 @@ impl Reference for Leases {
                 json!({"waited_ms": 2100, "ttl_s_max": 4, "keys": [], "countdown": [[2, 2], [1, 2], [0, 2]]});
             return vec![(ok(read), ())];
         }
-        let (ttl, attached) =
-            (int(&request.value["ttl_s"]), &["a", "ab", "x,y"][..int(&request.value["keys"]) as usize]);
+        let ttl = int(&request.value["ttl_s"]);
+        let attached = &["a", "ab", "x,y"][..int(&request.value["keys"]) as usize];
         let revoked = (request.value["revoked"] == true).then_some(2 * SECOND);
         let life = |late: i64| {
             ok(json!({
@@ -81,7 +81,9 @@ impl Reference for Leases {
 impl Guarantee for Leases {
     fn allows(&self, ops: &[Op]) -> bool {
         let life_fits = |asked: &Value, life: &Value| {
-            let (ttl, told, gone) = (int(&life["ttl_s"]), &life["told"], list(&life["gone"]));
+            let ttl = int(&life["ttl_s"]);
+            let told = &life["told"];
+            let gone = list(&life["gone"]);
             let expires = int(&life["renewed_ns"]).saturating_add(ttl.saturating_mul(SECOND));
             let may_end = life["revoked_ns"].as_i64().map_or(expires, |revoked| revoked.min(expires));
             let attached = list(&life["attached"]);

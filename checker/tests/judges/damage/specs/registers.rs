@@ -112,9 +112,10 @@ fn transact(registers: &Registers, steps: &Value) -> Vec<(Outcome, Registers)> {
     let (mut registers, mut steps) = (registers.clone(), steps.clone());
     for step in steps.as_array_mut().expect("a list of steps") {
         let key = step[1].as_str().expect("a key").to_owned();
-        match step[0] == "w" {
-            true => _ = registers.insert(key, step[2].clone()),
-            false => step[2] = registers.get(&key).cloned().unwrap_or_default(),
+        if step[0] == "w" {
+            _ = registers.insert(key, step[2].clone())
+        } else {
+            step[2] = registers.get(&key).cloned().unwrap_or_default()
         }
     }
     vec![(ok(steps), registers)]
@@ -141,9 +142,12 @@ impl Reference for MultiRegister {
 
     fn request(&self, _: &Registers, draw: &mut Draw) -> Request {
         let (keys, count) = (draw.keys, 1 + draw.below(3));
-        let step = |_| match draw.chance(50) {
-            true => json!(["w", draw.pick(&keys), draw.value()]),
-            false => json!(["r", draw.pick(&keys), null]),
+        let step = |_| {
+            if draw.chance(50) {
+                json!(["w", draw.pick(&keys), draw.value()])
+            } else {
+                json!(["r", draw.pick(&keys), null])
+            }
         };
         request("txn", (0..count).map(step).collect::<Value>())
     }

@@ -161,7 +161,9 @@ impl Reference for Sessions {
             }}),
             _ => simple(draw),
         }));
-        let (no_put, no_delete, prev_kv) = (draw.chance(10), draw.chance(10), draw.chance(60));
+        let no_put = draw.chance(10);
+        let no_delete = draw.chance(10);
+        let prev_kv = draw.chance(60);
         let watch = json!({"id": 1, "keys": keys(draw), "no_put": no_put, "no_delete": no_delete, "prev_kv": prev_kv});
         request("session", json!({"requests": requests, "watch": watch}))
     }
@@ -202,8 +204,9 @@ impl Reference for Sessions {
 fn is_right(record: &Value) -> bool {
     let (mut session, mut newest) = (Session::default(), 0);
     let answers_fit = list(&record["exchanges"]).iter().all(|exchange| {
-        let (answer, revision, known) =
-            (&exchange["answer"], int(&exchange["rev"]), session.store.events.len());
+        let answer = &exchange["answer"];
+        let revision = int(&exchange["rev"]);
+        let known = session.store.events.len();
         let refusals = session.refusals(&exchange["request"]);
         if !refusals.is_empty() {
             return refusals.contains(&text(&answer["refused"]));

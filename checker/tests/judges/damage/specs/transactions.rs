@@ -116,8 +116,8 @@ impl Guarantee for Transactions {
         for op in &mut plain {
             let Outcome::Ok(Value::Array(answer), _) = &mut op.outcome else { continue };
             for step in answer.iter_mut().filter(|step| step[2].get("mod_revision").is_some()) {
-                let (write, told) =
-                    (json!(["w", step[1], step[2]["value"]]), step[2]["mod_revision"].as_i64());
+                let write = json!(["w", step[1], step[2]["value"]]);
+                let told = step[2]["mod_revision"].as_i64();
                 let writer = ops.iter().position(|op| steps(&op.request.value).contains(&write));
                 if writer
                     .zip(told)

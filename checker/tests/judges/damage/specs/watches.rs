@@ -80,9 +80,12 @@ impl Reference for Watches {
                 let mut keys = KEYS.to_vec();
                 keys.rotate_left(draw.below(2));
                 keys.truncate(draw.pick(&[1, 1, 2]));
-                let change = |key: &&str| match draw.chance(70) {
-                    true => json!({"put": {"key": key, "value": draw.serial()}}),
-                    false => json!({"delete": {"key": key}}),
+                let change = |key: &&str| {
+                    if draw.chance(70) {
+                        json!({"put": {"key": key, "value": draw.serial()}})
+                    } else {
+                        json!({"delete": {"key": key}})
+                    }
                 };
                 request("write", keys.iter().map(change).collect::<Value>())
             }
@@ -90,7 +93,9 @@ impl Reference for Watches {
     }
 
     fn outcomes(&self, state: &State, request: &Request) -> Vec<(Outcome, State)> {
-        let (mut next, asked, now) = (state.clone(), &request.value, state.store.revision());
+        let mut next = state.clone();
+        let asked = &request.value;
+        let now = state.store.revision();
         let outcome = match request.f {
             "write" => Outcome::Ok(write(&mut next.store, asked, now + 1), Some(next.store.revision())),
             "compact" => {
@@ -187,9 +192,10 @@ fn fits(ops: &[Op], writes: &[(i64, &Op)]) -> bool {
         let is_new = store.revision() < *revision;
         let changed = write(&mut store, &op.request.value, *revision);
         let mut earlier = ops.iter().filter(|other| other.is_ok() && other.precedes(op));
-        let in_time = match is_idle(op) {
-            true => earlier.filter_map(header).all(|other| other <= *revision),
-            false => is_new && earlier.all(|other| newest(other) < *revision),
+        let in_time = if is_idle(op) {
+            earlier.filter_map(header).all(|other| other <= *revision)
+        } else {
+            is_new && earlier.all(|other| newest(other) < *revision)
         };
         in_time && op.answer().is_none_or(|answer| *answer == changed)
     });

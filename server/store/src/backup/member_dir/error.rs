@@ -1,7 +1,8 @@
 //! Errors of converting the data directory of an etcd member.
 
 use crate::backup::BackupError;
-use std::{io, path::PathBuf};
+use std::io;
+use std::path::PathBuf;
 
 /// Why the data directory of an etcd member cannot be converted. Nothing in it was changed.
 #[derive(Debug, thiserror::Error)]

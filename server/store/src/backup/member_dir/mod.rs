@@ -15,7 +15,8 @@ pub(super) mod wal;
 pub use error::MoveError;
 
 use super::{Revisions, load};
-use crate::{cluster::Roster, state_machine::StateMachine};
+use crate::cluster::Roster;
+use crate::state_machine::StateMachine;
 use raft::types::{LogIndex, NodeId, Term};
 use std::path::{Path, PathBuf};
 

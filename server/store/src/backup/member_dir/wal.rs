@@ -7,11 +7,9 @@
 
 use super::MoveError;
 use prost::Message;
-use std::{
-    fs::File,
-    io::{self, BufReader, Read},
-    path::{Path, PathBuf},
-};
+use std::fs::File;
+use std::io::{self, BufReader, Read};
+use std::path::{Path, PathBuf};
 
 const METADATA: i64 = 1;
 const ENTRY: i64 = 2;
@@ -174,7 +172,8 @@ fn next_record(from: &mut impl Read) -> io::Result<Option<Record>> {
         Err(error) => return Err(error),
     }
     let head = u64::from_le_bytes(head);
-    let (len, padding) = (head & (u64::MAX >> 8), if head >> 63 == 1 { head >> 56 & 7 } else { 0 });
+    let len = head & (u64::MAX >> 8);
+    let padding = if head >> 63 == 1 { head >> 56 & 7 } else { 0 };
     if len == 0 {
         return Ok(None);
     }

@@ -9,10 +9,8 @@ pub(crate) mod requests;
 mod semantics;
 mod semantics_txn;
 
-use super::{
-    Revision,
-    checksum::{checksum, digest},
-};
+use super::Revision;
+use super::checksum::{checksum, digest};
 
 /// The digest that a version adds to the sums.
 pub(crate) fn digest_of(key: &[u8], at: Revision, numbers: [i64; 3], value: &[u8]) -> u64 {

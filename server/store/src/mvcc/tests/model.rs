@@ -1,14 +1,17 @@
 //! A minimal store for comparison: a list of all writes, which is searched for every request.
 
 use crate::error::ApiError;
+use crate::proto::etcdserverpb::compare::TargetUnion;
+use crate::proto::etcdserverpb::request_op::Request;
+use crate::proto::etcdserverpb::response_op::Response;
 use crate::proto::etcdserverpb::{
     Compare, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
-    RequestOp, ResponseHeader, ResponseOp, TxnRequest, TxnResponse, compare::TargetUnion,
-    request_op::Request, response_op::Response,
+    RequestOp, ResponseHeader, ResponseOp, TxnRequest, TxnResponse,
 };
 use crate::proto::mvccpb::{Event, KeyValue};
 use bytes::Bytes;
-use std::{cmp::Ordering, collections::BTreeMap};
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
 
 /// All writes: each is a pair, or, with version 0, the deletion of its key.
 #[derive(Clone, Debug)]

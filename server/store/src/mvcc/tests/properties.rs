@@ -3,12 +3,15 @@
 use super::model::Model;
 use super::random::{LEASE, Step, step, steps};
 use super::requests::{delete, delete_range, get, put, txn, yes};
-use crate::mvcc::{
-    Import, Revision, Scrub, Store, codec::Reader, is_read_only, restore::Builder, version::VERSION_BYTES,
-};
+use crate::mvcc::codec::Reader;
+use crate::mvcc::restore::Builder;
+use crate::mvcc::version::VERSION_BYTES;
+use crate::mvcc::{Import, Revision, Scrub, Store, is_read_only};
 use crate::proto::etcdserverpb::RangeRequest;
 use bytes::Bytes;
-use proptest::{collection::vec, prelude::*, test_runner::RngSeed};
+use proptest::collection::vec;
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use std::env;
 
 fn lease_exists(id: i64) -> bool {
@@ -187,7 +190,9 @@ proptest! {
         for step in &before {
             advance(&mut store, &mut model, step);
         }
-        let (whole, then, hash) = (image(&store), model.clone(), store.hash());
+        let whole = image(&store);
+        let then = model.clone();
+        let hash = store.hash();
         let mut pinned = store.pin();
         let mut builder = Builder::new(pinned.revision(), pinned.compact_revision()).expect("a store's");
         let mut pieces = pieces.iter().cycle();
@@ -226,7 +231,9 @@ proptest! {
             advance(&mut store, &mut model, step);
         }
         let whole = image(&store);
-        let (mut export, mut import, mut last) = (store.begin_export(), Import::default(), Revision::default());
+        let mut export = store.begin_export();
+        let mut import = Import::default();
+        let mut last = Revision::default();
         export.begin_measuring();
         for (max, steps) in pieces.iter().cycle() {
             let Some(records) = store.export(&mut export, *max) else { break };

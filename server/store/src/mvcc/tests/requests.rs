@@ -2,9 +2,10 @@
 
 use crate::error::ApiError;
 use crate::proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use crate::proto::etcdserverpb::response_op::Response;
 use crate::proto::etcdserverpb::{
     Compare, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
-    RequestOp, TxnRequest, TxnResponse, response_op::Response,
+    RequestOp, TxnRequest, TxnResponse,
 };
 use crate::proto::mvccpb::KeyValue;
 use bytes::Bytes;
@@ -78,7 +79,8 @@ impl<T: Show> Show for Result<T, ApiError> {
 impl Show for KeyValue {
     /// `key=value`, create revision, mod revision, version, and the lease if there is one.
     fn show(&self) -> String {
-        let (key, value) = (String::from_utf8_lossy(&self.key), String::from_utf8_lossy(&self.value));
+        let key = String::from_utf8_lossy(&self.key);
+        let value = String::from_utf8_lossy(&self.value);
         let lease = if self.lease == 0 { String::new() } else { format!(" lease{}", self.lease) };
         format!("{key}={value} c{} m{} v{}{lease}", self.create_revision, self.mod_revision, self.version)
     }

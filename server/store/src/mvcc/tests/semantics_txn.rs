@@ -1,13 +1,9 @@
 //! The rules of etcd 3.5 for transactions, one per row. The expected values come from calls to etcd 3.5.16.
 
-use super::{
-    requests::{Show, bytes, compare, delete, delete_range, get, no, put, range, txn, yes},
-    semantics::{A, carry_out, filled, write},
-};
-use crate::proto::etcdserverpb::{
-    Compare, PutRequest, RangeRequest, RequestOp,
-    compare::{CompareResult, CompareTarget, TargetUnion},
-};
+use super::requests::{Show, bytes, compare, delete, delete_range, get, no, put, range, txn, yes};
+use super::semantics::{A, carry_out, filled, write};
+use crate::proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use crate::proto::etcdserverpb::{Compare, PutRequest, RangeRequest, RequestOp};
 
 #[test]
 fn transactions() {

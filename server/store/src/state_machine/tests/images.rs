@@ -7,7 +7,8 @@ use crate::mvcc::tests::requests::{put, range};
 use crate::mvcc::{Damage, Revision, Scrub};
 use crate::proto::internal::command::Request;
 use crate::state_machine::{Restore, RestoreError, StateMachine};
-use proptest::{collection::vec, prelude::*};
+use proptest::collection::vec;
+use proptest::prelude::*;
 
 fn restore(chunks: &[Vec<u8>]) -> Result<StateMachine, RestoreError> {
     chunks.iter().try_fold(Restore::new(), |restore, chunk| restore.push(chunk))?.finish()
@@ -135,7 +136,9 @@ fn forge(revision: i64, compacted: i64, records: &[Record]) -> Result<StateMachi
         let len = u32::try_from(payload.len()).expect("small").to_le_bytes();
         [b"ASIM\x02\0".as_slice(), &[kind, number, 0, 0, 0], &len, payload].concat()
     };
-    let (mut head, mut body, mut end) = (Vec::new(), Vec::new(), Vec::new());
+    let mut head = Vec::new();
+    let mut body = Vec::new();
+    let mut end = Vec::new();
     put_u64(&mut head, 1);
     put_i64(&mut head, revision);
     put_i64(&mut head, compacted);

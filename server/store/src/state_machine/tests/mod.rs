@@ -7,7 +7,8 @@ use super::{Outcome, StateMachine};
 use crate::cluster::{Member, Roster};
 use crate::mvcc::tests::random::{LEASE, Step};
 use crate::proto::etcdserverpb::CompactionRequest;
-use crate::proto::internal::{Command, MemberAttributes, command::Request};
+use crate::proto::internal::command::Request;
+use crate::proto::internal::{Command, MemberAttributes};
 use raft::types::{LogIndex, NodeId};
 
 /// A state with two members and the lease that random requests use.

@@ -3,10 +3,12 @@
 use super::{advance, apply, attributes, chunks, command, compaction, state, to_command};
 use crate::error::ApiError;
 use crate::mvcc::Scrub;
+use crate::mvcc::tests::properties::config;
+use crate::mvcc::tests::random::steps;
 use crate::mvcc::tests::requests::{delete, get, put, txn, yes};
-use crate::mvcc::tests::{properties::config, random::steps};
 use crate::proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, ResponseHeader};
-use crate::proto::internal::{Command, LeaseExpire, MemberAdd, command::Request};
+use crate::proto::internal::command::Request;
+use crate::proto::internal::{Command, LeaseExpire, MemberAdd};
 use crate::state_machine::{Response, StateMachine};
 use proptest::prelude::*;
 use prost::Message as _;

@@ -3,12 +3,11 @@
 //! A further compose file could not do this: it cannot give each replica its own address or disk, and does not know the
 //! volumes that an image declares.
 
-use super::super::{
-    engine::{Engine, EngineError},
-    labels::{COMPOSE_NUMBER, COMPOSE_SERVICE},
-};
+use super::super::engine::{Engine, EngineError};
+use super::super::labels::{COMPOSE_NUMBER, COMPOSE_SERVICE};
 use serde_json::{Value, json};
-use std::{collections::BTreeMap, path::Path};
+use std::collections::BTreeMap;
+use std::path::Path;
 
 /// Length of the short form of a container's id.
 const SHORT_ID: usize = 12;

@@ -3,11 +3,9 @@
 use super::super::host::{Project, docker};
 use crate::ClusterError;
 use serde_json::{Map, Value, json};
-use std::{
-    collections::BTreeSet,
-    env, fs,
-    path::{Path, PathBuf},
-};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::{env, fs};
 
 /// The files that compose looks for in a folder, in its order. Source: Compose specification, "Compose file".
 const USUAL: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];

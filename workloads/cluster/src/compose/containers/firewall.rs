@@ -3,16 +3,15 @@
 //! The rules are in the container's own network namespace, so they disappear with it. Docker makes a new namespace at
 //! each start. Outgoing packets are never dropped, because the sender would get an error that no network gives.
 
-use super::{super::engine::Engine, namespace::Namespace};
+use super::super::engine::Engine;
+use super::namespace::Namespace;
 use crate::{Block, ClusterError, NodeIndex, iptables, process};
 use checker::sort::SharedSort;
 use nix::unistd::Pid;
-use std::{
-    collections::BTreeMap,
-    fs,
-    net::{IpAddr, Ipv6Addr},
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::collections::BTreeMap;
+use std::fs;
+use std::net::{IpAddr, Ipv6Addr};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// The programs for IPv4 and IPv6.
 const PROGRAMS: [&str; 2] = ["iptables", "ip6tables"];

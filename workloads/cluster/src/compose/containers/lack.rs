@@ -1,27 +1,26 @@
 //! What containers cannot do.
 
 use super::super::images::Image;
-use crate::{
-    Ability, Lack,
-    disk::Throttle,
-    preflight::{no_loop_devices, on_path},
-    testbed::Need,
-};
+use crate::disk::Throttle;
+use crate::preflight::{no_loop_devices, on_path};
+use crate::testbed::Need;
+use crate::{Ability, Lack};
 use nix::unistd::geteuid;
-use std::{
-    path::Path,
-    process::{Command, Stdio},
-};
+use std::path::Path;
+use std::process::{Command, Stdio};
 
 pub(super) fn lack(need: Need) -> Option<Lack> {
     let never = |text: &str| Some(Lack { text: text.to_owned(), of_machine: false });
     let not_here = |text: String| Lack { text, of_machine: true };
     match need {
         Need::Links | Need::Hosts(Ability::ClientLinks) => no_iptables().map(not_here),
-        Need::Hosts(Ability::Payload) => match geteuid().is_root() {
-            true => no_iptables().or_else(no_payload).map(not_here),
-            false => Some(not_here("a probe with payload between containers needs root".to_owned())),
-        },
+        Need::Hosts(Ability::Payload) => {
+            if geteuid().is_root() {
+                no_iptables().or_else(no_payload).map(not_here)
+            } else {
+                Some(not_here("a probe with payload between containers needs root".to_owned()))
+            }
+        }
         Need::DataFiles | Need::Hosts(Ability::Disks) => no_loop_devices().map(not_here),
         Need::Hosts(Ability::SlowDisks) if !Path::new("/sys/fs/cgroup/blkio").exists() => Some(not_here(
             "with cgroup v2, a process cannot be throttled without leaving its container".to_owned(),

@@ -2,9 +2,14 @@
 //! ends have.
 
 use super::firewall::{Blocked, Firewall};
-use crate::{Block, ClusterError, Hindrance, Link, NodeIndex, Probe, address::own_address, task::erased};
-use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
-use tokio::{sync::Mutex, task::JoinSet};
+use crate::address::own_address;
+use crate::task::erased;
+use crate::{Block, ClusterError, Hindrance, Link, NodeIndex, Probe};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use tokio::sync::Mutex;
+use tokio::task::JoinSet;
 
 #[derive(Debug)]
 pub(super) struct Links {

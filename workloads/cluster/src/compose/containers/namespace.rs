@@ -1,24 +1,20 @@
 //! The network namespace of a running container, for rules and probes. The container's image needs no program for them.
 
-use super::super::{host::docker, images::Image, labels::PROJECT};
-use crate::{
-    ClusterError, Probe,
-    iptables::PROBE_PORTS,
-    place::Place,
-    probe::{ACCEPT_RETRY, Responder},
-    tool::{run, run_in},
-};
+use super::super::host::docker;
+use super::super::images::Image;
+use super::super::labels::PROJECT;
+use crate::iptables::PROBE_PORTS;
+use crate::place::Place;
+use crate::probe::{ACCEPT_RETRY, Responder};
+use crate::tool::{run, run_in};
+use crate::{ClusterError, Probe};
 use nix::unistd::geteuid;
-use std::{
-    io,
-    net::{IpAddr, SocketAddr},
-    process::Command,
-    time::{Duration, Instant},
-};
-use tokio::{
-    net::{TcpListener, TcpSocket},
-    time::sleep,
-};
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::process::Command;
+use std::time::{Duration, Instant};
+use tokio::net::{TcpListener, TcpSocket};
+use tokio::time::sleep;
 
 /// Time limit for a port of probes to become free.
 const PORT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -45,8 +41,8 @@ impl Namespace {
             let entering = ClusterError::io(format!("entering the network of {container}"));
             return Place::beside(container, pid).map(Namespace::Thread).map_err(entering);
         }
-        let (label, network) =
-            (format!("--label={PROJECT}={project}"), format!("--network=container:{container}"));
+        let label = format!("--label={PROJECT}={project}");
+        let network = format!("--network=container:{container}");
         let options = ["run", "--detach", "--cap-add=NET_ADMIN", "--entrypoint=sleep", &label, &network];
         let id = docker(options.into_iter().chain([&*Image::harness().name, "2147483647"])).await?;
         Ok(Namespace::Sidecar(id.trim().to_owned()))

@@ -1,12 +1,12 @@
 //! The logs and the health of a project's containers, at the end of a run or after a failed start.
 
-use super::{
-    super::{engine::Engine, labels::COMPOSE_PROJECT},
-    blueprint::Blueprint,
-};
+use super::super::engine::Engine;
+use super::super::labels::COMPOSE_PROJECT;
+use super::blueprint::Blueprint;
 use crate::ClusterError;
 use serde_json::Value;
-use std::{fs::File, path::Path};
+use std::fs::File;
+use std::path::Path;
 use tokio::process::Command;
 
 /// The engine's description of each container of a project, the oldest first.

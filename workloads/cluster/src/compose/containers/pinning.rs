@@ -3,19 +3,13 @@
 //! Docker accepts a fixed address only on a network whose subnet was given at its creation. So a network of the project
 //! is created again, with the subnets that docker chose. Other networks, such as external ones, stay as they are.
 
-use super::{
-    super::{
-        engine::{Engine, EngineError},
-        labels::COMPOSE_PROJECT,
-    },
-    blueprint::Blueprint,
-    config::Config,
-};
+use super::super::engine::{Engine, EngineError};
+use super::super::labels::COMPOSE_PROJECT;
+use super::blueprint::Blueprint;
+use super::config::Config;
 use serde_json::Value;
-use std::{
-    collections::BTreeSet,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr},
-};
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// Number of attempts if other programs take a subnet in the moment in which it is free.
 const ATTEMPTS: usize = 5;

@@ -1,11 +1,13 @@
 //! Whether the server in a container is up, and the start of nodes that have a restart policy.
 
-use super::{super::engine::Engine, blueprint::Blueprint, others, scripts};
-use crate::{ClusterError, place::Place, testbed::Script};
-use std::{
-    fs,
-    time::{Duration, Instant},
-};
+use super::super::engine::Engine;
+use super::blueprint::Blueprint;
+use super::{others, scripts};
+use crate::ClusterError;
+use crate::place::Place;
+use crate::testbed::Script;
+use std::fs;
+use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 /// Time limit of a health check that names none. Source: Dockerfile reference, `HEALTHCHECK`.

@@ -1,6 +1,7 @@
 //! Commands that run scripts in the container of a node.
 
-use super::{super::labels::PROJECT, blueprint::Blueprint};
+use super::super::labels::PROJECT;
+use super::blueprint::Blueprint;
 use crate::testbed::{RunAs, Script};
 use std::process::Command;
 

@@ -1,16 +1,16 @@
 //! Creates the containers of a compose file, and prepares those of the nodes for faults.
 
-use super::{
-    super::{engine::Engine, host::Project},
-    blueprint::Blueprint,
-    config::{Config, Replica},
-    others::describe_all,
-    pinning,
-    volume::{self, Volume},
-};
+use super::super::engine::Engine;
+use super::super::host::Project;
+use super::blueprint::Blueprint;
+use super::config::{Config, Replica};
+use super::others::describe_all;
+use super::pinning;
+use super::volume::{self, Volume};
 use crate::{ClusterError, NodeIndex};
 use checker::sort::SharedSort;
-use std::{fs, path::PathBuf};
+use std::fs;
+use std::path::PathBuf;
 
 /// Which containers to create.
 #[derive(Clone, Debug)]
@@ -49,7 +49,8 @@ impl Builder<'_> {
     /// Builds the images that have a name of the user's choice, under names of the project. So they hold the current
     /// sources and are removed with it, and no image of the user is replaced.
     pub(super) async fn build_images(&mut self) -> Result<(), ClusterError> {
-        let (mut names, mut arguments) = (Vec::new(), vec!["--profile", "*", "build", "--force-rm"]);
+        let mut names = Vec::new();
+        let mut arguments = vec!["--profile", "*", "build", "--force-rm"];
         for (service, image) in self.config.builds() {
             if names.iter().all(|(old, _)| *old != image) {
                 names.push((image, format!("{}-image-{}", self.project.name(), names.len() + 1)));
@@ -101,8 +102,8 @@ impl Builder<'_> {
         let described = describe_all(self.engine, self.project.name()).await?;
         let mut all: Vec<Blueprint> = described.iter().map(Blueprint::of).collect();
         for description in &described {
-            let (id, name) =
-                (description["Id"].as_str().unwrap_or_default(), Blueprint::of(description).name);
+            let id = description["Id"].as_str().unwrap_or_default();
+            let name = Blueprint::of(description).name;
             all.iter_mut().for_each(|blueprint| blueprint.refer_by_name(id, &name));
         }
         let places = self.find(replicas, &all)?;

@@ -3,15 +3,16 @@
 //! The disk starts with a copy of what the container has in that folder, with owners and modes: the content of the
 //! image, or of a folder or volume of the user. The original is not changed.
 
-use super::{super::host::docker, blueprint::Blueprint};
-use crate::{ClusterError, NodeIndex, disk::Disk, tool::run};
+use super::super::host::docker;
+use super::blueprint::Blueprint;
+use crate::disk::Disk;
+use crate::tool::run;
+use crate::{ClusterError, NodeIndex};
 use checker::sort::SharedSort;
 use serde_json::Value;
-use std::{
-    fs::{self, File},
-    path::{Path, PathBuf},
-    process::{Command, Stdio},
-};
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 
 /// The data of a node on its disk.
 #[derive(Debug)]
@@ -38,7 +39,8 @@ impl Volume {
         command.stdout(File::create(&archive).map_err(copying())?).stderr(Stdio::piped()).kill_on_drop(true);
         let output = command.spawn().map_err(copying())?.wait_with_output().await.map_err(copying())?;
         if !output.status.success() {
-            let (service, said) = (container.service(), String::from_utf8_lossy(&output.stderr));
+            let service = container.service();
+            let said = String::from_utf8_lossy(&output.stderr);
             return Err(ClusterError::Spec(format!(
                 "the service `{service}` has no folder {target} ({}); name one of its image or a volume with \
                  --data-folder",
@@ -57,7 +59,8 @@ impl Volume {
         if data.exists() {
             fs::remove_dir_all(&data).map_err(ClusterError::io(format!("clearing {}", data.display())))?;
         }
-        let (mount, name) = (data.parent().unwrap_or(&data), data.file_name().unwrap_or_default().display());
+        let mount = data.parent().unwrap_or(&data);
+        let name = data.file_name().unwrap_or_default().display();
         let mut tar = Command::new("tar");
         tar.args(["--extract", "--same-permissions", "--numeric-owner", "--file"]).arg(&self.archive);
         // The archive's top folder has the name that it has in the container. `S` leaves symbolic links as they are.

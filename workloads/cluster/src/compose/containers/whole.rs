@@ -1,37 +1,29 @@
 //! A compose project from its creation to its removal.
 
-use super::{
-    super::{
-        container::{Container, Origin},
-        engine::Engine,
-        host::{Compose, Project, Watchdog, socket},
-    },
-    blueprint::Blueprint,
-    config::{Config, Replica},
-    firewall::Firewall,
-    lack,
-    links::Links,
-    namespace::DISCARD_PORT,
-    others, readiness, scripts,
-    setup::{Builder, Setup},
-    volume::{self, Volume},
-};
-use crate::{
-    ClusterError, Hindrance, Lack, Link, Node, NodeIndex, Probe,
-    disk::Disk,
-    place::Place,
-    testbed::{Hosts, Launcher, Need, Port, Script, Server},
-};
+use super::super::container::{Container, Origin};
+use super::super::engine::Engine;
+use super::super::host::{Compose, Project, Watchdog, socket};
+use super::blueprint::Blueprint;
+use super::config::{Config, Replica};
+use super::firewall::Firewall;
+use super::links::Links;
+use super::namespace::DISCARD_PORT;
+use super::setup::{Builder, Setup};
+use super::volume::{self, Volume};
+use super::{lack, others, readiness, scripts};
+use crate::disk::Disk;
+use crate::place::Place;
+use crate::testbed::{Hosts, Launcher, Need, Port, Script, Server};
+use crate::{ClusterError, Hindrance, Lack, Link, Node, NodeIndex, Probe};
 use async_trait::async_trait;
-use std::{
-    collections::BTreeMap,
-    fs, io,
-    net::{IpAddr, Ipv4Addr},
-    path::{Path, PathBuf},
-    process::Command,
-    sync::{Arc, Mutex, PoisonError},
-};
-use tokio::{net::TcpStream, process::Child};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::{fs, io};
+use tokio::net::TcpStream;
+use tokio::process::Child;
 
 /// The containers of a compose project. [`Hosts::remove`] removes them. The watchdog does so if this value is dropped, or
 /// this process is killed.
@@ -62,7 +54,8 @@ impl Containers {
         data: Option<&str>,
     ) -> Result<Vec<Replica>, ClusterError> {
         let config = Config::read(&Project::new(Compose::find().await?), files).await?;
-        let (mut replicas, all) = (config.replicas(services)?, config.foresee_mounts(services).await);
+        let mut replicas = config.replicas(services)?;
+        let all = config.foresee_mounts(services).await;
         for Replica { service, no_disk, .. } in &mut replicas {
             let own = all.iter().find(|container| container["Name"] == *service);
             let why = own.and_then(|own| volume::choose(own, &all, data).err());
@@ -140,7 +133,8 @@ impl Containers {
 
     async fn node(&self, index: NodeIndex) -> Result<(Node, Container), ClusterError> {
         self.links.notice(index).await?;
-        let (name, folder) = (self.replicas[index.0].name.clone(), &self.setup.folder);
+        let name = self.replicas[index.0].name.clone();
+        let folder = &self.setup.folder;
         let node = Node {
             index,
             client_url: String::new(),
@@ -282,9 +276,10 @@ impl Hosts for Containers {
 
     async fn run(&self, node: NodeIndex, script: &Script) -> Result<String, String> {
         let container = self.blueprint(node);
-        let command = match self.links.is_up(node).await.map_err(|error| error.to_string())? {
-            true => scripts::inside(&container, script),
-            false => scripts::beside(self.project.name(), &container, script),
+        let command = if self.links.is_up(node).await.map_err(|error| error.to_string())? {
+            scripts::inside(&container, script)
+        } else {
+            scripts::beside(self.project.name(), &container, script)
         };
         script.run_as(command, |command| self.place.spawn(command)).await
     }

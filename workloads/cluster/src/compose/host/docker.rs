@@ -1,11 +1,11 @@
 //! Runs the docker and compose programs of the host.
 
 use crate::{ClusterError, Tool};
-use std::{ffi::OsStr, path::PathBuf, process::Stdio};
-use tokio::{
-    io::AsyncWriteExt,
-    process::{Child, Command},
-};
+use std::ffi::OsStr;
+use std::path::PathBuf;
+use std::process::Stdio;
+use tokio::io::AsyncWriteExt;
+use tokio::process::{Child, Command};
 
 /// The compose file with machines, network and harness. In this crate it is a link to the file in the repository's
 /// root.

@@ -1,8 +1,11 @@
 //! An image with this very program, for a run whose images hold an older one.
 
-use super::{super::images::Image, docker::docker, project::Project};
+use super::super::images::Image;
+use super::docker::docker;
+use super::project::Project;
 use crate::ClusterError;
-use std::{fs, os::unix::fs::symlink};
+use std::fs;
+use std::os::unix::fs::symlink;
 
 /// Puts this program on top of the harness's image, as both harness and server. Returns the name of the new image, which is
 /// removed with the project.

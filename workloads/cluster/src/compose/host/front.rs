@@ -4,30 +4,25 @@
 //! It checks the requirements, lets compose create the machines and the harness, shows the harness's output, forwards
 //! Ctrl-C, and finally removes everything. It never connects to a node.
 
-use super::{
-    super::{images::Image, inside},
-    docker::{Compose, docker, docker_beside},
-    fresh_image, leftovers,
-    owner::Owner,
-    project::Project,
-    shared,
-    subnet::{self, Subnet},
-    watchdog::Watchdog,
-};
-use crate::{ClusterError, System, remote::Leftover, tool::quoted};
+use super::super::images::Image;
+use super::super::inside;
+use super::docker::{Compose, docker, docker_beside};
+use super::owner::Owner;
+use super::project::Project;
+use super::subnet::{self, Subnet};
+use super::watchdog::Watchdog;
+use super::{fresh_image, leftovers, shared};
+use crate::remote::Leftover;
+use crate::tool::quoted;
+use crate::{ClusterError, System};
 use nix::sys::statvfs::statvfs;
-use std::{
-    env,
-    ffi::OsString,
-    fs,
-    io::{self, Write},
-    path::{Path, PathBuf},
-    time::Duration,
-};
-use tokio::{
-    process::Child,
-    signal::unix::{SignalKind, signal},
-};
+use std::ffi::OsString;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use std::{env, fs};
+use tokio::process::Child;
+use tokio::signal::unix::{SignalKind, signal};
 
 /// Free disk space, in bytes, that docker needs for images, disks and logs.
 const DISK_FREE_MIN: u64 = 1 << 30;

@@ -1,13 +1,13 @@
 //! What a run has left in docker, if its watchdog was killed too.
 
-use super::{
-    super::labels::{COMPOSE_PROJECT, OWNER, PROJECT},
-    docker::docker,
-    front::socket,
-    owner::Owner,
-    project::Project,
-};
-use crate::{ClusterError, remote::Leftover, tool::quoted};
+use super::super::labels::{COMPOSE_PROJECT, OWNER, PROJECT};
+use super::docker::docker;
+use super::front::socket;
+use super::owner::Owner;
+use super::project::Project;
+use crate::ClusterError;
+use crate::remote::Leftover;
+use crate::tool::quoted;
 
 /// Lists the leftovers, and removes them if asked. Those of living processes and of manual use of compose are none.
 ///

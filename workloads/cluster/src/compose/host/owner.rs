@@ -1,7 +1,9 @@
 //! The owner (a process) of containers, networks and volumes.
 
 use crate::ClusterError;
-use nix::{errno::Errno, sys::signal::kill, unistd::Pid};
+use nix::errno::Errno;
+use nix::sys::signal::kill;
+use nix::unistd::Pid;
 use std::{fs, io};
 
 /// A process that created containers, identified by the machine's boot id, the pid namespace, the process id and the

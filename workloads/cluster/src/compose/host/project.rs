@@ -1,23 +1,17 @@
 //! The compose project of one run on this host's docker.
 
-use super::{
-    super::labels::{COMPOSE_PROJECT, PROJECT},
-    docker::{Compose, docker},
-    owner::Owner,
-};
+use super::super::labels::{COMPOSE_PROJECT, PROJECT};
+use super::docker::{Compose, docker};
+use super::owner::Owner;
 use crate::ClusterError;
-use nix::{
-    mount::{MntFlags, umount2},
-    sys::signal::{Signal, kill},
-    unistd::{Pid, geteuid},
-};
-use std::{
-    ffi::OsString,
-    fs::{self, DirBuilder},
-    os::unix::fs::{DirBuilderExt, MetadataExt},
-    path::{Path, PathBuf},
-    time::{SystemTime, UNIX_EPOCH},
-};
+use nix::mount::{MntFlags, umount2};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::{Pid, geteuid};
+use std::ffi::OsString;
+use std::fs::{self, DirBuilder};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::path::{Path, PathBuf};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 const FOLDERS: &str = "/var/tmp";
 /// The file in a project's folder that names its [`Owner`]. The containers of a user's file have no label for that.

@@ -2,7 +2,8 @@
 //! system, for example in jobs of GitLab's docker executor.
 
 use crate::ClusterError;
-use std::{fs, path::Path};
+use std::fs;
+use std::path::Path;
 
 /// Marker files in containers of docker and podman.
 const MARKS: [&str; 2] = ["/.dockerenv", "/run/.containerenv"];

@@ -2,7 +2,8 @@
 
 use super::docker::docker;
 use crate::ClusterError;
-use std::{fmt, fs, net::Ipv4Addr};
+use std::net::Ipv4Addr;
+use std::{fmt, fs};
 
 /// The first two bytes of the ranges from which /24 subnets are taken. They are private (RFC 1918) and rarely used.
 const RANGES: [[u8; 2]; 3] = [[10, 213], [172, 31], [192, 168]];

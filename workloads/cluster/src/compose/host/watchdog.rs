@@ -2,15 +2,14 @@
 //!
 //! Links reopen without the watchdog as soon as the harness has ended, since the agents end with it.
 
-use super::{docker::docker, project::Project};
+use super::docker::docker;
+use super::project::Project;
 use crate::ClusterError;
-use std::{
-    env,
-    io::{Read, Write},
-    os::unix::process::CommandExt,
-    process::{Child, Command, Stdio},
-    time::Duration,
-};
+use std::env;
+use std::io::{Read, Write};
+use std::os::unix::process::CommandExt;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 /// Name of the hidden subcommand.

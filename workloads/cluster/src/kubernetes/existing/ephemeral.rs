@@ -1,19 +1,13 @@
 //! The ephemeral containers of a pod. Kubernetes never removes one from the pod's definition, but each ends after its agent.
 
-use super::super::{
-    Kubectl,
-    template::{FOR_LINKS, security_context},
-    waiting::items,
-};
-use crate::{
-    ClusterError,
-    faults::{Family, Fault},
-};
+use super::super::Kubectl;
+use super::super::template::{FOR_LINKS, security_context};
+use super::super::waiting::items;
+use crate::ClusterError;
+use crate::faults::{Family, Fault};
 use serde_json::{Value, json};
-use std::{
-    hash::{BuildHasher, RandomState},
-    time::Duration,
-};
+use std::hash::{BuildHasher, RandomState};
+use std::time::Duration;
 
 pub(super) const COMMAND: [&str; 3] = ["assay", "agent", "--wait"];
 /// Time limit for an ephemeral container to start. The node may have to pull its image.

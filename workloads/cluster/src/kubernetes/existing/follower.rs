@@ -1,30 +1,22 @@
 //! Follows the pods through restarts and deletions: notes each end, and starts new agents.
 
-use super::{
-    super::waiting::{items, text},
-    ephemeral::Role,
-    liveness::{is_reported, may_be_unreported},
-    pod::{Attached, Known, Pod},
-    stateful_set::selector,
-    status::{describe_end, ends, lasting_uid, running_container},
-};
-use crate::{
-    ClusterError, Crash,
-    place::Place,
-    process::{Output, TimedLog, log_tail},
-    remote::{Host, RemoteError},
-};
+use super::super::waiting::{items, text};
+use super::ephemeral::Role;
+use super::liveness::{is_reported, may_be_unreported};
+use super::pod::{Attached, Known, Pod};
+use super::stateful_set::selector;
+use super::status::{describe_end, ends, lasting_uid, running_container};
+use crate::place::Place;
+use crate::process::{Output, TimedLog, log_tail};
+use crate::remote::{Host, RemoteError};
+use crate::{ClusterError, Crash};
 use serde_json::Value;
-use std::{
-    process::{Command, Stdio},
-    sync::Arc,
-    time::Duration,
-};
-use tokio::{
-    io::{AsyncBufReadExt, BufReader},
-    process::Child,
-    time::sleep,
-};
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::process::Child;
+use tokio::time::sleep;
 
 /// Time in which the API server learns of the end of a container, if its node works.
 pub(super) const REPORT_LIMIT: Duration = Duration::from_secs(20);

@@ -1,31 +1,33 @@
 //! The pods of a StatefulSet as the hosts and the store of a testbed.
 
-use super::{
-    super::waiting::text,
-    StatefulSet,
-    ephemeral::Role,
-    follower::{Follower, REPORT_LIMIT, watch},
-    healing::heal,
-    pod::{Known, Pod},
-    server::PodServer,
-    status::{container_status, ends, lasting_uid, running_container},
-};
-use crate::{
-    ClusterError, Hindrance, Link, Node, NodeIndex, Probe,
-    faults::Fault,
-    layout::make_folder,
-    place::Place,
-    remote::{Host, Network},
-    task::erased,
-    testbed::{Database, Hosts, Launch, Layout, Limits, Port, Server},
-};
+use super::super::waiting::text;
+use super::StatefulSet;
+use super::ephemeral::Role;
+use super::follower::{Follower, REPORT_LIMIT, watch};
+use super::healing::heal;
+use super::pod::{Known, Pod};
+use super::server::PodServer;
+use super::status::{container_status, ends, lasting_uid, running_container};
+use crate::faults::Fault;
+use crate::layout::make_folder;
+use crate::place::Place;
+use crate::remote::{Host, Network};
+use crate::task::erased;
+use crate::testbed::{Database, Hosts, Launch, Layout, Limits, Port, Server};
+use crate::{ClusterError, Hindrance, Link, Node, NodeIndex, Probe};
 use async_trait::async_trait;
 use futures_util::future::{join_all, select_all, try_join_all};
-use std::{
-    collections::BTreeMap, convert::Infallible, fmt, io, net::IpAddr, path::Path, process::Command,
-    sync::Arc, time::Duration,
-};
-use tokio::{process::Child, sync::Mutex, task::JoinSet};
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::net::IpAddr;
+use std::path::Path;
+use std::process::Command;
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fmt, io};
+use tokio::process::Child;
+use tokio::sync::Mutex;
+use tokio::task::JoinSet;
 
 /// Time limit for a container that has started to pass its readiness probe. Charts delay the first one by up to a minute.
 const READY_LIMIT: Duration = Duration::from_secs(120);
@@ -51,7 +53,9 @@ impl StatefulSet {
         self.check_rights(faults).await?;
         make_folder(dir)?;
         let here = Arc::new(Place::here("pods").map_err(ClusterError::io("starting a thread"))?);
-        let (set, roles, mut followers) = (Arc::new(self.clone()), Role::for_faults(faults), JoinSet::new());
+        let set = Arc::new(self.clone());
+        let roles = Role::for_faults(faults);
+        let mut followers = JoinSet::new();
         let pod = |name: &String| {
             let log = dir.join(format!("{name}.log"));
             Arc::new(Pod { set: Arc::clone(&set), name: name.clone(), log, known: Default::default() })
@@ -66,8 +70,9 @@ impl StatefulSet {
         }
         let node = |(index, pod): (usize, &Arc<Pod>)| {
             let (client_url, peer_url, peer_listen_url) = Default::default();
-            let (name, log, data) =
-                (pod.name.clone(), pod.log.clone(), dir.join(format!("{}.data", pod.name)));
+            let name = pod.name.clone();
+            let log = pod.log.clone();
+            let data = dir.join(format!("{}.data", pod.name));
             Node { index: NodeIndex(index), name, client_url, peer_url, peer_listen_url, log, data }
         };
         let nodes = pods.iter().enumerate().map(node).collect();

@@ -1,19 +1,20 @@
 //! One pod of a StatefulSet, under its name: what the API server and the agents last said of it.
 
-use super::{
-    super::waiting::{check_can_start, text, why_waiting},
-    StatefulSet,
-    ephemeral::{CONTAINER_LIMIT, Role},
-    liveness::Outages,
-    status::{container_status, describe_end, lasting_uid, running_container},
-};
-use crate::{
-    ClusterError, Crash,
-    remote::{Agent, RemoteError, Shell},
-};
+use super::super::waiting::{check_can_start, text, why_waiting};
+use super::StatefulSet;
+use super::ephemeral::{CONTAINER_LIMIT, Role};
+use super::liveness::Outages;
+use super::status::{container_status, describe_end, lasting_uid, running_container};
+use crate::remote::{Agent, RemoteError, Shell};
+use crate::{ClusterError, Crash};
 use serde_json::Value;
-use std::{collections::BTreeSet, net::IpAddr, path::PathBuf, sync::Arc, time::Duration};
-use tokio::{sync::watch, time::timeout};
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::timeout;
 
 #[derive(Debug)]
 pub(super) struct Pod {
@@ -76,7 +77,8 @@ impl Pod {
         // `found` has the outcome.
         drop(timeout(limit, known.wait_for(is_decided)).await);
         let Some(found) = found else {
-            let (object, cause) = (self.object(), format!("{what} after {} s", limit.as_secs()));
+            let object = self.object();
+            let cause = format!("{what} after {} s", limit.as_secs());
             return Err(match running_container(&object, &self.set.container) {
                 None if lasting_uid(&object).is_some() => self.error(cause, &why_waiting(&object)),
                 Some(_) | None => {

@@ -1,10 +1,9 @@
 //! What a run would do to a StatefulSet, and whether the cluster allows it. Nothing here changes the cluster.
 
-use super::{StatefulSet, ephemeral::Role};
-use crate::{
-    ClusterError,
-    faults::{Family, Fault},
-};
+use super::StatefulSet;
+use super::ephemeral::Role;
+use crate::ClusterError;
+use crate::faults::{Family, Fault};
 use futures_util::future::{join_all, try_join_all};
 use std::time::Duration;
 

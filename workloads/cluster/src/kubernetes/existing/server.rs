@@ -1,19 +1,16 @@
 //! The store's container in a pod, as the server of a node. The kubelet and the StatefulSet start it again by themselves.
 
-use super::{
-    super::waiting::text,
-    follower::REPORT_LIMIT,
-    pod::{Attached, Known, Pod},
-    status::{describe_end, ends, lasting_uid, running_container},
-};
-use crate::{
-    ClusterError, Crash, Ended, MemoryLimit, Node, ProcessState,
-    remote::{Agent, Threads},
-    testbed::{Hosts, Launcher, Server},
-};
+use super::super::waiting::text;
+use super::follower::REPORT_LIMIT;
+use super::pod::{Attached, Known, Pod};
+use super::status::{describe_end, ends, lasting_uid, running_container};
+use crate::remote::{Agent, Threads};
+use crate::testbed::{Hosts, Launcher, Server};
+use crate::{ClusterError, Crash, Ended, MemoryLimit, Node, ProcessState};
 use async_trait::async_trait;
 use serde_json::{Value, json};
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
+use std::time::Duration;
 
 /// Time limit for a restart. The kubelet's back-off grows to five minutes.
 const RESTART_LIMIT: Duration = Duration::from_secs(360);
@@ -118,7 +115,8 @@ impl Server for PodServer {
     }
 
     async fn delete(&mut self) -> Result<Value, ClusterError> {
-        let (container, object) = (self.await_running().await?.container, self.pod.object());
+        let container = self.await_running().await?.container;
+        let object = self.pod.object();
         let uid = text(&object["metadata"]["uid"]);
         self.account_for(uid);
         if let Err(refusal) = self.pod.set.evict(&self.pod.name, BUDGET_LIMIT, false).await {

@@ -4,7 +4,8 @@ use super::super::Kubectl;
 use super::super::waiting::{items, text, why_waiting};
 use super::status::{container_status, running_container};
 use crate::faults::{Fault, FaultSet};
-use crate::{ClusterError, Lack, Spec, testbed::Need};
+use crate::testbed::Need;
+use crate::{ClusterError, Lack, Spec};
 use serde_json::Value;
 
 /// The annotation with which a pod tells kubectl its main container.

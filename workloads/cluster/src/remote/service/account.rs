@@ -1,14 +1,15 @@
 //! The user of a node's processes, if the agent is root.
 
 use super::presence;
-use crate::{ClusterError, process::mark_prefix, tool::run};
+use crate::ClusterError;
+use crate::process::mark_prefix;
+use crate::tool::run;
 use nix::unistd::{Gid, Uid, User, geteuid, setgid, setgroups, setuid};
-use std::{
-    fs, io,
-    os::unix::{fs::MetadataExt, process::CommandExt},
-    path::Path,
-    process::Command,
-};
+use std::os::unix::fs::MetadataExt;
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::Command;
+use std::{fs, io};
 
 pub(in super::super) const DEFAULT_USER: &str = "nobody";
 /// Its id and that of its group, in an image without `/etc/passwd`.

@@ -1,7 +1,10 @@
 //! The agent's chains of iptables. Their names begin with the agent's, and each is first in a built-in chain.
 
 use super::presence;
-use crate::{ClusterError, process::Cleanup, remote::Leftover, tool::run};
+use crate::ClusterError;
+use crate::process::Cleanup;
+use crate::remote::Leftover;
+use crate::tool::run;
 use std::process::Command;
 use tokio::sync::OnceCell;
 

@@ -1,24 +1,18 @@
 //! The agent's rules: they cut and disturb links, and keep strangers from the server.
 
-use super::{
-    super::protocol::{Fence, PROBE_PORT, Powers, Rule},
-    account::has_tag,
-    chain::{self, CUTS, Chain, FENCE, Purpose, QUEUE, UDP_FENCE},
-    freezer::processes,
-    presence,
-};
-use crate::{
-    Block, ClusterError, Disturbance, Disturbed,
-    iptables::{self, DISCOVERY, PAYLOAD, PROBE_PORTS},
-    netns::Shaper,
-    preflight::on_path,
-    process::{mark_prefix, udp_listeners},
-};
+use super::super::protocol::{Fence, PROBE_PORT, Powers, Rule};
+use super::account::has_tag;
+use super::chain::{self, CUTS, Chain, FENCE, Purpose, QUEUE, UDP_FENCE};
+use super::freezer::processes;
+use super::presence;
+use crate::iptables::{self, DISCOVERY, PAYLOAD, PROBE_PORTS};
+use crate::netns::Shaper;
+use crate::preflight::on_path;
+use crate::process::{mark_prefix, udp_listeners};
+use crate::{Block, ClusterError, Disturbance, Disturbed};
 use nix::unistd::{Gid, geteuid};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener},
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 
 /// By default, Linux picks ports from this one on for sockets that name none.
 const EPHEMERAL_PORT_MIN: u16 = 32768;
@@ -130,7 +124,7 @@ impl Firewall {
             chain.repair().await?;
         }
         let Some((fence, group)) = &mut self.udp else { return Ok(()) };
-        let pids = Vec::from_iter(processes(|_| true).into_iter().filter(|&pid| has_tag(pid, *group)));
+        let pids: Vec<_> = processes(|_| true).into_iter().filter(|&pid| has_tag(pid, *group)).collect();
         // Fixed ports stay closed, so that a restart opens no gap.
         let fixed = fence.ports.iter().copied().filter(|bound| bound.port() < EPHEMERAL_PORT_MIN);
         fence.ports = Vec::from_iter(BTreeSet::from_iter(fixed.chain(udp_listeners(&pids))));
@@ -215,7 +209,7 @@ fn udp_rules(fence: &Fence, is_v4: bool) -> Vec<String> {
         (bound.is_ipv4() == is_v4 || is_v4 && to.is_empty())
             .then(|| format!("{to}-p udp --dport {} -j DROP", bound.port()))
     };
-    let drops = Vec::from_iter(fence.ports.iter().filter_map(close));
+    let drops: Vec<_> = fence.ports.iter().filter_map(close).collect();
     if drops.is_empty() {
         return drops;
     }

@@ -1,20 +1,14 @@
 //! A folder that ends with its process, or that a later one recognises as a leftover.
 
-use crate::{
-    process::{Cleanup, mark_prefix},
-    remote::Leftover,
-};
-use nix::{
-    fcntl::{Flock, FlockArg},
-    mount::{MntFlags, umount2},
-    unistd::mkdtemp,
-};
-use std::{
-    env,
-    fs::{self, File},
-    io::{self, Write},
-    path::{Path, PathBuf},
-};
+use crate::process::{Cleanup, mark_prefix};
+use crate::remote::Leftover;
+use nix::fcntl::{Flock, FlockArg};
+use nix::mount::{MntFlags, umount2};
+use nix::unistd::mkdtemp;
+use std::env;
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
 
 pub(super) const PREFIX: &str = "assay-";
 /// Holds the prefix of the owner's process marks, and is locked while the owner lives.

@@ -5,14 +5,12 @@
 //! pid_namespaces(7).
 
 use super::super::protocol::Threads;
-use nix::{errno::Errno, libc};
-use std::{
-    collections::BTreeSet,
-    fs, io,
-    sync::mpsc,
-    thread,
-    time::{Duration, Instant},
-};
+use nix::errno::Errno;
+use nix::libc;
+use std::collections::BTreeSet;
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
+use std::{fs, io, thread};
 use tokio::sync::oneshot;
 
 /// Time limit for all threads to stop or to go on, and the time between two looks.
@@ -74,7 +72,8 @@ fn settle(
 
 #[expect(unsafe_code, reason = "nix is built without ptrace")]
 fn stop(thread: u32, options: libc::c_int) -> nix::Result<()> {
-    let (thread, none) = (thread as libc::pid_t, std::ptr::null_mut::<libc::c_void>());
+    let thread = thread as libc::pid_t;
+    let none = std::ptr::null_mut::<libc::c_void>();
     // SAFETY: neither request reads or writes this process's memory.
     unsafe {
         Errno::result(libc::ptrace(libc::PTRACE_SEIZE, thread, none, libc::c_long::from(options)))?;
@@ -84,7 +83,8 @@ fn stop(thread: u32, options: libc::c_int) -> nix::Result<()> {
 
 /// Stops every thread, including those that start meanwhile.
 fn stop_all(list: impl Fn() -> Vec<u32>, is_fatal: bool) -> io::Result<Threads> {
-    let (options, mut seized) = (if is_fatal { libc::PTRACE_O_EXITKILL } else { 0 }, BTreeSet::new());
+    let options = if is_fatal { libc::PTRACE_O_EXITKILL } else { 0 };
+    let mut seized = BTreeSet::new();
     settle(list, |all| {
         let new: Vec<u32> =
             all.iter().map(|(thread, _)| *thread).filter(|thread| seized.insert(*thread)).collect();

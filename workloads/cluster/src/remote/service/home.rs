@@ -1,24 +1,19 @@
 //! The folders of a node. Programs get one of their own if the server could not run them beside its data.
 
-use super::{
-    account::Account,
-    folder::{self, Folder},
-};
-use crate::{ClusterError, testbed::lock, tool::run};
-use nix::{
-    mount::{MsFlags, mount},
-    sys::statvfs::{FsFlags, statvfs},
-    unistd::geteuid,
-};
-use std::{
-    env,
-    fs::{self, Permissions},
-    io,
-    os::unix::fs::{PermissionsExt, chown, symlink},
-    path::{Component, Path, PathBuf},
-    process::Command,
-    sync::Mutex,
-};
+use super::account::Account;
+use super::folder::{self, Folder};
+use crate::ClusterError;
+use crate::testbed::lock;
+use crate::tool::run;
+use nix::mount::{MsFlags, mount};
+use nix::sys::statvfs::{FsFlags, statvfs};
+use nix::unistd::geteuid;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{PermissionsExt, chown, symlink};
+use std::path::{Component, Path, PathBuf};
+use std::process::Command;
+use std::sync::Mutex;
+use std::{env, io};
 
 #[derive(Debug)]
 pub(super) struct Home {

@@ -1,17 +1,15 @@
 //! The first process of an ephemeral container. Kubernetes cannot remove such a container, so it must end by itself.
 
-use super::{chain, freezer::processes};
+use super::chain;
+use super::freezer::processes;
 use crate::ClusterError;
 use crate::task::WaitFor;
-use nix::{
-    sys::signal::{Signal, kill},
-    unistd::Pid,
-};
-use std::{fs, io, time::Duration};
-use tokio::{
-    signal::unix::{SignalKind, signal},
-    time::{Instant, sleep},
-};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use std::time::Duration;
+use std::{fs, io};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::{Instant, sleep};
 
 /// Time for the harness to start an agent.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -27,8 +25,8 @@ const GRACE: Duration = Duration::from_millis(700);
 pub fn wait_for_agent() -> Result<(), ClusterError> {
     let wait = async {
         // Process 1 ignores a signal without a handler, which would delay the deletion of the pod.
-        let (mut terminate, own) =
-            (signal(SignalKind::terminate())?, fs::read_to_string("/proc/self/cgroup")?);
+        let mut terminate = signal(SignalKind::terminate())?;
+        let own = fs::read_to_string("/proc/self/cgroup")?;
         let mut interrupt = signal(SignalKind::interrupt())?;
         let mut deadline = Instant::now() + PATIENCE;
         loop {

@@ -13,30 +13,25 @@ mod probes;
 mod requests;
 mod sweep;
 
-use super::{
-    protocol::{GREETING, SILENCE_LIMIT, VERSION},
-    stream::{self, CONNECTION_WINDOW, STREAM_WINDOW, Stream},
-};
+use super::protocol::{GREETING, SILENCE_LIMIT, VERSION};
+use super::stream::{self, CONNECTION_WINDOW, STREAM_WINDOW, Stream};
 use crate::ClusterError;
 use crate::task::{WaitFor, erased};
 pub(super) use account::DEFAULT_USER;
 pub use folder::Folder;
 pub use keeper::wait_for_agent;
 use requests::Service;
-use std::{
-    fs::File,
-    io::{self, Read, Write},
-    net::Shutdown,
-    os::{fd::AsFd, unix::net::UnixStream},
-    sync::Arc,
-    thread,
-};
+use std::fs::File;
+use std::io::{self, Read, Write};
+use std::net::Shutdown;
+use std::os::fd::AsFd;
+use std::os::unix::net::UnixStream;
+use std::sync::Arc;
+use std::thread;
 pub use sweep::sweep_here;
-use tokio::{
-    signal::unix::{SignalKind, signal},
-    task::JoinSet,
-    time::{Instant, timeout, timeout_at},
-};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout, timeout_at};
 
 /// Runs as the agent on standard input and output.
 ///
@@ -62,7 +57,9 @@ pub fn serve() -> Result<(), ClusterError> {
 async fn converse(service: &Arc<Service>) -> io::Result<()> {
     let [hangup, interrupt, terminate] =
         [SignalKind::hangup(), SignalKind::interrupt(), SignalKind::terminate()].map(signal);
-    let (mut hangup, mut interrupt, mut terminate) = (hangup?, interrupt?, terminate?);
+    let mut hangup = hangup?;
+    let mut interrupt = interrupt?;
+    let mut terminate = terminate?;
     let handshake = h2::server::Builder::new()
         .initial_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)

@@ -1,40 +1,31 @@
 //! The node of an agent: its folder, its server, its adapter and its scripts.
 
-use super::{
-    super::protocol::{Action, Paths, Role, ServerReply},
-    account::Account,
-    home::Home,
-    presence,
-};
-use crate::{
-    ClusterError, Node, NodeIndex, ProcessState, SERVER_ARGV0,
-    address::Address,
-    disk::{
-        Disk,
-        work::{Storage, Work},
-    },
-    local::Plain,
-    process::log_tail,
-    testbed::{Hosts, Launch, Process, Script, Server},
-};
+use super::super::protocol::{Action, Paths, Role, ServerReply};
+use super::account::Account;
+use super::home::Home;
+use super::presence;
+use crate::address::Address;
+use crate::disk::Disk;
+use crate::disk::work::{Storage, Work};
+use crate::local::Plain;
+use crate::process::log_tail;
+use crate::testbed::{Hosts, Launch, Process, Script, Server};
+use crate::{ClusterError, Node, NodeIndex, ProcessState, SERVER_ARGV0};
+use parking_lot::Mutex as BlockingMutex;
 use serde_json::{Value, json};
-use std::{
-    collections::BTreeMap,
-    env,
-    fs::{self, File},
-    io::{self, Read, Seek, SeekFrom, Write},
-    net::SocketAddr,
-    os::unix::net::UnixDatagram,
-    path::{Path, PathBuf},
-    process::Command,
-    sync::{Arc, Mutex as StdMutex, PoisonError},
-    time::{Duration, Instant},
-};
-use tokio::{
-    process::{ChildStdin, ChildStdout},
-    sync::Mutex,
-    time::sleep,
-};
+use std::collections::BTreeMap;
+use std::env;
+use std::fs::{self, File};
+use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::net::SocketAddr;
+use std::os::unix::net::UnixDatagram;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::process::{ChildStdin, ChildStdout};
+use tokio::sync::Mutex;
+use tokio::time::sleep;
 
 /// Time between two looks at the log, and the longest wait for news.
 const LOG_POLL: Duration = Duration::from_millis(10);
@@ -49,7 +40,7 @@ pub(super) struct OwnNode {
     /// The node with the adapter's log, and the adapter.
     adapter: (Node, Mutex<Process>),
     /// Those of the adapter that was started last, until the harness asks for them.
-    pipes: Arc<StdMutex<Option<(ChildStdin, ChildStdout)>>>,
+    pipes: Arc<BlockingMutex<Option<(ChildStdin, ChildStdout)>>>,
     hosts: Plain,
     storage: Arc<Storage>,
     disk: Mutex<Option<Disk>>,
@@ -164,7 +155,7 @@ impl OwnNode {
     }
 
     pub(super) fn take_pipes(&self) -> Option<(ChildStdin, ChildStdout)> {
-        self.pipes.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.pipes.lock().take()
     }
 
     /// Adds the variables that only the host knows. The folders of the login may be closed to another user.
@@ -221,7 +212,7 @@ impl OwnNode {
                         Role::Server => self.storage.note_start(),
                         Role::Adapter => {
                             launch.talk = Some(Box::new(move |input, output| {
-                                *pipes.lock().unwrap_or_else(PoisonError::into_inner) = Some((input, output));
+                                *pipes.lock() = Some((input, output));
                                 Box::pin(async {})
                             }));
                         }

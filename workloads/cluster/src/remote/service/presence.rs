@@ -1,23 +1,14 @@
 //! The agent's name, and the signs that it still works.
 
 use crate::process::{Cleanup, mark_prefix};
-use nix::{
-    sys::{
-        signal::{SigEvent, SigevNotify, Signal},
-        timer::{Expiration, Timer, TimerSetTimeFlags},
-    },
-    time::ClockId,
-    unistd::getppid,
-};
-use std::{
-    env, io,
-    os::{
-        linux::net::SocketAddrExt,
-        unix::net::{SocketAddr, UnixDatagram},
-    },
-    thread,
-    time::Duration,
-};
+use nix::sys::signal::{SigEvent, SigevNotify, Signal};
+use nix::sys::timer::{Expiration, Timer, TimerSetTimeFlags};
+use nix::time::ClockId;
+use nix::unistd::getppid;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::time::Duration;
+use std::{env, io, thread};
 
 const PREFIX: &str = "ASSAY-";
 /// Time after which the kernel kills an agent that is stopped. The harness has given it up by then.

@@ -1,18 +1,16 @@
 //! Both ends of a probe with payload. The receiver confirms it by closing the connection: that takes no payload, so it also
 //! works while the way back is cut.
 
-use crate::{
-    Probe,
-    probe::{ACCEPT_RETRY, PROBE_TIMEOUT},
-    task::erased,
-};
-use std::{io, net::SocketAddr, time::Duration};
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::{TcpListener, TcpStream},
-    task::JoinSet,
-    time::{sleep, timeout},
-};
+use crate::Probe;
+use crate::probe::{ACCEPT_RETRY, PROBE_TIMEOUT};
+use crate::task::erased;
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
 
 /// Time for which the receiver waits for the payload. The sender must have given up by then.
 const PATIENCE: Duration = Duration::from_secs(10);

@@ -1,35 +1,31 @@
 //! Answers the requests of the harness.
 
-use super::{
-    super::{
-        protocol::{Facts, Powers, Request},
-        stream::{self, Stream},
-    },
-    account::Account,
-    chain::{CUTS, FENCE, QUEUE, UDP_FENCE},
-    firewall::Firewall,
-    freezer::{Freezer, await_release, of_container},
-    node::OwnNode,
-    probes,
-    sweep::{is_busy, sweep_here},
-};
-use crate::{ClusterError, disk::Throttle, preflight::no_loop_devices, task::erased, testbed::Port};
+use super::super::protocol::{Facts, Powers, Request};
+use super::super::stream::{self, Stream};
+use super::account::Account;
+use super::chain::{CUTS, FENCE, QUEUE, UDP_FENCE};
+use super::firewall::Firewall;
+use super::freezer::{Freezer, await_release, of_container};
+use super::node::OwnNode;
+use super::probes;
+use super::sweep::{is_busy, sweep_here};
+use crate::ClusterError;
+use crate::disk::Throttle;
+use crate::preflight::no_loop_devices;
+use crate::task::erased;
+use crate::testbed::Port;
 use serde::Serialize;
 use serde_json::Value;
-use std::{
-    io,
-    net::{IpAddr, SocketAddr},
-    sync::Arc,
-    time::Duration,
-};
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::{TcpListener, TcpStream},
-    process::{ChildStdin, ChildStdout},
-    sync::{Mutex, OnceCell},
-    task::JoinSet,
-    time::sleep,
-};
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::process::{ChildStdin, ChildStdout};
+use tokio::sync::{Mutex, OnceCell};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
 
 /// Time between two looks whether the fence still stands, and covers all UDP ports.
 const FENCE_POLL: Duration = Duration::from_secs(2);

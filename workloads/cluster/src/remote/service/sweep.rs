@@ -1,22 +1,17 @@
 //! Finds what agents and workers have left on this host, after they were killed together with their cleaning shells.
 
-use super::{
-    account, chain,
-    folder::{self, OWNER_FILE, PREFIX},
-    freezer::processes,
-};
-use crate::{disk::Throttle, remote::Leftover};
-use nix::{
-    fcntl::{Flock, FlockArg},
-    unistd::geteuid,
-};
-use std::{
-    collections::BTreeSet,
-    env,
-    fs::{self, File},
-    os::unix::fs::MetadataExt,
-    path::{Path, PathBuf},
-};
+use super::folder::{self, OWNER_FILE, PREFIX};
+use super::freezer::processes;
+use super::{account, chain};
+use crate::disk::Throttle;
+use crate::remote::Leftover;
+use nix::fcntl::{Flock, FlockArg};
+use nix::unistd::geteuid;
+use std::collections::BTreeSet;
+use std::env;
+use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 
 /// Lists the leftovers, and removes them if asked. The parts of a run in progress are none.
 pub async fn sweep_here(removes: bool) -> Vec<Leftover> {

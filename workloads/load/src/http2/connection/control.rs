@@ -1,6 +1,7 @@
 //! Handles frames that concern the whole connection, and stream resets.
 
-use super::{ProtocolError, state::Connection};
+use super::ProtocolError;
+use super::state::Connection;
 use crate::http2::answer::{Answer, Failure};
 use ::http2::frame::{self, Head, PAYLOAD_BYTES_MAX, flag, kind, setting};
 

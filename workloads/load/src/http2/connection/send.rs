@@ -1,9 +1,7 @@
 //! Sends calls.
 
-use super::{
-    state::{Connection, PendingData},
-    stream::{PREFIX_BYTES, Stream},
-};
+use super::state::{Connection, PendingData};
+use super::stream::{PREFIX_BYTES, Stream};
 use crate::http2::method::Method;
 use ::http2::frame::{self, Head, flag, kind};
 
@@ -83,7 +81,9 @@ impl<T> Connection<T> {
 
     /// Sends as much waiting data as the flow-control windows allow, oldest first.
     pub(super) fn send_pending_data(&mut self) {
-        let (out, window, payload_max) = (&mut self.output, &mut self.window, self.payload_max);
+        let out = &mut self.output;
+        let window = &mut self.window;
+        let payload_max = self.payload_max;
         self.pending_data.retain_mut(|waiting| {
             while waiting.at < waiting.data.len() {
                 let room = (*window).min(waiting.window).max(0);

@@ -1,14 +1,10 @@
 //! The state of a connection, and its operations other than sending and receiving.
 
-use super::{
-    Peer,
-    stream::{ResponseHeaders, Stream},
-};
+use super::Peer;
+use super::stream::{ResponseHeaders, Stream};
 use crate::http2::method::Method;
-use ::http2::{
-    frame::{self, PAYLOAD_BYTES_MAX, WINDOW_BYTES_DEFAULT, kind, setting},
-    hpack::{Decoder, Encoder},
-};
+use ::http2::frame::{self, PAYLOAD_BYTES_MAX, WINDOW_BYTES_DEFAULT, kind, setting};
+use ::http2::hpack::{Decoder, Encoder};
 use std::collections::VecDeque;
 
 pub(super) const STREAM_WINDOW_BYTES: u32 = 16 << 20;

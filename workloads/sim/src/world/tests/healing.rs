@@ -1,7 +1,8 @@
 //! The checks of a healed cluster raise no false alarm if a removal takes effect while they run.
 
 use super::script::{FOLLOWER, LEADER};
-use crate::{Plan, absence, run, world::World};
+use crate::world::World;
+use crate::{Plan, absence, run};
 use checker::history::event::What;
 
 #[test]

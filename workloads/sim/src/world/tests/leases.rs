@@ -1,12 +1,12 @@
 //! A lease must expire without a further election, which would restart all timers.
 
 use super::script::{FOLLOWER, LEADER, with_images};
-use crate::{Plan, time::SECOND, world::World};
+use crate::Plan;
+use crate::time::SECOND;
+use crate::world::World;
 use raft::rare::{Situation, reached_by};
-use server::proto::{
-    etcdserverpb::{LeaseGrantRequest, PutRequest},
-    internal::command::Request,
-};
+use server::proto::etcdserverpb::{LeaseGrantRequest, PutRequest};
+use server::proto::internal::command::Request;
 
 const LEASE: LeaseGrantRequest = LeaseGrantRequest { id: 7, ttl: 3 };
 

@@ -1,8 +1,11 @@
 //! The leader of two voters is removed. The follower needs its vote or its log until the removal is committed.
 
 use super::script::{FOLLOWER, LEADER, with_images};
-use crate::{Fault, FaultKind, Plan, time::SECOND, world::World};
-use server::proto::internal::{MemberUpdate, command::Request};
+use crate::time::SECOND;
+use crate::world::World;
+use crate::{Fault, FaultKind, Plan};
+use server::proto::internal::MemberUpdate;
+use server::proto::internal::command::Request;
 
 /// Number of election timeouts after which every timer of a removed member has expired.
 const OUTAGE: u64 = 12;

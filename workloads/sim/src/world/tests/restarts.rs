@@ -1,13 +1,12 @@
 //! A member restarts without data that its peers have sent to it.
 
 use super::script::{FOLLOWER, with_images};
-use crate::{
-    Plan,
-    disk::SimFiles,
-    world::{Event, World},
-};
+use crate::Plan;
+use crate::disk::SimFiles;
+use crate::world::{Event, World};
 use raft::rare::{Situation, reached_by};
-use server::proto::{etcdserverpb::PutRequest, internal::command::Request};
+use server::proto::etcdserverpb::PutRequest;
+use server::proto::internal::command::Request;
 
 fn is_image(event: &Event) -> bool {
     matches!(event, Event::Packet { to: FOLLOWER, packet, .. } if packet.image_bytes().is_some())

@@ -1,14 +1,13 @@
 //! The steps of scripted tests.
 
-use crate::{
-    member::Scheduled,
-    plan::Plan,
-    run::operations_of,
-    time::{Micros, SECOND},
-    world::World,
-};
+use crate::member::Scheduled;
+use crate::plan::Plan;
+use crate::run::operations_of;
+use crate::time::{Micros, SECOND};
+use crate::world::World;
 use raft::Raft;
-use server::proto::internal::{MemberRemove, command::Request};
+use server::proto::internal::MemberRemove;
+use server::proto::internal::command::Request;
 
 /// The member that leads at the start of a script.
 pub(super) const LEADER: usize = 0;

@@ -1,20 +1,27 @@
 //! Resolves command lines to the behaviour of their runs, and starts nothing.
 
-use crate::cli::{Cli, Command, Failure, definition, run::SearchArgs};
+use crate::campaigns::workers;
+use crate::cli::run::SearchArgs;
+use crate::cli::{Cli, Command, Failure, definition};
+use crate::cluster::faults::PlanFile;
 use crate::cluster::remote::{Powers, Seat, Site};
-use crate::cluster::{ClusterError, Kind, Node, NodeIndex, faults::PlanFile};
+use crate::cluster::{ClusterError, Kind, Node, NodeIndex};
 use crate::report::{self, Results};
-use crate::request::{Cluster, Given, Profile, Request, model::rename_levels};
-use crate::runner::{self, Deployment, Member, RunSpec};
-use crate::scenario::WorkloadName::{Api, Kv, Watch};
-use crate::setup::{
+use crate::request::model::rename_levels;
+use crate::request::{Cluster, Given, Profile, Request};
+use crate::run::runner::{self, Deployment, Member, RunSpec};
+use crate::run::setup::{
     Draft, EtcdApi, Resolved, Setting, StoreUnderTest, check_command, check_search, open, space, width,
 };
-use crate::workers;
+use crate::scenario::WorkloadName::{Api, Kv, Watch};
 use async_trait::async_trait;
 use clap::FromArgMatches;
 use program::{Generator, Placement, Subject, SystemFile, WorkloadName};
-use std::{any::Any, fs, os::unix::fs::PermissionsExt, path::PathBuf, sync::Arc};
+use std::any::Any;
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+use std::sync::Arc;
 
 pub(crate) const LEAST: &str = "port = 5\nstart = 'x'\nadapter = 'y'\n";
 

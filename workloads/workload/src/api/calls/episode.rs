@@ -1,18 +1,18 @@
 //! The course of an episode: it prepares its names, takes random steps, reads everything, and cleans up.
 
-use super::{
-    draw::{Draw, KEYS, Names, ROLES, Theme, USERS},
-    knowledge::Knowledge,
-};
-use crate::{
-    Scope, Space,
-    generator::{Purpose, rng},
-};
+use super::draw::{Draw, KEYS, Names, ROLES, Theme, USERS};
+use super::knowledge::Knowledge;
+use crate::generator::{Purpose, rng};
+use crate::{Scope, Space};
 use checker::calls::Call;
-use rand::{RngExt as _, seq::IndexedRandom as _};
+use rand::RngExt as _;
+use rand::seq::IndexedRandom as _;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
-use std::{collections::VecDeque, iter::repeat_n, ops::Range, time::Duration};
+use std::collections::VecDeque;
+use std::iter::repeat_n;
+use std::ops::Range;
+use std::time::Duration;
 
 const STEPS: Range<usize> = 20..80;
 /// Number of writes of unknown outcome after which an episode only reads.

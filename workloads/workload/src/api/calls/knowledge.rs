@@ -67,9 +67,10 @@ impl Knowledge {
                 self.logins += 1;
                 self.tokens.insert(self.logins, token.into());
                 response["token"] = self.logins.into();
-                match call.request["name"] == "root" {
-                    true => self.root_token = Some(self.logins),
-                    false => self.user_tokens.push(self.logins),
+                if call.request["name"] == "root" {
+                    self.root_token = Some(self.logins)
+                } else {
+                    self.user_tokens.push(self.logins)
                 }
             }
             "AuthEnable" => self.is_auth_on = true,

@@ -111,7 +111,8 @@ mod tests {
     #[test]
     fn messages_are_encoded_as_by_prost_and_read_back() {
         let put = json!({ "key": "k", "value": "*2000", "lease": -7, "prev_kv": true });
-        let (txn, of) = (json!({ "success": [{ "request_put": put }] }), method("Txn").request);
+        let txn = json!({ "success": [{ "request_put": put }] });
+        let of = method("Txn").request;
         let value = vec![b'.'; 2_000].into();
         let put = PutRequest { key: "k".into(), value, lease: -7, prev_kv: true, ..PutRequest::default() };
         let typed = TxnRequest { success: vec![RequestOp::from(put)], ..TxnRequest::default() };

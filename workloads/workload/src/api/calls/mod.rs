@@ -11,10 +11,8 @@ mod messages;
 mod sequence;
 mod stream;
 
-use crate::{
-    Completion, Scope, Space,
-    driver::{Client, DriverError},
-};
+use crate::driver::{Client, DriverError};
+use crate::{Completion, Scope, Space};
 use checker::history::event::OpError;
 use proto::etcdserverpb::RangeRequest;
 use sequence::Sequence;

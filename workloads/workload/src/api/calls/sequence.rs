@@ -1,23 +1,20 @@
 //! Sends the calls of a turn, and records them.
 
-use super::{
-    draw::log_in_as_root,
-    episode::Episode,
-    knowledge::Knowledge,
-    messages::{decode, encode, method},
-    stream::Stream,
-};
-use crate::{
-    Scope, Space,
-    driver::{Answer, Certainty, Client, Credentials, DriverError},
-    generator::{Purpose, rng},
-};
+use super::draw::log_in_as_root;
+use super::episode::Episode;
+use super::knowledge::Knowledge;
+use super::messages::{decode, encode, method};
+use super::stream::Stream;
+use crate::driver::{Answer, Certainty, Client, Credentials, DriverError};
+use crate::generator::{Purpose, rng};
+use crate::{Scope, Space};
 use bytes::Bytes;
 use checker::calls::{Call, Caller, Failure, Turn};
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
-use std::{ops::RangeInclusive, time::Duration};
+use std::ops::RangeInclusive;
+use std::time::Duration;
 
 const STEPS: RangeInclusive<u32> = 2..=8;
 /// Time after which a call counts as waiting, and the call that releases it is sent.

@@ -4,12 +4,11 @@ use super::messages::{decode, encode, method};
 use crate::driver::{Client, DriverError, WatchStream};
 use checker::calls::BEHIND_COMPACTION;
 use prost::Message as _;
-use proto::etcdserverpb::{WatchRequest, WatchResponse, watch_request::RequestUnion};
+use proto::etcdserverpb::watch_request::RequestUnion;
+use proto::etcdserverpb::{WatchRequest, WatchResponse};
 use serde_json::{Value, json};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 /// Timeout of a response. etcd drops a progress request while a watch lags behind.
 const RESPONSE_LIMIT: Duration = Duration::from_secs(1);

@@ -1,9 +1,7 @@
 //! Requests for users, roles and tokens.
 
-use super::{
-    dice::Draw,
-    names::{KEYS, ROLES, USERS},
-};
+use super::dice::Draw;
+use super::names::{KEYS, ROLES, USERS};
 use checker::calls::{Call, Caller};
 use serde_json::{Value, json};
 

@@ -20,12 +20,11 @@ impl Draw<'_> {
         };
         let action =
             self.pick(&["GET", "GET", "ACTIVATE", "ACTIVATE", "DEACTIVATE", "DEACTIVATE", "DEACTIVATE"]);
-        match self.one_in(6) {
-            true => Call::new("Status", json!({})),
-            false => {
-                let member = STRANGER + u64::from(self.one_in(4));
-                Call::new("Alarm", json!({ "action": action, "memberID": member, "alarm": kind }))
-            }
+        if self.one_in(6) {
+            Call::new("Status", json!({}))
+        } else {
+            let member = STRANGER + u64::from(self.one_in(4));
+            Call::new("Alarm", json!({ "action": action, "memberID": member, "alarm": kind }))
         }
     }
 
@@ -80,7 +79,8 @@ impl Draw<'_> {
 
     /// Hashes of revisions that other members have hashed, and of the first and last readable ones and their neighbours.
     pub(super) fn hash_calls(&mut self) -> Vec<Call> {
-        let (newest, hash) = (&self.knowledge.header["revision"], &self.knowledge.hash);
+        let newest = &self.knowledge.header["revision"];
+        let hash = &self.knowledge.hash;
         let [newest, hashed, compacted] = [newest, &hash["header"]["revision"], &hash["compact_revision"]]
             .map(|it| it.as_i64().unwrap_or(0));
         let hash_kv = |revision: i64| Call::new("HashKV", json!({ "revision": revision.max(0) }));

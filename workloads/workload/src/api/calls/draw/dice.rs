@@ -1,6 +1,7 @@
 //! Random choices, and all that they depend on.
 
-use super::{super::knowledge::Knowledge, names::Names};
+use super::super::knowledge::Knowledge;
+use super::names::Names;
 use crate::Scope;
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;

@@ -1,6 +1,7 @@
 //! Requests for keys, and for the leases, watches, locks and elections on them.
 
-use super::{dice::Draw, names::KEYS};
+use super::dice::Draw;
+use super::names::KEYS;
 use checker::calls::Call;
 use serde_json::{Value, json};
 
@@ -36,9 +37,10 @@ impl Draw<'_> {
 
     fn put(&mut self) -> Value {
         let mut put = json!({ "key": self.key(), "prev_kv": self.one_in(3) });
-        match self.one_in(8) {
-            true => put["ignore_value"] = true.into(),
-            false => put["value"] = self.value().into(),
+        if self.one_in(8) {
+            put["ignore_value"] = true.into()
+        } else {
+            put["value"] = self.value().into()
         }
         match self.below(8) {
             0 => put["ignore_lease"] = true.into(),
@@ -125,7 +127,8 @@ impl Draw<'_> {
 
     /// A call that may wait is followed by one that releases it.
     pub(super) fn queue_calls(&mut self) -> Vec<Call> {
-        let (lock, election) = (self.names.space.key("lock"), self.names.space.key("election"));
+        let lock = self.names.space.key("lock");
+        let election = self.names.space.key("election");
         let at = self.below(2);
         let (lease, rival) = (self.names.leases[at], self.names.leases[1 - at]);
         let unlock = |name: &str, lease| Call::new("Unlock", json!({ "key": format!("{name}/{lease:x}") }));

@@ -1,0 +1,167 @@
+//! Power losses that are worse than that of one node: of all nodes at once, or in the middle of a write.
+//!
+//! The processes end before their disks stop. A server that outlived its disk could still answer clients, and ext4 may
+//! report success for a sync that its shutdown cuts short. A sync in progress may complete, but no process sees its result.
+//!
+//! `power-loss-all`: all nodes are frozen before the first is killed, so no node flushes because another has ended.
+//! `torn-write`: some unsynced sectors reach the disk. A store that syncs at once has hardly any, so its server is killed
+//! right before a sync if strace can do that.
+//!
+//! Proof: each disk refuses a test write, and each process has ended; for a torn write also the numbers of unsynced and of
+//! kept sectors, as read from the disk. Undone when the disks work and the nodes answer.
+
+use super::kill;
+use crate::disk::work::{OnDisk, OnFiles};
+use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged, names};
+use crate::faults::words::words;
+use crate::faults::{Family, Target};
+use crate::testbed::{Need, SYNCS, Testbed};
+use crate::{Ability, Failpoint, NodeIndex, Tampering};
+use futures_util::future::join_all;
+use rand::RngExt;
+use serde_json::{Map, Value, json};
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
+
+/// Time that a server has to reach a sync.
+const SYNC_TIMEOUT: Duration = Duration::from_millis(500);
+
+words! {
+    /// The extent of a power loss.
+    #[non_exhaustive]
+    PowerLoss {
+        /// All nodes lose power at once.
+        All = "power-loss-all",
+        /// One node loses power, and its disk has a part of the unsynced data.
+        TornWrite = "torn-write",
+    }
+}
+
+/// Nodes whose processes were killed.
+#[derive(Debug)]
+pub(crate) struct Off {
+    nodes: Vec<NodeIndex>,
+    /// Those whose disks have no power.
+    unplugged: Vec<NodeIndex>,
+}
+
+impl Active for Off {
+    fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
+        Box::pin(async move {
+            self.replug(&scene.testbed).await?;
+            kill::revive_all(scene, &self.nodes).await
+        })
+    }
+}
+
+impl Off {
+    pub(crate) fn new(nodes: Vec<NodeIndex>) -> Off {
+        Off { nodes, unplugged: Vec::new() }
+    }
+
+    /// Ends all processes, and then stops all disks.
+    pub(crate) async fn cut(&mut self, testbed: &Testbed) -> Result<Map<String, Value>, FaultError> {
+        for &node in &self.nodes {
+            testbed.expect_end(node).await;
+        }
+        if self.nodes.len() > 1 {
+            // After an error, the server has ended, or the kill that follows ends it.
+            join_all(self.nodes.iter().map(|&node| testbed.pause(node))).await;
+        }
+        let mut proof = Map::new();
+        for &node in &self.nodes {
+            proof.insert(node.to_string(), json!({"ended": end(testbed, node).await?}));
+        }
+        // Routers and monitors may have no disk.
+        for &node in self.nodes.iter().filter(|node| testbed.hosts().has_disk(**node)) {
+            testbed.on_disk::<()>(node, OnDisk::CutPower).await?;
+            self.unplugged.push(node);
+        }
+        for node in &self.unplugged {
+            let complaint = testbed.disk_complaint(*node).await?;
+            let complaint =
+                complaint.ok_or_else(|| FaultError::NotProved(format!("{node}'s disk still takes writes")));
+            proof[&node.to_string()]["disk"] = complaint?.into();
+        }
+        Ok(proof)
+    }
+
+    async fn replug(&mut self, testbed: &Testbed) -> Result<(), FaultError> {
+        for node in std::mem::take(&mut self.unplugged) {
+            testbed.kill(node).await?;
+            testbed.replug_disk(node).await?;
+            if let Some(complaint) = testbed.disk_complaint(node).await? {
+                return Err(FaultError::NotUndone(format!("{node}'s disk still says: {complaint}")));
+            }
+        }
+        Ok(())
+    }
+
+    async fn tear(&mut self, scene: &mut Scene, node: NodeIndex) -> Result<Value, FaultError> {
+        let testbed = &scene.testbed;
+        let (before_sync, ended) = kill_before_sync(testbed, node).await?;
+        // The page cache outlives the process.
+        testbed.on_files::<()>(node, OnFiles::ReadCache).await?;
+        let cut = self.cut(testbed).await?.remove(&node.to_string()).unwrap_or_default();
+        self.replug(testbed).await?;
+        let [unsynced, kept]: [usize; 2] =
+            testbed.on_files(node, OnFiles::Tear { seed: scene.rng.random() }).await?;
+        let proof = json!({
+            "ended": ended, "before_a_sync": before_sync, "sectors_unsynced": unsynced, "sectors_kept": kept,
+        });
+        Ok(json!({node.to_string(): merged(cut, proof)}))
+    }
+}
+
+/// Kills a server unless it has ended by itself, and returns how it ended.
+pub(crate) async fn end(testbed: &Testbed, node: NodeIndex) -> Result<Option<String>, FaultError> {
+    let earlier = testbed.expected_end(node).await;
+    Ok(testbed.kill(node).await?.or(earlier).map(|end| end.status))
+}
+
+/// Kills a server, if possible between a write and its sync. Returns whether that succeeded, and how the server ended.
+async fn kill_before_sync(testbed: &Testbed, node: NodeIndex) -> Result<(bool, Option<String>), FaultError> {
+    testbed.expect_end(node).await;
+    let failpoint = Failpoint { calls: SYNCS, tampering: Tampering::Kill, when: Some(1), on_log: false };
+    let armed =
+        if testbed.pids(node).await.is_empty() { None } else { testbed.arm(node, &failpoint).await.ok() };
+    let Some(armed) = armed else { return Ok((false, end(testbed, node).await?)) };
+    let start = Instant::now();
+    while armed.effects().is_empty() && start.elapsed() < SYNC_TIMEOUT {
+        sleep(Duration::from_millis(10)).await;
+    }
+    let outcome = (!armed.effects().is_empty(), end(testbed, node).await?);
+    armed.disarm().await?;
+    Ok(outcome)
+}
+
+pub(crate) struct Power;
+
+impl Definition for Power {
+    type Detail = PowerLoss;
+    const DETAILS: &[PowerLoss] = PowerLoss::ALL;
+    const FAMILY: Family = Family::Disk;
+
+    fn nodes_min(_: PowerLoss) -> usize {
+        1
+    }
+
+    fn needs(_: PowerLoss) -> Vec<Need> {
+        vec![Need::Hosts(Ability::Disks)]
+    }
+
+    async fn inject(scene: &mut Scene, loss: PowerLoss) -> Result<Option<Injection>, FaultError> {
+        let nodes = match loss {
+            PowerLoss::All => scene.take(Target::All),
+            PowerLoss::TornWrite => scene.take_leader_or_one().into_iter().collect(),
+        };
+        let Some(&first) = nodes.first() else { return Ok(None) };
+        let (detail, act_at) = (json!({"nodes": names(&nodes)}), Instant::now());
+        let mut off = Off::new(nodes);
+        let proof = match loss {
+            PowerLoss::All => off.cut(&scene.testbed).await.map(Value::Object),
+            PowerLoss::TornWrite => off.tear(scene, first).await,
+        };
+        Ok(Some(Injection { active: Box::new(off), detail, act_at, proof }))
+    }
+}

@@ -1,0 +1,187 @@
+//! System calls on a server's log files are slow or fail, or the process is killed at one of them. This works with any
+//! unmodified program.
+//!
+//! `slow-sync` and `slow-write-kill` extend the time between a write and its sync. A crash in that time loses entries
+//! that were acknowledged too early. `stuck-sync` blocks a leader in the middle of its work, while clocks and leases
+//! continue. `failed-sync` returns `EIO`, after which no later sync guarantees anything about earlier writes.
+//! `failed-rename` hits a file that gets its final name: the next segment of a log, one of our snapshots, or etcd's
+//! defragmented database. It is skipped if no file is renamed. The kills at a call are in `crash_point`.
+//!
+//! Proof: strace's report of the affected calls, or, for the sync that does not return, the blocked thread. Undone when
+//! strace has detached, and the node answers itself. `netns` and `local` support it if strace is installed and may
+//! attach.
+
+use super::crash_point::{self, CrashPoint};
+use super::kill;
+use crate::faults::Family;
+use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged};
+use crate::faults::words::words;
+use crate::testbed::{Need, RENAMES, SYNCS, WRITES};
+use crate::{Ability, Armed, Failpoint, NodeIndex, Tampering, virtual_time};
+use rand::RngExt;
+use serde_json::{Value, json};
+use std::fs;
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
+
+#[derive(Debug)]
+struct Tampered {
+    node: NodeIndex,
+    call: Call,
+    armed: Option<Armed>,
+}
+
+impl Active for Tampered {
+    fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
+        Box::pin(async move {
+            let (testbed, node) = (&scene.testbed, self.node);
+            let mut proof = json!({});
+            let Some(armed) = self.armed.take() else {
+                return kill::revive(testbed, node, &*scene.others_active).await;
+            };
+            let calls = armed.effects().len();
+            if matches!(self.call, Call::SlowWriteKill | Call::FailedSync | Call::FailedRename) {
+                // For `SlowWriteKill`, the kill is the purpose. After the others, the process is no longer trustworthy.
+                let end = testbed.kill(node).await?;
+                proof = json!({"killed": end.map(|end| end.status)});
+            }
+            armed.disarm().await?;
+            let revived = kill::revive(testbed, node, &*scene.others_active).await?;
+            Ok(json!({ node.to_string(): merged(merged(proof, revived), json!({"calls": calls})) }))
+        })
+    }
+}
+
+words! {
+    /// The effect on system calls for the log files of a process.
+    Call {
+        /// Every sync takes longer.
+        SlowSync = "slow-sync",
+        /// The first sync of each thread takes until the fault ends.
+        StuckSync = "stuck-sync",
+        /// Every write takes longer, and then the process is killed.
+        SlowWriteKill = "slow-write-kill",
+        /// One sync fails.
+        FailedSync = "failed-sync",
+        /// The process is killed instead of a write.
+        KillAtWrite = "kill-at-write",
+        /// The process is killed instead of a sync.
+        KillAtSync = "kill-at-sync",
+        /// Renaming one file fails.
+        FailedRename = "failed-rename",
+        /// The process is killed instead of renaming a file.
+        KillAtRename = "kill-at-rename",
+    }
+}
+
+/// Affects the calls of one node: the leader's in half of the cases.
+pub(crate) struct Syscall;
+
+impl Definition for Syscall {
+    type Detail = Call;
+    const DETAILS: &[Call] = Call::ALL;
+    const FAMILY: Family = Family::Syscall;
+
+    fn nodes_min(_: Call) -> usize {
+        1
+    }
+
+    fn needs(_: Call) -> Vec<Need> {
+        vec![Need::Hosts(Ability::Syscalls)]
+    }
+
+    async fn inject(scene: &mut Scene, call: Call) -> Result<Option<Injection>, FaultError> {
+        let (calls, when) = match call {
+            Call::KillAtWrite => return crash_point::inject(scene, CrashPoint::Write).await,
+            Call::KillAtSync => return crash_point::inject(scene, CrashPoint::Sync).await,
+            Call::KillAtRename => return crash_point::inject(scene, CrashPoint::Rename).await,
+            Call::SlowSync => (SYNCS, None),
+            Call::StuckSync | Call::FailedSync => (SYNCS, Some(1)),
+            Call::SlowWriteKill => (WRITES, None),
+            Call::FailedRename => (RENAMES, Some(1)),
+        };
+        let Some(node) = scene.take_leader_or_one() else { return Ok(None) };
+        let failpoint =
+            Failpoint { calls, tampering: draw(scene, call), when, on_log: call != Call::FailedRename };
+        // A server that cannot sync its log may end, so this is no crash.
+        scene.testbed.expect_end(node).await;
+        let act_at = Instant::now();
+        let armed = scene.testbed.arm(node, &failpoint).await?;
+        let files: Vec<String> = armed.files.iter().map(|file| file.display().to_string()).collect();
+        let detail = json!({
+            "nodes": [node.to_string()], "calls": failpoint.calls, "when": failpoint.when, "files": files,
+            "tampering": format!("{:?}", failpoint.tampering),
+        });
+        if !failpoint.on_log {
+            scene.provoke_rename(node);
+        }
+        let proof = prove(scene, node, call, &armed).await;
+        if proof.is_err() && !failpoint.on_log {
+            // Files are rarely renamed, so there was no suitable moment.
+            armed.disarm().await?;
+            scene.testbed.start_node(node).await?;
+            return Ok(None);
+        }
+        let active = Box::new(Tampered { node, call, armed: Some(armed) });
+        Ok(Some(Injection { active, detail, act_at, proof }))
+    }
+}
+
+fn draw(scene: &mut Scene, call: Call) -> Tampering {
+    match call {
+        Call::SlowSync => Tampering::Delay(Duration::from_millis(scene.rng.random_range(20..=400))),
+        Call::StuckSync => Tampering::Delay(scene.lasts),
+        Call::SlowWriteKill => Tampering::Delay(Duration::from_millis(100)),
+        Call::FailedSync | Call::FailedRename => Tampering::Error("EIO"),
+        Call::KillAtWrite | Call::KillAtSync | Call::KillAtRename => Tampering::Kill,
+    }
+}
+
+async fn prove(scene: &Scene, node: NodeIndex, call: Call, armed: &Armed) -> Result<Value, FaultError> {
+    let start = Instant::now();
+    loop {
+        // strace reports a call only when it returns.
+        if call == Call::StuckSync && !virtual_time::is_chosen() {
+            if let Some(thread) = stuck_thread(&armed.pids).await {
+                return Ok(json!({node.to_string(): {"pid": armed.pid, "thread_stands_still": thread}}));
+            }
+        } else if let Some(told) = armed.effects().last() {
+            let tracer = if virtual_time::is_chosen() { "supervisor" } else { "strace" };
+            return Ok(json!({node.to_string(): {"pid": armed.pid, tracer: told}}));
+        }
+        if start.elapsed() > scene.patience() {
+            let state = scene.testbed.state(node).await;
+            let files = armed.files.len();
+            return Err(FaultError::NotProved(format!(
+                "no such call on {files} files of {node} ({state:?})"
+            )));
+        }
+        sleep(Duration::from_millis(20)).await;
+    }
+}
+
+/// A thread of the processes that strace keeps stopped. Other threads are stopped only for microseconds at each call, so
+/// the thread must be stopped in several consecutive checks.
+async fn stuck_thread(pids: &[u32]) -> Option<u32> {
+    let held = || -> Vec<u32> {
+        let threads =
+            pids.iter().flat_map(|pid| fs::read_dir(format!("/proc/{pid}/task"))).flatten().flatten();
+        let ids = threads.filter_map(|entry| entry.file_name().to_string_lossy().parse::<u32>().ok());
+        ids.filter(|thread| {
+            let stat = fs::read_to_string(format!("/proc/{thread}/task/{thread}/stat")).unwrap_or_default();
+            // `t`: stopped by its tracer. Source: proc(5).
+            stat.rsplit_once(") ").is_some_and(|(_, rest)| rest.starts_with('t'))
+        })
+        .collect()
+    };
+    let mut candidates = held();
+    for _ in 0..8 {
+        if candidates.is_empty() {
+            return None;
+        }
+        sleep(Duration::from_millis(30)).await;
+        let now = held();
+        candidates.retain(|thread| now.contains(thread));
+    }
+    candidates.first().copied()
+}

@@ -1,0 +1,128 @@
+//! The results of a plan.
+
+use crate::Crash;
+use crate::faults::kinds::kill::ENDED_AT_START;
+use crate::faults::{Family, Planned, Reach};
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The result of one fault.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "result", rename_all = "snake_case")]
+pub enum Result {
+    /// The fault took effect and was undone, both with proof.
+    Proved {
+        /// When the fault had taken effect, in milliseconds from the start of the plan.
+        start_ms: u64,
+        /// When the fault had been undone, in milliseconds from the start of the plan.
+        end_ms: u64,
+    },
+    /// The fault did not take effect, was not undone, or there is no proof of either.
+    Failed {
+        /// The error.
+        error: String,
+    },
+    /// Other faults had reserved all possible processes, or there was no suitable moment.
+    Skipped,
+    /// The plan ended, or the run was stopped, before the fault's start.
+    NotReached,
+}
+
+/// A fault of the plan with its result.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct FaultRecord {
+    /// The fault.
+    #[serde(flatten)]
+    pub planned: Planned,
+    /// Its result.
+    #[serde(flatten)]
+    pub result: Result,
+}
+
+impl FaultRecord {
+    /// Whether this node's process ended when the fault started it again.
+    #[doc(hidden)]
+    pub fn ended_at_start(&self, node: &str) -> bool {
+        matches!(&self.result, Result::Failed { error } if error.contains(&format!(" {node} {ENDED_AT_START}")))
+    }
+}
+
+/// The results of a plan.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Summary {
+    /// Every fault, ordered by number.
+    pub outcomes: Vec<FaultRecord>,
+    /// Whether the run was stopped before the plan's end.
+    pub stopped: bool,
+    /// Errors while undoing the faults at the end. If empty, the cluster is in the same state as before the first
+    /// fault.
+    pub heal_errors: Vec<String>,
+    /// Processes that ended by themselves during the plan.
+    pub crashes: Vec<Crash>,
+    /// By the number of the fault, for those that can take effect without touching the store.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub reaches: BTreeMap<u64, Reach>,
+    /// By the number of the fault, the time from its proof until its undoing began.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub in_force: BTreeMap<u64, Duration>,
+}
+
+impl Summary {
+    /// Number of proved faults per family.
+    pub fn proved(&self) -> BTreeMap<Family, usize> {
+        let mut counts = BTreeMap::new();
+        for outcome in &self.outcomes {
+            if matches!(outcome.result, Result::Proved { .. }) {
+                *counts.entry(outcome.planned.fault.family()).or_insert(0) += 1;
+            }
+        }
+        counts
+    }
+
+    /// Reasons why the run proves less than requested; empty if there are none. With doubts, a run cannot be plainly
+    /// valid, even if its history is.
+    pub fn doubts(&self) -> Vec<String> {
+        let mut doubts = self.heal_errors.clone();
+        for outcome in &self.outcomes {
+            if let Result::Failed { error } = &outcome.result {
+                doubts.push(format!("fault {}, {}: {error}", outcome.planned.number, outcome.planned.fault));
+            }
+        }
+        if self.stopped {
+            doubts.push("the run was stopped before its end".to_owned());
+        }
+        doubts
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::faults::{Fault, Shape, Target};
+
+    #[test]
+    fn a_fault_without_proof_leaves_a_doubt() {
+        let planned = |number, fault| Planned { number, ..Planned::new(fault, 0, 1, 0) };
+        let kill = planned(0, Fault::Kill(Target::One));
+        let cut = planned(1, Fault::Partition(Shape::One));
+        let summary = |cut_result| Summary {
+            outcomes: vec![
+                FaultRecord { planned: kill.clone(), result: Result::Proved { start_ms: 0, end_ms: 1 } },
+                FaultRecord { planned: cut.clone(), result: cut_result },
+            ],
+            ..Summary::default()
+        };
+        let proved = Result::Proved { start_ms: 2, end_ms: 3 };
+        assert_eq!(summary(proved).doubts(), Vec::<String>::new());
+        let doubts = summary(Result::NotReached).doubts();
+        assert_eq!(doubts, Vec::<String>::new(), "the run as a whole sees to that");
+        let failed = summary(Result::Failed { error: "counters do not move".to_owned() });
+        assert_eq!(failed.doubts().len(), 1, "{:?}", failed.doubts());
+        assert_eq!(failed.proved(), BTreeMap::from([(Family::Kill, 1)]));
+    }
+}

@@ -1,0 +1,170 @@
+//! Words in the names of several kinds of faults, and the macro that declares such words.
+
+use crate::testbed::Need;
+use std::fmt;
+
+/// A word at the end of a fault's name.
+pub(super) trait Word: Copy + 'static {
+    fn word(self) -> &'static str;
+}
+
+/// Declares an enumeration of plain variants, each with its word on the command line.
+macro_rules! words {
+    ($(#[$doc:meta])* $name:ident { $($(#[$about:meta])* $variant:ident = $word:literal,)* }) => {
+        $(#[$doc])*
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub enum $name {
+            $($(#[$about])* $variant,)*
+        }
+
+        impl $name {
+            /// All values, in order.
+            pub const ALL: &[$name] = &[$($name::$variant,)*];
+
+            /// The word on the command line.
+            pub fn name(self) -> &'static str {
+                match self {
+                    $($name::$variant => $word,)*
+                }
+            }
+        }
+
+        impl $crate::faults::words::Word for $name {
+            fn word(self) -> &'static str {
+                self.name()
+            }
+        }
+    };
+}
+
+words! {
+    /// Kind of a fault. Faults of one family are reported together, and at most one of them is active at a time.
+    #[non_exhaustive]
+    Family {
+        /// Processes are killed with SIGKILL, and restart with their existing data.
+        Kill = "kill",
+        /// Processes are stopped with SIGTERM, and restart.
+        Stop = "stop",
+        /// Processes are paused with SIGSTOP, and resume.
+        Pause = "pause",
+        /// A host fails: all its links break at once, and then its process is killed.
+        Vanish = "vanish",
+        /// Links between nodes are blocked. Clients still reach every node.
+        Partition = "partition",
+        /// Clients cannot reach a node. The nodes still reach each other.
+        Client = "client",
+        /// Packets between nodes are delayed, lost, reordered or duplicated.
+        Packet = "packet",
+        /// System calls of a process are slow, fail, or are interrupted by its kill.
+        Syscall = "syscall",
+        /// A node's disk loses power, is full, slow or read-only, or is replaced by an empty one.
+        Disk = "disk",
+        /// A process gets little CPU time.
+        Cpu = "cpu",
+        /// A process gets no more memory.
+        Memory = "memory",
+        /// A process sees a different time than the others.
+        Clock = "clock",
+        /// The members or the leader are changed.
+        Member = "member",
+        /// Maintenance during the load.
+        Admin = "admin",
+        /// Servers restart with another version.
+        Upgrade = "upgrade",
+        /// A server restarts on damaged files.
+        File = "file",
+        /// Faults that a system file defines.
+        Custom = "custom",
+        /// Pods are deleted, and their StatefulSet creates them again.
+        Delete = "delete",
+        /// Single messages between nodes are held, repeated, reordered or dropped.
+        Message = "message",
+    }
+}
+
+impl Family {
+    /// One-line description of the family's faults.
+    pub fn about(self) -> &'static str {
+        match self {
+            Family::Kill => "SIGKILL, then a restart on the same data; some wait for a critical moment",
+            Family::Stop => "SIGTERM, then a restart; rolling restarts all members in turn",
+            Family::Pause => "SIGSTOP, then SIGCONT",
+            Family::Vanish => "a host is cut off and then killed, so its peers see no connection close",
+            Family::Partition => "links between nodes are cut, then restored",
+            Family::Client => "clients cannot reach a node, but its peers can",
+            Family::Packet => {
+                "packets between nodes are delayed, lost, reordered, duplicated or throttled (NFQUEUE)"
+            }
+            Family::Syscall => "system calls are delayed, fail, or trigger a kill (strace)",
+            Family::Disk => {
+                "unsynced data is lost or torn, the disk is full, read-only or slow (loop mounts, as root); lost: a start with an \
+                 empty disk, which must stay out until it is replaced"
+            }
+            Family::Cpu => "a process gets a tenth of the CPU time",
+            Family::Memory => "allocations fail, and the process may crash",
+            Family::Clock => {
+                "the time of day jumps (libfaketime); a restart with another uptime (time namespace)"
+            }
+            Family::Member => "members are removed, replaced, added as learners; the leader hands over",
+            Family::Admin => "defragmentation, snapshots, compaction under load",
+            Family::Upgrade => "all nodes restart with a new version, one after the other",
+            Family::File => {
+                "a restart on a corrupted, truncated, missing or stale file; the node may refuse to start"
+            }
+            Family::Message => "single messages of a --program are held, repeated, reordered or dropped",
+            Family::Custom => "faults of your own, as scripts in a system file",
+            Family::Delete => "a pod of a --statefulset is deleted, and comes back with another address",
+        }
+    }
+}
+
+impl fmt::Display for Family {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+words! {
+    /// The nodes that a fault hits.
+    Target {
+        /// The leader.
+        Leader = "leader",
+        /// A node that is not the leader.
+        Follower = "follower",
+        /// The node with the lowest applied index.
+        Lagging = "lagging",
+        /// One random node.
+        One = "one",
+        /// A random number of nodes that leaves a majority, and at least one.
+        Minority = "minority",
+        /// As few nodes as possible that leave no majority.
+        Majority = "majority",
+        /// Every node.
+        All = "all",
+    }
+}
+
+impl Target {
+    /// Minimum number of nodes of which this is a part, or all of a single one.
+    pub(super) fn nodes_min(self) -> usize {
+        match self {
+            Target::Leader | Target::One | Target::All => 1,
+            Target::Majority | Target::Follower | Target::Lagging => 2,
+            Target::Minority => 3,
+        }
+    }
+
+    /// What the store must tell so that these nodes can be found.
+    pub(super) fn needs(self) -> Option<Need> {
+        match self {
+            Target::Leader | Target::Follower => Some(Need::Leader),
+            Target::Lagging => Some(Need::Admin),
+            Target::One | Target::Minority | Target::Majority | Target::All => None,
+        }
+    }
+}
+
+/// Targets that an operator or a single signal would hit. Faults on a whole cluster are limited to kills and pauses.
+pub(super) const SINGLE: &[Target] = &[Target::Leader, Target::One];
+
+pub(super) use words;

@@ -1,0 +1,25 @@
+//! The state of a load, which its requests and their late answers share.
+
+use crate::connections::Connections;
+use crate::support::Support;
+use crate::workload::Workload;
+use parking_lot::Mutex;
+use rand_chacha::ChaCha8Rng;
+use std::sync::Arc;
+
+pub(crate) struct Shared {
+    pub(crate) connections: Arc<Connections>,
+    pub(crate) state: Mutex<State>,
+}
+
+pub(crate) struct State {
+    pub(crate) workload: Box<dyn Workload>,
+    pub(crate) support: Support,
+    pub(crate) rng: ChaCha8Rng,
+    /// Number of requests of the load.
+    pub(crate) drawn: u64,
+    /// The number up to which old keys are read more often.
+    pub(crate) wary_until: u64,
+    /// Whether the drain or the final reads have begun.
+    pub(crate) is_closing: bool,
+}

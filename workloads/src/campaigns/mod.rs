@@ -1,0 +1,10 @@
+//! Commands that consist of many runs.
+
+pub(crate) mod gallery;
+#[cfg(feature = "plant")]
+pub(crate) mod mutants;
+pub(crate) mod search;
+pub(crate) mod series;
+pub(crate) mod shrink;
+pub(crate) mod suites;
+pub(crate) mod workers;

@@ -1,0 +1,80 @@
+//! Why a round has no verdict, and whether another run may give it one.
+
+use crate::report::{Conclusion, DoubtKind, Results};
+use crate::run::runner::ASSERTIONS;
+use crate::run::setup::rounds::VALUE_BYTES;
+
+pub(super) struct NoVerdict {
+    pub(super) kind: &'static str,
+    pub(super) sentence: String,
+    /// False if the reason may be a mistake of the store, which a gentler run would hide.
+    pub(super) may_repeat: bool,
+}
+
+impl NoVerdict {
+    pub(super) fn of(results: &Results, is_overloaded: bool) -> Option<NoVerdict> {
+        let find = |kind| results.doubts.iter().find(|doubt| doubt.kind == kind);
+        let only_timed_out = results.anomalies().all(|(.., anomaly)| anomaly.kind == "no-recovery");
+        let malformed = malformed(results);
+        let kind = match results.verdict {
+            Conclusion::Valid => return None,
+            _ if is_overloaded && !results.is_virtual() && only_timed_out && malformed.is_none() => {
+                "overloaded-machine"
+            }
+            Conclusion::Anomaly => return None,
+            Conclusion::Unknown => {
+                let unread = find(DoubtKind::NotSettled).filter(|_| find(DoubtKind::NotHealed).is_none());
+                if let Some((kind, sentence)) =
+                    malformed.or(unread.map(|doubt| (doubt.kind.name(), &*doubt.sentence)))
+                {
+                    // A pause cuts short a write that waits for a full pipe, and unbuffered Python then drops the rest of the line.
+                    let may_be_cut = find(DoubtKind::MalformedAnswers).is_some()
+                        && results.run.command.contains(VALUE_BYTES);
+                    return Some(NoVerdict { kind, sentence: sentence.to_owned(), may_repeat: may_be_cut });
+                }
+                results.doubts.first().map_or("undecided-check", |doubt| doubt.kind.name())
+            }
+        };
+        Some(NoVerdict { kind, sentence: results.sentence(), may_repeat: true })
+    }
+}
+
+/// The kind and the description of answers or assertions that cannot be judged.
+pub(super) fn malformed(results: &Results) -> Option<(&'static str, &str)> {
+    let answers = results.doubts.iter().find(|doubt| doubt.kind == DoubtKind::MalformedAnswers);
+    answers.map(|doubt| (doubt.kind.name(), &*doubt.sentence)).or_else(|| {
+        let check = results.checks.iter().find(|check| check.name == ASSERTIONS)?;
+        Some(("malformed-assertions", &**check.reasons.first()?))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::{Anomaly, Check, Doubt};
+
+    #[test]
+    fn overload_excuses_only_a_missed_deadline() {
+        for (kind, is_overloaded, is_finding) in
+            [("no-recovery", true, false), ("no-recovery", false, true), ("crash", true, true)]
+        {
+            let mut results = Results::default();
+            let anomalies = vec![Anomaly { kind: kind.into(), ..Anomaly::default() }];
+            results.add_check(Check { verdict: Conclusion::Anomaly, anomalies, ..Check::default() });
+            assert_eq!(NoVerdict::of(&results, is_overloaded).is_none(), is_finding, "{kind}");
+        }
+    }
+
+    #[test]
+    fn repeats_do_not_excuse_bad_answers() {
+        for (kind, may_repeat) in [
+            (DoubtKind::NotSettled, false),
+            (DoubtKind::MalformedAnswers, false),
+            (DoubtKind::HardlyServed, true),
+        ] {
+            let mut results = Results::default();
+            results.doubt(Doubt::new(kind, ""));
+            assert_eq!(NoVerdict::of(&results, false).unwrap().may_repeat, may_repeat, "{kind}");
+        }
+    }
+}

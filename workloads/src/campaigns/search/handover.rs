@@ -1,0 +1,47 @@
+//! Looks for a finding of real time on virtual time, where it repeats exactly.
+
+use super::outcome::Finding;
+use crate::failure::Failure;
+use crate::request::Request;
+use crate::run::replay;
+use crate::run::trial::{self, Order, Pool};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+/// Replays the faults of the finding's runs under new schedules. `out` is the folder of the search.
+pub(super) fn hand_over(
+    finding: &mut Finding,
+    out: &Path,
+    mut pool: Pool<()>,
+    budget: Duration,
+) -> Result<(), Failure> {
+    let start = Instant::now();
+    let runs = [&finding.smallest, &finding.first].map(|run| out.join(run));
+    let replays = [replay::request(&runs[0])?, replay::request(&runs[1])?];
+    let order = |(schedule, replay): (u64, &Request)| Order {
+        request: replay.with(|run| {
+            run.clock.virtual_time = true;
+            run.clock.schedule = Some(schedule);
+        }),
+        out: runs[1].join(format!("schedule-{schedule}")),
+        limit: trial::OVERHEAD,
+        tag: (),
+    };
+    let mut orders = (1..).zip(replays.iter().cycle()).take_while(|_| start.elapsed() < budget).map(order);
+    let mut tries = 0;
+    while let Some((order, trial)) = pool.next(|| orders.next()) {
+        let results = trial.inspect_err(|_| trial::remove(&order.out))?.results;
+        if results.anomalies().any(|(.., anomaly)| anomaly.kind == finding.kind)
+            && let Some((true, note)) = results.exactness()
+        {
+            finding.exactness = Some(format!("on virtual time, {note}"));
+            finding.exact = order.out.strip_prefix(out).ok().map(Path::to_owned);
+            return Ok(());
+        }
+        tries += 1;
+        finding.exactness =
+            Some(format!("not exact: not found in {tries} runs on virtual time; search with --virtual-time"));
+        trial::remove(&order.out);
+    }
+    Ok(())
+}

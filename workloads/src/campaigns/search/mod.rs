@@ -1,0 +1,250 @@
+//! A search for bugs: many short and rough runs, each drawn from its seed.
+//!
+//! ```text
+//! calm runs -> rounds side by side, until a finding or the time limit -> replay and shrink each finding
+//! ```
+
+mod doubt;
+mod growth;
+mod handover;
+mod named;
+mod outcome;
+mod page;
+mod render;
+mod survey;
+
+use crate::campaigns::shrink::run::{Effort, Shrinker};
+use crate::cluster::faults::PlanFile;
+use crate::failure::Failure;
+use crate::report::{self, DoubtKind, StatusLine};
+use crate::request::Request;
+use crate::run::runner::Stop;
+use crate::run::setup::rounds::Space;
+use crate::run::trial::{self, Order, Pool, Width};
+use crate::run::virtual_time::plan_folder;
+use doubt::NoVerdict;
+use named::Named;
+use outcome::Finding;
+pub(crate) use outcome::Outcome;
+use std::io::{self, Write};
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+use survey::{Survey, has_doubt};
+
+/// A round without a verdict is run again so often, each time more gently.
+const EASE_MAX: u32 = 3;
+/// The search gives up after this number of rounds in a row without a verdict.
+const UNKNOWN_MAX: u32 = 5;
+/// The last rounds are shortened to fit the time limit, down to this.
+const LENGTH_MIN: Duration = Duration::from_secs(4);
+const REPLAYS: u32 = 8;
+
+pub(crate) struct Search {
+    /// The user's settings, which hold for every round.
+    pub(crate) request: Request,
+    pub(crate) space: Space,
+    pub(crate) time_limit: Duration,
+    /// For all findings together.
+    pub(crate) shrink_time: Duration,
+    pub(crate) keeps_going: bool,
+    /// Whether findings are then looked for on virtual time, for half of `shrink_time`.
+    pub(crate) hands_over: bool,
+    pub(crate) width: Width,
+    pub(crate) out: PathBuf,
+    pub(crate) stop: Stop,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Round {
+    /// Counted from 1.
+    number: u64,
+    ease: u32,
+    /// Whether an earlier attempt had no fault at all. The same seed would draw the same futile ones first.
+    met_no_fault: bool,
+    longest: Duration,
+}
+
+impl Search {
+    /// # Errors
+    /// If the flags or the store's files need a change. Other failures are in the outcome.
+    pub(crate) fn run(mut self, outcome: &mut Outcome) -> Result<(), Failure> {
+        let start = Instant::now();
+        say("trying the store without faults");
+        let surveyed = Survey {
+            request: &self.request,
+            space: &mut self.space,
+            outcome,
+            out: &self.out,
+            width: self.width,
+            stop: &self.stop,
+        }
+        .run();
+        outcome.named = Named::of(&self.space);
+        match surveyed {
+            Ok(()) if outcome.findings.is_empty() || self.keeps_going => self.rounds(outcome, start),
+            Ok(()) => {}
+            Err(Failure::Unknown(why)) => outcome.doubt(why),
+            Err(usage @ Failure::Usage(_)) => return Err(usage),
+        }
+        let budget = self.shrink_time / outcome.findings.len().max(1) as u32;
+        for finding in outcome.findings.iter_mut().filter(|_| !budget.is_zero()) {
+            if let Err(failure) = self.shrink(finding, budget) {
+                say(&format!("{} is not shrunk: {failure}", finding.kind));
+            }
+            if self.hands_over && !self.stop.is_stopped() {
+                say(&format!("looking for {} on virtual time, where it would repeat exactly", finding.kind));
+                let pool = Pool::new(self.width.on_virtual_time(), &self.stop);
+                if let Err(failure) = handover::hand_over(finding, &self.out, pool, budget / 2) {
+                    let why = failure.to_string();
+                    finding.exactness =
+                        Some(format!("not exact: {}", why.lines().next().unwrap_or_default()));
+                }
+            }
+        }
+        self.note_gaps(outcome);
+        outcome.left_out = self.space.left_out;
+        Ok(())
+    }
+
+    fn rounds(&self, outcome: &mut Outcome, start: Instant) {
+        let mut pool = Pool::new(self.width, &self.stop);
+        // A slow start must leave most of the time to the rounds.
+        let time_limit = self.time_limit.max(start.elapsed() + self.time_limit * 3 / 4);
+        let mut new = (1..).map_while(|number| {
+            let left = Duration::from_secs(time_limit.saturating_sub(start.elapsed()).as_secs());
+            (left >= LENGTH_MIN || number == 1).then_some(Round {
+                number,
+                ease: 0,
+                met_no_fault: false,
+                longest: left.max(LENGTH_MIN),
+            })
+        });
+        let mut again = Vec::new();
+        let mut unknown_in_a_row = 0;
+        let mut status = StatusLine::default();
+        while let Some((Order { out, tag: round, .. }, trial)) =
+            pool.next(|| Some(self.order(again.pop().or_else(|| new.next())?, outcome)))
+        {
+            outcome.duration_s = start.elapsed().as_secs_f64();
+            let met_no_fault = trial.as_ref().is_ok_and(|trial| {
+                trial.results.faults.is_empty() && has_doubt(&trial.results, DoubtKind::FaultWithoutEffect)
+            });
+            let judged = match trial {
+                Ok(trial) => {
+                    NoVerdict::of(&trial.results, pool.is_overloaded()).map_or(Ok(trial.results), Err)
+                }
+                Err(failure) => Err(NoVerdict {
+                    kind: DoubtKind::NoStore.name(),
+                    sentence: failure.to_string(),
+                    may_repeat: true,
+                }),
+            };
+            let is_kept = match judged {
+                Ok(results) => {
+                    unknown_in_a_row = 0;
+                    outcome.add_round(&results, &out)
+                }
+                Err(_) if self.stop.is_stopped() => false,
+                Err(NoVerdict { kind, sentence, may_repeat }) => {
+                    let is_last = !may_repeat || round.ease == EASE_MAX;
+                    again.extend((!is_last).then_some(Round {
+                        ease: round.ease + 1,
+                        met_no_fault: round.met_no_fault || met_no_fault,
+                        longest: Duration::MAX,
+                        ..round
+                    }));
+                    unknown_in_a_row += u32::from(is_last);
+                    outcome.add_unknown(kind, sentence, &out, is_last)
+                }
+            };
+            if !is_kept {
+                trial::remove(&out);
+            }
+            status.show(&format!("{}; findings: {}", outcome.headline(), outcome.findings.len()));
+            if unknown_in_a_row == UNKNOWN_MAX || !self.keeps_going && !outcome.findings.is_empty() {
+                break;
+            }
+        }
+        StatusLine::clear();
+    }
+
+    fn order(&self, round: Round, outcome: &Outcome) -> Order<Round> {
+        let narrowed = self.space.with_sure_faults().filter(|_| round.met_no_fault);
+        let space = narrowed.as_ref().unwrap_or(&self.space);
+        let due = if round.met_no_fault {
+            Vec::new()
+        } else {
+            outcome.named.due(round.number, &outcome.coverage.faults)
+        };
+        let request = space.draw(
+            &self.request,
+            outcome.seed.wrapping_add(round.number),
+            round.ease,
+            round.longest,
+            &due,
+        );
+        let attempt = if round.ease > 0 { format!("-{}", round.ease + 1) } else { String::new() };
+        let out = self.out.join(format!("round-{:04}{attempt}", round.number));
+        Order { limit: request.time_limit() + trial::OVERHEAD, request, out, tag: round }
+    }
+
+    fn shrink(&self, finding: &mut Finding, budget: Duration) -> Result<(), Failure> {
+        let first = self.out.join(&finding.first);
+        say(&format!(
+            "found {} in {}; replaying and shrinking it, which Ctrl-C cuts short",
+            finding.kind,
+            first.display()
+        ));
+        let results = report::read(&first)?;
+        let file = PlanFile::read(&plan_folder(&first)).map_err(Failure::Unknown)?;
+        let effort = Effort { tries: 2, budget, width: self.width };
+        let mut shrinker = Shrinker::new(&results, &file, first.join("shrink"), effort, &self.stop);
+        shrinker.status = Some(StatusLine::default());
+        (finding.came_again, finding.replays) = match results.exactness() {
+            // The round has replayed itself.
+            Some((true, _)) => (1, 1),
+            Some((false, _)) | None => shrinker.count_failures(REPLAYS)?,
+        };
+        if finding.came_again > 0 {
+            shrinker.shrink()?;
+        }
+        StatusLine::clear();
+        if let Some((run, results)) = shrinker.smallest()
+            && let Some(small) = Finding::of(results, run.strip_prefix(&self.out).unwrap_or(run).to_owned())
+        {
+            let Finding { kind, sentence, witness, smallest, faults, operations, .. } = small;
+            *finding = Finding {
+                kind,
+                sentence,
+                witness,
+                smallest,
+                faults,
+                operations,
+                first: finding.first.clone(),
+                exactness: finding.exactness.take(),
+                exact: None,
+                ..*finding
+            };
+        }
+        Ok(())
+    }
+
+    /// Names the faults and workloads that the store could have got, and did not.
+    fn note_gaps(&mut self, outcome: &mut Outcome) {
+        let mut missed: Vec<String> = self.space.workload_names().chain(self.space.faults.names()).collect();
+        missed.retain(|name| !outcome.coverage.has(name));
+
+        for name in missed {
+            self.space.leave_out(name, "not drawn in this time, or without a moment to take effect");
+        }
+        if self.stop.is_stopped() {
+            outcome.doubt("the search was interrupted");
+        }
+    }
+}
+
+/// Prints a line in place of the progress line. There is no way to report a failure to print.
+fn say(line: &str) {
+    StatusLine::clear();
+    let _ = writeln!(io::stderr(), "{}", checker::render::visible(line));
+}

@@ -1,0 +1,72 @@
+//! The faults and workloads that the user named. A search proves nothing about one that had no turn.
+
+use crate::run::setup::rounds::Space;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// After the first rounds, one round in so many goes to the missing faults. A fault that never finds its moment must not
+/// take the whole search.
+const TURN_EVERY: u64 = 3;
+
+pub(super) type Counts = BTreeMap<String, u64>;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Named {
+    /// Each name with its possible faults, of which one must take effect.
+    pub(super) faults: BTreeMap<String, BTreeSet<String>>,
+    pub(super) workloads: BTreeSet<String>,
+}
+
+impl Named {
+    pub(super) fn of(space: &Space) -> Named {
+        let mut named = Named::default();
+        for (name, faults) in &space.named_faults {
+            let possible = faults.iter().filter(|fault| space.faults.contains(*fault));
+            named.faults.insert(name.clone(), possible.map(|fault| fault.to_string()).collect());
+        }
+        if space.names_workloads {
+            named.workloads.extend(space.workload_names());
+        }
+        named
+    }
+
+    pub(super) fn add(&mut self, other: Named) {
+        for (name, faults) in other.faults {
+            self.faults.entry(name).or_default().extend(faults);
+        }
+        self.workloads.extend(other.workloads);
+    }
+
+    /// The names that the round of this number should give a turn.
+    pub(super) fn due(&self, round: u64, proved: &Counts) -> Vec<&str> {
+        let is_early = round <= self.faults.len() as u64;
+        if is_early || round.is_multiple_of(TURN_EVERY) { self.missing_faults(proved) } else { Vec::new() }
+    }
+
+    fn missing_faults(&self, proved: &Counts) -> Vec<&str> {
+        let missing =
+            self.faults.iter().filter(|(_, faults)| !faults.iter().any(|fault| proved.contains_key(fault)));
+        missing.map(|(name, _)| name.as_str()).collect()
+    }
+
+    /// A sentence for each name without a turn.
+    pub(super) fn doubts(&self, proved: &Counts, judged: &Counts) -> Vec<String> {
+        let of_fault = |name: &str| {
+            if self.faults[name].is_empty() {
+                format!(
+                    "the fault {name} is impossible with these nodes; raise --nodes, or leave it out of --faults"
+                )
+            } else {
+                format!(
+                    "the fault {name} took effect in no round; raise --time-limit, or see with \
+                     `assay run --faults {name}` whether it can"
+                )
+            }
+        };
+        let of_workload = |name| {
+            format!("the workload {name} had no round; raise --time-limit, or name fewer with --workload")
+        };
+        let workloads = self.workloads.iter().filter(|name| !judged.contains_key(*name));
+        self.missing_faults(proved).into_iter().map(of_fault).chain(workloads.map(of_workload)).collect()
+    }
+}

@@ -1,0 +1,224 @@
+//! The results of a search for a terminal and for CI.
+
+use super::named::Counts;
+use super::outcome::{Finding, Outcome, add};
+use crate::report::{self, Anomaly, Check, Conclusion, Priority, Results, Screen, UNTESTED, cut};
+use crate::words::quote;
+use checker::render::visible;
+use checker::sort::SharedSort;
+use harness::duration;
+use std::path::Path;
+use std::time::Duration;
+use std::{fs, io};
+
+/// `results.json` has the rest.
+const LINE_CHARS_MAX: usize = 600;
+const NAMES_MAX: usize = 8;
+const NOT_TESTED: &str = "not tested";
+
+type Row = (&'static str, String);
+
+impl Outcome {
+    pub(crate) fn write(&self, out: &Path, program: &str) -> io::Result<()> {
+        let junit = report::junit(&self.as_checks()).map_err(io::Error::other)?;
+        let json = serde_json::to_string_pretty(self)? + "\n";
+        for (name, text) in [
+            (report::RESULTS, json),
+            (report::JUNIT, junit),
+            (report::SUMMARY, self.summary(out, program)),
+            (report::PAGE, self.page(out, program)),
+        ] {
+            let path = out.join(name);
+            fs::write(&path, text)
+                .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn screen(&self, out: &Path, program: &str, colour: bool) -> Screen {
+        let row = |(label, text): Row| format!("{label:<12}{}", visible(&text));
+        let mut screen = Screen::default();
+        screen.always("");
+        screen.always(format!("{}  {}", report::paint(self.verdict, colour), self.headline()));
+        let page = row(("search", out.join(report::PAGE).display().to_string()));
+        let Some((finding, others)) = self.findings.split_first() else {
+            let reasons = self.reasons.iter().flat_map(|reason| reason.lines());
+            let mut reasons = reasons.map(|line| format!("  {}", visible(line)));
+            screen.add(Priority::Always, reasons.next());
+            screen.add(Priority::High, reasons);
+            let (untested, covered): (Vec<Row>, _) =
+                self.rows(out).into_iter().partition(|(label, _)| *label == NOT_TESTED);
+            let untested = untested.iter().map(|(_, what)| format!("  {UNTESTED}{}", visible(what)));
+            screen.add(Priority::Low, untested);
+            screen.always("");
+            screen.add(Priority::High, covered.into_iter().map(row));
+            screen.always(row(("report", out.join(report::PAGE).display().to_string())));
+            screen.always(row(("repeat", self.command.clone())));
+            return screen;
+        };
+        screen.always("");
+        screen.always(format!("{}: {}", finding.kind, visible(&finding.sentence)));
+        screen.add_witness(&finding.witness.lines().map(visible).collect::<Vec<_>>().join("\n"));
+        screen.always("");
+        let also = |other: &Finding| format!("{}: {}", other.kind, other.sentence);
+        screen.add(Priority::Low, others.iter().map(|other| row(("also", also(other)))));
+        screen.always(page);
+        screen.add(Priority::Always, finding.rows(out, program).into_iter().map(row));
+        screen
+    }
+
+    pub(crate) fn summary(&self, out: &Path, program: &str) -> String {
+        let escape = |text: &str| report::escape_markdown(&visible(text));
+        let mut page = format!("## Assay, search: {}\n\n{}\n\n", self.verdict, self.headline());
+        page.extend(self.reasons.iter().map(|reason| format!("- {}\n", escape(reason))));
+        page += "\n| | |\n|---|---|\n";
+        let of_findings = self.findings.iter().flat_map(|finding| finding.rows(out, program));
+        page.extend(
+            of_findings
+                .chain(self.rows(out))
+                .chain([
+                    ("results", out.join(report::RESULTS).display().to_string()),
+                    ("repeat", self.command.clone()),
+                ])
+                .map(|(label, text)| format!("| {label} | {} |\n", escape(&text))),
+        );
+        page
+    }
+
+    pub(super) fn headline(&self) -> String {
+        let covered = &self.coverage;
+        let faults: u64 = covered.faults.values().sum();
+        let took = duration::format(Duration::from_secs(self.duration_s as u64));
+        format!(
+            "{} {}, {} operations, {faults} proved faults, {took}",
+            covered.rounds,
+            if covered.rounds == 1 { "round" } else { "rounds" },
+            covered.operations
+        )
+    }
+
+    fn rows(&self, out: &Path) -> Vec<Row> {
+        let covered = &self.coverage;
+        let mut families = Counts::new();
+        add(
+            &mut families,
+            covered
+                .faults
+                .iter()
+                .map(|(name, count)| (name.split('-').next().unwrap_or(name).to_owned(), *count)),
+        );
+        let mut rows = vec![
+            ("workloads", list(&covered.workloads)),
+            ("faults", list(&families)),
+            ("messages", list(&covered.message_types)),
+        ];
+        if covered.leader_changes > 0 {
+            rows.push(("leaders", format!("{} changes seen", covered.leader_changes)));
+        }
+        let gaps: Vec<&str> =
+            covered.assertions.iter().filter(|(_, held)| **held == 0).map(|(name, _)| &**name).collect();
+        rows.push(match covered.assertions.len() {
+            0 => ("assertions", "none; with them a search finds more, see docs/assertions.md".to_owned()),
+            all => ("assertions", format!("{} of {all} held at least once", all - gaps.len())),
+        });
+        rows.push(("never held", cut(&gaps.join("; "), LINE_CHARS_MAX)));
+        for (kind, unknown) in &self.unknown {
+            let repeated = unknown.runs.saturating_sub(unknown.rounds);
+            rows.push((
+                "unknown",
+                format!(
+                    "{kind}: {} runs, {repeated} of them repeated; see {}",
+                    unknown.runs,
+                    out.join(&unknown.folder).display()
+                ),
+            ));
+        }
+        rows.extend(covered.left_out.keys().map(|part| (NOT_TESTED, part.clone())));
+        rows.extend(
+            self.left_out.iter().map(|(why, parts)| (NOT_TESTED, format!("{}: {why}", first_of(parts)))),
+        );
+        rows.retain(|(label, text)| !text.is_empty() && (covered.rounds > 0 || *label == "unknown"));
+        rows
+    }
+
+    /// A check for each finding, or else one for the search.
+    fn as_checks(&self) -> Results {
+        let check = |Finding { kind, sentence, witness, .. }: &Finding| Check {
+            name: kind.clone(),
+            verdict: Conclusion::Anomaly,
+            anomalies: vec![Anomaly {
+                kind: kind.clone(),
+                sentence: sentence.clone(),
+                text: witness.clone(),
+                ..Anomaly::default()
+            }],
+            ..Check::default()
+        };
+        let mut results = Results { checks: self.findings.iter().map(check).collect(), ..Results::default() };
+        if results.checks.is_empty() {
+            results.checks.push(Check {
+                name: "search".into(),
+                verdict: self.verdict,
+                reasons: self.reasons.clone(),
+                ..Check::default()
+            });
+        }
+        results.left_out.extend(self.coverage.left_out.keys().cloned());
+        results.run.duration_s = self.duration_s;
+        results
+    }
+}
+
+impl Finding {
+    fn rows(&self, out: &Path, program: &str) -> Vec<Row> {
+        let run = out.join(&self.smallest);
+        let replay =
+            |run: &Path| format!("{} run --replay {}", quote(program), quote(&run.to_string_lossy()));
+        let mut faults = Counts::new();
+        add(&mut faults, self.faults.iter().map(|name| (name.clone(), 1)));
+        let faults = if faults.is_empty() { "none".to_owned() } else { list(&faults) };
+        let later =
+            if self.rounds > 1 { format!(" and {} later rounds", self.rounds - 1) } else { String::new() };
+        let mut rows = vec![("found in", format!("{}{later}", out.join(&self.first).display()))];
+        if self.replays > 0 {
+            rows.push(("came again", format!("in {} of {} replays", self.came_again, self.replays)));
+        }
+        if self.smallest != self.first {
+            rows.push((
+                "shrunk to",
+                format!(
+                    "{} of {} faults, {} operations",
+                    self.faults.len(),
+                    self.faults_at_first,
+                    self.operations
+                ),
+            ));
+        }
+        rows.extend([
+            ("faults", faults),
+            ("report", run.join(report::PAGE).display().to_string()),
+            ("repeat", replay(&run)),
+        ]);
+        rows.extend(self.exactness.clone().map(|note| ("replay", note)));
+        rows.extend(self.exact.as_ref().map(|run| ("exactly", replay(&out.join(run)))));
+        rows
+    }
+}
+
+/// Whole families come first.
+fn first_of(names: &[String]) -> String {
+    let mut shown = names.to_vec();
+    shown.shared_sort_by_key(|name| name.contains('-'));
+    shown.truncate(NAMES_MAX);
+    match names.len() - shown.len() {
+        0 => shown.join(", "),
+        more => format!("{} and {more} more", shown.join(", ")),
+    }
+}
+
+fn list(counts: &Counts) -> String {
+    cut(
+        &counts.iter().map(|(name, count)| format!("{count} {name}")).collect::<Vec<_>>().join(", "),
+        LINE_CHARS_MAX,
+    )
+}

@@ -1,0 +1,242 @@
+//! Calm runs before the rounds. They show that the store starts, and remove from the space what it was not built for: a
+//! failure there would be a false alarm.
+
+use super::doubt::malformed;
+use super::outcome::Outcome;
+use crate::cluster::faults::{Family, Fault, Target};
+use crate::failure::Failure;
+use crate::report::{Conclusion, DoubtKind, Results, figures};
+use crate::request::{Nodes, Request};
+use crate::run::runner::Stop;
+use crate::run::setup::rounds::{Choice, Space, VALUE_BYTES, calm, set_load};
+use crate::run::trial::{self, Order, Pool, Width};
+use checker::sort::SharedSort;
+use std::collections::{BTreeSet, VecDeque};
+use std::fs;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+/// Times of the load. A store that served too little gets the next one, since its first election may take long.
+const LENGTHS: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(6), Duration::from_secs(25)];
+/// Time limit for a run of a guessed workload, as a multiple of its time under load.
+const GUESS_TIMES: u32 = 3;
+/// A variant gets twice the time of the plain runs, and this.
+const VARIANT_EXTRA: Duration = Duration::from_secs(10);
+
+pub(super) struct Survey<'a> {
+    pub(super) request: &'a Request,
+    pub(super) space: &'a mut Space,
+    pub(super) outcome: &'a mut Outcome,
+    pub(super) out: &'a Path,
+    pub(super) width: Width,
+    pub(super) stop: &'a Stop,
+}
+
+/// A way to run the store that it may not support.
+#[derive(Debug)]
+enum Variant {
+    Size(usize),
+    /// Values are strings in the workload of this index.
+    Strings(usize),
+}
+
+impl Survey<'_> {
+    /// Adds the findings of these runs to the outcome.
+    ///
+    /// # Errors
+    /// If the store does not serve without faults.
+    pub(super) fn run(&mut self) -> Result<(), Failure> {
+        let start = Instant::now();
+        let length = self.plain_runs()?;
+        if self.outcome.findings.is_empty() {
+            self.variants(length, start.elapsed() * 2 + VARIANT_EXTRA);
+        }
+        Ok(())
+    }
+
+    fn order<T>(&self, name: &str, workload: usize, length: Duration, tag: T) -> Order<T> {
+        // A run would wait long for the final answers to a workload that the program lacks.
+        let limit =
+            if self.space.guesses_workloads { length * GUESS_TIMES } else { length + trial::OVERHEAD };
+        let mut request = calm(self.request, &self.space.workloads[workload], length, self.outcome.seed);
+        for values in &self.space.choices {
+            if let [variable @ Choice::Variable(..), ..] = &values[..] {
+                variable.apply(self.request, &mut request);
+            }
+        }
+        Order { request, out: self.out.join(format!("calm-{name}")), limit, tag }
+    }
+
+    /// Runs the first workload, or each if they are guessed. Returns the time of load that the store needed.
+    fn plain_runs(&mut self) -> Result<Duration, Failure> {
+        let guesses = self.space.guesses_workloads;
+        let mut pool = Pool::new(self.width, self.stop);
+        let mut failure = None;
+        for length in LENGTHS {
+            let mut waiting = 0..if guesses { self.space.workloads.len() } else { 1 };
+            let mut served = Vec::new();
+            while let Some((order, trial)) = pool.next(|| {
+                waiting.next().map(|at| {
+                    self.order(
+                        &format!("{}-{}s", self.space.workloads[at].name, length.as_secs()),
+                        at,
+                        length,
+                        at,
+                    )
+                })
+            }) {
+                let results = trial?.results;
+                if is_served(&results, guesses) {
+                    served.push((order, results));
+                    continue;
+                }
+                let text = format!(
+                    "a run without faults got no verdict: {}\nSee {}",
+                    results.sentence(),
+                    order.out.display()
+                );
+                // A program may end at the first request of another workload, but `echo` has none before its load.
+                let has_not_started = results.workloads.is_empty()
+                    && !has_doubt(&results, DoubtKind::Interrupted)
+                    && (!guesses || self.space.workloads[order.tag].name == "echo");
+                let is_malformed = !guesses && malformed(&results).is_some();
+                if (has_not_started || is_malformed) && !self.stop.is_stopped() {
+                    return Err(Failure::Unknown(text));
+                }
+                if let Some((earlier, _)) = failure.replace((order.out, text)) {
+                    trial::remove(&earlier);
+                }
+            }
+            if !served.is_empty() || self.stop.is_stopped() {
+                failure.iter().for_each(|(folder, _)| trial::remove(folder));
+                return self.accept(served).map(|()| length);
+            }
+        }
+        let (_, text) = failure.expect("each run is served or a failure");
+        Err(if guesses {
+            Failure::Usage(format!("name a --workload; with each one, {text}"))
+        } else {
+            Failure::Unknown(text)
+        })
+    }
+
+    fn accept(&mut self, mut served: Vec<(Order<usize>, Results)>) -> Result<(), Failure> {
+        let space = &mut *self.space;
+        served.shared_sort_by_key(|(order, _)| order.tag);
+        if space.guesses_workloads && !served.is_empty() {
+            space.workloads = served.iter().map(|(order, _)| space.workloads[order.tag].clone()).collect();
+            // Some workloads share their requests, and differ in their guarantees.
+            if served.len() > 1 && served.iter().any(|(_, results)| results.verdict != Conclusion::Valid) {
+                let names: Vec<&str> = space.workloads.iter().map(|workload| &*workload.name).collect();
+                let text = format!(
+                    "the program answers the requests of {}; name those that it is meant for with --workload",
+                    names.join(", ")
+                );
+                return Err(Failure::Usage(text));
+            }
+        }
+        if space.guesses_durability
+            && !served.is_empty()
+            && !served.iter().any(|(order, _)| has_data(&order.out))
+        {
+            let keeps_memory = |family| matches!(family, Family::Pause | Family::Partition | Family::Message);
+            for family in space.faults.families().into_iter().filter(|family| !keeps_memory(*family)) {
+                space.leave_out(family, "the program stores nothing in $ASSAY_DATA_DIR; if it survives them, name them with --faults");
+            }
+            space.faults = space.faults.iter().filter(|fault| keeps_memory(fault.family())).collect();
+            space.sizes.retain(|size| *size > 1);
+        }
+        let is_silent = |(_, results): &(_, Results)| figures::message_types(results).next().is_none();
+        if space.guesses_durability && !served.is_empty() && served.iter().all(is_silent) {
+            let on_links = BTreeSet::from([Family::Partition, Family::Message]);
+            for family in &space.faults.families() & &on_links {
+                space.leave_out(family, "the nodes send each other no messages");
+            }
+            space.faults = space.faults.iter().filter(|fault| !on_links.contains(&fault.family())).collect();
+        }
+        for (order, results) in served {
+            if !self.outcome.add_finding(&results, &order.out) {
+                trial::remove(&order.out);
+            }
+        }
+        Ok(())
+    }
+
+    fn variants(&mut self, length: Duration, limit: Duration) {
+        let space = &*self.space;
+        let mut waiting = VecDeque::new();
+        for size in BTreeSet::from_iter(space.sizes.iter().copied().filter(|size| *size != space.sizes[0])) {
+            let mut order = self.order(&format!("{size}-nodes"), 0, length, Variant::Size(size));
+            order.request.hosts.nodes = Some(Nodes::Count(size));
+            // Some protocols recover only with the help of other nodes.
+            if size == 1 && space.faults.contains(Fault::Kill(Target::One)) {
+                let faults = &mut order.request.faults;
+                faults.names = Some("kill-one".to_owned());
+                faults.rough = Some(Duration::from_secs(60));
+                faults.fault_time = Some(Duration::from_millis(10));
+            }
+            waiting.push_back(order);
+        }
+        for (at, workload) in
+            space.workloads.iter().enumerate().filter(|(_, workload)| workload.open.contains(&VALUE_BYTES))
+        {
+            let mut order =
+                self.order(&format!("{}-strings", workload.name), at, length, Variant::Strings(at));
+            set_load(&mut order.request, VALUE_BYTES, 12);
+            waiting.push_back(order);
+        }
+        let mut pool = Pool::new(self.width, self.stop);
+        while let Some((order, trial)) = pool.next(|| Some(Order { limit, ..waiting.pop_front()? })) {
+            let why = match trial {
+                Ok(trial) if trial.results.verdict == Conclusion::Valid => {
+                    trial::remove(&order.out);
+                    continue;
+                }
+                Ok(trial)
+                    if matches!(order.tag, Variant::Size(2..))
+                        && trial.results.doubts.is_empty()
+                        && self.outcome.add_finding(&trial.results, &order.out) =>
+                {
+                    continue;
+                }
+                Ok(trial) => {
+                    format!("a calm run with that was {}; see {}", trial.results.verdict, order.out.display())
+                }
+                Err(failure) => failure.to_string(),
+            };
+            match order.tag {
+                Variant::Size(size) => {
+                    self.space.sizes.retain(|other| *other != size);
+                    self.space.leave_out(format!("--nodes {size}"), why);
+                }
+                Variant::Strings(at) => {
+                    self.space.workloads[at].open.retain(|name| *name != VALUE_BYTES);
+                    self.space.leave_out(format!("long strings in {}", self.space.workloads[at].name), why);
+                }
+            }
+        }
+    }
+}
+
+/// Whether the store speaks the workload of this run, rightly or not.
+fn is_served(results: &Results, is_guess: bool) -> bool {
+    match results.verdict {
+        Conclusion::Valid => true,
+        Conclusion::Anomaly => !results.workloads.is_empty() && (!is_guess || results.doubts.is_empty()),
+        // A node has crashed under load. The rounds will make that a finding.
+        Conclusion::Unknown => !is_guess && has_doubt(results, DoubtKind::NoStore) && results.total().ok > 0,
+    }
+}
+
+pub(super) fn has_doubt(results: &Results, kind: DoubtKind) -> bool {
+    results.doubts.iter().any(|doubt| doubt.kind == kind)
+}
+
+/// Whether a node of a program has left anything in its data folder.
+fn has_data(run: &Path) -> bool {
+    let entries =
+        |folder: &Path| fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+    entries(&run.join("nodes")).any(|path| {
+        path.extension().is_some_and(|ending| ending == "data") && entries(&path).next().is_some()
+    })
+}

@@ -1,0 +1,48 @@
+//! Requests to a running store with etcd's API, before and after a load.
+
+use crate::driver::{Access, Token};
+use crate::failure::Failure;
+use crate::load::Endpoint;
+use crate::run::runner::{self, Member};
+
+/// The driver's access settings for an endpoint of the load generator.
+pub(crate) fn access(endpoint: &Endpoint) -> Result<Access, String> {
+    let mut access = Access::default();
+    if let Some(encryption) = &endpoint.encryption {
+        access = access.with_tls(encryption.config(), encryption.name());
+    }
+    if let Some(token) = &endpoint.peer.token {
+        access = access.with_token(Token::new(token)?);
+    }
+    Ok(access)
+}
+
+pub(crate) async fn leader(endpoints: &[Endpoint]) -> Result<Endpoint, Failure> {
+    let mut found = None;
+    for endpoint in endpoints {
+        if endpoint.is_leader().await {
+            found = Some(endpoint.clone());
+        }
+    }
+    found.ok_or_else(|| Failure::Unknown("--target-leader: no endpoint says that it is the leader".into()))
+}
+
+/// Logs in with a name and a password, and gives the endpoints the token.
+pub(crate) async fn log_in(
+    mut endpoints: Vec<Endpoint>,
+    user: Option<&(String, String)>,
+) -> Result<Vec<Endpoint>, Failure> {
+    if let Some((name, password)) = user {
+        for endpoint in &mut endpoints {
+            let logged_in = endpoint.log_in(name, password).await;
+            logged_in.map_err(|error| Failure::Usage(format!("--user: {error}")))?;
+        }
+    }
+    Ok(endpoints)
+}
+
+pub(crate) async fn remove_keys(endpoints: &[Endpoint], prefix: &str) -> Result<(), String> {
+    let reached = endpoints.iter().map(|one| Ok((one.url.clone(), access(one)?)));
+    let members = Member::with_access(reached.collect::<Result<Vec<_>, String>>()?)?;
+    runner::remove_keys(&members, prefix).await.map(drop)
+}

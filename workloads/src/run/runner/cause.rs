@@ -1,0 +1,294 @@
+//! Finds the reason for an `unknown` verdict from which the others follow, and puts it first.
+
+use crate::report::{Conclusion, Doubt, DoubtKind, FaultResult, Results, cut};
+use checker::history::event::OpError;
+use checker::history::{History, Operation, Outcome};
+use harness::duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// Minimum number of failed requests that explain anything.
+const FAILED_MIN: usize = 3;
+/// A load with fewer operations may be too small for a verdict even if all succeed.
+const FEW: u64 = 100;
+const QUOTE_CHARS: usize = 160;
+
+/// A reason can follow from those of earlier ranks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Rank {
+    Harness,
+    /// A process did not start, ended, or broke the protocol.
+    Process,
+    /// Requests failed before any fault.
+    Requests,
+    NotUndone,
+    /// A node has not served since some moment.
+    Outage,
+    NotSettled,
+    /// Some nodes refused requests before any fault, as followers may by design.
+    Refusals,
+    TooLittle,
+    Miss,
+    Symptom,
+}
+
+/// The timeout of requests, and the time that the slowest late answer took.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Deadline {
+    limit: Duration,
+    slowest_late: Option<Duration>,
+}
+
+impl Deadline {
+    /// `seen` has timeouts where `judged` has late answers. Faults explain late answers, so only those before them count.
+    pub(super) fn of(limit: Duration, seen: &History, judged: &History) -> Deadline {
+        let first_fault = judged.faults().first().map(|fault| fault.start);
+        let both = seen.operations().iter().zip(judged.operations());
+        let late = both.filter(|(seen, judged)| seen.ended() != judged.ended()).filter_map(|(_, late)| {
+            let end = late.ended().filter(|end| first_fault.is_none_or(|fault| *end < fault))?;
+            Some(Duration::from_nanos(end.t - late.invoked.t))
+        });
+        Deadline { limit, slowest_late: late.max() }
+    }
+}
+
+/// The evidence for the causes of a run's verdict.
+#[derive(Default)]
+pub(super) struct Causes {
+    /// The sentences whose rank does not follow from their kind.
+    ranks: BTreeMap<String, Rank>,
+    /// Explanations of failed requests. They are reported only if the run lacks service.
+    diagnoses: Vec<(Rank, String)>,
+}
+
+impl Causes {
+    pub(super) fn rank(&mut self, sentence: &str, rank: Rank) {
+        self.ranks.insert(sentence.to_owned(), rank);
+    }
+
+    pub(super) fn examine(&mut self, operations: &[Operation], faults: &[FaultResult], deadline: Deadline) {
+        let first_fault_s = faults.first().map_or(f64::INFINITY, FaultResult::act_s);
+        let calm = &operations[..operations.partition_point(|operation| start_s(operation) < first_fault_s)];
+        self.diagnoses.extend(failing_requests(calm, deadline));
+        self.diagnoses.extend(lasting_outage(operations, faults).map(|sentence| (Rank::Outage, sentence)));
+    }
+
+    /// Orders the doubts and reasons of an `unknown` verdict, causes first.
+    pub(super) fn lead(mut self, results: &mut Results) {
+        if results.verdict != Conclusion::Unknown {
+            return;
+        }
+        let has =
+            |rank| results.doubts.iter().any(|doubt| self.rank_of(&doubt.sentence, &results.doubts) == rank);
+        let lacks_service = has(Rank::NotSettled)
+            || has(Rank::TooLittle)
+            || results.workloads.iter().any(|workload| workload.verdict == Conclusion::Unknown);
+        if lacks_service && !has(Rank::Harness) && !has(Rank::Process) {
+            let diagnosis =
+                self.diagnoses.drain(..).min().or_else(|| Some((Rank::Outage, small_load(results)?)));
+            if let Some((rank, sentence)) = diagnosis {
+                self.rank(&sentence, rank);
+                results.doubt(Doubt::new(DoubtKind::HardlyServed, sentence));
+            }
+        }
+        let doubts = results.doubts.clone();
+        results.doubts.sort_by_cached_key(|doubt| self.rank_of(&doubt.sentence, &doubts));
+        results.reasons.sort_by_cached_key(|reason| self.rank_of(reason, &doubts));
+    }
+
+    fn rank_of(&self, sentence: &str, doubts: &[Doubt]) -> Rank {
+        let of_kind = || match doubts.iter().find(|doubt| doubt.sentence == sentence).map(|doubt| doubt.kind)
+        {
+            Some(DoubtKind::Interrupted | DoubtKind::HarnessError) => Rank::Harness,
+            Some(DoubtKind::NoStore | DoubtKind::MalformedAnswers) => Rank::Process,
+            Some(DoubtKind::NotHealed) => Rank::NotUndone,
+            Some(DoubtKind::NotSettled) => Rank::NotSettled,
+            Some(DoubtKind::HardlyServed | DoubtKind::HardlyAnyWrite) => Rank::TooLittle,
+            Some(DoubtKind::FaultWithoutEffect) => Rank::Miss,
+            None => Rank::Symptom,
+        };
+        self.ranks.get(sentence).copied().unwrap_or_else(of_kind)
+    }
+}
+
+fn start_s(operation: &Operation) -> f64 {
+    operation.invoked.t as f64 / 1e9
+}
+
+/// The error of an operation, unless it is an answer about the data.
+pub(super) fn lack_of_service(operation: &Operation) -> Option<&OpError> {
+    match &operation.outcome {
+        Outcome::Fail { error, .. } | Outcome::Info { error: Some(error), .. } => {
+            (!harness::is_answer(&error.kind)).then_some(error)
+        }
+        Outcome::Ok { .. } | Outcome::Info { error: None, .. } => None,
+    }
+}
+
+fn quote(error: &OpError) -> String {
+    match cut(&error.text, QUOTE_CHARS) {
+        text if text.is_empty() => format!("`{}`", error.kind),
+        text => format!("`{}` ({text:?})", error.kind),
+    }
+}
+
+/// Describes the requests of one node, of one function, or of all, if most of them failed.
+fn failing_requests(operations: &[Operation], deadline: Deadline) -> Option<(Rank, String)> {
+    let mut groups: BTreeMap<(Option<&str>, Option<&str>), Vec<&Operation>> = BTreeMap::new();
+    for operation in operations {
+        for key in
+            BTreeSet::from([(None, None), (operation.node.as_deref(), None), (None, Some(&*operation.f))])
+        {
+            groups.entry(key).or_default().push(operation);
+        }
+    }
+    let failed =
+        |group: &[&Operation]| group.iter().filter_map(|operation| lack_of_service(operation)).count();
+    // A node or a function is to blame only if another one works.
+    let healthy = groups.iter().filter(|(_, group)| failed(group) * 4 <= group.len());
+    let working: Vec<_> = healthy.map(|((node, f), _)| (node.is_some(), f.is_some())).collect();
+    groups.retain(|_, group| failed(group) >= FAILED_MIN && failed(group) * 2 >= group.len());
+    let part = groups.iter().find(|((node, f), _)| working.contains(&(node.is_some(), f.is_some())));
+    let ((node, f), group) = part.or(groups.get_key_value(&(None, None)))?;
+    let (last, error) =
+        group.iter().rev().find_map(|operation| Some((operation, lack_of_service(operation)?)))?;
+    let logs = format!("nodes/{}*.log", last.node.as_deref().unwrap_or_default());
+    let is_late = group.last().is_some_and(|last| lack_of_service(last).is_none())
+        && group.iter().take(failed(group)).all(|operation| lack_of_service(operation).is_some());
+    let slowest_s = deadline.slowest_late.unwrap_or_default().as_secs_f64();
+    let remedy = match (&*error.kind, node, f) {
+        _ if is_late => "the store became ready only during the load: let `ready` or the answer to `init` wait for it, or raise --time-limit".to_owned(),
+        ("deadline", ..) if deadline.slowest_late.is_some() => format!(
+            "the store is slow, and answered after up to {:.1} s: use --deadline {}s, or lower --rate",
+            slowest_s,
+            (2.0 * slowest_s).ceil()
+        ),
+        ("deadline", None, Some(f)) => format!("check that each `{f}` gets an answer, or raise --deadline; see {logs}"),
+        ("deadline", ..) => format!("if the store is slow, lower --rate or raise --deadline above {}; if it never answers, see {logs}", duration::format(deadline.limit)),
+        ("unavailable" | "abort", Some(_), _) => "every node must serve: let a replica, or its adapter, pass requests on to the leader".to_owned(),
+        ("no_leader" | "leader_changed" | "server_timeout" | "too_many_requests", ..) => format!("the store cannot keep up: lower --rate, or give it a quieter machine; see {logs}"),
+        _ => format!("the store or its adapter gives this error by itself, so --faults none shows it sooner; see {logs}"),
+    };
+    let requests = f.map_or("requests".to_owned(), |f| format!("calls of `{f}`"));
+    let to = node.map(|node| format!(" to {node}")).unwrap_or_default();
+    let is_partial = f.is_some() && error.kind == "unavailable" && failed(group) < group.len();
+    let sentence = format!(
+        "without any fault, {} of {} {requests}{to} failed, the last with {}; {remedy}",
+        failed(group),
+        group.len(),
+        quote(error)
+    );
+    Some((if is_partial { Rank::Refusals } else { Rank::Requests }, sentence))
+}
+
+/// Describes the first node that served, and from some moment on never did again.
+fn lasting_outage(operations: &[Operation], faults: &[FaultResult]) -> Option<String> {
+    let mut since_service: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
+    for operation in operations {
+        let node = operation.node.as_deref()?;
+        if lack_of_service(operation).is_none() {
+            since_service.entry(node).or_default().clear();
+        } else if let Some(failed) = since_service.get_mut(node) {
+            failed.push(operation);
+        }
+    }
+    let lasting = since_service.iter().filter(|(_, failed)| failed.len() >= FAILED_MIN);
+    let (node, failed) = lasting.min_by_key(|(_, failed)| failed[0].invoked)?;
+    let error = quote(lack_of_service(failed.last()?)?);
+    let since_s = start_s(failed[0]);
+    // The first request may have been in flight when the fault began.
+    let is_active = |fault: &&FaultResult| {
+        fault.act_s() <= start_s(failed[1]) && fault.end_s.is_none_or(|end| end >= since_s)
+    };
+    Some(match faults.iter().find(is_active) {
+        Some(fault) => format!(
+            "{node} has served nothing since the {} at {:.1} s, and its last error is {error}; see nodes/{node}*.log: an adapter \
+             must connect again, and a server that recovers slowly needs more `final-reads` in [time-limits]",
+            fault.f, fault.start_s
+        ),
+        None => format!(
+            "{node} has served nothing since {since_s:.1} s, when no fault was active, and its last error is {error}; see nodes/{node}*.log"
+        ),
+    })
+}
+
+/// Describes a load that was too small, although the store served most of it.
+fn small_load(results: &Results) -> Option<String> {
+    let is_served = results.availability.share().is_some_and(|share| share > 0.5);
+    let has_few_writes = results.doubts.iter().any(|doubt| doubt.kind == DoubtKind::HardlyAnyWrite);
+    results
+        .workloads
+        .iter()
+        .filter(|workload| has_few_writes || workload.verdict == Conclusion::Unknown)
+        .find_map(|workload| {
+            let sent: u64 = workload.counts.values().map(|counts| counts.total()).sum();
+            (is_served && sent < FEW).then(|| {
+                format!("{} had only {sent} operations; raise --rate or --time-limit", workload.name)
+            })
+        })
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+    use checker::history::{Moment, OpId};
+    use serde_json::Value;
+
+    /// A request that takes a millisecond.
+    pub(in super::super) fn request(at_ms: u64, node: &str, f: &str, error: Option<&str>) -> Operation {
+        let [invoked, at] = [at_ms, at_ms + 1].map(|ms| Moment { i: ms, t: ms * 1_000_000 });
+        let outcome = match error {
+            Some(kind) => Outcome::Fail { at, error: OpError { kind: kind.into(), ..OpError::default() } },
+            None => Outcome::Ok { at, value: Value::Null.into(), rev: None },
+        };
+        Operation {
+            id: OpId(0),
+            process: 0,
+            node: Some(node.into()),
+            f: f.into(),
+            key: None,
+            value: Value::Null.into(),
+            invoked,
+            outcome,
+        }
+    }
+
+    /// The first reason of a run of 6 s with a kill at 3 s. `fails` selects requests by their time in ms, node and function.
+    fn first_reason(kind: &str, fails: impl Fn(u64, &str, &str) -> bool) -> String {
+        let operation = |at: usize| {
+            let [node, f] = [["n1", "n2", "n3"][at % 3], ["read", "add"][at % 2]];
+            let ms = at as u64 * 50;
+            request(ms, node, f, fails(ms, node, f).then_some(kind))
+        };
+        let kill = FaultResult { f: "kill".into(), start_s: 3.0, end_s: Some(4.0), ..FaultResult::default() };
+        let mut causes = Causes::default();
+        causes.examine(
+            &Vec::from_iter((0..120).map(operation)),
+            &[kill],
+            Deadline { limit: Duration::from_secs(1), slowest_late: None },
+        );
+        let mut results = Results::default();
+        results.doubt(Doubt::new(DoubtKind::FaultWithoutEffect, "a miss"));
+        results.doubt(Doubt::new(DoubtKind::HardlyServed, "too little"));
+        causes.lead(&mut results);
+        results.reasons.remove(0)
+    }
+
+    #[test]
+    fn the_cause_comes_before_its_consequences() {
+        for (reason, wanted) in [
+            (first_reason("crash", |_, _, _| true), "60 of 60 requests failed, the last with `crash`"),
+            (first_reason("deadline", |_, _, _| true), "raise --deadline"),
+            (first_reason("deadline", |_, _, f| f == "add"), "each `add` gets an answer"),
+            (first_reason("unavailable", |_, node, _| node != "n1"), "requests to n2 failed"),
+            (first_reason("unavailable", |ms, _, _| ms < 2400), "ready only during the load"),
+            (
+                first_reason("crash", |ms, node, _| ms > 3000 && node == "n3"),
+                "n3 has served nothing since the kill",
+            ),
+            (first_reason("crash", |ms, _, _| (3000..4000).contains(&ms)), "too little"),
+        ] {
+            assert!(reason.contains(wanted), "{wanted}: {reason}");
+        }
+    }
+}

@@ -1,0 +1,245 @@
+//! A store with etcd's API before its start: its phases, its fault plans, and its known bugs.
+
+use super::running::RunningEtcd;
+use super::settle::refusal;
+use super::users::Users;
+use super::{Deployment, Member, handover};
+use crate::cluster::faults::{self, Plan, Planned};
+use crate::cluster::{Cluster, Spec, System, Tuning, etcd};
+use crate::report::{
+    Conclusion, Doubt, DoubtKind, FaultResult, NodeResult, Progress, Results, WorkloadResult,
+};
+use crate::request::RATE_PER_S;
+use crate::run::runner::Stop;
+use crate::run::runner::collected::{SharedCollected, lock};
+use crate::run::runner::spec::{Recorded, RunSpec};
+use crate::run::runner::store::{Running, Store, Workload, weight};
+use crate::scenario::{WorkloadName, phases};
+use crate::workload::TxnRevisions;
+use async_trait::async_trait;
+use checker::History;
+use harness::Flag;
+use program::Mix;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+#[derive(Clone, Debug)]
+pub(crate) struct EtcdStore {
+    pub deployment: Deployment,
+    /// The program that the nodes run until they are upgraded; `None` for that of the deployment.
+    pub upgrade_from: Option<System>,
+    /// At least one.
+    pub workloads: BTreeSet<WorkloadName>,
+    /// The settings of those that every store has.
+    pub mixes: BTreeMap<program::WorkloadName, Mix>,
+    /// Which transactions of `kv` may hold ranges at revisions.
+    pub txn_revisions: TxnRevisions,
+    /// Whether transactions of `kv` may delete a key and put it again.
+    pub txn_rewrites: bool,
+    pub tuning: Tuning,
+    /// Whether the cluster has users, and an administrator who changes them during the load.
+    pub auth: bool,
+    /// Maximum number of bytes that the clients add to a value.
+    pub value_padding: usize,
+}
+
+#[async_trait]
+impl Store for EtcdStore {
+    fn hosts_name(&self) -> String {
+        self.deployment.placement().map_or("endpoints".to_owned(), program::Placement::name)
+    }
+
+    fn phases(&self) -> Vec<Vec<Workload>> {
+        let workload = |name: WorkloadName| Workload {
+            name: name.name(),
+            judged_as: name.definition().judged_as,
+            level: None,
+            lasts: name.lasts(),
+            processes_min: name.processes_min(),
+            weight: self.mix(name).map_or(RATE_PER_S, |(_, mix)| weight(mix)),
+        };
+        let of_phase =
+            |phase: crate::scenario::PhasePlan| phase.workloads.into_iter().map(workload).collect();
+        phases(&self.workloads).into_iter().map(of_phase).collect()
+    }
+
+    fn faults_of(&self, spec: &RunSpec, phase: usize) -> faults::FaultSet {
+        let workloads = &phases(&self.workloads)[phase - 1].workloads;
+        // Random compactions would confuse a workload that runs alone, as it accounts for every revision, and `watch`
+        // and `api`, which must know the compacted revisions.
+        let counts = workloads.len() == 1
+            || workloads.iter().any(|workload| matches!(workload, WorkloadName::Watch | WorkloadName::Api));
+        if counts { spec.faults.without_compaction() } else { spec.faults.clone() }
+    }
+
+    fn plan(
+        &self,
+        spec: &RunSpec,
+        phase: usize,
+        duration: Duration,
+        earlier: &[Planned],
+    ) -> Result<Plan, Duration> {
+        let faults = self.faults_of(spec, phase);
+        // Each phase has a plan of its own, derived from the same seed.
+        let mut options = faults::Options::new(spec.seed.wrapping_add(phase as u64), duration, faults);
+        options.overlap = spec.overlap;
+        let Some(time) = spec.fault_time else { return Ok(Plan::draw_after(&options, earlier)) };
+        options.pace = options.pace.lasting(time);
+        let plan = Plan::draw_after(&options, earlier);
+        let needed = time + Duration::from_millis(*options.pace.gap_ms.end());
+        if plan.faults.is_empty() && !options.faults.is_empty() { Err(needed) } else { Ok(plan) }
+    }
+
+    async fn start(
+        &self,
+        spec: &Arc<RunSpec>,
+        collected: &SharedCollected,
+        progress: &Progress,
+        stop: &Flag,
+    ) -> Option<Box<dyn Running>> {
+        let (cluster, members) = stop.run_until_cancelled(self.reach(spec, collected, progress)).await??;
+        let notes = super::identity::notes(cluster.as_deref(), &members, spec.model.as_ref()).await;
+        lock(collected).notes.extend(notes);
+        let mut users = None;
+        if let Some(started) = cluster.as_ref().filter(|_| self.auth) {
+            match Users::create(started, &members, &self.workloads).await {
+                Ok(created) => users = Some(created),
+                Err(error) => {
+                    let sentence = format!("authentication was not enabled: {error}");
+                    lock(collected).doubts.push(Doubt::new(DoubtKind::NoStore, sentence));
+                    started.testbed().stop().await;
+                    return None;
+                }
+            }
+        }
+        let members = users.as_ref().map_or(members, |users| users.operators.clone());
+        let store = self.clone();
+        let spec = Arc::clone(spec);
+        let stop = Stop::of(stop);
+        Some(Box::new(RunningEtcd { store, spec, cluster, members, users, stop, seen: Default::default() }))
+    }
+
+    fn review(
+        &self,
+        spec: &RunSpec,
+        _: &History,
+        faults: &[FaultResult],
+        workload: &mut WorkloadResult,
+        results: &mut Results,
+    ) {
+        if self.txn_rewrites && workload.name == WorkloadName::Kv.name() {
+            distrust(workload);
+        }
+        let is_etcd = matches!(self.deployment, Deployment::Start { system: System::Etcd { .. }, .. });
+        if is_etcd && !spec.faults_named && handover::leave_out(workload, faults) {
+            results.left_out.push(handover::LEFT_OUT.to_owned());
+        }
+    }
+}
+
+impl EtcdStore {
+    pub(super) fn mix(&self, name: WorkloadName) -> Option<(&program::WorkloadName, &Mix)> {
+        self.mixes.get_key_value(&name.protocol_name()?.parse().ok()?)
+    }
+
+    /// Starts the cluster, or connects to the existing store. `None` on failure; the reason is then in `collected`.
+    async fn reach(
+        &self,
+        run: &RunSpec,
+        collected: &SharedCollected,
+        progress: &Progress,
+    ) -> Option<(Option<Arc<Cluster>>, Vec<Member>)> {
+        let node =
+            |member: &Member, log| NodeResult { name: member.name.clone(), url: member.url.clone(), log };
+        let (placement, system, nodes) = match &self.deployment {
+            Deployment::Start { placement, system, nodes } => (placement, system, *nodes),
+            Deployment::Running { members, .. } => {
+                // A benchmark needs no status, and perhaps only its workers reach the store.
+                let usage = if run.recorded == Recorded::All { refusal(members).await } else { None };
+                let mut collected = lock(collected);
+                (collected.usage, collected.system) = (usage, Some("a running store".into()));
+                collected.nodes = members.iter().map(|member| node(member, None)).collect();
+                return collected.usage.is_none().then(|| (None, members.clone()));
+            }
+        };
+        progress.phase(&format!("starting {nodes} nodes of {system} ({})", self.hosts_name()), Vec::new());
+        let dir = run.out.join("nodes");
+        // The paths become arguments of the nodes' programs, so they must not depend on the working directory.
+        let dir = std::path::absolute(&dir).unwrap_or(dir);
+        let mut spec = Spec::new(placement.kind_on_host(), system.clone(), nodes, dir);
+        spec.tuning = self.tuning;
+        // Proxies would be in every figure of a benchmark.
+        spec.direct = run.recorded != Recorded::All && run.faults.is_empty();
+        etcd::prepare(&mut spec, run.faults_to_prepare());
+        lock(collected).system = Some(system.to_string());
+        let started =
+            Cluster::start_on(placement.site(), spec, self.upgrade_from.as_ref().unwrap_or(system).clone())
+                .await;
+        let mut collected = lock(collected);
+        match started {
+            Ok(cluster) => {
+                let members: Vec<Member> =
+                    cluster.nodes().iter().map(|node| Member::new(&node.name, &node.client_url)).collect();
+                collected.system = Some(format!("{system} {}", cluster.version()));
+                let log = |member: &Member| Path::new("nodes").join(format!("{}.log", member.name));
+                collected.nodes = members.iter().map(|member| node(member, Some(log(member)))).collect();
+                return Some((Some(Arc::new(cluster)), members));
+            }
+            Err(error) if error.is_usage() => collected.usage = Some(error.to_string()),
+            Err(error) => {
+                collected
+                    .doubts
+                    .push(Doubt::new(DoubtKind::NoStore, format!("the cluster did not start: {error}")));
+            }
+        }
+        None
+    }
+}
+
+/// Turns anomalies of a workload's history into doubts. The checks of `kv` assume that a created key was absent at the
+/// revision before. So if a transaction puts a key that it has just deleted, they may blame another write.
+fn distrust(workload: &mut WorkloadResult) {
+    for check in &mut workload.checks {
+        // Convergence compares members, and makes no such assumption.
+        if check.verdict == Conclusion::Anomaly && check.name != "convergence" {
+            check.verdict = Conclusion::Unknown;
+            let doubts = check.anomalies.drain(..).map(|anomaly| {
+                format!("perhaps {}, or a key that was put again: {}", anomaly.kind, anomaly.sentence)
+            });
+            check.reasons.extend(doubts);
+        }
+    }
+    if workload.verdict == Conclusion::Anomaly {
+        workload.verdict = workload.checks.iter().map(|check| check.verdict).max().unwrap_or_default();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::{Anomaly, Check};
+
+    #[test]
+    fn distrusted_checks_find_no_anomaly() {
+        let check = |name: &str| Check {
+            name: name.into(),
+            verdict: Conclusion::Anomaly,
+            anomalies: vec![Anomaly { kind: "stale-read".into(), ..Anomaly::default() }],
+            ..Check::default()
+        };
+        let result = |checks: Vec<Check>| {
+            let mut result =
+                WorkloadResult { verdict: Conclusion::Anomaly, checks, ..WorkloadResult::default() };
+            distrust(&mut result);
+            result
+        };
+        let doubted = result(vec![check("linearizable")]);
+        assert_eq!(doubted.verdict, Conclusion::Unknown);
+        assert!(
+            doubted.checks[0].anomalies.is_empty() && doubted.checks[0].reasons[0].contains("stale-read")
+        );
+        assert_eq!(result(vec![check("linearizable"), check("convergence")]).verdict, Conclusion::Anomaly);
+    }
+}

@@ -1,0 +1,101 @@
+//! The settings of a run that apply to every store.
+
+use crate::cluster::Delays;
+use crate::cluster::faults::{Fault, FaultSet, PlanFile, Trigger};
+use crate::generator::Rate;
+use crate::report::{Results, Tolerance};
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// The operations that the histories of a run hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Recorded {
+    All,
+    /// Those on some keys of a benchmark.
+    Sample,
+    /// A benchmark that only measures.
+    Nothing,
+}
+
+/// The settings of a run. All values are validated before it is created.
+#[derive(Clone, Debug)]
+pub(crate) struct RunSpec {
+    /// Faults that may be injected during the load; empty if the run does not start the store.
+    pub faults: FaultSet,
+    /// Whether the user named faults or families. If so, each family must take effect. Otherwise a short run may skip some.
+    pub faults_named: bool,
+    /// The faults that the user named one by one.
+    pub required: FaultSet,
+    /// Maximum number of faults that are active at the same time, at least 1.
+    pub overlap: usize,
+    /// Duration of each fault; `None` for one that follows from the time limit.
+    pub fault_time: Option<Duration>,
+    /// Mean time between the starts of faults, if they come at random times. The store need not serve while they last.
+    pub rough: Option<Duration>,
+    /// The event at which each fault begins: `message:TYPE` or `log:TEXT`.
+    pub fault_at: Option<Trigger>,
+    /// Whether a search deletes the folder unless there is something to see. A valid run then writes only its results.
+    pub is_round: bool,
+    pub recorded: Recorded,
+    /// Steady delays between servers during each phase.
+    pub delays: Delays,
+    /// Whether a crash, a failed restart and a store that does not serve after healing are anomalies.
+    pub must_recover: bool,
+    /// Fault plan of an earlier run to repeat, instead of a new plan.
+    pub replay: Option<PlanFile>,
+    /// Time under load, shared by all phases. A phase lasts longer if its faults do.
+    pub time_limit: Duration,
+    /// Operations per second, shared by the workloads of a phase.
+    pub rate: Rate,
+    /// Client processes per workload, at least 1.
+    pub concurrency: usize,
+    /// Timeout of each operation.
+    pub deadline: Duration,
+    /// The same for a third of the client processes.
+    pub impatient: Option<Duration>,
+    pub seed: u64,
+    /// On virtual time, which order of threads the seed gets; `None` on real time.
+    pub schedule: Option<u64>,
+    /// Output folder of the run. It exists and is empty.
+    pub out: PathBuf,
+    /// Command that repeats the run, and its arguments.
+    pub command: String,
+    pub args: Vec<String>,
+    /// Remarks for the user on how the run was set up.
+    pub notes: Vec<String>,
+    /// Operations that workloads leave out because the system is known to fail there.
+    pub left_out: Vec<String>,
+    /// Earlier runs to compare with.
+    pub baseline: Option<(Vec<Results>, Tolerance)>,
+    /// Share of each workload's operations that must succeed.
+    pub availability: Option<f64>,
+    /// Whether a single write and a single read are enough for a verdict, as in Maelstrom.
+    pub may_be_brief: bool,
+    /// Judges the histories in place of the built-in checks.
+    pub model: Option<program::Model>,
+    /// Whether workloads that support it are checked during the load. The load then ends at the first anomaly.
+    pub online: bool,
+    /// Whether progress is hidden.
+    pub quiet: bool,
+    /// Whether faults are shown only while they are active, without a line each.
+    pub is_terse: bool,
+}
+
+impl RunSpec {
+    pub(super) fn has_built_in_checks(&self) -> bool {
+        self.model.as_ref().is_none_or(program::Model::keeps_built_in)
+    }
+
+    /// On virtual time, a run without some of its faults must begin exactly as with them.
+    pub(crate) fn faults_to_prepare(&self) -> Vec<Fault> {
+        let possible = self.faults.iter().filter(|_| self.schedule.is_some());
+        possible.chain(self.faults_to_inject()).collect()
+    }
+
+    pub(crate) fn faults_to_inject(&self) -> Vec<Fault> {
+        match &self.replay {
+            Some(file) => file.lines.iter().map(|line| line.planned.fault).collect(),
+            None => self.faults.iter().collect(),
+        }
+    }
+}

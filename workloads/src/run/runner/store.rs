@@ -1,0 +1,125 @@
+//! The interface between a run and a store with its workloads.
+
+use super::collected::SharedCollected;
+use super::spec::RunSpec;
+use crate::cluster::Cluster;
+use crate::cluster::faults::{Fault, FaultSet, Plan, Planned};
+use crate::report::{FaultResult, Progress, Results, WorkloadResult};
+use crate::request::RATE_PER_S;
+use async_trait::async_trait;
+use checker::online::Check;
+use checker::{History, Options};
+use harness::{Driver, Flag, Job, Settings};
+use serde_json::Value;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Workloads that run side by side share the rate of the run in proportion to their own rates.
+pub(crate) fn weight(mix: &program::Mix) -> u64 {
+    mix.rate_per_s().unwrap_or(RATE_PER_S)
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Workload {
+    pub name: &'static str,
+    /// The checks that judge its history.
+    pub judged_as: &'static str,
+    /// The consistency level of its transactions; `None` for the strongest.
+    pub level: Option<&'static str>,
+    /// Whether its operations last for seconds by design.
+    pub lasts: bool,
+    pub processes_min: usize,
+    /// See [`weight`].
+    pub weight: u64,
+}
+
+/// A store that is not started yet, with the workloads for it.
+#[async_trait]
+pub(crate) trait Store: Send + Sync {
+    /// Where its nodes run: `netns`, `local`, ..., or `endpoints`.
+    fn hosts_name(&self) -> String;
+
+    fn fault_name(&self, fault: Fault) -> String {
+        fault.to_string()
+    }
+
+    /// The workloads of each phase. Those of one phase run at the same time.
+    fn phases(&self) -> Vec<Vec<Workload>>;
+
+    /// The levels that transactions must have besides [`Workload::level`].
+    fn further_levels(&self, _workload: &str) -> &[&'static str] {
+        &[]
+    }
+
+    /// The faults that the workloads of a phase allow.
+    fn faults_of(&self, spec: &RunSpec, _phase: usize) -> FaultSet {
+        spec.faults.clone()
+    }
+
+    /// Draws the faults of a phase, counted from 1. The error is the duration that the phase would need.
+    fn plan(
+        &self,
+        spec: &RunSpec,
+        phase: usize,
+        duration: Duration,
+        earlier: &[Planned],
+    ) -> Result<Plan, Duration>;
+
+    /// Starts the store, or connects to it. If it is not there, nothing is left running, and `collected` has the reason.
+    async fn start(
+        &self,
+        spec: &Arc<RunSpec>,
+        collected: &SharedCollected,
+        progress: &Progress,
+        stop: &Flag,
+    ) -> Option<Box<dyn Running>>;
+
+    /// Adds what only this kind of store knows to the checks of a history.
+    fn review(
+        &self,
+        spec: &RunSpec,
+        history: &History,
+        faults: &[FaultResult],
+        workload: &mut WorkloadResult,
+        results: &mut Results,
+    );
+}
+
+/// A store that serves.
+#[async_trait]
+pub(crate) trait Running: Driver {
+    /// Names of the nodes that serve clients.
+    fn nodes(&self) -> Vec<String>;
+
+    /// The cluster, if it has etcd's API and the run has started it.
+    fn cluster(&self) -> Option<&Cluster> {
+        None
+    }
+
+    /// The store, if it is behind the protocol.
+    fn behind_protocol(&self) -> Option<&Arc<program::Store>> {
+        None
+    }
+
+    /// Number of nodes whose revisions and hashes the checker may expect.
+    fn observed_nodes(&self) -> usize;
+
+    /// Begins a phase, counted from 1, with this many workloads. Returns the observation `base` of their histories.
+    async fn begin(&self, phase: usize, workloads: usize) -> Result<Value, String>;
+
+    /// The check during the load, if the workload has one, and the name of its method.
+    fn online(
+        &self,
+        workload: &Workload,
+        base: &Value,
+        options: &Options,
+    ) -> Option<(&'static str, Box<dyn Check>)>;
+
+    fn job(&self, workload: &Workload, base: &Value, settings: Settings) -> Arc<dyn Job>;
+
+    /// Ends a phase after its final reads.
+    async fn conclude(&self, _phase: usize, _is_settled: bool) {}
+
+    /// Ends the store, and adds its crashes and remarks to `collected`.
+    async fn end(self: Box<Self>, collected: &SharedCollected, progress: &Progress);
+}

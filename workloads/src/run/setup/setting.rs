@@ -1,0 +1,155 @@
+//! Turns the request of a command into the settings of its runs.
+
+use super::repeat::command;
+use super::store::{Draft, StoreUnderTest};
+use crate::cluster::faults::{Family, PlanFile};
+use crate::failure::Failure;
+use crate::report::{Results, Tolerance};
+use crate::request::{Request, model};
+use crate::run::replay::plan_file;
+use crate::run::runner::{self, RunSpec, Store};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// State shared by all runs of one command.
+pub(crate) struct Setting {
+    pub(crate) tested: Arc<dyn StoreUnderTest>,
+    pub(crate) notes: Vec<String>,
+    pub(crate) baseline: Option<(Vec<Results>, Tolerance)>,
+    /// The name of this program, as the user typed it.
+    pub(crate) program: String,
+}
+
+/// A run that is ready to begin.
+pub(crate) struct Run {
+    pub(crate) store: Arc<dyn Store>,
+    pub(crate) spec: RunSpec,
+    /// Gives this run alone, in any process.
+    pub(crate) pinned: Request,
+}
+
+impl Run {
+    /// The families of the planned faults.
+    fn families(&self) -> BTreeSet<Family> {
+        let plans = runner::plans(&*self.store, &self.spec).unwrap_or_default();
+        plans.iter().flat_map(|plan| plan.count().into_keys()).collect()
+    }
+}
+
+impl Setting {
+    /// Checks the request of one run. Its folder `out` must exist when it begins.
+    pub(crate) fn run(&self, request: &Request, seed: u64, out: PathBuf) -> Result<Run, Failure> {
+        if !request.draws_load() {
+            return self.run_as_given(request, seed, out);
+        }
+        let prepare = |drawn: &Request| -> Result<Run, Failure> {
+            let mut run = self.run_as_given(drawn, seed, out.clone())?;
+            run.spec.notes.extend(drawn.drawn_note(request, self.tested.members()));
+            Ok(run)
+        };
+        let drawn = request.with_drawn_load(&*self.tested, seed);
+        let usual = prepare(&drawn.with(|usual| usual.faults.fault_time = request.faults.fault_time))?;
+        let families = usual.families();
+        if families.is_empty() || drawn.faults.fault_time == request.faults.fault_time {
+            return Ok(usual);
+        }
+        // Long faults must not push a family out of a short run.
+        Ok(prepare(&drawn).ok().filter(|run| run.families().is_superset(&families)).unwrap_or(usual))
+    }
+
+    fn run_as_given(&self, request: &Request, seed: u64, out: PathBuf) -> Result<Run, Failure> {
+        let tested = &*self.tested;
+        let mut draft = Draft {
+            request: request.clone(),
+            notes: self.notes.clone(),
+            left_out: Vec::new(),
+            model: None,
+            baseline: self.baseline.clone(),
+        };
+        let store = tested.prepare(&mut draft, seed)?;
+        let Draft { ref request, mut notes, left_out, baseline, model } = draft;
+        let (faults, required) = request.faults(tested, &mut notes)?;
+        let mut repeated = request.clone();
+        repeated.remove_misleading(&tested.scope(request)?, &faults);
+        let pinned = repeated.in_full().pinned(tested, seed);
+        let mut spec = RunSpec {
+            faults,
+            required,
+            faults_named: request.names_faults(tested),
+            overlap: request.overlap(),
+            fault_time: request.faults.fault_time,
+            rough: request.faults.rough,
+            fault_at: request.trigger(tested)?,
+            is_round: request.series.is_of_search,
+            recorded: runner::Recorded::All,
+            delays: tested.delays(request)?,
+            must_recover: request.checks.must_recover,
+            replay: replay(request, tested, &pinned)?,
+            time_limit: request.time_limit(),
+            rate: request.rate(),
+            concurrency: request.concurrency(tested.members()),
+            deadline: request.deadline(),
+            impatient: request.load.impatient,
+            seed,
+            schedule: request.clock.virtual_time.then_some(request.clock.schedule.unwrap_or(0)),
+            out,
+            command: self.command(&repeated, seed),
+            args: pinned.command(),
+            notes,
+            left_out,
+            baseline,
+            availability: request.maelstrom.availability,
+            may_be_brief: request.maelstrom.is_strict,
+            online: !request.checks.no_online
+                && !request.clock.virtual_time
+                && model.as_ref().is_none_or(program::Model::keeps_built_in),
+            model: model.as_ref().map(model::tried).transpose()?,
+            quiet: false,
+            is_terse: !request.output.verbose,
+        };
+        runner::plans(&*store, &spec).map_err(Failure::Usage)?;
+        if request.clock.virtual_time
+            && let Some(file) = spec.replay.take()
+        {
+            // The supervised run always gets a plan. If that follows from the seed, the run is paced and judged as a first one.
+            let is_drawn = runner::plans(&*store, &spec)
+                .is_ok_and(|plans| runner::plan_file(&spec, &plans).lines == file.lines);
+            spec.replay = (!is_drawn).then_some(file);
+        }
+        Ok(Run { store, spec, pinned })
+    }
+
+    /// The command that repeats the run or the series.
+    pub(crate) fn command(&self, request: &Request, seed: u64) -> String {
+        command(&self.program, &request.pinned(&*self.tested, seed).command())
+    }
+}
+
+/// The plan to repeat; `None` if the faults follow from the request.
+fn replay(
+    request: &Request,
+    tested: &dyn StoreUnderTest,
+    pinned: &Request,
+) -> Result<Option<PlanFile>, Failure> {
+    let Some(folder) = request.replay.as_deref().filter(|folder| folder.join(PlanFile::NAME).exists()) else {
+        return Ok(None);
+    };
+    let refuse = |error: String| Failure::Usage(format!("--replay: {error}"));
+    let file = plan_file(folder).map_err(refuse)?;
+    let recorded = Request::of_command(&file.header.args).map_err(|error| refuse(error.to_string()))?;
+    let faults =
+        |of: &Request| (of.faults.names.clone(), of.faults.fault_time, of.overlap(), of.faults.rough);
+    let turns = |of: &Request| {
+        (
+            of.seed,
+            of.hosts.nodes.clone(),
+            of.hosts.node_count,
+            of.maelstrom.nemesis_interval,
+            of.faults.fault_at.clone(),
+        )
+    };
+    let is_changed = faults(pinned) != faults(&recorded)
+        || tested.properties().plans_by_turns && turns(pinned) != turns(&recorded);
+    Ok((!is_changed).then_some(file))
+}

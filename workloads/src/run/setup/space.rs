@@ -1,0 +1,167 @@
+//! Turns the request and the store of a search into the choices of its rounds.
+
+use super::store::{Properties, StoreUnderTest};
+use crate::cluster::faults::{Effect, Family, Fault, FaultSet};
+use crate::cluster::testbed::Need;
+use crate::failure::Failure;
+use crate::request::Request;
+use crate::run::setup::promise;
+use crate::run::setup::rounds::{Choice, Space};
+use crate::run::trial::Width;
+use std::time::Duration;
+
+/// Mean times between faults, in ms. They lie around the usual timeouts of servers.
+const GAPS_OF_SERVERS: [u64; 3] = [600, 1200, 2500];
+const DEADLINES_MS: [u64; 3] = [500, 1000, 3000];
+const NO_VARIABLES: &str = "--vary is for the variables of a --program, a --system-file or a ready store";
+const OVERLAP_MAX: usize = 3;
+/// Memory of a node that does not state its need, and of the harness.
+const PROCESS_BYTES: u64 = 100 << 20;
+
+/// `values` are separated by spaces.
+pub(super) fn latencies(values: &str) -> Vec<Choice> {
+    values.split(' ').map(|value| Choice::Latency(value.parse().expect("it is a valid latency"))).collect()
+}
+
+/// `varied` has the values of `--vary`.
+pub(crate) fn space(
+    request: &Request,
+    tested: &dyn StoreUnderTest,
+    varied: &[(String, Vec<String>)],
+) -> Result<Space, Failure> {
+    if let Some((name, _)) =
+        varied.iter().find(|(name, _)| request.store.env.iter().any(|(set, _)| set == name))
+    {
+        return Err(Failure::Usage(format!(
+            "--vary {name}: --env sets that variable in every round; leave out one of them"
+        )));
+    }
+    let mut space = Space {
+        gaps: GAPS_OF_SERVERS.map(Duration::from_millis).to_vec(),
+        overlap_max: OVERLAP_MAX,
+        named_faults: request.named_faults(tested),
+        names_workloads: request.workload() != "all"
+            || request.load.workload_file.is_some()
+            || request.store.system_file.is_some(),
+        ..Space::default()
+    };
+    space.choices.push(DEADLINES_MS.map(Duration::from_millis).map(Choice::Deadline).to_vec());
+    add_variables(&tested.properties(), varied, &mut space)?;
+    let usual = tested.add_choices(request, &mut space)?;
+    if request.given_nodes().is_some() {
+        space.sizes.clear();
+    }
+    add_faults(request, tested, usual, &mut space)?;
+    if space.faults.contains(Fault::Packet(Effect::Delay)) {
+        space.choices.push(latencies("0ms 0ms 2ms uniform:15ms"));
+    }
+    if let Some(gap) = request.faults.rough.or(request.faults.fault_time) {
+        space.gaps = vec![gap];
+    }
+    request.trigger(tested)?;
+    Ok(space)
+}
+
+fn add_variables(
+    store: &Properties<'_>,
+    given: &[(String, Vec<String>)],
+    space: &mut Space,
+) -> Result<(), Failure> {
+    let mut file = store.file.cloned();
+    let mut all = file.as_ref().map(|file| file.varied().clone()).unwrap_or_default();
+    for (name, values) in given {
+        match &mut file {
+            Some(file) => file.set(name, "").map_err(|error| Failure::Usage(format!("--vary: {error}")))?,
+            None if store.is_program => {}
+            None => return Err(Failure::Usage(NO_VARIABLES.to_owned())),
+        }
+        all.insert(name.clone(), values.clone());
+    }
+    if all.is_empty() && (file.is_some() || store.is_program) {
+        space.leave_out(
+            "other settings",
+            "list the values of a variable with --vary, or under [vary] in a system file",
+        );
+    }
+    for (name, values) in all {
+        space.choices.push(values.into_iter().map(|value| Choice::Variable(name.clone(), value)).collect());
+    }
+    Ok(())
+}
+
+fn add_faults(
+    request: &Request,
+    tested: &dyn StoreUnderTest,
+    usual: &str,
+    space: &mut Space,
+) -> Result<(), Failure> {
+    let of_file = tested.properties().file.is_some_and(|file| file.default_faults().is_some());
+    let is_named = request.faults.names.is_some() || of_file;
+    let parse = |names: &str| -> FaultSet {
+        let sets = names.split(',').flat_map(|name| tested.parse_faults(name));
+        sets.flat_map(|set| Vec::from_iter(set.iter())).collect()
+    };
+    let promised = promise::with_special_cases(&if is_named {
+        // Rounds with more nodes than the store's own can have further faults.
+        let named = space.named_faults.values().flat_map(FaultSet::iter);
+        request.faults(tested, &mut Vec::new())?.0.iter().chain(named).collect()
+    } else {
+        parse(usual)
+    });
+    if is_named || request.faults.overlap.is_some() {
+        space.overlap_max = request.overlap();
+    }
+    if is_named {
+        space.sizes.retain(|size| *size > 1);
+    }
+    let fits = |fault: &Fault| {
+        tested.too_small(*fault).is_none() || space.sizes.iter().any(|size| fault.nodes_min() <= *size)
+    };
+    let all: FaultSet = parse("*").iter().filter(fits).collect();
+    let (possible, lacking) = tested.possible(all.clone());
+    space.faults = possible.iter().filter(|fault| promised.contains(*fault)).collect();
+    if space.overlap_max == 1 && space.faults.families().len() > 1 {
+        space.leave_out("simultaneous faults", "allow them with --overlap 3");
+    }
+    let beyond = "beyond the store's promise; name them with --faults, or under `faults` in a system file";
+    // No key or flag gives a store the faults of another kind of store.
+    let is_foreign = |fault: &Fault| {
+        fault.needs().iter().any(|need| matches!(need, Need::Admin | Need::Pods | Need::Messages))
+    };
+    let lacking =
+        lacking.iter().filter(|(fault, _)| !is_foreign(fault)).map(|(fault, lack)| (*fault, &*lack.text));
+    let unpromised = possible.iter().filter(|fault| !promised.contains(*fault));
+    let left_out: Vec<(Fault, &str)> = unpromised.map(|fault| (fault, beyond)).chain(lacking).collect();
+    let is_whole = |family: Family, why| {
+        all.iter()
+            .filter(|fault| fault.family() == family && !is_foreign(fault))
+            .all(|fault| left_out.contains(&(fault, why)))
+    };
+    for &(fault, why) in &left_out {
+        space.leave_out(
+            if is_whole(fault.family(), why) { fault.family().to_string() } else { fault.to_string() },
+            why,
+        );
+    }
+    Ok(())
+}
+
+/// Rounds run side by side only if each has its own network.
+pub(crate) fn width(
+    request: &Request,
+    tested: &dyn StoreUnderTest,
+    jobs: Option<usize>,
+) -> Result<Width, Failure> {
+    let Properties { file, runs_side_by_side, .. } = tested.properties();
+    let node_bytes = file.and_then(|file| file.node_memory_bytes());
+    if jobs > Some(1)
+        && (request.pods.statefulset.is_some()
+            || !request.hosts.remote.hosts.is_empty()
+            || !request.running.endpoints.is_empty())
+    {
+        return Err(Failure::Usage("--jobs: the rounds would share their hosts; leave it out".to_owned()));
+    }
+    let bytes_each = PROCESS_BYTES + node_bytes.unwrap_or(PROCESS_BYTES) * tested.members() as u64;
+    let width = Width { runs: jobs.or((!runs_side_by_side).then_some(1)), bytes_each };
+    Ok(if request.clock.virtual_time { width.on_virtual_time() } else { width })
+}

@@ -1,0 +1,157 @@
+//! Executes runs as child processes, as many side by side as the machine allows. Searches, shrinking, soaks and the gallery
+//! all use this loop.
+
+mod child;
+mod machine;
+
+use crate::failure::Failure;
+use crate::report::Results;
+use crate::request::Request;
+use crate::run::runner::Stop;
+use child::{Child, THIS_PROGRAM};
+pub(crate) use child::{GRACE, SUBCOMMAND, end_with_this_thread, remove};
+use machine::Machine;
+pub(crate) use machine::Width;
+use std::path::{Path, PathBuf};
+use std::thread;
+use std::time::Duration;
+
+/// Additional time for a run beyond its load: to start, to heal and settle, and to check.
+pub(crate) const OVERHEAD: Duration = Duration::from_secs(240);
+const POLL: Duration = Duration::from_millis(20);
+
+/// A run to execute.
+#[derive(Debug)]
+pub(crate) struct Order<T> {
+    pub(crate) request: Request,
+    pub(crate) out: PathBuf,
+    /// The run is interrupted after this time.
+    pub(crate) limit: Duration,
+    /// The caller's own description of the run.
+    pub(crate) tag: T,
+}
+
+/// The results of a run.
+#[derive(Debug)]
+pub(crate) struct Trial {
+    pub(crate) results: Results,
+    /// Total duration of the run, including its start and its checks.
+    pub(crate) took: Duration,
+}
+
+/// The runs in progress. When it is dropped, they are interrupted and their folders removed.
+pub(crate) struct Pool<T> {
+    /// A run without an order was cancelled.
+    running: Vec<(Child, Option<Order<T>>)>,
+    machine: Machine,
+    stop: Stop,
+    shows_progress: bool,
+}
+
+impl<T> Pool<T> {
+    /// The messages of each run are written next to its folder, to a file with the additional extension `.log`.
+    pub(crate) fn new(width: Width, stop: &Stop) -> Pool<T> {
+        Pool { running: Vec::new(), machine: Machine::new(width), stop: stop.clone(), shows_progress: false }
+    }
+
+    /// One run at a time, with its messages on standard error.
+    pub(crate) fn in_foreground(stop: &Stop) -> Pool<T> {
+        let mut pool = Pool::new(Width::ONE, stop);
+        pool.shows_progress = true;
+        pool
+    }
+
+    /// Starts runs of `source` whenever there is room, until one ends. Returns `None` if none is left. After a stop, the runs
+    /// in progress are interrupted, and no others start.
+    pub(crate) fn next(
+        &mut self,
+        mut source: impl FnMut() -> Option<Order<T>>,
+    ) -> Option<(Order<T>, Result<Trial, Failure>)> {
+        loop {
+            let is_stopped = self.stop.is_stopped();
+            if let Some(ended) = self.reap(is_stopped) {
+                return Some(ended);
+            }
+            let has_room = self.machine.has_room(self.running.iter().map(|(child, _)| child.age()));
+            match (has_room && !is_stopped).then(&mut source).flatten() {
+                Some(order) => match Child::start(
+                    Path::new(THIS_PROGRAM),
+                    &order.request,
+                    &order.out,
+                    self.shows_progress,
+                ) {
+                    Ok(child) => self.running.push((child, Some(order))),
+                    Err(error) => {
+                        let text = format!("a run into {} cannot begin: {error}", order.out.display());
+                        return Some((order, Err(Failure::Unknown(text))));
+                    }
+                },
+                None if self.running.is_empty() => return None,
+                None => thread::sleep(POLL),
+            }
+        }
+    }
+
+    fn reap(&mut self, is_stopped: bool) -> Option<(Order<T>, Result<Trial, Failure>)> {
+        for (child, order) in &mut self.running {
+            if is_stopped || order.as_ref().is_none_or(|order| child.age() > order.limit) {
+                child.interrupt();
+            }
+        }
+        let at = self.running.iter_mut().position(|(child, _)| child.has_ended())?;
+        let (mut child, order) = self.running.remove(at);
+        if order.is_none() {
+            child.remove_files();
+        }
+        Some((order?, child.results().map(|results| Trial { results, took: child.age() })))
+    }
+
+    /// Discards the runs in progress, without waiting for them.
+    pub(crate) fn cancel(&mut self) {
+        self.running.iter_mut().for_each(|(_, order)| *order = None);
+    }
+
+    /// Whether the machine was so busy lately that a missed deadline says nothing about the store.
+    pub(crate) fn is_overloaded(&self) -> bool {
+        self.machine.is_overloaded()
+    }
+}
+
+impl<T> Drop for Pool<T> {
+    fn drop(&mut self) {
+        self.cancel();
+        self.next(|| None);
+    }
+}
+
+/// Executes one run.
+///
+/// # Errors
+/// If the run leaves no results.
+pub(crate) fn run(request: Request, out: &Path, limit: Duration) -> Result<Trial, Failure> {
+    let mut order = Some(Order { request, out: out.to_owned(), limit, tag: () });
+    let (_, trial) =
+        Pool::new(Width::ONE, &Stop::default()).next(|| order.take()).expect("nothing stops this pool");
+    trial
+}
+
+impl Request {
+    /// Does the run in a child process, and waits for its results. `assay` is the program, of the same version as this library. The
+    /// histories and the report go into the folder `out`, which must be empty or missing, and the progress into `OUT.log`.
+    ///
+    /// An anomaly is no error: see [`Results::verdict`].
+    ///
+    /// # Errors
+    /// If the request needs a change, or the run leaves no results.
+    pub fn run(&self, assay: &Path, out: &Path) -> Result<Results, Failure> {
+        // The parser knows the bounds of the values, and the fields that exclude each other.
+        Request::of_command(&self.command())?;
+        // The child would refuse the folder, and leave the results of an earlier run in it.
+        if out.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
+            return Err(Failure::Usage(format!("{}: the folder is not empty; name another", out.display())));
+        }
+        let cannot_start =
+            |error| Failure::Usage(format!("{} cannot run into {}: {error}", assay.display(), out.display()));
+        Child::start(assay, self, out, false).map_err(cannot_start)?.results()
+    }
+}

@@ -1,0 +1,54 @@
+//! Runs on virtual time. The usual run loop executes in a second `assay run`, below the supervisor:
+//!
+//! ```text
+//! assay run --virtual-time -> assay supervise, in namespaces -> assay run --replay -> nodes, adapters and scripts
+//! ```
+
+mod environment;
+mod execution;
+mod proof;
+mod record;
+mod stop_at;
+mod supervise;
+
+use crate::failure::Failure;
+use crate::report::{Conclusion, Doubt, DoubtKind, Results};
+use crate::run::runner::{self, RunSpec, Stop, Store};
+use execution::Execution;
+pub(crate) use record::plan_folder;
+use std::path::Path;
+pub(crate) use stop_at::stop_replay;
+pub(crate) use supervise::supervise;
+
+/// Does a complete run, and writes its results and its report. `replayed` is the folder of `--replay`.
+pub(crate) async fn run(
+    store: &dyn Store,
+    spec: &RunSpec,
+    replayed: Option<&Path>,
+    stop: &Stop,
+) -> Result<Results, Failure> {
+    let plan = runner::plan_file(spec, &runner::plans(store, spec).map_err(Failure::Usage)?);
+    let execution = Execution { spec, plan: &plan, folder: &spec.out, stop };
+    let (mut results, record) = execution.complete().await?;
+    if let Some(file) = record.outcome.mapped.first() {
+        let sentence = format!(
+            "the store maps {} into memory, so on virtual time a power loss takes nothing from it; \
+             run as root without --virtual-time",
+            execution.with_real_paths(&file.to_string_lossy())
+        );
+        results.doubt(Doubt::new(DoubtKind::FaultWithoutEffect, sentence));
+    }
+    if !stop.is_stopped() {
+        let is_candidate = spec.is_round && replayed.is_some();
+        let proof = match replayed.filter(|earlier| record::has_plan(earlier, &plan)) {
+            Some(earlier) => Some(proof::compare(&spec.out, &results, earlier, "the replayed run")),
+            None if results.verdict == Conclusion::Anomaly && !is_candidate => {
+                proof::repeat(&execution, &results).await
+            }
+            None => None,
+        };
+        results.notes.splice(..0, proof.map(|proof| proof.note()));
+    }
+    runner::write_results(spec, &results, stop)?;
+    Ok(results)
+}
