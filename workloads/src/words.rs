@@ -1,4 +1,4 @@
-//! Formats and parses command lines with shell quoting.
+//! Words of messages, and of command lines with shell quoting.
 
 use std::fmt;
 
@@ -28,6 +28,12 @@ impl fmt::Display for Words {
         let words: Vec<String> = self.0.iter().map(|word| quote(word)).collect();
         f.write_str(&words.join(" "))
     }
+}
+
+/// A number with its noun, such as `1 run` and `2 runs`.
+pub(crate) fn counted(number: impl fmt::Display, noun: &str) -> String {
+    let number = number.to_string();
+    format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
 }
 
 /// Quotes a word for a shell.

@@ -54,10 +54,8 @@ fn restarted_between(context: Context<'_>, backwards: &OrderViolation) -> bool {
 
 /// Returns whether a fault between these times may have ended the process of `node`, or of any member if it is unknown.
 pub(super) fn may_have_ended(context: Context<'_>, node: Option<&str>, from_t: u64, until_t: u64) -> bool {
-    // A fault is recorded when its proof is complete, and a restart may be part of that proof.
-    let proving_ns =
-        |fault: &Fault| fault.proof["proved_after_ms"].as_u64().unwrap_or(0).saturating_mul(1_000_000);
-    let overlaps = |fault: &&Fault| fault.overlaps(from_t, until_t.saturating_add(proving_ns(fault)));
+    // A restart may be part of the proof.
+    let overlaps = |fault: &&Fault| fault.overlaps(from_t, until_t.saturating_add(fault.proving_ns()));
     context.history.faults().iter().filter(overlaps).any(|fault| {
         let names_node =
             |node: &str| fault.value.is_null() || fault.value.to_string().contains(&format!("\"{node}\""));

@@ -167,6 +167,11 @@ pub struct Fault {
 }
 
 impl Fault {
+    /// The time from the injection to `start`. A fault is recorded only when its proof is complete.
+    pub(crate) fn proving_ns(&self) -> u64 {
+        self.proof["proved_after_ms"].as_u64().unwrap_or(0).saturating_mul(1_000_000)
+    }
+
     /// Returns whether the fault was active at any time between two times (nanoseconds, both inclusive).
     pub fn overlaps(&self, from_t: u64, to_t: u64) -> bool {
         self.start.t <= to_t && self.end.is_none_or(|end| end.t >= from_t)

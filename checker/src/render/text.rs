@@ -99,7 +99,7 @@ pub fn anomaly(anomaly: &Anomaly) -> String {
 fn fault_line(fault: &Fault) -> String {
     let hit = fault.value.get("groups").or_else(|| fault.value.get("nodes")).unwrap_or(&fault.value);
     let target = if hit.is_null() { String::new() } else { format!(" {}", hit.to_string().replace('"', "")) };
-    let when = match (fault.start.t, fault.end) {
+    let when = match (fault.start.t.saturating_sub(fault.proving_ns()), fault.end) {
         // The history has no times.
         (0, None) => String::new(),
         (0, Some(end)) if end.t == 0 => String::new(),

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 pub(crate) fn check(program: &Path) -> Result<PathBuf, RunError> {
     let wrong = |why: String| RunError::Program(program.to_owned(), why);
     let path = fs::canonicalize(program)
-        .map_err(|error| wrong(format!("{error}; name an existing program, without arguments")))?;
+        .map_err(|error| wrong(format!("{error}; name an existing program by its path, without arguments")))?;
     let metadata = fs::metadata(&path).map_err(|error| wrong(error.to_string()))?;
     if !metadata.is_file() {
         return Err(wrong("this is no file; name a program".to_owned()));

@@ -90,7 +90,7 @@ enum Command {
     Shrink(shrink::ShrinkArgs),
     /// Write a finding up for the store's maintainers.
     Share(share::ShareArgs),
-    /// Rebuild the report of a stored run.
+    /// Rebuild the report of a stored run or search.
     Report(report::ReportArgs),
     /// Browse the stored runs in a web page.
     Serve(serve::ServeArgs),
@@ -165,7 +165,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Gallery(args)) => gallery::gallery(&args),
         Some(Command::Shrink(args)) => shrink::shrink(&args),
         Some(Command::Share(args)) => share::share(&args),
-        Some(Command::Report(args)) => report::report(&args),
+        Some(Command::Report(args)) => report::report(&args, &program),
         Some(Command::Serve(args)) => serve::serve(&args),
         Some(Command::Clean(args)) => clean::clean(&args),
         Some(Command::List(args)) => list::list(&args),

@@ -1,20 +1,29 @@
-//! `assay report`: rebuilds the report of a stored run.
+//! `assay report`: rebuilds the report of a stored run or search.
 
-use super::{Failure, Format, colour, print};
+use super::{Failure, Format, colour, print, print_json};
+use crate::campaigns::search::Outcome;
 use crate::report as reports;
 use std::path::PathBuf;
 
 /// Arguments of `assay report`.
 #[derive(Debug, clap::Args)]
 pub(super) struct ReportArgs {
-    /// Folder of the run, such as store/latest.
+    /// Folder of the run or the search, such as store/latest.
     dir: PathBuf,
     /// Output format.
     #[arg(long, value_enum, default_value_t)]
     format: Format,
 }
 
-pub(super) fn report(args: &ReportArgs) -> Result<u8, Failure> {
+pub(super) fn report(args: &ReportArgs, program: &str) -> Result<u8, Failure> {
+    if let Ok(search) = Outcome::read(&args.dir) {
+        search.write(&args.dir, program)?;
+        match args.format {
+            Format::Text => print(&search.screen(&args.dir, program, colour()).text(true))?,
+            Format::Json => print_json(&search)?,
+        }
+        return Ok(0);
+    }
     let results = reports::read(&args.dir).map_err(|error| {
         let dir = args.dir.display();
         Failure::Usage(format!(
@@ -24,10 +33,7 @@ pub(super) fn report(args: &ReportArgs) -> Result<u8, Failure> {
     reports::write_all(&args.dir, &results)?;
     match args.format {
         Format::Text => print(&reports::text(&results, &args.dir, colour()))?,
-        Format::Json => {
-            let json = serde_json::to_string_pretty(&results).map_err(std::io::Error::from)?;
-            print(&format!("{json}\n"))?;
-        }
+        Format::Json => print_json(&results)?,
     }
     Ok(0)
 }

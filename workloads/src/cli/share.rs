@@ -1,6 +1,7 @@
 //! `assay share`: writes a finding up for the maintainers of the store.
 
 use super::{Failure, interrupt, print};
+use crate::words::counted;
 use crate::campaigns::search::Outcome;
 use crate::campaigns::shrink::run::{Effort, Shrinker};
 use crate::cluster::faults::PlanFile;
@@ -120,7 +121,7 @@ impl Replays<'_> {
     }
 
     fn count_failures(&self, plan: &PlanFile, what: &str) -> Result<(u32, u32), Failure> {
-        writeln!(io::stderr(), "replaying {what} {} times, which Ctrl-C cuts short", self.count)?;
+        writeln!(io::stderr(), "replaying {what} {}, which Ctrl-C cuts short", counted(self.count, "time"))?;
         let effort = Effort { tries: 1, budget: UNLIMITED, width: Width::ONE };
         Shrinker::new(self.results, plan, self.run.join("replays"), effort, self.stop)
             .count_failures(self.count)

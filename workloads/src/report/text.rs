@@ -10,6 +10,7 @@ use super::served::during_faults;
 use super::summary::percent;
 use super::{figures, losses};
 use checker::sort::SharedSort;
+use crate::words::counted;
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 use std::path::Path;
@@ -87,8 +88,8 @@ pub(super) fn verdict_line(results: &Results, colour: bool) -> String {
     let total = outcomes(results.total());
     let Run { system, cluster, duration_s, .. } = &results.run;
     let proved = results.faults.iter().filter(|fault| fault.is_proved()).count();
-    let faults = if proved == 1 { "fault" } else { "faults" };
-    format!("{verdict}  {total}, {proved} {faults}, {system} on {cluster}, {duration_s:.1} s")
+    let faults = counted(proved, "fault");
+    format!("{verdict}  {total}, {faults}, {system} on {cluster}, {duration_s:.1} s")
 }
 
 pub(super) fn outcomes(counts: Counts) -> String {

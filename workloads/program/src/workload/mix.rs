@@ -120,7 +120,7 @@ impl Mix {
             Weights::Table(kinds.iter().map(|&(kind, _)| (kind, weight(kind))).collect())
         };
         Shape {
-            is_etcd: defaults.is_etcd,
+            draws: defaults.draws,
             weights: self.weights.as_ref().map_or(defaults.weights, table),
             keys: self.keys.map_or(defaults.keys, |keys| keys as usize),
             first_key: self.first_key,

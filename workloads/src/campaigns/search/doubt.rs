@@ -1,5 +1,6 @@
 //! Why a round has no verdict, and whether another run may give it one.
 
+use crate::request::Request;
 use crate::report::{Conclusion, DoubtKind, Results};
 use crate::run::runner::ASSERTIONS;
 use crate::run::setup::rounds::VALUE_BYTES;
@@ -12,7 +13,7 @@ pub(super) struct NoVerdict {
 }
 
 impl NoVerdict {
-    pub(super) fn of(results: &Results, is_overloaded: bool) -> Option<NoVerdict> {
+    pub(super) fn of(request: &Request, results: &Results, is_overloaded: bool) -> Option<NoVerdict> {
         let find = |kind| results.doubts.iter().find(|doubt| doubt.kind == kind);
         let only_timed_out = results.anomalies().all(|(.., anomaly)| anomaly.kind == "no-recovery");
         let malformed = malformed(results);
@@ -28,8 +29,8 @@ impl NoVerdict {
                     malformed.or(unread.map(|doubt| (doubt.kind.name(), &*doubt.sentence)))
                 {
                     // A pause cuts short a write that waits for a full pipe, and unbuffered Python then drops the rest of the line.
-                    let may_be_cut = find(DoubtKind::MalformedAnswers).is_some()
-                        && results.run.command.contains(VALUE_BYTES);
+                    let has_long_values = request.overrides().names().any(|name| name == VALUE_BYTES);
+                    let may_be_cut = has_long_values && find(DoubtKind::MalformedAnswers).is_some();
                     return Some(NoVerdict { kind, sentence: sentence.to_owned(), may_repeat: may_be_cut });
                 }
                 results.doubts.first().map_or("undecided-check", |doubt| doubt.kind.name())
@@ -61,7 +62,7 @@ mod tests {
             let mut results = Results::default();
             let anomalies = vec![Anomaly { kind: kind.into(), ..Anomaly::default() }];
             results.add_check(Check { verdict: Conclusion::Anomaly, anomalies, ..Check::default() });
-            assert_eq!(NoVerdict::of(&results, is_overloaded).is_none(), is_finding, "{kind}");
+            assert_eq!(NoVerdict::of(&Request::default(), &results, is_overloaded).is_none(), is_finding, "{kind}");
         }
     }
 
@@ -74,7 +75,7 @@ mod tests {
         ] {
             let mut results = Results::default();
             results.doubt(Doubt::new(kind, ""));
-            assert_eq!(NoVerdict::of(&results, false).unwrap().may_repeat, may_repeat, "{kind}");
+            assert_eq!(NoVerdict::of(&Request::default(), &results, false).unwrap().may_repeat, may_repeat, "{kind}");
         }
     }
 }

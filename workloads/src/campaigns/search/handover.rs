@@ -1,6 +1,7 @@
 //! Looks for a finding of real time on virtual time, where it repeats exactly.
 
 use super::outcome::Finding;
+use crate::words::counted;
 use crate::failure::Failure;
 use crate::request::Request;
 use crate::run::replay;
@@ -40,7 +41,7 @@ pub(super) fn hand_over(
         }
         tries += 1;
         finding.exactness =
-            Some(format!("not exact: not found in {tries} runs on virtual time; search with --virtual-time"));
+            Some(format!("not exact: not found in {} on virtual time; search with --virtual-time", counted(tries, "run")));
         trial::remove(&order.out);
     }
     Ok(())

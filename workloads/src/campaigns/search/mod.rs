@@ -122,7 +122,7 @@ impl Search {
         let mut again = Vec::new();
         let mut unknown_in_a_row = 0;
         let mut status = StatusLine::default();
-        while let Some((Order { out, tag: round, .. }, trial)) =
+        while let Some((Order { request, out, tag: round, .. }, trial)) =
             pool.next(|| Some(self.order(again.pop().or_else(|| new.next())?, outcome)))
         {
             outcome.duration_s = start.elapsed().as_secs_f64();
@@ -131,7 +131,7 @@ impl Search {
             });
             let judged = match trial {
                 Ok(trial) => {
-                    NoVerdict::of(&trial.results, pool.is_overloaded()).map_or(Ok(trial.results), Err)
+                    NoVerdict::of(&request, &trial.results, pool.is_overloaded()).map_or(Ok(trial.results), Err)
                 }
                 Err(failure) => Err(NoVerdict {
                     kind: DoubtKind::NoStore.name(),

@@ -3,6 +3,7 @@
 use super::growth::{FirstTimes, Step};
 use super::named::Counts;
 use super::outcome::{Finding, Outcome, add};
+use crate::words::counted;
 use crate::report::{self, Across, Axis, Conclusion, HEIGHT, Head, Line, cut};
 use crate::words::quote;
 use checker::render::visible;
@@ -59,7 +60,7 @@ impl Outcome {
     pub(crate) fn main_reason(&self) -> String {
         match (self.verdict, self.reasons.first()) {
             (Conclusion::Valid, _) | (_, None) => {
-                format!("every check passed in {}", count(self.coverage.rounds, "round"))
+                format!("every check passed in {}", counted(self.coverage.rounds, "round"))
             }
             (Conclusion::Anomaly, Some(first)) if self.reasons.len() > 1 => {
                 format!("{} (and {} more)", in_one_line(first), self.reasons.len() - 1)
@@ -75,16 +76,16 @@ impl Outcome {
             h2 { "Not tested" }
             ul.gaps {
                 @if covered.rounds == 0 { li { "No round got a verdict, so the search tested no fault." } }
-                @for (part, rounds) in &covered.left_out { li { (visible(part)) " (in " (count(*rounds, "round")) ")" } }
+                @for (part, rounds) in &covered.left_out { li { (visible(part)) " (in " (counted(*rounds, "round")) ")" } }
                 @if never_held > 0 {
-                    li { a href="#assertions" { (count(never_held as u64, "assertion")) } " never held, so no round reached that state." }
+                    li { a href="#assertions" { (counted(never_held as u64, "assertion")) } " never held, so no round reached that state." }
                 }
                 @for (why, parts) in self.left_out.iter().filter(|_| covered.rounds > 0) {
                     li { @for part in parts { code { (visible(part)) } " " } p.note { (in_one_line(why)) } }
                 }
                 @for (kind, unknown) in &self.unknown {
                     li {
-                        (count(unknown.runs, "run")) " got no verdict (" (visible(kind)) "), and the search repeated "
+                        (counted(unknown.runs, "run")) " got no verdict (" (visible(kind)) "), and the search repeated "
                         (unknown.runs.saturating_sub(unknown.rounds)) " of them. Example " (link(out, &unknown.folder)) ": "
                         (in_one_line(&unknown.sentence))
                     }
@@ -186,16 +187,16 @@ impl Finding {
                 tr { th { "found" } td {
                     "in " (link(out, &self.first))
                     @if let Some(at_s) = self.found_s { ", after " (time(at_s)) }
-                    @if self.rounds > 1 { ", and in " (count(self.rounds - 1, "later round")) }
+                    @if self.rounds > 1 { ", and in " (counted(self.rounds - 1, "later round")) }
                 } }
                 tr { th { "faults" } td { @if faults.is_empty() { "none" } @else { (visible(&faults)) } } }
                 @if self.smallest != self.first {
                     tr { th { "shrunk" } td {
-                        "to " (self.faults.len()) " of " (count(self.faults_at_first as u64, "fault")) ", and " (count(self.operations, "operation"))
+                        "to " (self.faults.len()) " of " (counted(self.faults_at_first as u64, "fault")) ", and " (counted(self.operations, "operation"))
                     } }
                 }
                 @if self.replays > 0 {
-                    tr { th { "came again" } td { "in " (self.came_again) " of " (count(self.replays.into(), "replay")) } }
+                    tr { th { "came again" } td { "in " (self.came_again) " of " (counted(self.replays.into(), "replay")) } }
                 }
                 @if let Some(note) = &self.exactness {
                     tr { th { "replay" } td { (visible(note)) @if let Some(exact) = &self.exact { "; see " (link(out, exact)) } } }
@@ -246,10 +247,6 @@ fn omitted(rows: usize) -> Markup {
 
 fn in_one_line(text: &str) -> String {
     Vec::from_iter(text.lines().map(visible)).join(" ")
-}
-
-fn count(number: u64, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 fn time(seconds: f64) -> String {

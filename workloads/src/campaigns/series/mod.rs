@@ -6,6 +6,7 @@
 
 mod profiles;
 
+use crate::words::counted;
 use crate::cluster::faults::FaultSet;
 use crate::report::{self, Anomaly, Check, Conclusion, Priority, Results, Screen, UNTESTED};
 use harness::duration;
@@ -217,9 +218,9 @@ impl Series {
         let took = duration::format(Duration::from_secs(self.duration_s as u64));
         screen.always("");
         screen.always(format!(
-            "{}  {} runs, {} operations, {} faults, {took}",
+            "{}  {}, {} operations, {} faults, {took}",
             report::paint(self.verdict, colour),
-            self.runs.len(),
+            counted(self.runs.len(), "run"),
             self.runs.iter().map(|done| done.operations).sum::<u64>(),
             self.runs.iter().map(|done| done.faults).sum::<usize>(),
         ));

@@ -145,7 +145,10 @@ impl BenchJob {
         }
         generator.prepare(started, keys)?;
         if let (Route::Direct, Some(trace)) = (&generator.route, &generator.bench.plan.trace) {
-            runtime.wait_for(trace.write_initial_values(&generator.bench.plan)).map_err(Failure::Unknown)?;
+            let stop = started.flag();
+            let written = runtime.wait_for(stop.run_until_cancelled(trace.write_initial_values(&generator.bench.plan)));
+            let interrupted = || Err("interrupted while the checked keys got their first values".to_owned());
+            written.unwrap_or_else(interrupted).map_err(Failure::Unknown)?;
         }
         let is_traced = own_keys.is_some() && generator.adapters().is_some();
         let traced = if is_traced { started.running.behind_protocol().cloned() } else { None };

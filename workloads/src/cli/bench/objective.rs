@@ -16,6 +16,8 @@ use std::time::Duration;
 /// Duration of each attempt in a search.
 const PROBE: Duration = Duration::from_secs(3);
 const RATE_MAX: f64 = 1e6;
+/// The terminal shows the last attempts, which are nearest to the result. The report has all.
+const PROBES_SHOWN: usize = 15;
 
 impl Session<'_> {
     fn slo_command(&self, slo: &Slo) -> String {
@@ -94,7 +96,7 @@ impl Session<'_> {
     }
 }
 
-/// The result of a search, with all attempted rates: the curve of latency over throughput.
+/// The result of a search, with its attempted rates: the curve of latency over throughput.
 fn told(found: &Found, slo: &Slo, command: &str, dir: &Path) -> String {
     let broken = found.broken_at.map_or("nothing that was tried".to_owned(), |rate| format!("{rate:.0}/s"));
     let breaks = if found.doubts().is_empty() { "breaks it" } else { "could not be measured" };
@@ -108,7 +110,7 @@ fn told(found: &Found, slo: &Slo, command: &str, dir: &Path) -> String {
         text.push('\n');
     };
     line("    rate/s      done/s    p50 ms    p99 ms    errors  objective".to_owned());
-    let mut probes = found.probes.clone();
+    let mut probes = found.probes[found.probes.len().saturating_sub(PROBES_SHOWN)..].to_vec();
     probes.shared_sort_by(|a, b| a.rate.total_cmp(&b.rate));
     for Probe { rate, per_s, errors, response, kept, invalid } in &probes {
         line(format!(

@@ -7,6 +7,9 @@ use crate::cli::{Failure, Format, print};
 use crate::load::statistics::Run;
 use crate::report::Conclusion;
 
+/// Reasons why runs are invalid. Each run's own report has its reasons.
+const NOTES_SHOWN: usize = 5;
+
 impl Session<'_> {
     fn versus_command(&self, other: &str) -> String {
         let mut config = self.config(&self.first);
@@ -53,7 +56,7 @@ impl Session<'_> {
             self.dir.join("compare.json"),
             serde_json::to_vec_pretty(&compared).map_err(std::io::Error::from)?,
         )?;
-        compare::tell(&compared, &notes, self.args.format)?;
+        compare::tell(&compared, &notes[..notes.len().min(NOTES_SHOWN)], self.args.format)?;
         if self.args.format == Format::Text {
             print(&format!("\nagain      {}\n", self.versus_command(other)))?;
         }

@@ -6,6 +6,7 @@ use super::kept::Kept;
 use super::spec::{Recorded, RunSpec};
 use super::store::{Running, Store, Workload, weight};
 use super::{assertions, identity};
+use crate::words::counted;
 use crate::cluster::Crash;
 use crate::cluster::faults::{Fault, Plan, Planned, Target};
 use crate::cluster::testbed::Testbed;
@@ -94,7 +95,7 @@ impl Store for ProtocolStore {
         let faults = spec.faults_to_prepare();
         let names = subject.nodes()[..subject.members()].to_vec();
         let verb = if subject.endpoints().is_some() { "connecting to" } else { "starting" };
-        progress.phase(&format!("{verb} {} nodes of {}", names.len(), subject.name()), Vec::new());
+        progress.phase(&format!("{verb} {} of {}", counted(names.len(), "node"), subject.name()), Vec::new());
         let url = if subject.is_program() { "its standard input" } else { "its adapter" };
         let node = |name: &String| NodeResult {
             name: name.clone(),

@@ -89,6 +89,7 @@ impl Execution<'_> {
             String::from_utf8_lossy(&fs::read(self.folder.join(OUTPUT)).unwrap_or_default()).into_owned();
         let text = match format!("\n{output}").rsplit_once(&format!("\n{FAILURE}")) {
             Some((_, message)) => self.with_real_paths(message.trim()),
+            None if self.stop.is_stopped() => "interrupted before the run had any results".to_owned(),
             None => format!(
                 "--virtual-time: the run ended ({status}): {}",
                 output.lines().last().unwrap_or_default()

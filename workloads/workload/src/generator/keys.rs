@@ -2,6 +2,7 @@
 //!
 //! This keeps the history of each key short, and therefore cheap to check, however long the run is.
 
+use super::shape::Draws;
 use super::{Shape, Weights};
 use rand::{Rng, RngExt};
 use std::ops::Range;
@@ -42,7 +43,7 @@ impl<S: Default> KeyPool<S> {
     #[doc(hidden)]
     pub fn of(shape: &Shape) -> KeyPool<S> {
         let keys = shape.keys as u64;
-        let stagger = if shape.is_etcd { shape.uses_per_key } else { 0 };
+        let stagger = if shape.draws == Draws::OfEtcd { shape.uses_per_key } else { 0 };
         let slot = |at| Slot { number: shape.first_key + at, uses: at * stagger / keys, state: S::default() };
         KeyPool { active: (0..keys).map(slot).collect(), next: shape.first_key + keys, shape: shape.clone() }
     }

@@ -3,11 +3,18 @@
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
+/// The order in which a generator draws its random numbers. Released seeds fix both.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Draws {
+    OfEtcd,
+    /// Of programs and adapters.
+    OfProtocol,
+}
+
 /// The settings of a [`Source`](super::Source). The defaults are those of programs and adapters.
 #[derive(Clone, Debug)]
 pub struct Shape {
-    /// Released seeds fix the order of the draws, which differs between etcd's API and Maelstrom's protocol.
-    pub is_etcd: bool,
+    pub draws: Draws,
     pub weights: Weights,
     /// Number of keys or accounts in use at a time.
     pub keys: usize,
@@ -27,7 +34,7 @@ pub struct Shape {
 impl Shape {
     pub fn new(weights: Weights) -> Shape {
         Shape {
-            is_etcd: false,
+            draws: Draws::OfProtocol,
             weights,
             keys: 5,
             first_key: 0,
@@ -40,7 +47,7 @@ impl Shape {
     }
 
     pub(crate) fn of_etcd(weights: Weights) -> Shape {
-        Shape { is_etcd: true, ..Shape::new(weights) }
+        Shape { draws: Draws::OfEtcd, ..Shape::new(weights) }
     }
 
     pub fn accounts(&self) -> usize {

@@ -1,6 +1,7 @@
 //! Draws the operations of `register`, `append`, `txn`, `set` and `bank` for every store. Each driver turns them into its
 //! own requests.
 
+use super::shape::Draws;
 use super::{KeyPool, Shape, Weights};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -61,18 +62,18 @@ impl Source {
 
     fn step(&mut self, rng: &mut ChaCha8Rng, writes: bool) -> Step {
         let (key, of_key) = self.keys.draw(rng, writes);
-        let newest = if self.shape.is_etcd { of_key } else { &mut self.newest };
+        let newest = if self.shape.draws == Draws::OfEtcd { of_key } else { &mut self.newest };
         *newest += u64::from(writes);
         Step { key, written: writes.then_some(*newest) }
     }
 
     /// Returns the key too.
     pub fn register(&mut self, rng: &mut ChaCha8Rng) -> (u64, Act) {
-        let key = (!self.shape.is_etcd).then(|| self.keys.pick(rng).0);
+        let key = (self.shape.draws == Draws::OfProtocol).then(|| self.keys.pick(rng).0);
         let kind = self.shape.weights.draw(rng);
         let writes = matches!(kind, "write" | "cas");
         // Age of the value that a compare-and-swap expects.
-        let age = self.shape.is_etcd.then(|| if rng.random_bool(0.7) { 0 } else { rng.random_range(1..4) });
+        let age = (self.shape.draws == Draws::OfEtcd).then(|| if rng.random_bool(0.7) { 0 } else { rng.random_range(1..4) });
         let step = match key {
             Some(key) => Step { key, written: writes.then(|| self.value()) },
             None => self.step(rng, writes),
@@ -114,7 +115,7 @@ impl Source {
     pub fn final_transactions(&self) -> Vec<Vec<Step>> {
         let steps: Vec<Step> = self.keys.all().map(Step::read).collect();
         let most = self.shape.keys.min(self.shape.steps.max(FINAL_STEPS_MAX));
-        steps.chunks(if self.shape.is_etcd { self.shape.steps } else { most }).map(<[_]>::to_vec).collect()
+        steps.chunks(if self.shape.draws == Draws::OfEtcd { self.shape.steps } else { most }).map(<[_]>::to_vec).collect()
     }
 
     /// Whether to read a set that has no key, and so is never replaced.
@@ -142,7 +143,7 @@ mod tests {
     #[test]
     fn final_transactions_stay_short_with_many_keys() {
         let shape = Shape::of_etcd(Weights::Table(vec![("w", 1)]));
-        let source = Source::new(Shape { keys: 50, steps: 2, is_etcd: false, ..shape });
+        let source = Source::new(Shape { keys: 50, steps: 2, draws: Draws::OfProtocol, ..shape });
         assert_eq!(Vec::from_iter(source.final_transactions().iter().map(Vec::len)), [FINAL_STEPS_MAX; 5]);
     }
 

@@ -4,6 +4,7 @@ use super::running::RunningEtcd;
 use super::settle::refusal;
 use super::users::Users;
 use super::{Deployment, Member, handover};
+use crate::words::counted;
 use crate::cluster::faults::{self, Plan, Planned};
 use crate::cluster::{Cluster, Spec, System, Tuning, etcd};
 use crate::report::{
@@ -164,7 +165,7 @@ impl EtcdStore {
                 return collected.usage.is_none().then(|| (None, members.clone()));
             }
         };
-        progress.phase(&format!("starting {nodes} nodes of {system} ({})", self.hosts_name()), Vec::new());
+        progress.phase(&format!("starting {} of {system} ({})", counted(nodes, "node"), self.hosts_name()), Vec::new());
         let dir = run.out.join("nodes");
         // The paths become arguments of the nodes' programs, so they must not depend on the working directory.
         let dir = std::path::absolute(&dir).unwrap_or(dir);
