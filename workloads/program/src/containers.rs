@@ -1,8 +1,7 @@
 //! Containers as nodes: those of the user's compose files, or those made for a system file with an image.
 
+use crate::adapter::Adapter;
 use crate::connections::Connections;
-use crate::store::Adapter;
-use crate::subject::Compose;
 use crate::{ComplaintKind, SystemFile, compose_file};
 use async_trait::async_trait;
 use cluster::compose::{Containers, Setup, free_subnet};
@@ -20,23 +19,10 @@ pub(crate) const START_LIMIT: Duration = Duration::from_secs(60);
 /// Time between two looks at the addresses of the members.
 const ADDRESS_POLL: Duration = Duration::from_millis(100);
 
-async fn create(setup: Setup) -> Result<(Arc<Containers>, Layout), String> {
+pub(crate) async fn create(setup: Setup) -> Result<(Arc<Containers>, Layout), String> {
     let (containers, nodes, servers) = Containers::create(setup).await.map_err(|error| error.to_string())?;
     let containers = Arc::new(containers);
     Ok((Arc::clone(&containers), Layout::new(containers, nodes, servers)))
-}
-
-/// Starts all services of the files.
-pub(crate) async fn of_compose(
-    compose: &Compose,
-    folder: &Path,
-    disks: bool,
-) -> Result<(Arc<Containers>, Layout), String> {
-    let services = [&compose.served[..], &compose.targets].concat();
-    let mut setup = Setup::new(compose.files.clone(), services, folder.to_owned());
-    setup.disks = if disks { compose.served.clone() } else { Vec::new() };
-    setup.data.clone_from(&compose.data);
-    create(setup).await
 }
 
 /// Creates a container for each node of a system file, and starts none.

@@ -9,8 +9,9 @@ use std::path::{Path, PathBuf};
 /// Returns the absolute path of a program. The error names the remedy.
 pub(crate) fn check(program: &Path) -> Result<PathBuf, RunError> {
     let wrong = |why: String| RunError::Program(program.to_owned(), why);
-    let path = fs::canonicalize(program)
-        .map_err(|error| wrong(format!("{error}; name an existing program by its path, without arguments")))?;
+    let path = fs::canonicalize(program).map_err(|error| {
+        wrong(format!("{error}; name an existing program by its path, without arguments"))
+    })?;
     let metadata = fs::metadata(&path).map_err(|error| wrong(error.to_string()))?;
     if !metadata.is_file() {
         return Err(wrong("this is no file; name a program".to_owned()));

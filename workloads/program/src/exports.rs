@@ -2,10 +2,12 @@
 //!
 //! A script prints them, because its output is the only channel that all kinds of hosts have.
 
-use crate::unused_keys::OWN_VARIABLES;
 use cluster::NodeIndex;
 use std::collections::BTreeMap;
 use std::fmt;
+
+/// The variables that Assay sets over those of `[environment]`.
+pub(crate) const OWN_VARIABLES: [&str; 7] = ["NODE", "NUMBER", "IP", "IPS", "PORT", "DATA", "ASSAY"];
 
 const PREFIX: &str = "assay-export ";
 

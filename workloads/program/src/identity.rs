@@ -1,11 +1,10 @@
 //! Observes which versions, images, files and settings a store runs with.
 
-use crate::subject::Form;
+use crate::form::Inputs;
 use crate::{Model, Source, Store};
 use cluster::NodeIndex;
 use cluster::compose::Containers;
 use futures_util::future::join_all;
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// The facts about a store that has started. The pairs of `versions` and `images` begin with the name of a node.
@@ -26,26 +25,9 @@ pub struct Identity {
 impl Store {
     #[doc(hidden)]
     pub async fn identity(&self) -> Identity {
-        let mut identity = Identity::default();
-        match &self.subject.form {
-            Form::Program(program) => {
-                // The program may be an interpreter.
-                let scripts = program.arguments.iter().map(PathBuf::from);
-                identity.files = std::iter::once(program.path.clone()).chain(scripts).collect();
-                // The last value of a name counts.
-                identity.settings.extend(BTreeMap::from_iter(program.environment.clone()));
-            }
-            Form::System(file, _) => {
-                identity.files.extend(file.built_in.is_empty().then(|| file.path.clone()));
-                identity.files.extend(file.server.iter().flat_map(|server| server.config.paths.clone()));
-                identity
-                    .settings
-                    .extend(file.environment.clone().into_iter().filter(|(name, _)| file.is_in_force(name)));
-                self.add_versions(&mut identity).await;
-            }
-            Form::Compose(compose) => identity.files.clone_from(&compose.files),
-            Form::Pods(pods) => identity.images = pods.set.images().to_vec(),
-        }
+        let Inputs { files, settings, images } = self.subject.form.inputs();
+        let mut identity = Identity { files, settings, images, ..Identity::default() };
+        self.add_versions(&mut identity).await;
         for workload in &self.workloads {
             identity.files.extend(workload.model.iter().flat_map(Model::files));
             if let Source::Model(_, generator) = &workload.source {

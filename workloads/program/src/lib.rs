@@ -9,6 +9,7 @@
 //! The protocol is described in `doc/protocol.md`, `doc/workloads.md` and `doc/services.md` of
 //! <https://github.com/jepsen-io/maelstrom>.
 
+mod adapter;
 #[doc(hidden)]
 pub mod adapter_check;
 mod calls;
@@ -30,6 +31,7 @@ mod error_code;
 mod executable;
 mod exports;
 mod first_reads;
+mod form;
 mod generator;
 mod identity;
 mod input;

@@ -4,10 +4,8 @@ use crate::Program;
 use crate::connections::Connections;
 use crate::network::Network;
 use async_trait::async_trait;
-use cluster::testbed::{Database, Disk, Hosts, Launch, Limits, Need, Port, Traffic, View, Work};
-use cluster::{
-    Ability, ClusterError, Hindrance, Kind, Lack, Link, Node, NodeIndex, Probe, netns, virtual_time,
-};
+use cluster::testbed::{Database, Disk, Hosts, Launch, Limits, Port, Traffic, View, Work};
+use cluster::{ClusterError, Hindrance, Link, Node, NodeIndex, Probe};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::Path;
@@ -15,28 +13,6 @@ use std::process::Command;
 use std::sync::Arc;
 use std::{fs, io};
 use tokio::process::Child;
-
-/// Why a program cannot meet a need.
-pub(crate) fn lack(need: Need) -> Option<Lack> {
-    match need {
-        Need::Links
-        | Need::Leader
-        | Need::Messages
-        | Need::DataFiles
-        | Need::LogFiles
-        | Need::Hosts(Ability::ClientLinks | Ability::Payload) => None,
-        Need::Hosts(Ability::Packets) => {
-            Lack::always("programs send no packets; use `message`, --latency, --loss and --duplication")
-        }
-        Need::Hosts(ability) if virtual_time::is_chosen() => ability.lack_of_hosts(Kind::Netns),
-        // The mounts must disappear with the run's namespaces.
-        Need::Hosts(ability @ (Ability::Disks | Ability::SlowDisks)) => ability
-            .lack_of_hosts(Kind::Netns)
-            .or_else(|| netns::available().err().map(|why| Lack { text: why.to_string(), of_machine: true })),
-        Need::Hosts(ability @ (Ability::Syscalls | Ability::Uptime)) => ability.lack_of_hosts(Kind::Local),
-        _ => Lack::always("the protocol has no request for that; describe the store in a system file"),
-    }
-}
 
 #[derive(Debug)]
 pub(crate) struct Programs {

@@ -1,6 +1,7 @@
 //! Starts a store: `prepare`, the servers, `setup`, and then the adapters.
 
-use crate::store::{Adapter, crash_text};
+use crate::adapter::Adapter;
+use crate::store::crash_text;
 use crate::{ComplaintKind, RunError, Store};
 use cluster::testbed::{Port, last_lines};
 use cluster::{ClusterError, Kind, NodeIndex, ProcessState};

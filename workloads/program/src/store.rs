@@ -1,37 +1,30 @@
 //! A subject that runs: its testbed, and the processes that speak the protocol.
 
+use crate::adapter::Adapter;
 use crate::connections::Connections;
-use crate::containers::{self, Services};
+use crate::form::{Ground, Parts};
 use crate::journal::Journal;
 use crate::network::Network;
-use crate::programs::{Programs, Routed};
 use crate::requests::Requests;
-use crate::scripted::Scripted;
 use crate::scripts::Scripts;
 use crate::sdk_files::{AssertionFile, SdkFiles};
-use crate::subject::Form;
 use crate::support::Support;
 use crate::workload::Workload;
 use crate::{
-    Chosen, Complaint, ComplaintKind, Generator, Loan, Mix, Placement, Program, RunError, Subject,
-    SystemFile, WorkloadName, console, crash_patterns, first_reads, named_files, system_file,
+    Chosen, Complaint, ComplaintKind, Generator, Loan, Mix, Program, RunError, Subject, WorkloadName,
+    crash_patterns, first_reads, system_file,
 };
 use async_trait::async_trait;
 use cluster::faults::{Fault, Target};
-use cluster::remote::{self, Order, Site};
 use cluster::task::erased;
-use cluster::testbed::{Database, Layout, Need, Process, Server, Testbed, last_lines};
-use cluster::{Ability, Crash, Kind, Node, NodeIndex};
+use cluster::testbed::{Testbed, last_lines};
+use cluster::{Crash, Node, NodeIndex};
 use harness::{Clients, Driver, Job, Settings};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
-/// Time limit for a program's answer to `init`. Some languages start slowly.
-const INIT_LIMIT: Duration = Duration::from_secs(20);
 /// Time limits for an answer after the load: without faults, for a program, and for servers.
 const FINAL_LIMITS: [Duration; 3] =
     [Duration::from_secs(5), Duration::from_secs(10), Duration::from_secs(30)];
@@ -67,28 +60,6 @@ pub struct Store {
     sdk_files: Arc<SdkFiles>,
     /// Delivers delayed messages, bounds the files of SDKs, and follows logs and the addresses of containers.
     _carrier: JoinSet<()>,
-}
-
-/// The process that answers for one node. Faults do not hit it.
-#[derive(Clone)]
-pub(crate) struct Adapter {
-    /// The node, with the adapter's log.
-    pub(crate) node: Node,
-    pub(crate) command: Arc<dyn Fn() -> Command + Send + Sync>,
-    pub(crate) process: Arc<Mutex<Box<dyn Server>>>,
-}
-
-type AdapterCommand = Arc<dyn Fn(NodeIndex) -> Command + Send + Sync>;
-
-impl Adapter {
-    fn new(node: &Node, command: AdapterCommand, folder: &Path, is_remote: bool) -> Adapter {
-        let mut node = Node { log: folder.join(format!("{}.adapter.log", node.name)), ..node.clone() };
-        if is_remote {
-            node.data = folder.join(format!("{}.data", node.name));
-        }
-        let command = Arc::new(move || command(node.index));
-        Adapter { node, command, process: Arc::new(Mutex::new(Box::new(Process::default()))) }
-    }
 }
 
 /// Observations of a store besides its answers.
@@ -141,39 +112,21 @@ impl Store {
         folder: &Path,
         seed: u64,
     ) -> Result<Store, RunError> {
-        let (folder, members) = (&std::path::absolute(folder)?, subject.members);
-        let subject = &mut subject.clone();
-        if let Form::System(file, _) = &mut subject.form
-            && !file.built_in.is_empty()
-        {
-            let files = folder.join("files");
-            let unpacked = Arc::make_mut(file).unpack(&files);
-            unpacked.map_err(|error| RunError::Setting(format!("{}: {error}", files.display())))?;
+        let folder = &std::path::absolute(folder)?;
+        let mut subject = subject.clone();
+        if let Some(form) = subject.form.for_run(folder)? {
+            subject.form = form;
         }
-        if let Form::System(file, _) = &mut subject.form
-            && let Some(endpoints) = &mut Arc::make_mut(file).running
-        {
-            endpoints.draw_namespace();
-        }
-        let (program, limit) = match &subject.form {
-            Form::Program(program) => (program.clone(), INIT_LIMIT),
-            Form::System(file, _) => (Program::default(), file.start_limit()),
-            Form::Compose(_) | Form::Pods(_) => (Program::default(), containers::START_LIMIT),
-        };
-        let ids = subject.ids[..members].to_vec();
-        let network = Arc::new(Network::new(&ids, &program, seed));
+        let Subject { form, members, .. } = &subject;
+        let ids = subject.ids[..*members].to_vec();
+        let network = Arc::new(Network::new(&ids, form.routed().unwrap_or(&Program::default()), seed));
         let setup = workloads
             .iter()
             .filter(|one| one.built_in().is_some())
             .find_map(|one| one.create(seed, &ids).setup(&ids));
         let sdk_files = Arc::new(SdkFiles::new(folder, &subject.ids));
-        let connections = Connections::new(Arc::clone(&network), ids, setup, limit);
-        let connections =
-            Arc::new(connections.with_sdk_files(subject.is_program().then(|| Arc::clone(&sdk_files))));
-        let needs = |need| faults.iter().any(|fault| fault.needs().contains(&need));
-        let disks = faults.iter().any(|fault| fault.needs_disks());
-        // The files of a container are in reach only on a disk of ours.
-        let volumes = disks || needs(Need::DataFiles);
+        let connections = Connections::new(Arc::clone(&network), ids, setup, form.start_limit());
+        let connections = Arc::new(connections.with_sdk_files(form.routed().map(|_| Arc::clone(&sdk_files))));
         let mut workloads = workloads.to_vec();
         for (at, Chosen { mix, .. }) in (0..).zip(&mut workloads) {
             // The pods hold the data of earlier runs.
@@ -182,93 +135,22 @@ impl Store {
             }
             mix.first_key += at * KEYS_EACH;
         }
-        let name_nodes = |mut layout: Layout, has_begun_logs: bool| {
-            layout.members = members;
-            layout.clocks = needs(Need::Hosts(Ability::TimeOfDay));
-            for (node, id) in layout.nodes.iter_mut().zip(&subject.ids) {
-                if !has_begun_logs {
-                    node.log.set_file_name(format!("{id}.log"));
-                }
-                if subject.is_program() && !disks {
-                    node.data.set_file_name(format!("{id}.data"));
-                }
-                node.name.clone_from(id);
-            }
-            layout
+        let ground = Ground {
+            ids: &subject.ids,
+            members: *members,
+            faults,
+            folder,
+            connections: &connections,
+            sdk_files: &sdk_files,
         };
-        let adapters_of = |layout: &Layout, command: AdapterCommand| -> Vec<Adapter> {
-            let adapter = |node| Adapter::new(node, Arc::clone(&command), folder, subject.is_remote());
-            layout.nodes[..members].iter().map(adapter).collect()
-        };
-        let mut scripts = None;
-        let mut containers = None;
         let mut carrier = JoinSet::new();
-        let (layout, database, adapters): (_, Arc<dyn Database>, _) = match &subject.form {
-            Form::Program(_) => {
-                let made = cluster::lay_out(Kind::Local, &vec![None; members], folder, disks).await;
-                let mut layout = name_nodes(made.map_err(setting)?, false);
-                let ids = subject.ids.clone();
-                layout.hosts = Arc::new(Routed { hosts: layout.hosts, network: Arc::clone(&network), ids });
-                for node in layout.nodes.iter().filter(|_| program.logs_stderr) {
-                    carrier.spawn(erased(console::follow(node.name.clone(), node.log.clone())));
-                }
-                (layout, Arc::new(Programs { program, connections: Arc::clone(&connections) }), Vec::new())
-            }
-            Form::System(file, placement) => {
-                let mut files = None;
-                let layout = match placement {
-                    Placement::ThisMachine(Kind::Compose) => {
-                        let made = containers::of_system(file, (&subject.ids, members), folder, volumes);
-                        let (made, layout) = made.await.map_err(setting)?;
-                        containers = Some(made);
-                        layout
-                    }
-                    Placement::ThisMachine(kind) => {
-                        files = Some(Arc::clone(&sdk_files));
-                        let ports: Vec<_> = file.roles(members).map(|role| role.port).collect();
-                        cluster::lay_out(*kind, &ports, folder, disks).await.map_err(setting)?
-                    }
-                    Placement::Remote(site) => lay_out_on(&**site, file, members, folder, disks).await?,
-                };
-                let layout = name_nodes(layout, containers.is_some());
-                let mut all = Scripts::new(Arc::clone(file), placement.clone(), &layout).map_err(setting)?;
-                all.limit_rights(folder).await;
-                let all = Arc::new(all);
-                scripts = Some(Arc::clone(&all));
-                let database = Arc::new(Scripted::new(Arc::clone(&all), containers.clone(), files));
-                let adapters = adapters_of(&layout, Arc::new(move |node| all.adapter(node).command()));
-                (layout, database, adapters)
-            }
-            Form::Compose(compose) => {
-                let (made, layout) =
-                    containers::of_compose(compose, folder, volumes).await.map_err(setting)?;
-                containers = Some(Arc::clone(&made));
-                let layout = name_nodes(layout, true);
-                let services =
-                    Arc::new(Services { containers: made, members: layout.nodes[..members].to_vec() });
-                let database = Arc::clone(&services);
-                let adapter = compose.adapter.clone();
-                let adapters = adapters_of(&layout, Arc::new(move |node| services.adapter(&adapter, node)));
-                carrier.spawn(erased(
-                    Arc::clone(&database).follow_addresses(adapters.clone(), Arc::clone(&connections)),
-                ));
-                (layout, database, adapters)
-            }
-            Form::Pods(pods) => {
-                let (layout, database) = pods.set.lay_out(faults, folder).await.map_err(setting)?;
-                let layout = name_nodes(layout, false);
-                let pods = Arc::clone(pods);
-                let hosts = Arc::clone(&layout.hosts);
-                let adapters = adapters_of(&layout, Arc::new(move |node| pods.adapter(&*hosts, node)));
-                (layout, database, adapters)
-            }
-        };
+        let Parts { layout, database, adapters, scripts, containers } =
+            form.create(&ground, &mut carrier).await?;
         carrier.spawn(erased(Arc::clone(&sdk_files).keep_bounded()));
         if !adapters.is_empty() {
             network.calls.refuse_repeats();
         }
         carrier.spawn(erased(async move { network.carry().await }));
-        let subject = subject.clone();
         let testbed = Arc::new(Testbed::new(layout, database));
         Ok(Store {
             subject,
@@ -445,12 +327,7 @@ impl Store {
     pub fn complaints_of(&self, crashes: &[Crash]) -> Vec<Complaint> {
         let complaints = crate::complaint::Complaints::default();
         for crash in crashes {
-            let node = match self.subject.form {
-                Form::Program(..) => crash.node.clone(),
-                Form::System(..) => format!("{}'s server", crash.node),
-                Form::Pods(_) => format!("the store in {}", crash.node),
-                Form::Compose(_) => format!("the service {}", crash.node),
-            };
+            let node = self.subject.form.process_name(&crash.node);
             complaints.add(&node, ComplaintKind::Ended, None, &crash_text(crash));
         }
         complaints.take()
@@ -484,25 +361,6 @@ impl Driver for Store {
     fn event_name(&self, fault: Fault) -> String {
         if fault == Fault::Kill(Target::All) { fault.to_string() } else { fault.family().to_string() }
     }
-}
-
-fn setting(error: impl ToString) -> RunError {
-    RunError::Setting(error.to_string())
-}
-
-async fn lay_out_on(
-    site: &dyn Site,
-    file: &SystemFile,
-    members: usize,
-    folder: &Path,
-    disks: bool,
-) -> Result<Layout, RunError> {
-    let nodes = file.roles(members).map(|role| (role.name, Vec::from_iter(role.port))).collect();
-    let files =
-        named_files::find(file).map_err(|error| setting(format!("{}: {error}", file.path.display())))?;
-    let users = file.roles(members).map(|role| role.user.map(str::to_owned)).collect();
-    let order = Order { nodes, users, disks, files, ..Order::default() };
-    remote::lay_out(site, &order, folder).await.map_err(setting)
 }
 
 pub(crate) fn crash_text(crash: &Crash) -> String {

@@ -1,15 +1,15 @@
 //! The store under test: a program, the servers of a system file, or services of compose files.
 
+use crate::form::{Compose, Form, Pods, System};
 use crate::message::is_client;
-use crate::pods::{self, Pods};
 use crate::services::is_service;
-use crate::{Conditions, Endpoints, Placement, Program, RunError, SystemFile, executable, programs};
+use crate::{Conditions, Endpoints, Placement, Program, RunError, SystemFile, executable};
 use cluster::compose::{Containers, Replica};
 use cluster::faults::{Family, Fault, FaultSet, Shape, Target, Turns, UnknownFault};
 use cluster::kubernetes::StatefulSet;
 use cluster::remote::Site;
 use cluster::testbed::Need;
-use cluster::{Ability, Kind, Lack, Spec};
+use cluster::{Kind, Lack, Spec};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,34 +17,12 @@ use std::time::Duration;
 /// A store behind Maelstrom's protocol, checked but not started.
 #[derive(Clone, Debug)]
 pub struct Subject {
-    pub(crate) form: Form,
+    pub(crate) form: Arc<dyn Form>,
     /// The file that names it, as the user wrote it.
     pub(crate) name: String,
     /// The names of all nodes. The first `members` serve clients.
     pub(crate) ids: Vec<String>,
     pub(crate) members: usize,
-}
-
-#[derive(Clone, Debug)]
-pub(crate) enum Form {
-    Program(Program),
-    System(Arc<SystemFile>, Placement),
-    Compose(Compose),
-    Pods(Arc<Pods>),
-}
-
-/// Services of compose files.
-#[derive(Clone, Debug)]
-pub(crate) struct Compose {
-    pub(crate) files: Vec<PathBuf>,
-    /// The services with an adapter, and further ones that faults hit.
-    pub(crate) served: Vec<String>,
-    pub(crate) targets: Vec<String>,
-    pub(crate) adapter: PathBuf,
-    /// The data folder in the containers of `served`, if the user has named it.
-    pub(crate) data: Option<String>,
-    /// Why one of these cannot have a disk.
-    no_disk: Option<String>,
 }
 
 fn numbered(nodes: usize) -> Vec<String> {
@@ -68,7 +46,7 @@ impl Subject {
         let (path, nodes) = (program.path.clone(), program.nodes.clone());
         let members = nodes.len();
         let program = Program { path: executable::check(&path)?, ..program };
-        let subject = Subject::new(Form::Program(program.clone()), &path, nodes, members)?;
+        let subject = Subject::new(program.clone(), &path, nodes, members)?;
         program.check_names().map(|()| subject)
     }
 
@@ -91,7 +69,7 @@ impl Subject {
         nodes: usize,
     ) -> Result<Subject, RunError> {
         let ids = file.roles(nodes).take(Spec::NODES_MAX + 1).map(|role| role.name).collect();
-        Subject::new(Form::System(Arc::new(file), placement), path, ids, nodes)
+        Subject::new(System { file: Arc::new(file), placement }, path, ids, nodes)
     }
 
     /// The containers of the services `served`, each with an adapter, and those of `targets`, which only faults hit.
@@ -118,20 +96,20 @@ impl Subject {
         }
         let no_disk = replicas[..members].iter().find_map(|replica| replica.no_disk.clone());
         let name = files.first().cloned().unwrap_or_default();
-        Subject::new(
-            Form::Compose(Compose { files, served, targets, adapter, data, no_disk }),
-            &name,
-            ids,
-            members,
-        )
+        Subject::new(Compose { files, served, targets, adapter, data, no_disk }, &name, ids, members)
     }
 
-    fn new(form: Form, path: &Path, ids: Vec<String>, members: usize) -> Result<Subject, RunError> {
+    fn new(
+        form: impl Form + 'static,
+        path: &Path,
+        ids: Vec<String>,
+        members: usize,
+    ) -> Result<Subject, RunError> {
         if members == 0 || ids.len() > Spec::NODES_MAX {
             let nodes = members.max(ids.len());
             return Err(RunError::Setting(format!("{nodes} nodes: choose 1 to {}", Spec::NODES_MAX)));
         }
-        Ok(Subject { form, name: path.display().to_string(), ids, members })
+        Ok(Subject { form: Arc::new(form), name: path.display().to_string(), ids, members })
     }
 
     /// The store of a system file on the hosts of a site.
@@ -162,19 +140,19 @@ impl Subject {
     #[doc(hidden)]
     pub fn pods(name: &str, set: StatefulSet, adapter: &Path) -> Result<Subject, RunError> {
         let (ids, members) = (set.pods().to_vec(), set.pods().len());
-        let form = Form::Pods(Arc::new(Pods { set, adapter: executable::check(adapter)? }));
+        let form = Pods { set, adapter: executable::check(adapter)? };
         Subject::new(form, &Path::new("statefulset").join(name), ids, members)
     }
 
     #[doc(hidden)]
     pub fn stateful_set(&self) -> Option<&StatefulSet> {
-        if let Form::Pods(pods) = &self.form { Some(&pods.set) } else { None }
+        self.form.stateful_set()
     }
 
     /// The length of each fault, if the store needs another than the usual one.
     #[doc(hidden)]
     pub fn default_fault_time(&self) -> Option<Duration> {
-        self.stateful_set().map(|_| pods::FAULT_TIME).or_else(|| self.system_file()?.0.default_fault_time())
+        self.form.fault_time()
     }
 
     /// The file that names it.
@@ -194,14 +172,13 @@ impl Subject {
 
     /// The system file, and the kind of its hosts.
     pub fn system_file(&self) -> Option<(&SystemFile, Kind)> {
-        let Form::System(file, placement) = &self.form else { return None };
-        Some((file, placement.kind_on_host()))
+        self.form.system_file().map(|(file, placement)| (file, placement.kind_on_host()))
     }
 
     /// The hosts of a system file's servers.
     #[doc(hidden)]
     pub fn placement(&self) -> Option<&Placement> {
-        if let Form::System(_, placement) = &self.form { Some(placement) } else { None }
+        self.form.system_file().map(|(_, placement)| placement)
     }
 
     /// Set if the cluster of a system file is already up.
@@ -216,56 +193,17 @@ impl Subject {
 
     /// Whether the nodes speak the protocol themselves, without adapters.
     pub fn is_program(&self) -> bool {
-        matches!(self.form, Form::Program(..))
+        self.form.routed().is_some()
     }
 
     /// Where its nodes run, for the results.
     pub fn hosts_name(&self) -> String {
-        match &self.form {
-            Form::Program(..) => "a simulated network".to_owned(),
-            Form::System(..) if self.endpoints().is_some() => "endpoints".to_owned(),
-            Form::System(_, placement) => placement.name(),
-            Form::Compose(_) => "docker".to_owned(),
-            Form::Pods(_) => "kubernetes".to_owned(),
-        }
+        self.form.hosts_name()
     }
 
     /// Why the store cannot meet a need on this machine. On [`Kind::Netns`], the process must have entered its namespaces.
     pub fn lack(&self, need: Need) -> Option<Lack> {
-        match &self.form {
-            Form::Pods(pods) => pods.set.lack(need),
-            _ if need == Need::Pods => Lack::always("only the pods of a --statefulset can be deleted"),
-            _ if need == Need::Admin => {
-                Lack::always("only etcd's API has the requests for that; leave these faults out")
-            }
-            Form::Program(..) => programs::lack(need),
-            _ if need == Need::Messages => {
-                Lack::always("only a --program has single messages; servers get the faults `packet`")
-            }
-            Form::System(file, placement) => file.lack(need).or_else(|| match (need, placement) {
-                (_, Placement::ThisMachine(Kind::Compose)) => Containers::lack(need),
-                (Need::Upgrade, _)
-                    if file.upgrade.as_ref().is_some_and(|upgrade| upgrade.environment.is_empty()) =>
-                {
-                    Lack::always("[upgrade] has only an `image`, and these nodes are no containers")
-                }
-                (_, Placement::Remote(site)) => site.lack(need),
-                (Need::Links, Placement::ThisMachine(Kind::Local)) => {
-                    Lack::always("a partition needs a network namespace for every node; use --cluster netns")
-                }
-                (Need::Hosts(ability), Placement::ThisMachine(kind)) => ability.lack_of_hosts(*kind),
-                _ => None,
-            }),
-            Form::Compose(compose) => match need {
-                Need::Hosts(Ability::Disks | Ability::SlowDisks) | Need::DataFiles => {
-                    Containers::lack(need).or_else(|| Lack::always(compose.no_disk.as_deref()?))
-                }
-                Need::Hosts(_) | Need::Links => Containers::lack(need),
-                _ => Lack::always(
-                    "a compose file does not tell that; describe the store in a system file with `image`",
-                ),
-            },
-        }
+        self.form.lack(need)
     }
 
     /// Why there are too few nodes for a fault.

@@ -1,11 +1,9 @@
 //! The keys of a system file that have no effect on a run. One file serves many hosts and workloads, so they are no errors.
 
+use crate::exports::OWN_VARIABLES;
 use crate::{Subject, WorkloadName};
 use cluster::Kind;
 use nix::unistd::geteuid;
-
-/// The variables that Assay sets over those of `[environment]`.
-pub(crate) const OWN_VARIABLES: [&str; 7] = ["NODE", "NUMBER", "IP", "IPS", "PORT", "DATA", "ASSAY"];
 
 impl Subject {
     /// A note for each key that these hosts or workloads do not use.

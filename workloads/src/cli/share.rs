@@ -1,7 +1,6 @@
 //! `assay share`: writes a finding up for the maintainers of the store.
 
 use super::{Failure, interrupt, print};
-use crate::words::counted;
 use crate::campaigns::search::Outcome;
 use crate::campaigns::shrink::run::{Effort, Shrinker};
 use crate::cluster::faults::PlanFile;
@@ -11,6 +10,7 @@ use crate::run::replay;
 use crate::run::runner::Stop;
 use crate::run::trial::Width;
 use crate::share::{Finding, Lack};
+use crate::words::counted;
 use crate::words::quote;
 use checker::render::visible;
 use std::env;

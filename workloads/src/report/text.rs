@@ -9,8 +9,8 @@ use super::results::{Anomaly, Check, Conclusion, Counts, FaultResult, Results, R
 use super::served::during_faults;
 use super::summary::percent;
 use super::{figures, losses};
-use checker::sort::SharedSort;
 use crate::words::counted;
+use checker::sort::SharedSort;
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 use std::path::Path;

@@ -2,10 +2,11 @@
 
 use super::caller::Caller;
 use super::outcome::CheckError;
+use crate::adapter::Adapter;
 use crate::connections::Connections;
 use crate::message::Body;
 use crate::network::Network;
-use crate::store::{Adapter, crash_text};
+use crate::store::crash_text;
 use crate::{Program, Store};
 use cluster::Node;
 use cluster::relay::Relay;

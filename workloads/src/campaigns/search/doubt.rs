@@ -1,7 +1,7 @@
 //! Why a round has no verdict, and whether another run may give it one.
 
-use crate::request::Request;
 use crate::report::{Conclusion, DoubtKind, Results};
+use crate::request::Request;
 use crate::run::runner::ASSERTIONS;
 use crate::run::setup::rounds::VALUE_BYTES;
 
@@ -62,7 +62,11 @@ mod tests {
             let mut results = Results::default();
             let anomalies = vec![Anomaly { kind: kind.into(), ..Anomaly::default() }];
             results.add_check(Check { verdict: Conclusion::Anomaly, anomalies, ..Check::default() });
-            assert_eq!(NoVerdict::of(&Request::default(), &results, is_overloaded).is_none(), is_finding, "{kind}");
+            assert_eq!(
+                NoVerdict::of(&Request::default(), &results, is_overloaded).is_none(),
+                is_finding,
+                "{kind}"
+            );
         }
     }
 
@@ -75,7 +79,11 @@ mod tests {
         ] {
             let mut results = Results::default();
             results.doubt(Doubt::new(kind, ""));
-            assert_eq!(NoVerdict::of(&Request::default(), &results, false).unwrap().may_repeat, may_repeat, "{kind}");
+            assert_eq!(
+                NoVerdict::of(&Request::default(), &results, false).unwrap().may_repeat,
+                may_repeat,
+                "{kind}"
+            );
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Looks for a finding of real time on virtual time, where it repeats exactly.
 
 use super::outcome::Finding;
-use crate::words::counted;
 use crate::failure::Failure;
 use crate::request::Request;
 use crate::run::replay;
 use crate::run::trial::{self, Order, Pool};
+use crate::words::counted;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -40,8 +40,10 @@ pub(super) fn hand_over(
             return Ok(());
         }
         tries += 1;
-        finding.exactness =
-            Some(format!("not exact: not found in {} on virtual time; search with --virtual-time", counted(tries, "run")));
+        finding.exactness = Some(format!(
+            "not exact: not found in {} on virtual time; search with --virtual-time",
+            counted(tries, "run")
+        ));
         trial::remove(&order.out);
     }
     Ok(())

@@ -130,9 +130,8 @@ impl Search {
                 trial.results.faults.is_empty() && has_doubt(&trial.results, DoubtKind::FaultWithoutEffect)
             });
             let judged = match trial {
-                Ok(trial) => {
-                    NoVerdict::of(&request, &trial.results, pool.is_overloaded()).map_or(Ok(trial.results), Err)
-                }
+                Ok(trial) => NoVerdict::of(&request, &trial.results, pool.is_overloaded())
+                    .map_or(Ok(trial.results), Err),
                 Err(failure) => Err(NoVerdict {
                     kind: DoubtKind::NoStore.name(),
                     sentence: failure.to_string(),

@@ -3,8 +3,8 @@
 use super::growth::{FirstTimes, Step};
 use super::named::Counts;
 use super::outcome::{Finding, Outcome, add};
-use crate::words::counted;
 use crate::report::{self, Across, Axis, Conclusion, HEIGHT, Head, Line, cut};
+use crate::words::counted;
 use crate::words::quote;
 use checker::render::visible;
 use checker::sort::SharedSort;
@@ -78,7 +78,7 @@ impl Outcome {
                 @if covered.rounds == 0 { li { "No round got a verdict, so the search tested no fault." } }
                 @for (part, rounds) in &covered.left_out { li { (visible(part)) " (in " (counted(*rounds, "round")) ")" } }
                 @if never_held > 0 {
-                    li { a href="#assertions" { (counted(never_held as u64, "assertion")) } " never held, so no round reached that state." }
+                    li { a href="#assertions" { (counted(never_held, "assertion")) } " never held, so no round reached that state." }
                 }
                 @for (why, parts) in self.left_out.iter().filter(|_| covered.rounds > 0) {
                     li { @for part in parts { code { (visible(part)) } " " } p.note { (in_one_line(why)) } }
@@ -192,11 +192,11 @@ impl Finding {
                 tr { th { "faults" } td { @if faults.is_empty() { "none" } @else { (visible(&faults)) } } }
                 @if self.smallest != self.first {
                     tr { th { "shrunk" } td {
-                        "to " (self.faults.len()) " of " (counted(self.faults_at_first as u64, "fault")) ", and " (counted(self.operations, "operation"))
+                        "to " (self.faults.len()) " of " (counted(self.faults_at_first, "fault")) ", and " (counted(self.operations, "operation"))
                     } }
                 }
                 @if self.replays > 0 {
-                    tr { th { "came again" } td { "in " (self.came_again) " of " (counted(self.replays.into(), "replay")) } }
+                    tr { th { "came again" } td { "in " (self.came_again) " of " (counted(self.replays, "replay")) } }
                 }
                 @if let Some(note) = &self.exactness {
                     tr { th { "replay" } td { (visible(note)) @if let Some(exact) = &self.exact { "; see " (link(out, exact)) } } }

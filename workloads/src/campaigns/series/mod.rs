@@ -6,9 +6,9 @@
 
 mod profiles;
 
-use crate::words::counted;
 use crate::cluster::faults::FaultSet;
 use crate::report::{self, Anomaly, Check, Conclusion, Priority, Results, Screen, UNTESTED};
+use crate::words::counted;
 use harness::duration;
 pub(crate) use profiles::Profiled;
 use serde::{Deserialize, Serialize};

@@ -146,7 +146,8 @@ impl BenchJob {
         generator.prepare(started, keys)?;
         if let (Route::Direct, Some(trace)) = (&generator.route, &generator.bench.plan.trace) {
             let stop = started.flag();
-            let written = runtime.wait_for(stop.run_until_cancelled(trace.write_initial_values(&generator.bench.plan)));
+            let written =
+                runtime.wait_for(stop.run_until_cancelled(trace.write_initial_values(&generator.bench.plan)));
             let interrupted = || Err("interrupted while the checked keys got their first values".to_owned());
             written.unwrap_or_else(interrupted).map_err(Failure::Unknown)?;
         }

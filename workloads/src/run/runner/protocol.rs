@@ -6,13 +6,13 @@ use super::kept::Kept;
 use super::spec::{Recorded, RunSpec};
 use super::store::{Running, Store, Workload, weight};
 use super::{assertions, identity};
-use crate::words::counted;
 use crate::cluster::Crash;
 use crate::cluster::faults::{Fault, Plan, Planned, Target};
 use crate::cluster::testbed::Testbed;
 use crate::report::{
     Doubt, DoubtKind, Fact, FaultResult, NodeResult, Progress, Results, WorkloadResult, figures,
 };
+use crate::words::counted;
 use async_trait::async_trait;
 use checker::history::Outcome as OpOutcome;
 use checker::online::Check;

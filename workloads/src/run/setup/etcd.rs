@@ -28,16 +28,6 @@ impl EtcdApi {
         EtcdApi { deployment: Deployment::Start { placement, system, nodes }, upgrade_from: None }
     }
 
-    fn lack(&self, need: Need) -> Option<Lack> {
-        let Deployment::Start { placement, system, .. } = &self.deployment else {
-            return Lack::always("a store that was not started here gets no faults");
-        };
-        match (placement.site(), need) {
-            (Some(site), Need::Hosts(_) | Need::Links | Need::DataFiles) => site.lack(need),
-            _ => etcd::lack(need, placement.kind_on_host(), system, self.upgrade_from.is_some()),
-        }
-    }
-
     pub(crate) fn configure(&self, draft: &mut Draft, seed: u64) -> Result<EtcdStore, Failure> {
         let Draft { request, notes, left_out, .. } = draft;
         let mut deployment = self.deployment.clone();
@@ -119,6 +109,16 @@ impl StoreUnderTest for EtcdApi {
 
     fn parse_faults(&self, names: &str) -> Result<FaultSet, UnknownFault> {
         FaultSet::parse(names, &[], etcd::fault_names)
+    }
+
+    fn lack(&self, need: Need) -> Option<Lack> {
+        let Deployment::Start { placement, system, .. } = &self.deployment else {
+            return Lack::always("a store that was not started here gets no faults");
+        };
+        match (placement.site(), need) {
+            (Some(site), Need::Hosts(_) | Need::Links | Need::DataFiles) => site.lack(need),
+            _ => etcd::lack(need, placement.kind_on_host(), system, self.upgrade_from.is_some()),
+        }
     }
 
     fn too_small(&self, fault: Fault) -> Option<Lack> {

@@ -19,7 +19,7 @@ impl Request {
     pub(crate) fn trigger(&self, tested: &dyn StoreUnderTest) -> Result<Option<Trigger>, Failure> {
         let Some(text) = &self.faults.fault_at else { return Ok(None) };
         let refuse = |why| Err(Failure::Usage(format!("--fault-at {text}: {why}")));
-        let has_messages = tested.properties().is_program;
+        let has_messages = tested.lack(Need::Messages).is_none();
         match Trigger::parse(text) {
             None => refuse("write message:TYPE or log:TEXT"),
             Some(Trigger::Message(_)) if !has_messages => {

@@ -4,6 +4,7 @@ use super::space::latencies;
 use super::statefulset;
 use super::store::{Draft, Instead, Properties, Scope, StoreUnderTest};
 use crate::cluster::faults::{Fault, FaultSet, UnknownFault};
+use crate::cluster::testbed::Need;
 use crate::cluster::{Delays, Kind, Lack, netns};
 use crate::failure::Failure;
 use crate::report::Results;
@@ -74,6 +75,10 @@ impl StoreUnderTest for Subject {
 
     fn parse_faults(&self, names: &str) -> Result<FaultSet, UnknownFault> {
         self.faults(names)
+    }
+
+    fn lack(&self, need: Need) -> Option<Lack> {
+        Subject::lack(self, need)
     }
 
     fn too_small(&self, fault: Fault) -> Option<Lack> {

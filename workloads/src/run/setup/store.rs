@@ -1,6 +1,7 @@
 //! The decisions of a command that depend on the kind of its store.
 
 use crate::cluster::faults::{Fault, FaultSet, UnknownFault};
+use crate::cluster::testbed::Need;
 use crate::cluster::{Delays, Lack, System};
 use crate::failure::Failure;
 use crate::report::{Results, Tolerance};
@@ -26,6 +27,8 @@ pub(crate) trait StoreUnderTest: Any + Send + Sync {
     fn delays(&self, request: &Request) -> Result<Delays, Failure>;
 
     fn parse_faults(&self, names: &str) -> Result<FaultSet, UnknownFault>;
+    /// Why the store cannot meet a need on this machine.
+    fn lack(&self, need: Need) -> Option<Lack>;
     /// Why there are too few nodes for a fault.
     fn too_small(&self, fault: Fault) -> Option<Lack>;
     /// Whether to refuse a run whose nodes suffice only for the faults `fitting`. The `single` ones were named one by one.

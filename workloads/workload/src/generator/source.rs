@@ -73,7 +73,8 @@ impl Source {
         let kind = self.shape.weights.draw(rng);
         let writes = matches!(kind, "write" | "cas");
         // Age of the value that a compare-and-swap expects.
-        let age = (self.shape.draws == Draws::OfEtcd).then(|| if rng.random_bool(0.7) { 0 } else { rng.random_range(1..4) });
+        let age = (self.shape.draws == Draws::OfEtcd)
+            .then(|| if rng.random_bool(0.7) { 0 } else { rng.random_range(1..4) });
         let step = match key {
             Some(key) => Step { key, written: writes.then(|| self.value()) },
             None => self.step(rng, writes),
@@ -115,7 +116,10 @@ impl Source {
     pub fn final_transactions(&self) -> Vec<Vec<Step>> {
         let steps: Vec<Step> = self.keys.all().map(Step::read).collect();
         let most = self.shape.keys.min(self.shape.steps.max(FINAL_STEPS_MAX));
-        steps.chunks(if self.shape.draws == Draws::OfEtcd { self.shape.steps } else { most }).map(<[_]>::to_vec).collect()
+        steps
+            .chunks(if self.shape.draws == Draws::OfEtcd { self.shape.steps } else { most })
+            .map(<[_]>::to_vec)
+            .collect()
     }
 
     /// Whether to read a set that has no key, and so is never replaced.

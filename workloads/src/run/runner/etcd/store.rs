@@ -4,7 +4,6 @@ use super::running::RunningEtcd;
 use super::settle::refusal;
 use super::users::Users;
 use super::{Deployment, Member, handover};
-use crate::words::counted;
 use crate::cluster::faults::{self, Plan, Planned};
 use crate::cluster::{Cluster, Spec, System, Tuning, etcd};
 use crate::report::{
@@ -16,6 +15,7 @@ use crate::run::runner::collected::{SharedCollected, lock};
 use crate::run::runner::spec::{Recorded, RunSpec};
 use crate::run::runner::store::{Running, Store, Workload, weight};
 use crate::scenario::{WorkloadName, phases};
+use crate::words::counted;
 use crate::workload::TxnRevisions;
 use async_trait::async_trait;
 use checker::History;
@@ -165,7 +165,10 @@ impl EtcdStore {
                 return collected.usage.is_none().then(|| (None, members.clone()));
             }
         };
-        progress.phase(&format!("starting {} of {system} ({})", counted(nodes, "node"), self.hosts_name()), Vec::new());
+        progress.phase(
+            &format!("starting {} of {system} ({})", counted(nodes, "node"), self.hosts_name()),
+            Vec::new(),
+        );
         let dir = run.out.join("nodes");
         // The paths become arguments of the nodes' programs, so they must not depend on the working directory.
         let dir = std::path::absolute(&dir).unwrap_or(dir);

@@ -10,7 +10,9 @@ type Rule = super::rule::Rule<Request>;
 
 /// Returns the notes on the flags of `run` or `test`.
 pub(crate) fn check_command(request: &Request, given: &Given) -> Result<Vec<String>, Failure> {
+    let of_api = if speaks_protocol(request) { BEHIND_PROTOCOL } else { WITH_ETCD_API };
     Ok([
+        check(of_api, request, given, request)?,
         check(STORE, request, given, request)?,
         check(HOSTS, request, given, request)?,
         check(OTHER_FLAGS, request, given, request)?,
@@ -41,31 +43,44 @@ fn uses_kubernetes(request: &Request) -> bool {
         || matches!(request.series.on, Some(On::Kubernetes(_)))
 }
 
-const STORE: &[Rule] = &[
+/// For etcd and Assay's server.
+const WITH_ETCD_API: &[Rule] = &[
     Rule::impossible(
         "--env --consistency-models --nemesis-interval --topology --key-count \
          --max-txn-length --max-writes-per-key",
     )
-    .when(|request| !speaks_protocol(request))
     .because("it is for programs and stores behind adapters; leave it out"),
+    Rule::harmless("--level")
+        .when(|request| request.guarantee.level != Some(STRONGEST))
+        .because("etcd's API promises strict serializability; use `assay check --level` on the history"),
+    Rule::harmless("--level")
+        .when(|request| request.guarantee.level == Some(STRONGEST))
+        .because("etcd's API is always checked against that level"),
+];
+
+/// For programs and stores behind adapters.
+const BEHIND_PROTOCOL: &[Rule] = &[
+    Rule::impossible("--cacert --cert --key --insecure-skip-tls-verify --allow-compaction")
+        .when(|request| !request.running.endpoints.is_empty())
+        .because("only etcd's API has compaction, and TLS by --cacert, --cert and --key; leave it out"),
+    Rule::impossible("--etcd-bin").because("another flag names the store; leave out one of them"),
+    Rule::impossible("--txn-revisions --txn-rewrites --value-padding --auth")
+        .because("it is for stores with etcd's API; leave it out"),
+    Rule::impossible("--profile")
+        .when(|request| request.series.profile == Some(Profile::Regression))
+        .because("`regression` is for stores with etcd's API; use `smoke` or `soak`"),
+    Rule::impossible("--settings")
+        .when(|request| *request.settings() != Settings::Default)
+        .because("it is for etcd and Assay's server; set the variables of other stores with --env"),
+    Rule::impossible("--upgrade-from")
+        .because("it is for etcd and Assay's server; use [upgrade] in a system file"),
+    Rule::impossible("--trace --plant").because("it is for Assay's own server; leave it out"),
+];
+
+const STORE: &[Rule] = &[
     Rule::impossible("--endpoints")
         .when(|request| !chooses_hosts(request) || request.store.store_with_etcd_api().is_some())
         .because("it goes with a ready --store or a --system-file, or alone for etcd's API"),
-    Rule::impossible("--cacert --cert --key --insecure-skip-tls-verify --allow-compaction")
-        .when(|request| speaks_protocol(request) && !request.running.endpoints.is_empty())
-        .because("only etcd's API has compaction, and TLS by --cacert, --cert and --key; leave it out"),
-    Rule::impossible("--etcd-bin")
-        .when(speaks_protocol)
-        .because("another flag names the store; leave out one of them"),
-    Rule::impossible("--txn-revisions --txn-rewrites --value-padding --auth")
-        .when(speaks_protocol)
-        .because("it is for stores with etcd's API; leave it out"),
-    Rule::impossible("--profile")
-        .when(|request| speaks_protocol(request) && request.series.profile == Some(Profile::Regression))
-        .because("`regression` is for stores with etcd's API; use `smoke` or `soak`"),
-    Rule::impossible("--settings")
-        .when(|request| speaks_protocol(request) && *request.settings() != Settings::Default)
-        .because("it is for etcd and Assay's server; set the variables of other stores with --env"),
     Rule::harmless("--settings")
         .when(|request| {
             !request.running.endpoints.is_empty() && matches!(request.settings(), Settings::Named(..))
@@ -77,21 +92,12 @@ const STORE: &[Rule] = &[
     Rule::harmless("--settings")
         .when(|request| request.implementation() == Implementation::Assay && request.settings().needs_etcd())
         .because("only etcd has batch sizes, batch-interval and pre-vote=false; use --store etcd"),
-    Rule::impossible("--upgrade-from")
-        .when(speaks_protocol)
-        .because("it is for etcd and Assay's server; use [upgrade] in a system file"),
     Rule::impossible("--trace --plant")
-        .when(|request| speaks_protocol(request) || request.implementation() != Implementation::Assay)
+        .when(|request| request.implementation() != Implementation::Assay)
         .because("it is for Assay's own server; leave it out"),
     Rule::harmless("--trace")
         .when(|request| !request.running.endpoints.is_empty())
         .because("the run does not start the servers; give the flag to each of them"),
-    Rule::harmless("--level")
-        .when(|request| !speaks_protocol(request) && request.guarantee.level != Some(STRONGEST))
-        .because("etcd's API promises strict serializability; use `assay check --level` on the history"),
-    Rule::harmless("--level")
-        .when(|request| !speaks_protocol(request) && request.guarantee.level == Some(STRONGEST))
-        .because("etcd's API is always checked against that level"),
     Rule::harmless("--arg")
         .when(|request| request.store.program.is_none())
         .because("only a --program takes arguments; put them into the command that starts the store"),

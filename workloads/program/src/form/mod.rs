@@ -1,0 +1,12 @@
+//! The four forms of a store behind the protocol. Other code asks a [`Form`], and never which one it has.
+
+mod compose;
+mod parts;
+mod pods;
+mod program;
+mod system;
+
+pub(crate) use compose::Compose;
+pub(crate) use parts::{Form, Ground, Inputs, Parts};
+pub(crate) use pods::Pods;
+pub(crate) use system::System;

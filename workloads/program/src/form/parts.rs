@@ -1,0 +1,140 @@
+//! What each form of a store tells, and the parts that it creates for a run.
+
+use crate::adapter::{Adapter, AdapterCommand};
+use crate::connections::Connections;
+use crate::scripts::Scripts;
+use crate::sdk_files::SdkFiles;
+use crate::{Placement, Program, RunError, SystemFile};
+use async_trait::async_trait;
+use cluster::compose::Containers;
+use cluster::faults::Fault;
+use cluster::kubernetes::StatefulSet;
+use cluster::testbed::{Database, Layout, Need};
+use cluster::{Ability, Lack};
+use std::fmt::Debug;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::JoinSet;
+
+#[async_trait]
+pub(crate) trait Form: Debug + Send + Sync {
+    /// Where the nodes run, for the results.
+    fn hosts_name(&self) -> String;
+    /// What messages call the process of a node.
+    fn process_name(&self, node: &str) -> String;
+    /// Why the store cannot meet a need on this machine.
+    fn lack(&self, need: Need) -> Option<Lack>;
+    /// Time limit for the answer to `init`.
+    fn start_limit(&self) -> Duration;
+    fn inputs(&self) -> Inputs;
+
+    /// The length of each fault, if the store needs another than the usual one.
+    fn fault_time(&self) -> Option<Duration> {
+        None
+    }
+
+    /// The program whose messages the router carries, if the nodes speak the protocol themselves.
+    fn routed(&self) -> Option<&Program> {
+        None
+    }
+
+    fn system_file(&self) -> Option<(&SystemFile, &Placement)> {
+        None
+    }
+
+    fn stateful_set(&self) -> Option<&StatefulSet> {
+        None
+    }
+
+    /// The form for one run with this folder, if it differs between runs.
+    fn for_run(&self, _folder: &Path) -> Result<Option<Arc<dyn Form>>, RunError> {
+        Ok(None)
+    }
+
+    /// Creates the hosts. The tasks in `background` end with the store.
+    async fn create(&self, ground: &Ground<'_>, background: &mut JoinSet<()>) -> Result<Parts, RunError>;
+}
+
+/// What a store is made from, as far as that is known before it starts. See [`Identity`](crate::Identity).
+#[derive(Default)]
+pub(crate) struct Inputs {
+    pub(crate) files: Vec<PathBuf>,
+    pub(crate) settings: Vec<(String, String)>,
+    pub(crate) images: Vec<(String, String)>,
+}
+
+/// What a run has before its hosts exist.
+pub(crate) struct Ground<'a> {
+    /// The names of all nodes. The first `members` serve clients.
+    pub(crate) ids: &'a [String],
+    pub(crate) members: usize,
+    pub(crate) faults: &'a [Fault],
+    pub(crate) folder: &'a Path,
+    pub(crate) connections: &'a Arc<Connections>,
+    pub(crate) sdk_files: &'a Arc<SdkFiles>,
+}
+
+pub(crate) struct Parts {
+    pub(crate) layout: Layout,
+    pub(crate) database: Arc<dyn Database>,
+    pub(crate) adapters: Vec<Adapter>,
+    pub(crate) scripts: Option<Arc<Scripts>>,
+    pub(crate) containers: Option<Arc<Containers>>,
+}
+
+impl Parts {
+    pub(super) fn new(layout: Layout, database: Arc<dyn Database>, adapters: Vec<Adapter>) -> Parts {
+        Parts { layout, database, adapters, scripts: None, containers: None }
+    }
+}
+
+impl Ground<'_> {
+    fn needs(&self, need: Need) -> bool {
+        self.faults.iter().any(|fault| fault.needs().contains(&need))
+    }
+
+    pub(super) fn needs_disks(&self) -> bool {
+        self.faults.iter().any(|fault| fault.needs_disks())
+    }
+
+    /// The files of a container are in reach only on a disk of ours.
+    pub(super) fn needs_volumes(&self) -> bool {
+        self.needs_disks() || self.needs(Need::DataFiles)
+    }
+
+    /// Gives the nodes their names, and also their logs unless these have begun.
+    pub(super) fn name_nodes(&self, mut layout: Layout, has_begun_logs: bool) -> Layout {
+        layout.members = self.members;
+        layout.clocks = self.needs(Need::Hosts(Ability::TimeOfDay));
+        for (node, id) in layout.nodes.iter_mut().zip(self.ids) {
+            if !has_begun_logs {
+                node.log.set_file_name(format!("{id}.log"));
+            }
+            node.name.clone_from(id);
+        }
+        layout
+    }
+
+    /// `is_remote` tells whether the data folders of the nodes are on other machines.
+    pub(super) fn adapters(&self, layout: &Layout, is_remote: bool, command: AdapterCommand) -> Vec<Adapter> {
+        let adapter = |node| Adapter::new(node, Arc::clone(&command), self.folder, is_remote);
+        layout.nodes[..self.members].iter().map(adapter).collect()
+    }
+}
+
+/// The needs that only other kinds of stores meet.
+pub(super) fn foreign_lack(need: Need) -> Option<Lack> {
+    match need {
+        Need::Pods => Lack::always("only the pods of a --statefulset can be deleted"),
+        Need::Admin => Lack::always("only etcd's API has the requests for that; leave these faults out"),
+        Need::Messages => {
+            Lack::always("only a --program has single messages; servers get the faults `packet`")
+        }
+        _ => None,
+    }
+}
+
+pub(super) fn setting(error: impl ToString) -> RunError {
+    RunError::Setting(error.to_string())
+}

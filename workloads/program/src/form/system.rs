@@ -1,0 +1,137 @@
+//! The servers of a system file.
+
+use super::parts::{Form, Ground, Inputs, Parts, foreign_lack, setting};
+use crate::scripted::Scripted;
+use crate::scripts::Scripts;
+use crate::{Placement, RunError, SystemFile, containers, named_files};
+use async_trait::async_trait;
+use cluster::compose::Containers;
+use cluster::remote::{self, Order, Site};
+use cluster::testbed::{Layout, Need};
+use cluster::{Kind, Lack};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::JoinSet;
+
+#[derive(Debug)]
+pub(crate) struct System {
+    pub(crate) file: Arc<SystemFile>,
+    pub(crate) placement: Placement,
+}
+
+#[async_trait]
+impl Form for System {
+    fn hosts_name(&self) -> String {
+        if self.file.running.is_some() { "endpoints".to_owned() } else { self.placement.name() }
+    }
+
+    fn process_name(&self, node: &str) -> String {
+        format!("{node}'s server")
+    }
+
+    fn lack(&self, need: Need) -> Option<Lack> {
+        let System { file, placement } = self;
+        foreign_lack(need).or_else(|| file.lack(need)).or_else(|| match (need, placement) {
+            (_, Placement::ThisMachine(Kind::Compose)) => Containers::lack(need),
+            (Need::Upgrade, _)
+                if file.upgrade.as_ref().is_some_and(|upgrade| upgrade.environment.is_empty()) =>
+            {
+                Lack::always("[upgrade] has only an `image`, and these nodes are no containers")
+            }
+            (_, Placement::Remote(site)) => site.lack(need),
+            (Need::Links, Placement::ThisMachine(Kind::Local)) => {
+                Lack::always("a partition needs a network namespace for every node; use --cluster netns")
+            }
+            (Need::Hosts(ability), Placement::ThisMachine(kind)) => ability.lack_of_hosts(*kind),
+            _ => None,
+        })
+    }
+
+    fn start_limit(&self) -> Duration {
+        self.file.start_limit()
+    }
+
+    fn inputs(&self) -> Inputs {
+        let file = &self.file;
+        let own = file.built_in.is_empty().then(|| file.path.clone());
+        let configuration = file.server.iter().flat_map(|server| server.config.paths.clone());
+        Inputs {
+            files: own.into_iter().chain(configuration).collect(),
+            settings: file
+                .environment
+                .clone()
+                .into_iter()
+                .filter(|(name, _)| file.is_in_force(name))
+                .collect(),
+            images: Vec::new(),
+        }
+    }
+
+    fn fault_time(&self) -> Option<Duration> {
+        self.file.default_fault_time()
+    }
+
+    fn system_file(&self) -> Option<(&SystemFile, &Placement)> {
+        Some((&self.file, &self.placement))
+    }
+
+    fn for_run(&self, folder: &Path) -> Result<Option<Arc<dyn Form>>, RunError> {
+        let mut file = SystemFile::clone(&self.file);
+        if !file.built_in.is_empty() {
+            let files = folder.join("files");
+            file.unpack(&files).map_err(|error| setting(format!("{}: {error}", files.display())))?;
+        }
+        if let Some(endpoints) = &mut file.running {
+            endpoints.draw_namespace();
+        }
+        Ok(Some(Arc::new(System { file: Arc::new(file), placement: self.placement.clone() })))
+    }
+
+    async fn create(&self, ground: &Ground<'_>, _: &mut JoinSet<()>) -> Result<Parts, RunError> {
+        let System { file, placement } = self;
+        let Ground { ids, members, folder, .. } = *ground;
+        let mut containers = None;
+        let mut sdk_files = None;
+        let layout = match placement {
+            Placement::ThisMachine(Kind::Compose) => {
+                let made = containers::of_system(file, (ids, members), folder, ground.needs_volumes());
+                let (made, layout) = made.await.map_err(setting)?;
+                containers = Some(made);
+                layout
+            }
+            Placement::ThisMachine(kind) => {
+                sdk_files = Some(Arc::clone(ground.sdk_files));
+                let ports: Vec<_> = file.roles(members).map(|role| role.port).collect();
+                cluster::lay_out(*kind, &ports, folder, ground.needs_disks()).await.map_err(setting)?
+            }
+            Placement::Remote(site) => {
+                lay_out_on(&**site, file, members, folder, ground.needs_disks()).await?
+            }
+        };
+        let layout = ground.name_nodes(layout, containers.is_some());
+        let mut scripts = Scripts::new(Arc::clone(file), placement.clone(), &layout).map_err(setting)?;
+        scripts.limit_rights(folder).await;
+        let scripts = Arc::new(scripts);
+        let database = Arc::new(Scripted::new(Arc::clone(&scripts), containers.clone(), sdk_files));
+        let of_adapters = Arc::clone(&scripts);
+        let command = Arc::new(move |node| of_adapters.adapter(node).command());
+        let adapters = ground.adapters(&layout, placement.site().is_some(), command);
+        Ok(Parts { layout, database, adapters, scripts: Some(scripts), containers })
+    }
+}
+
+async fn lay_out_on(
+    site: &dyn Site,
+    file: &SystemFile,
+    members: usize,
+    folder: &Path,
+    disks: bool,
+) -> Result<Layout, RunError> {
+    let nodes = file.roles(members).map(|role| (role.name, Vec::from_iter(role.port))).collect();
+    let files =
+        named_files::find(file).map_err(|error| setting(format!("{}: {error}", file.path.display())))?;
+    let users = file.roles(members).map(|role| role.user.map(str::to_owned)).collect();
+    let order = Order { nodes, users, disks, files, ..Order::default() };
+    remote::lay_out(site, &order, folder).await.map_err(setting)
+}
