@@ -92,7 +92,7 @@ ODDITIES = [
     Row("conflicts", STATEFUL, "valid"),
     Row("only-leader-writes", READABLE, "valid", kills=True),
     # The followers can serve none of these requests.
-    Row("only-leader-writes", WRITE_ONLY, "valid unknown", "served", kills=True),
+    Row("only-leader-writes", WRITE_ONLY, "valid unknown", "serve", kills=True),
     Row("lagging-reads", LAGGING, "valid"),
     Row("applied-twice", {"total-queue"}, "valid"),
     Row("short-polls", {"kafka", "change-stream", "consumer-group"}, "valid"),

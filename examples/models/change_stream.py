@@ -173,7 +173,9 @@ class ChangeStream(Model):
         return positions[-1] is not first
 
     def final_reads(self) -> list[Request]:
-        return [self.read(key, self.drained[key][-2:][0]) for key in range(self.first_key, self.newest + 1)] * FINAL_POLLS
+        keys = range(self.first_key, self.newest + 1)
+        # Not in turn, or a store that answers every n-th poll emptily would always hit the same document.
+        return [self.read(key, self.drained[key][-2:][0]) for key in keys for _ in range(FINAL_POLLS)]
 
     def judge(self, history: list[Op]) -> Iterator[Anomaly | Unknown]:
         documents = defaultdict(list)
