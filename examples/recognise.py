@@ -22,7 +22,8 @@ from typing import Any
 Json = dict[str, Any]
 CONDITIONS = {"faults", "within-s", "logged", "refused", "vanished"}
 # The online check ends a run at its first anomaly, often within an outage, and before the other faults have had their turn.
-DOUBTS_OF_EARLY_END = {"fault-without-effect", "hardly-served"}
+# It then does not wait for the store to recover either.
+DOUBTS_OF_EARLY_END = {"fault-without-effect", "hardly-served", "not-settled"}
 
 
 def read_operations(history: Path) -> list[Json]:
