@@ -20,7 +20,8 @@ def refused(error: str) -> Json:
     return {"f": "cas", "type": "fail", "error": {"kind": error}}
 
 
-def is_excused(store: str, kind: str, witness: list[Json], fault: str, fault_s: int = 19, other_workload: str = "valid") -> bool:
+def is_excused(store: str, kind: str, witness: list[Json], fault: str, fault_s: int = 19, other_workload: str = "valid",
+               log: str = "") -> bool:
     """The witness begins in second 20, and the fault lasts for a second."""
     anomaly = {"kind": kind, "sentence": "", "text": "", "operations": list(range(len(witness)))}
     check = {"name": "check", "verdict": "anomaly", "anomalies": [anomaly]}
@@ -35,6 +36,7 @@ def is_excused(store: str, kind: str, witness: list[Json], fault: str, fault_s: 
             results = {"verdict": verdict, "workloads": workloads, "faults": faults, "doubts": [], "checks": []}
             Path(folder, verdict, "results.json").write_text(json.dumps(results))
         Path(folder, "anomaly/history.jsonl").write_text("\n".join(map(json.dumps, events)))
+        Path(folder, "anomaly/nodes/n1.log").write_text(log)
         command = [sys.executable, "recognise.py", f"{store}/findings.toml", folder]
         ended = subprocess.run(command, cwd=EXAMPLES, capture_output=True, check=False)
     assert not ended.stderr, ended.stderr
@@ -59,6 +61,12 @@ class Recognition(unittest.TestCase):
             (False, "pysyncobj", "assertion", []),
         ]:
             self.assertEqual(is_excused(store, kind, witness, "partition-minority"), expected, (store, kind, witness))
+
+    def test_rare_bug_needs_its_line_in_a_log(self) -> None:
+        log = "INFO: Unable to use the drive: drive not found, will be retried"
+        self.assertTrue(is_excused("minio", "not-linearizable", [ABSENT], "kill-one", log=log))
+        self.assertFalse(is_excused("minio", "not-linearizable", [ABSENT], "kill-one"))
+        self.assertFalse(is_excused("minio", "not-linearizable", [STALE], "kill-one", log=log))
 
     def test_anomaly_hides_no_unknown(self) -> None:
         self.assertFalse(is_excused("hiqlite", "not-linearizable", [WRITTEN, STALE], "kill-all", other_workload="unknown"))

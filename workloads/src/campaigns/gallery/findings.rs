@@ -14,6 +14,9 @@ use std::path::Path;
 struct Findings {
     finding: Vec<Finding>,
     rare_crash: Vec<RareCrash>,
+    /// For `examples/recognise.py`.
+    #[serde(rename = "rare")]
+    _rare: Option<IgnoredAny>,
 }
 
 #[derive(Deserialize)]
@@ -58,7 +61,7 @@ pub(crate) fn of_etcd(root: &Path, all_releases: bool) -> Vec<Case> {
 
 /// `select` gives the arguments that choose the store in a release.
 fn read(text: &str, name_prefix: &str, select: &dyn Fn(&str) -> Vec<String>) -> Vec<Case> {
-    let Findings { finding, rare_crash } = toml::from_str(text).expect("a test reads all findings");
+    let Findings { finding, rare_crash, .. } = toml::from_str(text).expect("a test reads all findings");
     let case = |finding: Finding| {
         let variant = |release: String, change: String| Variant {
             // Of two equal flags, the later one takes precedence.
