@@ -153,7 +153,13 @@ fn failing_requests(operations: &[Operation], deadline: Deadline) -> Option<(Ran
     let (last, error) =
         group.iter().rev().find_map(|operation| Some((operation, lack_of_service(operation)?)))?;
     let logs = format!("nodes/{}*.log", last.node.as_deref().unwrap_or_default());
-    let is_late = group.last().is_some_and(|last| lack_of_service(last).is_none())
+    // The requests after the load have more time, so a slow store serves them too.
+    let is_prompt = |operation: &Operation| {
+        operation
+            .ended()
+            .is_some_and(|end| Duration::from_nanos(end.t - operation.invoked.t) <= deadline.limit)
+    };
+    let is_late = group.last().is_some_and(|last| lack_of_service(last).is_none() && is_prompt(last))
         && group.iter().take(failed(group)).all(|operation| lack_of_service(operation).is_some());
     let slowest_s = deadline.slowest_late.unwrap_or_default().as_secs_f64();
     let remedy = match (&*error.kind, node, f) {
