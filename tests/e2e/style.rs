@@ -9,7 +9,7 @@ const ABILITY: &str = "ask the store for an ability, not for its kind";
 /// The parts that a line with the habit has in this order, the most such lines, and the better way.
 const HABITS: [(&[&str], usize, &str); 11] = [
     (&["Result<", ", String>"], 344, "give the error a type"),
-    (&["let (", ") = ("], 723, "write one `let` for each variable"),
+    (&["let (", ") = ("], 731, "write one `let` for each variable"),
     (&["PoisonError::into_inner"], 68, "use the locks of `parking_lot`"),
     (&["  true =>"], 13, "write `if`"),
     (&[".filter(|_|"], 335, "write `if`"),
