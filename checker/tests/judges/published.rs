@@ -38,7 +38,8 @@ fn published_histories_have_the_known_verdicts() {
         let agrees = match &report.verdict {
             Verdict::Valid => is_legal(path, &verdicts),
             Verdict::Anomaly(_) => !is_legal(path, &verdicts),
-            Verdict::Unknown(_) => false,
+            // One of the files has only faults.
+            Verdict::Unknown(_) => history.operations().is_empty(),
         };
         if !agrees {
             wrong.push(format!("{}: {}, {:?}", path.display(), report.verdict.name(), report.problems));
