@@ -1,6 +1,6 @@
 //! The states that the store may have, given the calls so far.
 
-use super::facts::Facts;
+use super::facts::{Expected, Facts};
 use super::pattern::fits;
 use super::record::{BEHIND_COMPACTION, Call, Caller, Turn};
 use super::reference::{Input, Prediction, State, alarm_after, withdrawal};
@@ -80,7 +80,7 @@ impl Candidates {
                 Some(next) => self.after_both(call, next)?,
             };
             for call in calls {
-                self.facts.note(call, next.is_some()).map_err(|expected| wrong(call, &expected))?;
+                self.facts.note(call, next.is_some()).map_err(|Expected(expected)| wrong(call, &expected))?;
                 self.require_answer(call)?;
                 if let Some(alarm) = alarm_after(call, self.facts.member) {
                     self.add_doubt(alarm);

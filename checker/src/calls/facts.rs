@@ -39,8 +39,12 @@ pub(super) struct Facts {
     attributes: BTreeMap<(u64, &'static str), Value>,
 }
 
-fn require(holds: bool, expected: impl FnOnce() -> String) -> Result<(), String> {
-    if holds { Ok(()) } else { Err(expected()) }
+/// What an answer should have been, given the earlier ones.
+#[derive(Debug)]
+pub(super) struct Expected(pub(super) String);
+
+fn require(holds: bool, expected: impl FnOnce() -> String) -> Result<(), Expected> {
+    if holds { Ok(()) } else { Err(Expected(expected())) }
 }
 
 impl Facts {
@@ -50,7 +54,7 @@ impl Facts {
     }
 
     /// Learns from a call. Returns what was expected, if the answer contradicts earlier ones.
-    pub(super) fn note(&mut self, call: &Call, is_concurrent: bool) -> Result<(), String> {
+    pub(super) fn note(&mut self, call: &Call, is_concurrent: bool) -> Result<(), Expected> {
         if call.method == "HashKV" && call.refusal() == Some(Refusal::Compacted) {
             // Some releases of etcd also refuse the compacted revision itself.
             let least = signed(&call.request["revision"]) + i64::from(self.scope.simulated);
@@ -73,7 +77,7 @@ impl Facts {
         list(&response["members"]).iter().try_for_each(|member| self.note_attributes(member))
     }
 
-    fn note_header(&mut self, call: &Call, is_concurrent: bool) -> Result<(), String> {
+    fn note_header(&mut self, call: &Call, is_concurrent: bool) -> Result<(), Expected> {
         let header = &call.answer()["header"];
         let before = self.revision;
         let revision = signed(&header["revision"]);
@@ -99,7 +103,7 @@ impl Facts {
         require(revision >= least, || format!("a revision of at least {least}"))
     }
 
-    fn note_hash(&mut self, asked: i64, response: &Value) -> Result<(), String> {
+    fn note_hash(&mut self, asked: i64, response: &Value) -> Result<(), Expected> {
         let newest = signed(&response["header"]["revision"]);
         require(asked <= newest, || "the refusal of a future revision".into())?;
         let at = if asked == 0 { newest } else { asked };
@@ -124,7 +128,7 @@ impl Facts {
         }
     }
 
-    fn note_whole_hash(&mut self, response: &Value) -> Result<(), String> {
+    fn note_whole_hash(&mut self, response: &Value) -> Result<(), Expected> {
         let revision = signed(&response["header"]["revision"]);
         let hash = unsigned(&response["hash"]);
         let earlier = self.whole_hash.replace((revision, hash, self.compacted));
@@ -133,12 +137,12 @@ impl Facts {
         self.note_other_hash(earlier.map(|earlier| earlier.1), hash)
     }
 
-    fn note_other_hash(&mut self, earlier: Option<u64>, hash: u64) -> Result<(), String> {
+    fn note_other_hash(&mut self, earlier: Option<u64>, hash: u64) -> Result<(), Expected> {
         self.collisions += u32::from(earlier == Some(hash));
         require(self.collisions < 2, || "another hash than that of an earlier revision".into())
     }
 
-    fn note_attributes(&mut self, member: &Value) -> Result<(), String> {
+    fn note_attributes(&mut self, member: &Value) -> Result<(), Expected> {
         let id = unsigned(&member["ID"]);
         for field in ["name", "clientURLs"] {
             let known = self.attributes.entry((id, field)).or_default();

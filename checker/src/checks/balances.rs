@@ -36,9 +36,9 @@ pub(super) enum Found<'a> {
 
 /// The sums of some amounts up to each position of the history.
 #[derive(Clone, Default)]
-struct Sums(Vec<(u64, Range)>);
+struct PrefixSums(Vec<(u64, Range)>);
 
-impl Sums {
+impl PrefixSums {
     /// Adds an amount at a position that is not before the last one. Losses and gains have a sum each.
     fn add(&mut self, position: u64, amount: i128) {
         let (losses, gains) = self.before(u64::MAX);
@@ -58,13 +58,13 @@ pub(super) struct Ledger<'a> {
     /// The sorted ends of the acknowledged transfers.
     ends: Vec<u64>,
     /// For each account, the transfers that have begun, and those that have finished.
-    begun: Vec<Sums>,
-    finished: Vec<Sums>,
+    begun: Vec<PrefixSums>,
+    finished: Vec<PrefixSums>,
 }
 
 /// The time of a read.
 #[derive(Clone, Copy)]
-struct Window {
+struct ReadTime {
     /// The read shows the transfers that ended before this position.
     from: u64,
     /// It may show those that began before this one.
@@ -90,7 +90,7 @@ impl<'a> Ledger<'a> {
                 .filter_map(|call| Some((position(call)?, &call.op)))
                 .collect();
             transfers.shared_sort_by_key(|(at, _)| *at);
-            let mut sums = vec![Sums::default(); bank.accounts.len()];
+            let mut sums = vec![PrefixSums::default(); bank.accounts.len()];
             for (at, transfer) in transfers {
                 changes(transfer).for_each(|(account, amount)| sums[account].add(at, amount));
             }
@@ -167,7 +167,7 @@ impl<'a> Ledger<'a> {
     }
 
     /// Returns the initial balances that explain a read.
-    fn starts(&self, read: &Read, window: Window) -> Vec<Vec<Range>> {
+    fn starts(&self, read: &Read, window: ReadTime) -> Vec<Vec<Range>> {
         let less = |change: &[Range]| -> Vec<Range> {
             let balances = read.balances.iter().map(|balance| i128::from(*balance));
             balances.zip(change).map(|(balance, (least, most))| (balance - most, balance - least)).collect()
@@ -185,8 +185,8 @@ impl<'a> Ledger<'a> {
     }
 
     /// Returns for each account how the transfers may have changed it.
-    fn change(&self, window: Window) -> Vec<Range> {
-        let range = |(begun, finished): (&Sums, &Sums)| {
+    fn change(&self, window: ReadTime) -> Vec<Range> {
+        let range = |(begun, finished): (&PrefixSums, &PrefixSums)| {
             let begun = begun.before(window.until);
             let finished = finished.before(window.from);
             (begun.0 + finished.1, begun.1 + finished.0)
@@ -194,13 +194,13 @@ impl<'a> Ledger<'a> {
         self.begun.iter().zip(&self.finished).map(range).collect()
     }
 
-    fn count_open(&self, window: Window) -> usize {
+    fn count_open(&self, window: ReadTime) -> usize {
         let finished = self.ends.partition_point(|end| *end < window.from);
         begun(&self.acknowledged, window).len() + begun(&self.unanswered, window).len() - finished
     }
 
     /// Returns the transfers that a read may show or not; `None` if there are more than `most`.
-    fn open(&self, window: Window, most: usize) -> Option<Vec<&'a Transfer>> {
+    fn open(&self, window: ReadTime, most: usize) -> Option<Vec<&'a Transfer>> {
         let count = Some(self.count_open(window)).filter(|count| *count <= most)?;
         let acknowledged = begun(&self.acknowledged, window).iter().rev();
         let unfinished = acknowledged.filter(|transfer| transfer.returned >= Some(window.from));
@@ -215,14 +215,14 @@ impl<'a> Ledger<'a> {
     }
 }
 
-fn window<Op>(read: &Call<Op>, is_current: bool) -> Window {
-    Window {
+fn window<Op>(read: &Call<Op>, is_current: bool) -> ReadTime {
+    ReadTime {
         from: if is_current { read.invoked } else { 0 },
         until: read.returned.map_or(u64::MAX, |at| at + 1),
     }
 }
 
-fn begun<'a, 'b>(transfers: &'b [&'a Call<Transfer>], window: Window) -> &'b [&'a Call<Transfer>] {
+fn begun<'a, 'b>(transfers: &'b [&'a Call<Transfer>], window: ReadTime) -> &'b [&'a Call<Transfer>] {
     &transfers[..transfers.partition_point(|transfer| transfer.invoked < window.until)]
 }
 

@@ -59,7 +59,7 @@ pub(super) fn doubt(context: Context<'_>, verdict: Verdict, what: String) -> Ver
 
 /// One register, list, set or log.
 #[derive(Default)]
-struct Object<'a> {
+struct Collection<'a> {
     /// The writes that did not fail, with their values.
     writes: Vec<(i64, &'a Operation)>,
     /// The values in its final reads, sorted; `None` if it has no such read.
@@ -81,7 +81,7 @@ pub(super) fn count(context: Context<'_>, results: &mut [CheckResult]) {
     let mut vanished = Vec::new();
     let mut latest_shown = None;
     let null = context.history.codes().number(&Value::Null);
-    for (key, Object { writes, found }) in objects(context) {
+    for (key, Collection { writes, found }) in objects(context) {
         let Some(found) = found else { continue };
         // An absent register shows a deletion, which is a write of null.
         let is_found =
@@ -121,11 +121,11 @@ fn has_final_reads(context: Context<'_>) -> bool {
 
 /// Returns the objects by key. If the history marks no final reads, the last read of each object is its final one,
 /// and writes that ended after it began are left out.
-fn objects(context: Context<'_>) -> BTreeMap<String, Object<'_>> {
+fn objects(context: Context<'_>) -> BTreeMap<String, Collection<'_>> {
     let history = context.history;
     let has_finals = has_final_reads(context);
     let number = |value: &Value| history.codes().number(value);
-    let mut objects: BTreeMap<String, Object<'_>> = BTreeMap::new();
+    let mut objects: BTreeMap<String, Collection<'_>> = BTreeMap::new();
     let mut read_at: BTreeMap<String, u64> = BTreeMap::new();
     for operation in history.operations().iter().rev().filter(|operation| !operation.is_fail()) {
         for (key, access) in accesses(operation) {

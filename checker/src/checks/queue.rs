@@ -21,7 +21,7 @@ use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict, Why};
 use crate::witness::{Shrunk, aside};
 
 #[derive(Debug, Default)]
-struct Element {
+struct ElementCalls {
     put: Vec<Call<QueueOp>>,
     failed: Vec<Call<QueueOp>>,
     taken: Vec<Call<QueueOp>>,
@@ -29,7 +29,7 @@ struct Element {
 
 #[derive(Debug, Default)]
 pub(super) struct Elements {
-    elements: BTreeMap<(Arc<str>, i64), Element>,
+    elements: BTreeMap<(Arc<str>, i64), ElementCalls>,
     /// Calls that found the queue empty.
     emptied: Vec<Call<QueueOp>>,
     /// Calls with unknown outcome that may have taken an element.
@@ -78,7 +78,7 @@ impl Elements {
         all
     }
 
-    fn element(&mut self, call: &Call<QueueOp>, value: i64) -> &mut Element {
+    fn element(&mut self, call: &Call<QueueOp>, value: i64) -> &mut ElementCalls {
         self.elements.entry((call.op.key.clone(), value)).or_default()
     }
 
@@ -173,7 +173,7 @@ impl Elements {
     }
 }
 
-impl Element {
+impl ElementCalls {
     /// Returns an anomaly that the operations on this element alone prove.
     fn wrong(&self, context: Context<'_>, value: i64, again: bool) -> Option<NamedAnomaly> {
         let early = |take: &&Call<QueueOp>| self.put.iter().all(|put| Some(put.invoked) > take.returned);

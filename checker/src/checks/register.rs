@@ -31,7 +31,8 @@ pub(super) fn exact(
 ) -> CheckResult {
     let spec = Register { versions };
     let Decoded { calls, failed, .. } = decoded;
-    let names = Registers { spec, start, failed: &failed, is_start_known: context.history.is_start_known() };
+    let names =
+        RegisterCheck { spec, start, failed: &failed, is_start_known: context.history.is_start_known() };
     match start {
         None => exact_named(context, &spec, calls, builder, &names),
         Some(value) => exact_named(context, &beginning(spec, value), calls, builder, &names),
@@ -80,14 +81,14 @@ fn beginning(spec: Register, value: i64) -> StartsAt<Register> {
     StartsAt { spec, state: RegisterState { value: Some(value), ..RegisterState::default() } }
 }
 
-struct Registers<'a> {
+struct RegisterCheck<'a> {
     spec: Register,
     start: Option<i64>,
     failed: &'a [Call<RegisterOp>],
     is_start_known: bool,
 }
 
-impl Registers<'_> {
+impl RegisterCheck<'_> {
     /// Returns the values that a register may have had at the start, unless that is known. If a failed write explains
     /// the reads of a value, it is more likely that the write took effect.
     fn starts(&self, part: &Part<RegisterOp>) -> Vec<i64> {
@@ -101,7 +102,7 @@ impl Registers<'_> {
     /// Returns an anomaly that remains if the register began with a value that no write explains.
     fn despite_start(&self, context: Context<'_>, part: &Part<RegisterOp>) -> Option<Anomaly> {
         let value = self.starts(part).into_iter().find(|value| is_found_before(*value, part, &part.calls))?;
-        let names = Registers { start: Some(value), is_start_known: true, ..*self };
+        let names = RegisterCheck { start: Some(value), is_start_known: true, ..*self };
         let builder = ResultBuilder::new("linearizable");
         let result = exact_named(context, &beginning(self.spec, value), part.calls.clone(), builder, &names);
         let mut anomaly = result.verdict.anomalies().first()?.clone();
@@ -121,7 +122,7 @@ fn is_found_before(value: i64, part: &Part<RegisterOp>, writes: &[Call<RegisterO
     !earlier.any(|call| part.name.as_deref() == Some(&*call.op.key) && written(&call.op) == Some(value))
 }
 
-impl<S: SequentialSpec<Op = RegisterOp>> AnomalyNames<S> for Registers<'_> {
+impl<S: SequentialSpec<Op = RegisterOp>> AnomalyNames<S> for RegisterCheck<'_> {
     fn doubt(&self, context: Context<'_>, part: &Part<RegisterOp>) -> Option<Why> {
         let legal = |value: &i64| {
             let spec = beginning(self.spec, *value);

@@ -49,7 +49,7 @@ enum SetAnomaly {
     },
 }
 
-struct Read<'a> {
+struct SetRead<'a> {
     call: &'a Call<SetOp>,
     returned: u64,
     /// Sorted, without duplicates.
@@ -81,7 +81,7 @@ pub(super) fn check(context: Context<'_>, decoded: &Decoded<SetOp>) -> CheckResu
 }
 
 /// Returns the reads of one set, and reports duplicate elements.
-fn reads_of<'a>(calls: &'a [Call<SetOp>], wrong: &mut Vec<SetAnomaly>) -> Vec<Read<'a>> {
+fn reads_of<'a>(calls: &'a [Call<SetOp>], wrong: &mut Vec<SetAnomaly>) -> Vec<SetRead<'a>> {
     let mut reads = Vec::new();
     for call in calls {
         let (SetAction::Read(found), Some(returned)) = (&call.op.action, call.returned) else { continue };
@@ -90,7 +90,7 @@ fn reads_of<'a>(calls: &'a [Call<SetOp>], wrong: &mut Vec<SetAnomaly>) -> Vec<Re
         let doubled = found.windows(2).find(|pair| pair[0] == pair[1]);
         wrong.extend(doubled.map(|pair| SetAnomaly::Duplicate { read: call.id, element: pair[0] }));
         found.dedup();
-        reads.push(Read { call, returned, found });
+        reads.push(SetRead { call, returned, found });
     }
     reads
 }
@@ -110,7 +110,7 @@ pub(super) fn duplicates(context: Context<'_>) -> Verdict {
 fn one_set(
     calls: &[Call<SetOp>],
     failed: &[Call<SetOp>],
-    mut reads: Vec<Read<'_>>,
+    mut reads: Vec<SetRead<'_>>,
     wrong: &mut Vec<SetAnomaly>,
 ) {
     let adds = adders(calls);
@@ -135,7 +135,7 @@ fn adders(calls: &[Call<SetOp>]) -> FxHashMap<i64, Vec<&Call<SetOp>>> {
 }
 
 fn phantoms(
-    read: &Read<'_>,
+    read: &SetRead<'_>,
     adds: &FxHashMap<i64, Vec<&Call<SetOp>>>,
     failed: &FxHashMap<i64, Vec<&Call<SetOp>>>,
 ) -> Vec<SetAnomaly> {
@@ -154,7 +154,7 @@ fn phantoms(
 }
 
 /// Returns an anomaly if the larger of two reads lacks an element of the smaller one.
-fn forked(small: &Read<'_>, large: &Read<'_>) -> Option<SetAnomaly> {
+fn forked(small: &SetRead<'_>, large: &SetRead<'_>) -> Option<SetAnomaly> {
     let only_one = reads_without(&small.found, &large.found)?;
     // The other read is at least as large and lacks that element, so it contains another one instead.
     let only_other = reads_without(&large.found, &small.found)?;
@@ -174,7 +174,7 @@ fn reads_without(all: &[i64], other: &[i64]) -> Option<i64> {
 /// the rank of the first read that contains it, even if its addition was not acknowledged.
 fn out_of_order(
     calls: &[Call<SetOp>],
-    reads: &[Read<'_>],
+    reads: &[SetRead<'_>],
     adders: &FxHashMap<i64, Vec<&Call<SetOp>>>,
 ) -> Vec<SetAnomaly> {
     let mut stamps = Vec::new();

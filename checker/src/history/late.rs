@@ -19,12 +19,12 @@ struct LateAnswer {
     /// The `i` of the operation's invocation.
     invocation: u64,
     #[serde(flatten)]
-    answer: Answer,
+    answer: StoredAnswer,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-enum Answer {
+enum StoredAnswer {
     Ok {
         #[serde(default)]
         value: Value,
@@ -37,8 +37,8 @@ enum Answer {
 /// The event for a `completion` that came late. `None` unless it is `ok` or `fail`, since `info` adds nothing to a timeout.
 pub fn observation(node: &str, invocation: u64, completion: What) -> Option<What> {
     let answer = match completion {
-        What::Ok { value, .. } => Answer::Ok { value: value.into() },
-        What::Fail { error, .. } => Answer::Fail { error },
+        What::Ok { value, .. } => StoredAnswer::Ok { value: value.into() },
+        What::Fail { error, .. } => StoredAnswer::Fail { error },
         _no_answer => return None,
     };
     let value = serde_json::to_value(LateAnswer { invocation, answer }).expect("it has only JSON values");
@@ -65,8 +65,8 @@ pub(super) fn apply(
         operation.process = process_apart(operation.process, earlier as u64);
     }
     operation.outcome = match answer {
-        Answer::Ok { value } => Outcome::Ok { at, value: value.into(), rev: None },
-        Answer::Fail { error } => Outcome::Fail { at, error },
+        StoredAnswer::Ok { value } => Outcome::Ok { at, value: value.into(), rev: None },
+        StoredAnswer::Fail { error } => Outcome::Fail { at, error },
     };
     Some(timed_out)
 }

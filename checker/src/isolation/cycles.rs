@@ -113,7 +113,7 @@ pub fn cycles(graph: &Graph, budget: &Budget) -> Result<FoundCycles, Stop> {
     if top.is_empty() {
         return Ok(found);
     }
-    let mut search = Search::new(graph, budget);
+    let mut search = CycleSearch::new(graph, budget);
     for component in &top {
         search.mark(component, 1);
         let mut weakest: Option<Shape> = None;
@@ -157,14 +157,14 @@ pub fn shortest_cycle(graph: &Graph, mask: Mask, budget: &Budget) -> Result<Vec<
     let nodes = 0..graph.nodes() as Node;
     let found = Components::new(graph, WalkRule::All).find(nodes, mask, |_| true, &mut budget.pace())?;
     let Some(component) = found.into_iter().next() else { return Ok(Vec::new()) };
-    let mut search = Search::new(graph, budget);
+    let mut search = CycleSearch::new(graph, budget);
     search.inner = 1;
     search.mark(&component, 1);
     let cycle = search.shortest(&component, mask, mask)?;
     Ok(cycle.expect("a component holds a cycle"))
 }
 
-struct Search<'a> {
+struct CycleSearch<'a> {
     graph: &'a Graph,
     all: Components<'a>,
     without_neighbours: Option<Components<'a>>,
@@ -181,10 +181,10 @@ struct Search<'a> {
     pace: Pace<'a>,
 }
 
-impl<'a> Search<'a> {
-    fn new(graph: &'a Graph, budget: &'a Budget) -> Search<'a> {
+impl<'a> CycleSearch<'a> {
+    fn new(graph: &'a Graph, budget: &'a Budget) -> CycleSearch<'a> {
         let nodes = graph.nodes();
-        Search {
+        CycleSearch {
             graph,
             all: Components::new(graph, WalkRule::All),
             without_neighbours: None,

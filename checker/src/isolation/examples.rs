@@ -12,7 +12,7 @@ enum When {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Txn {
+struct ExampleTxn {
     process: u32,
     steps: &'static [Step],
     aborts: bool,
@@ -28,23 +28,23 @@ pub struct Example {
     /// The violating history, in words.
     pub broken: &'static str,
     when: When,
-    txns: &'static [Txn],
+    txns: &'static [ExampleTxn],
 }
 
-const fn txn(process: u32, steps: &'static [Step]) -> Txn {
-    Txn { process, steps, aborts: false }
+const fn txn(process: u32, steps: &'static [Step]) -> ExampleTxn {
+    ExampleTxn { process, steps, aborts: false }
 }
 
-const STALE: &[Txn] = &[txn(0, &[("append", "x", "1")]), txn(1, &[("r", "x", "[]")])];
-const STALE_OF_OWN: &[Txn] = &[txn(0, &[("append", "x", "1")]), txn(0, &[("r", "x", "[]")])];
-const LOST_UPDATE: &[Txn] = &[
+const STALE: &[ExampleTxn] = &[txn(0, &[("append", "x", "1")]), txn(1, &[("r", "x", "[]")])];
+const STALE_OF_OWN: &[ExampleTxn] = &[txn(0, &[("append", "x", "1")]), txn(0, &[("r", "x", "[]")])];
+const LOST_UPDATE: &[ExampleTxn] = &[
     txn(0, &[("append", "x", "1")]),
     txn(1, &[("r", "x", "[1]"), ("append", "x", "2")]),
     txn(2, &[("r", "x", "[1]"), ("append", "x", "3")]),
 ];
-const WRITE_SKEW: &[Txn] =
+const WRITE_SKEW: &[ExampleTxn] =
     &[txn(0, &[("r", "y", "[]"), ("append", "x", "1")]), txn(1, &[("r", "x", "[]"), ("append", "y", "1")])];
-const HALF_SEEN: &[Txn] =
+const HALF_SEEN: &[ExampleTxn] =
     &[txn(0, &[("append", "x", "1"), ("append", "y", "1")]), txn(1, &[("r", "x", "[1]"), ("r", "y", "[]")])];
 
 /// The first 25 levels, from strong to weak; [`of`] also knows later ones.
@@ -246,7 +246,7 @@ pub const ALL: [Example; 25] = [
         broken: "T1 appends 1 to x and aborts; T2 reads 1 in x (G1a).",
         when: When::Together,
         txns: &[
-            Txn { process: 0, steps: &[("append", "x", "1")], aborts: true },
+            ExampleTxn { process: 0, steps: &[("append", "x", "1")], aborts: true },
             txn(1, &[("r", "x", "[1]")]),
         ],
     },
@@ -287,7 +287,7 @@ impl Example {
     /// Returns the history that violates the level, in EDN with one event per line.
     pub fn history(&self) -> String {
         let mut out = String::new();
-        let mut event = |kind: &str, txn: &Txn| {
+        let mut event = |kind: &str, txn: &ExampleTxn| {
             let step = |(f, key, value): &Step| {
                 let value = if kind == "ok" || *f != "r" { value } else { "nil" };
                 format!("[:{f} :{key} {value}]")
@@ -297,7 +297,7 @@ impl Example {
             // Writing to a string cannot fail.
             let _ = writeln!(out, "{{:process {process}, :type :{kind}, :f :txn, :value [{steps}]}}");
         };
-        let end = |txn: &Txn| if txn.aborts { "fail" } else { "ok" };
+        let end = |txn: &ExampleTxn| if txn.aborts { "fail" } else { "ok" };
         match self.when {
             When::InTurn => self.txns.iter().for_each(|txn| {
                 event("invoke", txn);

@@ -50,7 +50,7 @@ struct FinalVersion {
 }
 
 #[derive(Clone)]
-struct State {
+struct Precedence {
     /// For each transaction a bit set of the transactions that it precedes.
     reach: Vec<u64>,
     words: usize,
@@ -67,7 +67,7 @@ pub fn serial(registers: &Registers, versions: &Versions, order: &[(Txn, Txn)], 
     }
     let mut keys: BTreeMap<Key, Vec<FinalVersion>> = BTreeMap::new();
     let words = txns.div_ceil(64);
-    let mut state = State { reach: vec![0; txns * words], words, open: Vec::new() };
+    let mut state = Precedence { reach: vec![0; txns * words], words, open: Vec::new() };
     let happened = |txn: Txn| versions.happened[txn as usize];
     for (before, after) in order {
         let acyclic = state.edge(*before, *after);
@@ -109,7 +109,7 @@ pub fn serial(registers: &Registers, versions: &Versions, order: &[(Txn, Txn)], 
 
 type Finals = BTreeMap<Key, Vec<FinalVersion>>;
 
-fn search(mut state: State, keys: &Finals, tries: &mut usize, budget: &Budget) -> Serial {
+fn search(mut state: Precedence, keys: &Finals, tries: &mut usize, budget: &Budget) -> Serial {
     if let Err(no) = state.force(keys, budget) {
         return no;
     }
@@ -149,7 +149,7 @@ fn search(mut state: State, keys: &Finals, tries: &mut usize, budget: &Budget) -
     }
 }
 
-impl State {
+impl Precedence {
     fn reaches(&self, from: Txn, to: Txn) -> bool {
         self.reach[from as usize * self.words + to as usize / 64] >> (to % 64) & 1 == 1
     }

@@ -27,7 +27,7 @@ enum Use {
     Write(u32),
 }
 
-struct Search<'a> {
+struct OrderSearch<'a> {
     registers: &'a Registers,
     /// Sorted by transaction and key.
     uses: Vec<(Txn, Key, Use)>,
@@ -58,7 +58,7 @@ pub(crate) fn dead_end(
     versions: &Versions,
     budget: &Budget,
 ) -> Result<Option<Vec<Txn>>, Stop> {
-    run(Search::new(registers, versions), budget.states_max(), budget)
+    run(OrderSearch::new(registers, versions), budget.states_max(), budget)
 }
 
 /// Returns whether a short search finds a serial order that keeps `pairs`. It tries only orders that nearly keep real
@@ -71,13 +71,13 @@ pub(crate) fn has_order_near_real_time(
 ) -> bool {
     let states_max = budget.states_max().min(STATES_PER_TXN * registers.txns.len());
     SLACKS.into_iter().take_while(|_| budget.go_on().is_ok()).any(|slack| {
-        let mut search = Search { slack, pairs, ..Search::new(registers, versions) };
+        let mut search = OrderSearch { slack, pairs, ..OrderSearch::new(registers, versions) };
         pairs.iter().for_each(|(_, after)| search.waits[*after as usize] += 1);
         matches!(run(search, states_max, budget), Ok(None))
     })
 }
 
-fn run(mut search: Search<'_>, states_max: usize, budget: &Budget) -> Result<Option<Vec<Txn>>, Stop> {
+fn run(mut search: OrderSearch<'_>, states_max: usize, budget: &Budget) -> Result<Option<Vec<Txn>>, Stop> {
     let mut pace = budget.pace();
     let mut visited: FxHashSet<u128> = FxHashSet::default();
     // The order so far, and for each of its prefixes the choices that are still to be tried.
@@ -105,8 +105,8 @@ fn run(mut search: Search<'_>, states_max: usize, budget: &Budget) -> Result<Opt
     Ok(None)
 }
 
-impl<'a> Search<'a> {
-    fn new(registers: &'a Registers, versions: &Versions) -> Search<'a> {
+impl<'a> OrderSearch<'a> {
+    fn new(registers: &'a Registers, versions: &Versions) -> OrderSearch<'a> {
         let mut uses = Vec::new();
         let mut readers = vec![0; registers.txns.keys.len()];
         for version in versions.versions.iter().filter(|version| version.last) {
@@ -126,7 +126,7 @@ impl<'a> Search<'a> {
             registers.txns.all().filter(|txn| versions.happened[*txn as usize]).collect();
         let returns = left.iter().map(|txn| (registers.txns.span(*txn).returned, *txn)).collect();
         let waits = vec![0; registers.txns.len()];
-        Search { registers, uses, starts, readers, left, returns, hash: 0, slack: 0, pairs: &[], waits }
+        OrderSearch { registers, uses, starts, readers, left, returns, hash: 0, slack: 0, pairs: &[], waits }
     }
 
     fn range(&self, txn: Txn) -> std::ops::Range<usize> {

@@ -36,7 +36,7 @@ pub enum WeakLevel {
 
 /// One transaction: its reads of other transactions' values in order, and the keys that it wrote, sorted.
 #[derive(Clone, Debug, Default)]
-struct Access {
+struct Footprint {
     reads: (u32, u32),
     writes: (u32, u32),
 }
@@ -46,7 +46,7 @@ struct Access {
 pub struct Sessions {
     /// The transactions of each session, in session order.
     pub sessions: Vec<Vec<Txn>>,
-    txns: Vec<Access>,
+    txns: Vec<Footprint>,
     reads: Vec<(Key, Txn)>,
     writes: Vec<Key>,
     keys: usize,
@@ -105,7 +105,7 @@ impl Sessions {
         writes.sort_unstable();
         writes.dedup();
         self.writes.extend(writes);
-        self.txns.push(Access {
+        self.txns.push(Footprint {
             reads: (first.0, number(self.reads.len())),
             writes: (first.1, number(self.writes.len())),
         });

@@ -173,14 +173,14 @@ struct IndeterminateClass {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Event {
+enum Boundary {
     Invoke(usize),
     Return(usize),
 }
 
 /// The operations that are open at an event.
 #[derive(Clone, Debug, Default)]
-struct Window {
+struct OpenCalls {
     /// Open operations that write, sorted by return.
     writes: Vec<OpenCall>,
     reads: Vec<OpenCall>,
@@ -192,9 +192,9 @@ struct Search<'a> {
     transitions: Transitions<'a>,
     layout: Layout,
     bits: Vec<Bit>,
-    events: Vec<Event>,
+    events: Vec<Boundary>,
     width: usize,
-    backtrack: Backtrack<Window>,
+    backtrack: Backtrack<OpenCalls>,
     steps: u32,
     taken: usize,
     /// Buffer for the configuration under construction.
@@ -203,16 +203,16 @@ struct Search<'a> {
 
 impl<'a> Search<'a> {
     fn new(problem: &'a mut dyn Problem, budget: &'a Budget, width: usize) -> Search<'a> {
-        let mut order: Vec<(u64, Event)> = Vec::with_capacity(2 * problem.calls());
+        let mut order: Vec<(u64, Boundary)> = Vec::with_capacity(2 * problem.calls());
         for call in 0..problem.calls() {
             let returned = problem.returned(call);
             // A read without a response constrains nothing.
             if returned.is_none() && problem.is_read_only(problem.class(call)) {
                 continue;
             }
-            order.push((problem.invoked(call), Event::Invoke(call)));
+            order.push((problem.invoked(call), Boundary::Invoke(call)));
             if let Some(returned) = returned {
-                order.push((returned, Event::Return(call)));
+                order.push((returned, Boundary::Return(call)));
             }
         }
         let events = in_order(order);
@@ -266,16 +266,16 @@ impl<'a> Search<'a> {
     fn run(&mut self, mut frontier: Frontier) -> Result<Frontier, End> {
         let mut open = Frontier::new(self.layout);
         let mut spare = Frontier::new(self.layout);
-        let mut window = Window::default();
+        let mut window = OpenCalls::default();
         let (mut event, mut done) = (0, 0);
         while event < self.events.len() {
             let returns = match self.events[event] {
-                Event::Invoke(call) => {
+                Boundary::Invoke(call) => {
                     self.open(&mut window, call);
                     event += 1;
                     continue;
                 }
-                Event::Return(call) => call,
+                Boundary::Return(call) => call,
             };
             self.forget_states(&mut frontier);
             self.announce(&window, event, done);
@@ -308,14 +308,14 @@ impl<'a> Search<'a> {
         Ok(frontier)
     }
 
-    fn announce(&mut self, window: &Window, event: usize, done: u64) {
+    fn announce(&mut self, window: &OpenCalls, event: usize, done: u64) {
         let answered = window.writes.iter().chain(&window.reads).map(|open| open.class);
         let mut open = answered.chain(window.infos.iter().map(|infos| infos.class));
         let mut next = invoked(&self.events[event..]).take(CALLS_AHEAD);
         self.transitions.problem_mut().expect(done, &mut open, &mut next);
     }
 
-    fn open(&mut self, window: &mut Window, call: usize) {
+    fn open(&mut self, window: &mut OpenCalls, call: usize) {
         let problem = self.transitions.problem();
         let (bit, class) = (self.bits[call], problem.class(call));
         match problem.returned(call) {
@@ -337,7 +337,7 @@ impl<'a> Search<'a> {
 
     /// Puts a guess before all other configurations: each open, idempotent write whose result no later read fits takes effect
     /// now. Among dozens of open writes, the search would try too many subsets before this one.
-    fn add_eager(&mut self, window: &Window, before: &Frontier, event: usize, open: &mut Frontier) {
+    fn add_eager(&mut self, window: &OpenCalls, before: &Frontier, event: usize, open: &mut Frontier) {
         let problem = self.transitions.problem();
         let later = invoked(&self.events[event..]).take(2 * (window.writes.len() + window.reads.len()));
         let reads: Vec<Class> =
@@ -370,7 +370,7 @@ impl<'a> Search<'a> {
     /// Collects in `after` the configurations after the return of a call. Returns whether they are complete.
     fn advance(
         &mut self,
-        window: &Window,
+        window: &OpenCalls,
         before: &Frontier,
         returns: usize,
         open: &mut Frontier,
@@ -431,7 +431,7 @@ impl<'a> Search<'a> {
     /// returning one already, it is among those after the return.
     fn extend(
         &mut self,
-        window: &Window,
+        window: &OpenCalls,
         open: &mut Frontier,
         index: usize,
         returns: usize,
@@ -465,7 +465,7 @@ impl<'a> Search<'a> {
     }
 
     /// Extends a configuration by one indeterminate operation.
-    fn extend_by_infos(&mut self, window: &Window, open: &mut Frontier, index: usize) {
+    fn extend_by_infos(&mut self, window: &OpenCalls, open: &mut Frontier, index: usize) {
         let state = open.state(index);
         for infos in &window.infos {
             let row = open.row(index);
@@ -509,7 +509,7 @@ impl<'a> Search<'a> {
     }
 
     /// Adds the loaded row to the configurations before the return.
-    fn add_open(&mut self, open: &mut Frontier, state: StateId, window: &Window) {
+    fn add_open(&mut self, open: &mut Frontier, state: StateId, window: &OpenCalls) {
         if state & SEVERAL != 0 {
             return self.add_each_open(open, state, window);
         }
@@ -518,7 +518,7 @@ impl<'a> Search<'a> {
     }
 
     #[cold]
-    fn add_each_open(&mut self, open: &mut Frontier, several: StateId, window: &Window) {
+    fn add_each_open(&mut self, open: &mut Frontier, several: StateId, window: &OpenCalls) {
         let row = self.row.clone();
         let states = self.transitions.problem().choices(several).to_vec();
         for state in states {
@@ -534,7 +534,7 @@ impl<'a> Search<'a> {
     }
 
     /// Linearizes in the loaded row all open reads that fit the state.
-    fn apply_reads(&mut self, state: StateId, window: &Window) {
+    fn apply_reads(&mut self, state: StateId, window: &OpenCalls) {
         for read in &window.reads {
             if !read.bit.is_set(&self.row) && self.transitions.step(state, read.class).is_some() {
                 read.bit.set(&mut self.row);
@@ -577,10 +577,10 @@ impl<'a> Search<'a> {
     }
 }
 
-fn invoked(events: &[Event]) -> impl Iterator<Item = usize> {
+fn invoked(events: &[Boundary]) -> impl Iterator<Item = usize> {
     events.iter().filter_map(|event| match event {
-        Event::Invoke(call) => Some(*call),
-        Event::Return(_) => None,
+        Boundary::Invoke(call) => Some(*call),
+        Boundary::Return(_) => None,
     })
 }
 
@@ -594,12 +594,12 @@ fn states_of(frontier: &Frontier) -> Vec<StateId> {
 
 /// Sorts events by their positions. Those of imported histories may share one, and are concurrent then: calls open before
 /// others return.
-fn in_order(mut order: Vec<(u64, Event)>) -> Vec<Event> {
-    order.sort_by_key(|(at, event)| (*at, matches!(event, Event::Return(_))));
+fn in_order(mut order: Vec<(u64, Boundary)>) -> Vec<Boundary> {
+    order.sort_by_key(|(at, event)| (*at, matches!(event, Boundary::Return(_))));
     order.into_iter().map(|(_, event)| event).collect()
 }
 
-impl Window {
+impl OpenCalls {
     fn close(&mut self, call: usize) {
         self.writes.retain(|open| open.call != call);
         self.reads.retain(|open| open.call != call);
@@ -619,7 +619,7 @@ fn too_soon(writes: &[OpenCall], place: Option<i64>, row: &[u64]) -> bool {
 }
 
 /// Assigns a bit to each call. Bits of calls that have returned are reused.
-fn assign_bits(problem: &dyn Problem, events: &[Event]) -> (Vec<Bit>, Layout) {
+fn assign_bits(problem: &dyn Problem, events: &[Boundary]) -> (Vec<Bit>, Layout) {
     let is_read = |call: usize| problem.is_read_only(problem.class(call));
     let mut slots = vec![0; problem.calls()];
     let mut free: [Vec<usize>; 2] = [Vec::new(), Vec::new()];
@@ -627,18 +627,18 @@ fn assign_bits(problem: &dyn Problem, events: &[Event]) -> (Vec<Bit>, Layout) {
     let mut infos = 0;
     for event in events {
         match *event {
-            Event::Invoke(call) if problem.returned(call).is_none() => {
+            Boundary::Invoke(call) if problem.returned(call).is_none() => {
                 slots[call] = infos;
                 infos += 1;
             }
-            Event::Invoke(call) => {
+            Boundary::Invoke(call) => {
                 let kind = usize::from(is_read(call));
                 slots[call] = free[kind].pop().unwrap_or_else(|| {
                     used[kind] += 1;
                     used[kind] - 1
                 });
             }
-            Event::Return(call) => free[usize::from(is_read(call))].push(slots[call]),
+            Boundary::Return(call) => free[usize::from(is_read(call))].push(slots[call]),
         }
     }
     let layout = Layout::for_bits(used[0], used[1], infos);

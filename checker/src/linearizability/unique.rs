@@ -83,8 +83,8 @@ pub fn decide(accesses: &[Access], budget: &Budget) -> Result<Option<Answer>, St
         let found = match order(&accesses, &writers, budget) {
             Ok((blocks, order)) => blocks.guess_found(&blocks.misfits(&order, budget)?, budget)?,
             // A later conflict may be the result of a guess.
-            Err(End::Conflict(conflict)) => return Ok((round == 0).then_some(Answer::Illegal(conflict))),
-            Err(End::Stop(stop)) => return Err(stop),
+            Err(Impasse::Conflict(conflict)) => return Ok((round == 0).then_some(Answer::Illegal(conflict))),
+            Err(Impasse::Stop(stop)) => return Err(stop),
         };
         match found {
             None => break,
@@ -100,21 +100,21 @@ pub fn decide(accesses: &[Access], budget: &Budget) -> Result<Option<Answer>, St
 }
 
 /// Why no order was found.
-enum End {
+enum Impasse {
     /// No order exists.
     Conflict(Conflict),
     Stop(Stop),
 }
 
-impl From<Stop> for End {
-    fn from(stop: Stop) -> End {
-        End::Stop(stop)
+impl From<Stop> for Impasse {
+    fn from(stop: Stop) -> Impasse {
+        Impasse::Stop(stop)
     }
 }
 
-impl From<Conflict> for End {
-    fn from(conflict: Conflict) -> End {
-        End::Conflict(conflict)
+impl From<Conflict> for Impasse {
+    fn from(conflict: Conflict) -> Impasse {
+        Impasse::Conflict(conflict)
     }
 }
 
@@ -122,7 +122,7 @@ fn order<'a>(
     accesses: &'a [Access],
     writers: &'a Writers,
     budget: &Budget,
-) -> Result<(Blocks<'a>, Vec<usize>), End> {
+) -> Result<(Blocks<'a>, Vec<usize>), Impasse> {
     let blocks = Blocks::new(accesses, writers, budget)?;
     let order = blocks.order()?;
     Ok((blocks, order))
@@ -233,7 +233,7 @@ struct Blocks<'a> {
 }
 
 impl<'a> Blocks<'a> {
-    fn new(accesses: &'a [Access], writers: &'a Writers, budget: &Budget) -> Result<Blocks<'a>, End> {
+    fn new(accesses: &'a [Access], writers: &'a Writers, budget: &Budget) -> Result<Blocks<'a>, Impasse> {
         let mut pace = budget.pace();
         let none = Cluster { writer: None, reads: Bounds::NONE, before: None, after: None };
         let cluster_of = vec![None; accesses.len()];
@@ -281,7 +281,7 @@ impl<'a> Blocks<'a> {
     }
 
     /// Checks the order within each block and computes its bounds.
-    fn walk(&mut self, budget: &Budget) -> Result<(), End> {
+    fn walk(&mut self, budget: &Budget) -> Result<(), Impasse> {
         let mut pace = budget.pace();
         let mut walked = 0;
         for root in (0..self.clusters.len()).filter(|cluster| self.clusters[*cluster].before.is_none()) {

@@ -7,25 +7,25 @@ use crate::spec::kv_types::KeyRange;
 
 /// A set of keys: disjoint intervals, each from its start key to an exclusive end.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Intervals(BTreeMap<String, End>);
+pub(super) struct Intervals(BTreeMap<String, UpperBound>);
 
 /// The end of an interval. The derived order is intended: an unbounded interval ends last.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum End {
+enum UpperBound {
     Before(String),
     Never,
 }
 
 /// Converts a range to an interval; `None` if it is empty.
-fn interval(keys: &KeyRange) -> Option<(String, End)> {
+fn interval(keys: &KeyRange) -> Option<(String, UpperBound)> {
     let start = keys.key.clone();
     let end = match keys.end.as_deref() {
         // A key followed by a zero byte is its direct successor.
-        None | Some("") => End::Before(format!("{start}\0")),
-        Some("\0") => End::Never,
-        Some(end) => End::Before(end.to_owned()),
+        None | Some("") => UpperBound::Before(format!("{start}\0")),
+        Some("\0") => UpperBound::Never,
+        Some(end) => UpperBound::Before(end.to_owned()),
     };
-    (End::Before(start.clone()) < end).then_some((start, end))
+    (UpperBound::Before(start.clone()) < end).then_some((start, end))
 }
 
 impl Intervals {
@@ -42,8 +42,8 @@ impl Intervals {
     pub(super) fn add_all(&mut self, other: &Intervals) {
         for (start, end) in &other.0 {
             let end = match end {
-                End::Before(end) => end.clone(),
-                End::Never => "\0".to_owned(),
+                UpperBound::Before(end) => end.clone(),
+                UpperBound::Never => "\0".to_owned(),
             };
             self.add(&KeyRange { key: start.clone(), end: Some(end) });
         }
@@ -54,10 +54,10 @@ impl Intervals {
         for (other, other_end) in self.touching(&start, &end) {
             self.0.remove(&other);
             if other < start {
-                self.0.insert(other, End::Before(start.clone()));
+                self.0.insert(other, UpperBound::Before(start.clone()));
             }
-            if let End::Before(end) = &end
-                && other_end > End::Before(end.clone())
+            if let UpperBound::Before(end) = &end
+                && other_end > UpperBound::Before(end.clone())
             {
                 self.0.insert(end.clone(), other_end);
             }
@@ -68,17 +68,18 @@ impl Intervals {
     pub(super) fn meets(&self, keys: &KeyRange) -> bool {
         interval(keys).is_some_and(|(start, end)| {
             self.touching(&start, &end).iter().any(|(other, other_end)| {
-                End::Before(other.clone()) < end && *other_end > End::Before(start.clone())
+                UpperBound::Before(other.clone()) < end && *other_end > UpperBound::Before(start.clone())
             })
         })
     }
 
     /// Returns the intervals that overlap the given one or are directly adjacent to it.
-    fn touching(&self, start: &str, end: &End) -> Vec<(String, End)> {
+    fn touching(&self, start: &str, end: &UpperBound) -> Vec<(String, UpperBound)> {
         let before = self.0.range::<str, _>((Bound::Unbounded, Bound::Included(start))).next_back();
         let after = self.0.range::<str, _>((Bound::Excluded(start), Bound::Unbounded));
-        let inside = after.take_while(|(other, _)| End::Before((*other).clone()) <= *end);
-        let reaches = |(_, other_end): &(&String, &End)| **other_end >= End::Before(start.to_owned());
+        let inside = after.take_while(|(other, _)| UpperBound::Before((*other).clone()) <= *end);
+        let reaches =
+            |(_, other_end): &(&String, &UpperBound)| **other_end >= UpperBound::Before(start.to_owned());
         let reaching = before.into_iter().filter(reaches);
         reaching.chain(inside).map(|(key, end)| (key.clone(), end.clone())).collect()
     }

@@ -46,7 +46,7 @@ struct Appended {
     failed: bool,
 }
 
-enum Step {
+enum ListOp {
     Append(i64),
     /// The elements found; `None` without a response.
     Read(Option<Vec<i64>>),
@@ -62,7 +62,7 @@ impl Object for ListState {
         };
         for (name, step) in steps {
             let Some((list, floor)) = held.begin(name, operation.id) else { continue };
-            if let Step::Append(element) = step {
+            if let ListOp::Append(element) = step {
                 let appended = Appended { by: operation.id, floor, sure: false, place: None, failed: false };
                 if list.elements.insert(element, appended).is_some() {
                     held.give_up(name);
@@ -92,8 +92,8 @@ impl Object for ListState {
                     .and_then(|()| take(held, operation.id, &answered, &floors))
             }
             Outcome::Fail { .. } => asked.iter().try_for_each(|(name, step)| match (held.get(name), step) {
-                (Some(list), Step::Append(element)) => Violation::of(name, list.failed(*element)),
-                (_, Step::Append(_) | Step::Read(_)) => Ok(()),
+                (Some(list), ListOp::Append(element)) => Violation::of(name, list.failed(*element)),
+                (_, ListOp::Append(_) | ListOp::Read(_)) => Ok(()),
             }),
             Outcome::Info { .. } => Ok(()),
         })
@@ -113,17 +113,17 @@ impl Object for ListState {
 fn take(
     held: &mut TrackedObjects<ListState>,
     id: OpId,
-    steps: &[(&str, Step)],
+    steps: &[(&str, ListOp)],
     floors: &[(&str, usize)],
 ) -> Result<(), Violation> {
     for (name, step) in steps {
         let floor = floors.iter().find(|(other, _)| other == name);
-        if let (Some(list), Some((_, floor)), Step::Read(Some(found))) = (held.get(name), floor, step) {
+        if let (Some(list), Some((_, floor)), ListOp::Read(Some(found))) = (held.get(name), floor, step) {
             Violation::of(name, list.read(id, found, *floor))?;
         }
     }
     for (name, step) in steps {
-        if let (Some(list), Step::Append(element)) = (held.get(name), step) {
+        if let (Some(list), ListOp::Append(element)) = (held.get(name), step) {
             list.make_sure(*element, id);
         }
     }
@@ -201,15 +201,15 @@ impl ListState {
 }
 
 /// Checks that a transaction sees its own earlier reads and appends.
-fn contradiction(id: OpId, steps: &[(&str, Step)]) -> Result<(), Violation> {
+fn contradiction(id: OpId, steps: &[(&str, ListOp)]) -> Result<(), Violation> {
     // For each list, the last read (if any) and the appends since then.
     let mut known: FxHashMap<&str, (Option<&[i64]>, Vec<i64>)> = FxHashMap::default();
     for (name, step) in steps {
         let (read, own) = known.entry(name).or_default();
         match step {
-            Step::Append(element) => own.push(*element),
-            Step::Read(None) => {}
-            Step::Read(Some(found)) => {
+            ListOp::Append(element) => own.push(*element),
+            ListOp::Read(None) => {}
+            ListOp::Read(Some(found)) => {
                 let fits = match read {
                     Some(before) => found.strip_prefix(*before) == Some(own.as_slice()),
                     None => found.ends_with(own),
@@ -230,29 +230,29 @@ fn contradiction(id: OpId, steps: &[(&str, Step)]) -> Result<(), Violation> {
 }
 
 /// Returns whether the steps of a response match those of the request.
-fn answer(asked: &[(&str, Step)], answered: &[(&str, Step)]) -> bool {
-    let same = |((name, asked), (other, answered)): (&(&str, Step), &(&str, Step))| {
+fn answer(asked: &[(&str, ListOp)], answered: &[(&str, ListOp)]) -> bool {
+    let same = |((name, asked), (other, answered)): (&(&str, ListOp), &(&str, ListOp))| {
         name == other
             && match (asked, answered) {
-                (Step::Append(asked), Step::Append(answered)) => asked == answered,
-                (Step::Read(_), Step::Read(_)) => true,
-                (Step::Append(_) | Step::Read(_), _) => false,
+                (ListOp::Append(asked), ListOp::Append(answered)) => asked == answered,
+                (ListOp::Read(_), ListOp::Read(_)) => true,
+                (ListOp::Append(_) | ListOp::Read(_), _) => false,
             }
     };
     asked.len() == answered.len() && asked.iter().zip(answered).all(same)
 }
 
 /// Returns the steps of a transaction with their lists; `None` if only the check of the whole history handles them.
-fn steps<'a>(operation: &Operation, value: &'a Value) -> Option<Vec<(&'a str, Step)>> {
+fn steps<'a>(operation: &Operation, value: &'a Value) -> Option<Vec<(&'a str, ListOp)>> {
     if operation.f != "txn" {
         return None;
     }
     let step = |(name, key, argument): (&str, &'a str, &Value)| match (name, argument) {
-        ("append", element) => Some((key, Step::Append(element.as_i64()?))),
-        ("r", Value::Null) if operation.is_ok() => Some((key, Step::Read(Some(Vec::new())))),
-        ("r", Value::Null) => Some((key, Step::Read(None))),
+        ("append", element) => Some((key, ListOp::Append(element.as_i64()?))),
+        ("r", Value::Null) if operation.is_ok() => Some((key, ListOp::Read(Some(Vec::new())))),
+        ("r", Value::Null) => Some((key, ListOp::Read(None))),
         ("r", Value::Array(found)) => {
-            Some((key, Step::Read(Some(found.iter().map(Value::as_i64).collect::<Option<_>>()?))))
+            Some((key, ListOp::Read(Some(found.iter().map(Value::as_i64).collect::<Option<_>>()?))))
         }
         _ => None,
     };

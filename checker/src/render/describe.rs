@@ -59,7 +59,7 @@ pub fn invocation(operation: &Operation) -> String {
                 operation.key.as_ref().map(|key| if is_number { format!("k{key}") } else { key.clone() }),
             );
             match steps(&asked) {
-                Some(steps) => words.push(steps.iter().map(Step::asked).collect::<Vec<_>>().join(", ")),
+                Some(steps) => words.push(steps.iter().map(Microop::asked).collect::<Vec<_>>().join(", ")),
                 None if asked.is_null() => {}
                 None if is_number && operation.f == "write" => words[1] += &format!("={}", plain(&asked)),
                 None => words.push(plain(&asked)),
@@ -113,34 +113,34 @@ pub fn line(operation: &Operation) -> String {
 }
 
 /// A step of a transaction: function, key, value.
-struct Step<'a>(&'a str, &'a str, &'a Value);
+struct Microop<'a>(&'a str, &'a str, &'a Value);
 
-impl<'a> Step<'a> {
-    fn of(step: &'a Value) -> Option<Step<'a>> {
+impl<'a> Microop<'a> {
+    fn of(step: &'a Value) -> Option<Microop<'a>> {
         match step.as_array()?.as_slice() {
-            [Value::String(f), Value::String(key), value] => Some(Step(f, key, value)),
+            [Value::String(f), Value::String(key), value] => Some(Microop(f, key, value)),
             _ => None,
         }
     }
 
     /// Formats a step without its result: `r x`, `append x 1`.
     fn asked(&self) -> String {
-        let Step(f, key, value) = self;
+        let Microop(f, key, value) = self;
         if value.is_null() { format!("{f} {key}") } else { format!("{f} {key} {}", plain(value)) }
     }
 }
 
 /// Returns the steps of a transaction on lists or registers, if the value is one.
-fn steps(value: &Value) -> Option<Vec<Step<'_>>> {
+fn steps(value: &Value) -> Option<Vec<Microop<'_>>> {
     let steps = value.as_array().filter(|steps| !steps.is_empty())?;
-    steps.iter().map(Step::of).collect()
+    steps.iter().map(Microop::of).collect()
 }
 
 /// Formats the results of a transaction's reads: `x = [1], y = nothing`.
-fn read_steps(steps: &[Step<'_>]) -> String {
-    let reads = steps.iter().filter(|Step(f, ..)| *f == "r");
+fn read_steps(steps: &[Microop<'_>]) -> String {
+    let reads = steps.iter().filter(|Microop(f, ..)| *f == "r");
     let found: Vec<String> = reads
-        .map(|Step(_, key, value)| match value {
+        .map(|Microop(_, key, value)| match value {
             Value::Null => format!("{key} = nothing"),
             Value::Object(fields) => {
                 format!("{key} = {}", fields.get("value").map_or(value.to_string(), plain))

@@ -33,12 +33,12 @@ pub(super) struct ConflictFinder<'a> {
     /// state.
     shown: Vec<(usize, &'a KeyRange, i64)>,
     /// Cached results of [`ConflictFinder::shown_at`], by key.
-    last_shown_cache: RefCell<FxHashMap<String, Found>>,
+    last_shown_cache: RefCell<FxHashMap<String, LastView>>,
 }
 
 /// Cached result: the last full view of a key before some position.
 #[derive(Clone, Copy)]
-struct Found {
+struct LastView {
     /// The search covered the positions below this one.
     before: usize,
     /// Position of the response and revision of the state that it shows; `None` if no response shows the key.
@@ -136,13 +136,13 @@ impl<'a> ConflictFinder<'a> {
         };
         let shown = match known {
             Some(known) if position >= known.before => look(known.before).or(known.shown),
-            Some(Found { shown, .. }) if shown.is_none_or(|(at, _)| at < position) => shown,
+            Some(LastView { shown, .. }) if shown.is_none_or(|(at, _)| at < position) => shown,
             Some(_) | None => look(0),
         };
         let before = known.map_or(position, |known| known.before.max(position));
         // A result for a later position covers more, so keep that one.
         if known.is_none_or(|known| position >= known.before) {
-            all.insert(key.to_owned(), Found { before, shown });
+            all.insert(key.to_owned(), LastView { before, shown });
         }
         shown.map_or(0, |(_, revision)| revision)
     }

@@ -126,7 +126,7 @@ impl Room {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-struct State<'a> {
+struct Planner<'a> {
     gap: usize,
     room: usize,
     /// Puts still missing in the gap.
@@ -144,7 +144,7 @@ struct PlanSearch<'a> {
     gaps: &'a [Gap<'a>],
     rooms: &'a [Vec<Room>],
     /// States without a solution.
-    dead: FxHashSet<State<'a>>,
+    dead: FxHashSet<Planner<'a>>,
     tries: u32,
     /// The placed candidates in order, each with the revisions between which it lies.
     placed: Vec<(usize, i64, i64)>,
@@ -154,15 +154,15 @@ impl<'a> PlanSearch<'a> {
     fn solve_gap(&mut self, gap: usize, used: u64) -> bool {
         let Some(found) = self.gaps.get(gap) else { return true };
         let size = self.rooms[gap].first().map_or(0, |room| room.size);
-        self.solve(State { gap, room: 0, missing: found.missing, size, used, holds: found.holds })
+        self.solve(Planner { gap, room: 0, missing: found.missing, size, used, holds: found.holds })
     }
 
-    fn solve(&mut self, state: State<'a>) -> bool {
+    fn solve(&mut self, state: Planner<'a>) -> bool {
         self.tries += 1;
         if self.tries > TRIES_MAX || self.dead.contains(&state) {
             return false;
         }
-        let State { gap, room, missing, size, used, holds } = state;
+        let Planner { gap, room, missing, size, used, holds } = state;
         let Some(here) = self.rooms[gap].get(room) else {
             return missing == 0 && self.solve_gap(gap + 1, used);
         };
@@ -177,7 +177,7 @@ impl<'a> PlanSearch<'a> {
                 }
                 self.placed.push((at, after, before));
                 let (used, holds) = (used | 1 << at, Some(candidate.link.leaves));
-                if self.solve(State { missing: missing - 1, size: size - 1, used, holds, ..state }) {
+                if self.solve(Planner { missing: missing - 1, size: size - 1, used, holds, ..state }) {
                     return true;
                 }
                 self.placed.pop();
@@ -187,7 +187,7 @@ impl<'a> PlanSearch<'a> {
         let (_, link) = &self.gaps[gap].puts[room];
         let found = link.as_ref().is_none_or(|link| link.finds(holds));
         let holds = link.as_ref().map(|link| link.leaves);
-        if found && self.solve(State { room: room + 1, size, holds, ..state }) {
+        if found && self.solve(Planner { room: room + 1, size, holds, ..state }) {
             return true;
         }
         self.dead.insert(state);

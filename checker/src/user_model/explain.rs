@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::difference::Difference;
 use super::session::Failure;
 use super::shown::{describe_operations, describe_states};
-use super::steps::{Found, Start, State, Steps};
+use super::steps::{Explored, Start, State, Steps};
 use crate::budget::Budget;
 use crate::checks::Context;
 use crate::history::OpId;
@@ -118,9 +118,9 @@ impl Reduction<'_, '_> {
     /// `None` if the time is over.
     fn has_order(&mut self, calls: &[Call<Class>]) -> Result<Option<bool>, Failure> {
         Ok(match self.steps.search(&self.starts, calls, WIDTH_FIRST, &self.budget)? {
-            Found::Order(_) => Some(true),
-            Found::DeadEnd(..) => Some(false),
-            Found::Stopped(..) => None,
+            Explored::Order(_) => Some(true),
+            Explored::DeadEnd(..) => Some(false),
+            Explored::Stopped(..) => None,
         })
     }
 
@@ -153,7 +153,8 @@ impl Reduction<'_, '_> {
                 self.calls.iter().cloned().partition(|call| call.invoked < border);
             // A call across the border may take effect on either side, or never.
             early.iter_mut().for_each(|call| call.returned = call.returned.filter(|at| *at < border));
-            let Found::Order(starts) = self.steps.search(&self.starts, &early, usize::MAX, &self.budget)?
+            let Explored::Order(starts) =
+                self.steps.search(&self.starts, &early, usize::MAX, &self.budget)?
             else {
                 break;
             };
@@ -163,7 +164,7 @@ impl Reduction<'_, '_> {
                 call.returned.is_none() && !self.steps.is_read_only(call.op) && !is_used(call)
             });
             let calls = [&early[..], &late].concat();
-            if let Found::DeadEnd(..) = self.steps.search(&starts, &calls, WIDTH_FIRST, &self.budget)? {
+            if let Explored::DeadEnd(..) = self.steps.search(&starts, &calls, WIDTH_FIRST, &self.budget)? {
                 (self.starts, self.calls) = (starts, calls);
                 return Ok(count - early.len());
             }

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::explain::explain;
 use super::session::{Failure, Session};
 use super::shown::plain;
-use super::steps::{Found, Steps};
+use super::steps::{Explored, Steps};
 use crate::budget::Budget;
 use crate::checks::{Context, REPORTED_MAX, ResultBuilder};
 use crate::history::OpId;
@@ -135,14 +135,14 @@ fn decide(
     let early = until.map(|until| cut_at(&calls, until));
     let found =
         steps.search(&steps.initial.clone(), early.as_ref().unwrap_or(&calls), WIDTH_FIRST, budget)?;
-    steps.repeat(matches!(found, Found::DeadEnd(..)), context.budget)?;
+    steps.repeat(matches!(found, Explored::DeadEnd(..)), context.budget)?;
     let name = if part.name.is_null() || part.name == "" { String::new() } else { plain(&part.name) };
     Ok(match found {
-        Found::Order(_) => Verdict::Valid,
-        Found::DeadEnd(id, states) => {
+        Explored::Order(_) => Verdict::Valid,
+        Explored::DeadEnd(id, states) => {
             Verdict::of(vec![explain(context, &mut steps, &name, &calls, id, states)?])
         }
-        Found::Stopped(stop, done) => {
+        Explored::Stopped(stop, done) => {
             Verdict::unknown(context.budget.why(stop, Progress { part: name, done, of: calls.len() as u64 }))
         }
     })

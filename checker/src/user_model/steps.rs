@@ -27,7 +27,7 @@ pub(super) type State = Rc<str>;
 /// A state, and the operations of unknown outcome that have led to it.
 pub(super) type Start = (State, Vec<OpId>);
 
-pub(super) enum Found {
+pub(super) enum Explored {
     /// The configurations at the end.
     Order(Vec<Start>),
     /// An operation that is impossible in all these states.
@@ -41,12 +41,12 @@ struct Initial {
 }
 
 #[derive(Deserialize)]
-struct Answer {
+struct Successors {
     /// Go writes an empty list as null.
     next: Vec<Option<Vec<Box<RawValue>>>>,
 }
 
-struct Kind {
+struct CallKind {
     is_read: bool,
     is_fail: bool,
     is_info: bool,
@@ -56,7 +56,7 @@ pub(super) struct Steps<'a> {
     pub(super) session: &'a mut Session,
     /// Text and kind of each class of operations.
     texts: Interner<String>,
-    kinds: Vec<Kind>,
+    kinds: Vec<CallKind>,
     pub(super) initial: Vec<Start>,
     states: Interner<State>,
     /// The results of steps with [`SEVERAL`] next states.
@@ -81,7 +81,7 @@ impl<'a> Steps<'a> {
             let operation = history.operation(id);
             calls.push(Call::new(operation, texts.number(session.encode(operation))));
             if texts.len() > kinds.len() {
-                kinds.push(Kind { is_read, is_fail: operation.is_fail(), is_info: operation.is_info() });
+                kinds.push(CallKind { is_read, is_fail: operation.is_fail(), is_info: operation.is_info() });
             }
         }
         session.load(texts.values())?;
@@ -114,7 +114,7 @@ impl<'a> Steps<'a> {
         calls: &[Call<Class>],
         width: usize,
         budget: &Budget,
-    ) -> Result<Found, Failure> {
+    ) -> Result<Explored, Failure> {
         let place = |id: &OpId| calls.binary_search_by_key(id, |call| call.id).ok();
         let numbered = |(state, used): &Start| Configuration {
             state: self.states.number(Rc::clone(state)),
@@ -131,11 +131,11 @@ impl<'a> Steps<'a> {
         let start =
             |end: Configuration| (text(end.state), end.used.iter().map(|call| calls[*call].id).collect());
         Ok(match found {
-            Ok(ends) => Found::Order(ends.into_iter().map(start).collect()),
+            Ok(ends) => Explored::Order(ends.into_iter().map(start).collect()),
             Err(End::DeadEnd { call, states }) => {
-                Found::DeadEnd(calls[call].id, states.into_iter().map(text).collect())
+                Explored::DeadEnd(calls[call].id, states.into_iter().map(text).collect())
             }
-            Err(End::Stopped { stop, done }) => Found::Stopped(stop, done),
+            Err(End::Stopped { stop, done }) => Explored::Stopped(stop, done),
         })
     }
 
@@ -166,7 +166,7 @@ impl<'a> Steps<'a> {
     fn ask(&mut self, state: StateId, classes: &[Class]) -> Result<Vec<Option<StateId>>, Failure> {
         let request =
             format!(r#"{{"type":"step","state":{},"operations":{classes:?}}}"#, self.states.get(state));
-        let Answer { next } = self.session.ask(&request).map_err(|why| {
+        let Successors { next } = self.session.ask(&request).map_err(|why| {
             let listed: Vec<&str> = classes.iter().map(|class| &**self.texts.get(*class)).collect();
             Failure(format!("{why}; the operations were {}", quoted(&listed.join(", "))))
         })?;
@@ -185,7 +185,7 @@ impl<'a> Steps<'a> {
                 [only] => Some(only),
                 _ => Some(SEVERAL | self.choices.number(ids)),
             };
-            let Kind { is_read, is_fail, .. } = self.kinds[*class as usize];
+            let CallKind { is_read, is_fail, .. } = self.kinds[*class as usize];
             if (is_read || is_fail)
                 && next.is_some_and(|next| next != state)
                 && self.meaning(next) != self.meaning(Some(state))
@@ -227,7 +227,7 @@ struct Searched<'s, 'a> {
     fetched: usize,
     done: u64,
     /// Once it is set, every step is impossible, so that the search ends soon.
-    end: Option<Result<Found, Failure>>,
+    end: Option<Result<Explored, Failure>>,
 }
 
 impl Searched<'_, '_> {
@@ -298,7 +298,7 @@ impl Problem for Searched<'_, '_> {
         if self.end.is_none() && !self.steps.known.contains_key(&(state, class)) {
             self.end = match self.budget.go_on() {
                 Ok(()) => self.fetch(state, class).err().map(Err),
-                Err(stop) => Some(Ok(Found::Stopped(stop, self.done))),
+                Err(stop) => Some(Ok(Explored::Stopped(stop, self.done))),
             };
         }
         *self.steps.known.get(&(state, class)).filter(|_| self.end.is_none())?

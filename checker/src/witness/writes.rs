@@ -45,7 +45,7 @@ impl Object {
 }
 
 #[derive(Clone)]
-struct Write<'a> {
+struct KeyWrite<'a> {
     by: &'a Operation,
     key: String,
     value: Value,
@@ -53,8 +53,8 @@ struct Write<'a> {
     number: i64,
 }
 
-fn writes_of<'a>(history: &History, by: &'a Operation) -> Vec<Write<'a>> {
-    let write = |(key, value)| Write { by, key, number: history.codes().number(&value), value };
+fn writes_of<'a>(history: &History, by: &'a Operation) -> Vec<KeyWrite<'a>> {
+    let write = |(key, value)| KeyWrite { by, key, number: history.codes().number(&value), value };
     writes(by).into_iter().map(write).collect()
 }
 
@@ -66,16 +66,16 @@ fn precedes(one: &Operation, other: &Operation) -> bool {
 struct Comparison<'a> {
     key: String,
     /// For a register, the latest write of the value that was read.
-    source: Option<Write<'a>>,
+    source: Option<KeyWrite<'a>>,
     /// The writes that were acknowledged before the read began, and that it does not reflect.
-    missed: Vec<Write<'a>>,
+    missed: Vec<KeyWrite<'a>>,
 }
 
 fn compare<'a>(
     history: &History,
     object: Object,
     (reader, key, found): (&Operation, String, &Value),
-    writes: &[Write<'a>],
+    writes: &[KeyWrite<'a>],
 ) -> Comparison<'a> {
     let number = |value: &Value| history.codes().number(value);
     let writes = writes.iter().filter(|write| write.key == key && !write.by.is_fail());
@@ -90,7 +90,7 @@ fn compare<'a>(
     let source = sources.max_by_key(|write| write.by.returned().map_or(u64::MAX, |at| at.i)).cloned();
     let is_initial = found.is_null() || *found == "" || history.initial().map(number) == Some(read);
     let is_newer =
-        |write: &&Write<'_>| source.as_ref().map_or(is_initial, |source| precedes(source.by, write.by));
+        |write: &&KeyWrite<'_>| source.as_ref().map_or(is_initial, |source| precedes(source.by, write.by));
     let missed = due.filter(is_newer).cloned().collect();
     Comparison { key, source, missed }
 }
@@ -153,7 +153,7 @@ struct Completion<'a> {
     object: Object,
     budget: &'a Budget,
     /// The writes to the keys that the witnesses read, in the order of their invocation.
-    writes: &'a [Write<'a>],
+    writes: &'a [KeyWrite<'a>],
     ids: Vec<OpId>,
     because: Vec<String>,
 }
@@ -265,7 +265,7 @@ impl<'a> Completion<'a> {
     /// first such read, and returns its description.
     fn add_other_half(&mut self, anomaly: &Anomaly) -> Result<Option<String>, Stop> {
         let witness = &anomaly.witness;
-        let is_shown = |write: &Write<'_>| witness.operations.iter().any(|one| one.id == write.by.id);
+        let is_shown = |write: &KeyWrite<'_>| witness.operations.iter().any(|one| one.id == write.by.id);
         let comparisons = self.comparisons(witness).into_iter();
         let mut suspects: Vec<_> = comparisons.flat_map(|(_, one)| one.missed).filter(is_shown).collect();
         if self.object == Object::List && is_cycle(witness) {
@@ -308,7 +308,7 @@ impl<'a> Completion<'a> {
 
     /// Returns the answered transactions that may have read a key after a write of it had begun. It ends early if the budget
     /// does.
-    fn readers(&self, write: &Write<'a>) -> impl Iterator<Item = &'a Operation> + use<'a> {
+    fn readers(&self, write: &KeyWrite<'a>) -> impl Iterator<Item = &'a Operation> + use<'a> {
         let writer = write.by;
         let budget = self.budget;
         let key = write.key.clone();
@@ -321,8 +321,8 @@ impl<'a> Completion<'a> {
     }
 
     /// Returns the first read that shows one of the writes, and that write.
-    fn first_read(&self, writes: &[Write<'a>]) -> Result<Option<(&'a Operation, Write<'a>)>, Stop> {
-        let mut first: Option<(&Operation, Write<'a>)> = None;
+    fn first_read(&self, writes: &[KeyWrite<'a>]) -> Result<Option<(&'a Operation, KeyWrite<'a>)>, Stop> {
+        let mut first: Option<(&Operation, KeyWrite<'a>)> = None;
         for write in writes {
             let until = first.as_ref().map(|(reader, _)| reader.id);
             for reader in self.readers(write).take_while(|reader| until.is_none_or(|until| reader.id < until))

@@ -35,7 +35,7 @@ pub(crate) fn unary<'a, B: Backend>(
     format: Format,
     body: &Bytes,
 ) -> ResponseFuture<'a> {
-    let call = Call { format, body, limit: api.limits().max_message_bytes() };
+    let call = Body { format, body, limit: api.limits().max_message_bytes() };
     match path {
         "/etcdserverpb.KV/Range" => call.run(|request| api.range(request)),
         "/etcdserverpb.KV/Put" => call.run(|request| api.put(request)),
@@ -86,14 +86,14 @@ pub(crate) fn unary<'a, B: Backend>(
     }
 }
 
-struct Call<'b> {
+struct Body<'b> {
     format: Format,
     body: &'b Bytes,
     /// Maximum size of a request in bytes.
     limit: usize,
 }
 
-impl Call<'_> {
+impl Body<'_> {
     fn run<'a, Q, R, E, F>(&self, operation: impl FnOnce(Q) -> F) -> ResponseFuture<'a>
     where
         Q: Message + Name + Default,

@@ -19,7 +19,7 @@ use tonic::{Code, Status};
 
 /// The decoded headers of a call, shared by all calls with the same headers.
 #[derive(Clone, Debug)]
-pub(crate) struct Call {
+pub(crate) struct CallHeaders {
     /// Index of the method in [`SERVED`].
     at: usize,
     caller: Caller,
@@ -27,14 +27,14 @@ pub(crate) struct Call {
     time_limit: Option<Duration>,
 }
 
-impl Call {
+impl CallHeaders {
     /// Decodes a request's headers; `None` for calls that are not served here.
-    pub(crate) fn of(request: &Request<()>, name: Option<&CommonName>) -> Option<Call> {
+    pub(crate) fn of(request: &Request<()>, name: Option<&CommonName>) -> Option<CallHeaders> {
         let headers = request.headers();
         let at = methods::find(request.uri().path())?;
         let is_served = matches!(SERVED[at].name(), "Range" | "Put" | "DeleteRange" | "Txn");
         let is_plain = request.method() == Method::POST && is_grpc(headers) && compression(headers).is_none();
-        (is_served && is_plain).then(|| Call {
+        (is_served && is_plain).then(|| CallHeaders {
             at,
             caller: Caller::client(headers, name),
             wants_leader: wants_leader(headers),
@@ -62,7 +62,7 @@ pub(crate) fn is_one_message(bytes: &[u8], limit: usize) -> bool {
 
 impl Unary {
     /// Decodes bytes that passed [`is_one_message`]; `None` if they are malformed.
-    pub(crate) fn decode(call: &Call, bytes: &Bytes) -> Option<Unary> {
+    pub(crate) fn decode(call: &CallHeaders, bytes: &Bytes) -> Option<Unary> {
         let message = bytes.slice(PREFIX_BYTES..);
         match SERVED[call.at].name() {
             "Range" => Some(Unary::Range(RangeRequest::decode(message).ok()?)),
@@ -95,7 +95,7 @@ impl Unary {
 
 impl<B: Backend> Grpc<B> {
     /// Serves a call. Returns the response message with its prefix, or the error.
-    pub(crate) async fn unary(&self, call: &Call, unary: Unary) -> Result<Bytes, Status> {
+    pub(crate) async fn unary(&self, call: &CallHeaders, unary: Unary) -> Result<Bytes, Status> {
         let mut call_counter = self.counters.start(call.at);
         self.counters.add_received(call.at, 1);
         let answer = || call.caller.clone().calls(self.answer(call, unary));
@@ -114,7 +114,7 @@ impl<B: Backend> Grpc<B> {
         outcome
     }
 
-    async fn answer(&self, call: &Call, unary: Unary) -> Result<Bytes, Status> {
+    async fn answer(&self, call: &CallHeaders, unary: Unary) -> Result<Bytes, Status> {
         self.api.admit(&SERVED[call.at], call.wants_leader)?;
         let _claim = self.api.pool.claim(CALL_BYTES + unary.encoded_len())?;
         let response = match unary {
@@ -157,7 +157,7 @@ mod tests {
             for (name, value) in headers {
                 request = request.header(*name, *value);
             }
-            Call::of(&request.body(()).unwrap(), None).map(|call| SERVED[call.at].name())
+            CallHeaders::of(&request.body(()).unwrap(), None).map(|call| SERVED[call.at].name())
         };
         let grpc = ("content-type", "application/grpc");
         assert_eq!(call("POST", "/etcdserverpb.KV/Put", &[grpc]), Some("Put"));

@@ -3,7 +3,7 @@
 use crate::api::account::Account;
 use crate::api::grpc::{Grpc, is_grpc};
 use crate::api::tokens::Tokens;
-use crate::api::unary::{Call, Unary};
+use crate::api::unary::{CallHeaders, Unary};
 use crate::api::{Api, Caller, CommonName, ConnectionLimits, Limits, TOKEN_TTL};
 use crate::backend::Backend;
 use crate::gateway::{Body, Gateway};
@@ -79,12 +79,12 @@ impl<B: Backend> App<B> {
     }
 
     /// Decodes a request's headers into a call, if [`App::unary`] serves it.
-    pub(super) fn call_of(&self, request: &Request<()>, name: Option<&CommonName>) -> Option<Call> {
-        Call::of(request, name).filter(|_| !self.monitoring_only)
+    pub(super) fn call_of(&self, request: &Request<()>, name: Option<&CommonName>) -> Option<CallHeaders> {
+        CallHeaders::of(request, name).filter(|_| !self.monitoring_only)
     }
 
     /// Serves a call of the KV service. Returns the encoded message with its length prefix, or the error.
-    pub(super) async fn unary(&self, call: &Call, unary: Unary) -> Result<Bytes, tonic::Status> {
+    pub(super) async fn unary(&self, call: &CallHeaders, unary: Unary) -> Result<Bytes, tonic::Status> {
         self.grpc.unary(call, unary).await
     }
 

@@ -41,12 +41,12 @@ const BACKOFF_REFUSED: Duration = Duration::from_secs(1);
 /// The sending half of a link. Dropping it ends the link.
 #[derive(Debug)]
 pub struct Link {
-    shared: Arc<Shared>,
+    shared: Arc<LinkState>,
     thread: Option<thread::JoinHandle<()>>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct LinkState {
     to: NodeId,
     traffic: Arc<Traffic>,
     state: Mutex<State>,
@@ -125,7 +125,7 @@ impl Link {
         receiver: Arc<dyn Receiver>,
     ) -> io::Result<Link> {
         let traffic = settings.metrics.peers.of(to);
-        let shared = Arc::new(Shared { to, traffic, state: Mutex::default(), wake: Condvar::new() });
+        let shared = Arc::new(LinkState { to, traffic, state: Mutex::default(), wake: Condvar::new() });
         let link_thread = LinkThread { shared: shared.clone(), addresses, settings, receiver };
         let thread = thread::Builder::new().name(format!("to-{to}")).spawn(move || link_thread.run())?;
         Ok(Link { shared, thread: Some(thread) })
@@ -200,7 +200,7 @@ fn send_nonblocking(stream: &TcpStream, bytes: &[u8]) -> io::Result<usize> {
 
 /// The state of the link's thread.
 struct LinkThread {
-    shared: Arc<Shared>,
+    shared: Arc<LinkState>,
     addresses: Vec<Address>,
     settings: Settings,
     receiver: Arc<dyn Receiver>,

@@ -24,13 +24,13 @@ const CONNECTIONS_MAX: usize = 256;
 /// Accepts connections until it is dropped.
 #[derive(Debug)]
 pub struct Listener {
-    shared: Arc<Shared>,
+    shared: Arc<Listening>,
     listeners: Vec<TcpListener>,
     threads: Vec<thread::JoinHandle<()>>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct Listening {
     settings: Settings,
     stopped: AtomicBool,
     inbound: Mutex<Inbound>,
@@ -52,7 +52,7 @@ impl Listener {
     /// An error of the operating system.
     pub fn start(ports: Vec<Port>, settings: Settings, receiver: Arc<dyn Receiver>) -> io::Result<Listener> {
         let shared =
-            Arc::new(Shared { settings, stopped: AtomicBool::new(false), inbound: Mutex::default() });
+            Arc::new(Listening { settings, stopped: AtomicBool::new(false), inbound: Mutex::default() });
         let mut started = Listener { shared, listeners: Vec::new(), threads: Vec::new() };
         for port in ports {
             started.listeners.push(port.listener.try_clone()?);
@@ -80,7 +80,7 @@ impl Drop for Listener {
     }
 }
 
-impl Shared {
+impl Listening {
     fn accept(self: &Arc<Self>, port: &Port, receiver: &Arc<dyn Receiver>) {
         loop {
             let accepted = socket::accept(&port.listener);

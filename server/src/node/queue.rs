@@ -15,12 +15,12 @@ pub(super) enum Wake {
 /// A bounded queue with one consumer.
 #[derive(Debug)]
 pub(super) struct Queue<T> {
-    state: Mutex<State<T>>,
+    state: Mutex<Contents<T>>,
     wake: Condvar,
 }
 
 #[derive(Debug)]
-struct State<T> {
+struct Contents<T> {
     items: Vec<T>,
     weight: usize,
     /// Whether an urgent item is queued.
@@ -31,7 +31,7 @@ struct State<T> {
     expected: bool,
 }
 
-impl<T> State<T> {
+impl<T> Contents<T> {
     fn is_due(&self, expected: bool) -> bool {
         self.urgent || !expected && self.patient
     }
@@ -46,7 +46,7 @@ impl<T> State<T> {
 impl<T> Queue<T> {
     pub(super) fn new() -> Queue<T> {
         Queue {
-            state: Mutex::new(State {
+            state: Mutex::new(Contents {
                 items: Vec::new(),
                 weight: 0,
                 urgent: false,
@@ -111,7 +111,12 @@ impl<T> Queue<T> {
         self.state.lock().items.is_empty()
     }
 
-    fn wait_for_item(&self, state: &mut MutexGuard<'_, State<T>>, deadline: Option<Instant>, expected: bool) {
+    fn wait_for_item(
+        &self,
+        state: &mut MutexGuard<'_, Contents<T>>,
+        deadline: Option<Instant>,
+        expected: bool,
+    ) {
         state.expected = expected;
         while !state.is_due(expected) {
             match deadline {

@@ -15,12 +15,12 @@ const ITEMS_PER_WATCH: usize = 4;
 #[derive(Debug, Default)]
 pub struct Outbox {
     limits: Limits,
-    state: Mutex<State>,
+    state: Mutex<Backlog>,
     ready: Notify,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct Backlog {
     items: VecDeque<Item>,
     bytes: usize,
     watches: usize,
@@ -29,7 +29,7 @@ struct State {
     claim: Option<Claim>,
 }
 
-impl State {
+impl Backlog {
     fn count_queue(&mut self) {
         if let Some(claim) = &mut self.claim {
             claim.set(self.items.capacity() * size_of::<Item>());
@@ -80,7 +80,7 @@ impl Outbox {
 
     /// Like [`new`](Self::new), for a queue that counts in the pool.
     pub(crate) fn counted(limits: Limits, pool: &Pool) -> Outbox {
-        let state = State { claim: Some(pool.count(0)), ..State::default() };
+        let state = Backlog { claim: Some(pool.count(0)), ..Backlog::default() };
         Outbox { state: Mutex::new(state), ..Outbox::new(limits) }
     }
 
@@ -183,7 +183,7 @@ impl Outbox {
 mod plant {
     use super::*;
 
-    pub(super) fn drop_next_of_same_watch(state: &mut State, taken: &[Item]) {
+    pub(super) fn drop_next_of_same_watch(state: &mut Backlog, taken: &[Item]) {
         if taken.last().zip(state.items.front()).is_some_and(|(last, next)| last.ticket == next.ticket) {
             state.bytes -= state.items.pop_front().map_or(0, |dropped| dropped.bytes);
         }

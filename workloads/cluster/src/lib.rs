@@ -9,45 +9,22 @@
 //! A [`Cluster`] is a testbed whose store is a [`System`]: etcd or Assay's server. Only [`etcd`] knows their API.
 
 mod ability;
-mod address;
-mod clocks;
 mod compat;
-pub mod compose;
-mod disk;
 mod error;
 pub mod etcd;
 pub mod faults;
-mod iptables;
-#[doc(hidden)]
-pub mod kubernetes;
-mod latency;
-mod layout;
-mod leftovers;
+mod hosts;
 mod links;
-pub mod local;
-mod memory;
-pub mod netns;
+mod linux;
 mod netns_error;
-mod place;
-mod preflight;
-mod probe;
-mod process;
-#[doc(hidden)]
-pub mod relay;
-#[doc(hidden)]
-pub mod remote;
-mod shape;
 #[cfg(test)]
 #[path = "../../../tests/skip.rs"]
 mod skip;
 mod spec;
-mod subnet;
-mod supervised;
 mod system;
 #[doc(hidden)]
 pub mod task;
 pub mod testbed;
-mod tool;
 #[doc(hidden)]
 pub mod virtual_time;
 
@@ -59,15 +36,20 @@ pub use compat::nemesis;
 pub use error::{ClusterError, Tool};
 pub use etcd::{Cluster, MemberStatus};
 #[doc(hidden)]
-pub use latency::Delays;
-pub use layout::lay_out;
+pub use hosts::latency::Delays;
+pub use hosts::layout::lay_out;
 #[doc(hidden)]
-pub use leftovers::sweep_this_machine;
+pub use hosts::leftovers::sweep_this_machine;
+pub use hosts::{compose, local, netns};
+#[doc(hidden)]
+pub use hosts::{kubernetes, remote};
 pub use links::{Block, Cuts, Disturbance, Disturbed, Hindrance, Link, Probe};
-pub use memory::MemoryLimit;
+pub use linux::memory::MemoryLimit;
 #[doc(hidden)]
-pub use process::without_colours;
-pub use process::{Crash, Ended, ProcessState, is_panic};
+pub use linux::process::without_colours;
+pub use linux::process::{Crash, Ended, ProcessState, is_panic};
+#[doc(hidden)]
+pub use linux::relay;
 pub use spec::{Kind, Node, NodeIndex, Spec, Tuning};
 pub use system::{SERVER_ARGV0, System, etcd_dir};
 pub use testbed::{Armed, Failpoint, Tampering};

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 /// Why network namespaces are unavailable. The error text contains a remedy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Why {
-    /// This process has not called [`enter`](crate::netns::enter).
+    /// This process has not called [`enter`](crate::hosts::netns::enter).
     NotEntered,
     /// A program is missing.
     Missing {

@@ -1,7 +1,7 @@
 //! Whether the runs of this process are on virtual time. Like its namespaces, that is a state of the whole process.
 
 use crate::ClusterError;
-pub use crate::subnet::{HUB, node_at};
+pub use crate::linux::subnet::{HUB, node_at};
 use serde::de::DeserializeOwned;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;

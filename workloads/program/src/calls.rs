@@ -22,10 +22,10 @@ pub(crate) enum Response {
 
 /// All requests of all clients. The `msg_id` of a request is its position, counted from 1.
 #[derive(Debug, Default)]
-pub(crate) struct Calls(Mutex<State>);
+pub(crate) struct Calls(Mutex<OpenCalls>);
 
 #[derive(Debug, Default)]
-struct State {
+struct OpenCalls {
     calls: Vec<Call>,
     /// The requests of clients to each node, without those of the harness.
     served: BTreeMap<Arc<str>, Served>,
@@ -74,7 +74,7 @@ pub(crate) struct Sent {
     pub(crate) response: oneshot::Receiver<Response>,
 }
 
-impl State {
+impl OpenCalls {
     fn call(&mut self, id: u64) -> Option<&mut Call> {
         self.calls.get_mut(usize::try_from(id).ok()?.checked_sub(1)?)
     }
@@ -94,7 +94,7 @@ impl State {
 }
 
 impl Calls {
-    fn lock(&self) -> std::sync::MutexGuard<'_, State> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, OpenCalls> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -5,7 +5,7 @@ use crate::completion::judge;
 use crate::late::Overdue;
 use crate::message::parse;
 use crate::requests::STREAM;
-use crate::workload::{Request, Workload, failure_of};
+use crate::workload::{Request, Sender, failure_of};
 use crate::{Chosen, Mix, WorkloadName};
 use checker::history::event::What;
 use checker::history::recorder::Recorder;
@@ -21,7 +21,7 @@ const OF_MODEL: [&str; 2] = ["write", "read"];
 
 /// Draws requests, and learns from their answers.
 pub struct Generator {
-    pub(crate) workload: Box<dyn Workload>,
+    pub(crate) workload: Box<dyn Sender>,
     rng: ChaCha8Rng,
     names: Vec<&'static str>,
     /// By client, with the `i` of the invocation if it is recorded.

@@ -4,7 +4,7 @@
 use crate::calls::Response;
 use crate::completion::judge_and_complain;
 use crate::shared::{Shared, State};
-use crate::workload::{Request, Workload, abridge};
+use crate::workload::{Request, Sender, abridge};
 use checker::history::late;
 use checker::history::recorder::Recorder;
 use cluster::task::erased;
@@ -72,7 +72,7 @@ impl Overdue {
     pub(crate) fn record(
         &self,
         mut completion: Completion,
-        workload: Option<&mut dyn Workload>,
+        workload: Option<&mut dyn Sender>,
         recorder: &Recorder,
     ) -> io::Result<bool> {
         let Overdue { request, node, invocation } = self;
@@ -109,7 +109,7 @@ fn judge(shared: &Shared, recorder: &Recorder, overdue: &Overdue, response: &Res
     }
     // With the lock, the workload cannot act on the answer before the history has it.
     let State { workload, is_closing, .. } = &mut *shared.state.lock();
-    let learner: Option<&mut dyn Workload> = if *is_closing { None } else { Some(&mut **workload) };
+    let learner: Option<&mut dyn Sender> = if *is_closing { None } else { Some(&mut **workload) };
     match overdue.record(completion, learner, recorder) {
         Ok(true) => {}
         Ok(false) => network.calls.count_unjudged(),

@@ -86,6 +86,8 @@ pub use conditions::{Conditions, Latency};
 #[doc(hidden)]
 pub use endpoints::Endpoints;
 pub use error::RunError;
+#[doc(hidden)]
+pub use form::Channel;
 pub use generator::Generator;
 #[doc(hidden)]
 pub use identity::Identity;

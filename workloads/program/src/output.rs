@@ -30,13 +30,13 @@ pub(crate) struct Output {
     pipe: File,
     /// Number of lines that the node has printed, over all its starts.
     lines: Arc<AtomicU64>,
-    state: Mutex<State>,
+    state: Mutex<LineReader>,
     /// Notified when a loan begins or ends.
     changed_hands: Notify,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct LineReader {
     buffer: Vec<u8>,
     /// The start of a line whose end has not been read.
     line: Vec<u8>,
@@ -48,11 +48,11 @@ struct State {
 impl Output {
     /// Takes a pipe that does not block.
     pub(crate) fn new(network: Arc<Network>, node: String, pipe: File, lines: Arc<AtomicU64>) -> Output {
-        let state = Mutex::new(State { buffer: vec![0; BUFFER_BYTES], ..State::default() });
+        let state = Mutex::new(LineReader { buffer: vec![0; BUFFER_BYTES], ..LineReader::default() });
         Output { network, node, pipe, lines, state, changed_hands: Notify::new() }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, LineReader> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -106,8 +106,8 @@ impl Output {
     }
 
     /// The only error is an empty pipe.
-    fn read_with(&self, state: &mut State, take: Take<'_>) -> io::Result<bool> {
-        let State { buffer, line, is_too_long, has_ended, .. } = state;
+    fn read_with(&self, state: &mut LineReader, take: Take<'_>) -> io::Result<bool> {
+        let LineReader { buffer, line, is_too_long, has_ended, .. } = state;
         let length = match (&self.pipe).read(buffer) {
             Err(error) if error.kind() == ErrorKind::WouldBlock => return Err(error),
             // A pipe that fails has ended too.

@@ -102,15 +102,21 @@ impl Hosts for Routed {
     async fn knock(&self, node: &Node) -> Port {
         // The caller may wait for a change in a loop.
         tokio::task::yield_now().await;
-        match self.network.with_links(|links| links.unreachable.contains(&node.name)) {
-            true => Port::Silent,
-            false if self.network.is_connected(&node.name) => Port::Accepts,
-            false => Port::Refuses,
+        if self.network.with_links(|links| links.unreachable.contains(&node.name)) {
+            Port::Silent
+        } else if self.network.is_connected(&node.name) {
+            Port::Accepts
+        } else {
+            Port::Refuses
         }
     }
 
     fn disk(&self, node: NodeIndex) -> Option<&Disk> {
         self.hosts.disk(node)
+    }
+
+    fn has_virtual_time(&self) -> bool {
+        self.hosts.has_virtual_time()
     }
 
     fn has_disk(&self, node: NodeIndex) -> bool {

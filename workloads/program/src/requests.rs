@@ -11,7 +11,7 @@ use crate::late::{LateAnswers, Overdue};
 use crate::network::Network;
 use crate::shared::{Shared, State};
 use crate::support::Support;
-use crate::workload::{Request, Workload, abridge, failure_of};
+use crate::workload::{Request, Sender, abridge, failure_of};
 use checker::history::event::{OpError, ProcessId};
 use harness::{Clients, Completion, Invocation, Load, Settings, is_answer};
 use parking_lot::{Mutex, MutexGuard};
@@ -53,7 +53,7 @@ pub(crate) struct Client {
 impl Requests {
     pub(crate) fn new(
         connections: Arc<Connections>,
-        workload: Box<dyn Workload>,
+        workload: Box<dyn Sender>,
         support: Support,
         seed: u64,
         settings: &Settings,
@@ -73,7 +73,7 @@ impl Requests {
         &self.shared.connections.network
     }
 
-    pub(crate) fn with_workload<T>(&self, look: impl FnOnce(&dyn Workload) -> T) -> T {
+    pub(crate) fn with_workload<T>(&self, look: impl FnOnce(&dyn Sender) -> T) -> T {
         look(&*self.lock().workload)
     }
 

@@ -2,7 +2,7 @@
 
 use crate::connections::Connections;
 use crate::support::Support;
-use crate::workload::Workload;
+use crate::workload::Sender;
 use parking_lot::Mutex;
 use rand_chacha::ChaCha8Rng;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ pub(crate) struct Shared {
 }
 
 pub(crate) struct State {
-    pub(crate) workload: Box<dyn Workload>,
+    pub(crate) workload: Box<dyn Sender>,
     pub(crate) support: Support,
     pub(crate) rng: ChaCha8Rng,
     /// Number of requests of the load.

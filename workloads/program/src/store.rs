@@ -9,7 +9,7 @@ use crate::requests::Requests;
 use crate::scripts::Scripts;
 use crate::sdk_files::{AssertionFile, SdkFiles};
 use crate::support::Support;
-use crate::workload::Workload;
+use crate::workload::Sender;
 use crate::{
     Chosen, Complaint, ComplaintKind, Generator, Loan, Mix, Program, RunError, Subject, WorkloadName,
     crash_patterns, first_reads, system_file,
@@ -25,9 +25,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-/// Time limits for an answer after the load: without faults, for a program, and for servers.
-const FINAL_LIMITS: [Duration; 3] =
-    [Duration::from_secs(5), Duration::from_secs(10), Duration::from_secs(30)];
+/// Time limit for an answer after a load without faults.
+const CALM_FINAL_LIMIT: Duration = Duration::from_secs(5);
 /// Time for which the next fault waits for the recovery of servers.
 const RECOVERY_LIMIT: Duration = Duration::from_secs(20);
 /// Number of requests in a row without an answer from which on a node counts as silent.
@@ -191,10 +190,15 @@ impl Store {
     #[doc(hidden)]
     pub fn job_at(&self, at: usize, mut settings: Settings) -> Arc<dyn Job> {
         settings.first_process = at as u64 * PROCESSES_EACH;
-        // A program answers so quickly that evenly spaced requests would never overlap.
-        settings.has_bursts = self.subject.is_program();
-        self.connections.network.replace_journal(self.subject.is_program().then(Journal::new));
+        settings.has_bursts = self.subject.channel().has_bursts;
+        self.connections.network.replace_journal(self.testbed.hosts().traffic().map(|_| Journal::new()));
         self.job_of(at, self.new_workload(at), settings)
+    }
+
+    /// Number of nodes that have an adapter. They come first.
+    #[doc(hidden)]
+    pub fn adapter_count(&self) -> usize {
+        if self.subject.channel().has_adapters { self.subject.members() } else { 0 }
     }
 
     /// The requests of the workload, for a benchmark.
@@ -221,11 +225,11 @@ impl Store {
         self.job_of(0, chosen.create(self.seed, &self.connections.ids), settings)
     }
 
-    fn new_workload(&self, at: usize) -> Box<dyn Workload> {
+    fn new_workload(&self, at: usize) -> Box<dyn Sender> {
         self.workloads[at].create(self.seed, &self.connections.ids)
     }
 
-    fn job_of(&self, at: usize, workload: Box<dyn Workload>, settings: Settings) -> Arc<dyn Job> {
+    fn job_of(&self, at: usize, workload: Box<dyn Sender>, settings: Settings) -> Arc<dyn Job> {
         let write = self.new_workload(at).last_write();
         let support = Support::new(write, self.connections.ids.len(), settings.stop.clone());
         let requests = Requests::new(Arc::clone(&self.connections), workload, support, self.seed, &settings);
@@ -341,7 +345,7 @@ impl Driver for Store {
     }
 
     fn final_limit(&self, had_faults: bool) -> Duration {
-        let usual = FINAL_LIMITS[if had_faults { 2 - usize::from(self.subject.is_program()) } else { 0 }];
+        let usual = if had_faults { self.subject.channel().final_limit } else { CALM_FINAL_LIMIT };
         self.subject.system_file().and_then(|(file, _)| file.time_limits.final_reads).unwrap_or(usual)
     }
 

@@ -1,6 +1,6 @@
 //! The store under test: a program, the servers of a system file, or services of compose files.
 
-use crate::form::{Compose, Form, Pods, System};
+use crate::form::{Channel, Compose, Form, Pods, System};
 use crate::message::is_client;
 use crate::services::is_service;
 use crate::{Conditions, Endpoints, Placement, Program, RunError, SystemFile, executable};
@@ -194,6 +194,11 @@ impl Subject {
     /// Whether the nodes speak the protocol themselves, without adapters.
     pub fn is_program(&self) -> bool {
         self.form.routed().is_some()
+    }
+
+    #[doc(hidden)]
+    pub fn channel(&self) -> &'static Channel {
+        self.form.channel()
     }
 
     /// Where its nodes run, for the results.

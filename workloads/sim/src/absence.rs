@@ -9,6 +9,7 @@ use super::plan::Plan;
 use super::run::{await_convergence, await_leader, serves};
 use super::service;
 use super::world::World;
+use crate::stall::Stall;
 use raft::Term;
 
 /// How long the member is away, and how long its return is observed, in election timeouts.
@@ -17,9 +18,9 @@ const AWAY: u64 = 3;
 const TRIALS: usize = 8;
 
 /// An experiment with one voter. Returns whether it failed.
-type Trial = fn(&Plan, &mut World, usize) -> Result<bool, String>;
+type Trial = fn(&Plan, &mut World, usize) -> Result<bool, Stall>;
 
-pub(super) fn check(plan: &Plan, world: &mut World) -> Result<(), String> {
+pub(super) fn check(plan: &Plan, world: &mut World) -> Result<(), Stall> {
     minority_serves_no_read(plan, world)?;
     rejoins_with_higher_term(plan, world)?;
     let trials: [(Trial, &str); 5] = [
@@ -37,20 +38,20 @@ pub(super) fn check(plan: &Plan, world: &mut World) -> Result<(), String> {
 }
 
 /// Like [`check`], for the promises whose trials write keys.
-pub(super) fn check_writes(plan: &Plan, world: &mut World) -> Result<(), String> {
+pub(super) fn check_writes(plan: &Plan, world: &mut World) -> Result<(), Stall> {
     let failure = "a request failed that reached a member just before it found its leader";
     repeat(plan, world, drops_request, failure)
 }
 
 /// Repeats a trial until it succeeds.
-fn repeat(plan: &Plan, world: &mut World, trial: Trial, failure: &str) -> Result<(), String> {
+fn repeat(plan: &Plan, world: &mut World, trial: Trial, failure: &str) -> Result<(), Stall> {
     let mut failures = 0;
     while let Some(voter) = world.spare_voter()
         && trial(plan, world, voter)?
     {
         failures += 1;
         if failures == TRIALS {
-            return Err(format!("{failure}, {TRIALS} times in a row"));
+            return Err(format!("{failure}, {TRIALS} times in a row").into());
         }
         await_leader(plan, world)?;
     }
@@ -58,7 +59,7 @@ fn repeat(plan: &Plan, world: &mut World, trial: Trial, failure: &str) -> Result
 }
 
 /// Repeats messages of earlier terms, as a slow network might. No member may change its term or its leader for them.
-fn ignores_old_messages(world: &mut World) -> Result<(), String> {
+fn ignores_old_messages(world: &mut World) -> Result<(), Stall> {
     await_convergence(world)?;
     let views = |world: &World| -> Vec<_> {
         let rafts = world.participants().into_iter().map(|at| world.members[at].raft());
@@ -68,14 +69,16 @@ fn ignores_old_messages(world: &mut World) -> Result<(), String> {
     let Some((term, _)) = before.iter().flatten().min() else { return Ok(()) };
     world.repeat_messages_before(*term);
     if views(world) != before {
-        return Err(format!("a message of a term before {term} changed the term or the leader of a member"));
+        return Err(
+            format!("a message of a term before {term} changed the term or the leader of a member").into()
+        );
     }
     Ok(())
 }
 
 /// Cuts a follower and the learners off, and connects them again when the follower has just asked for pre-votes. Returns
 /// whether the leader was deposed.
-fn deposes_at_return(plan: &Plan, world: &mut World, voter: usize) -> Result<bool, String> {
+fn deposes_at_return(plan: &Plan, world: &mut World, voter: usize) -> Result<bool, Stall> {
     let Some(follower) = world.follower_near(voter).filter(|_| plan.core.pre_vote && plan.core.check_quorum)
     else {
         return Ok(false);
@@ -91,7 +94,7 @@ fn deposes_at_return(plan: &Plan, world: &mut World, voter: usize) -> Result<boo
 }
 
 /// Cuts the leader and the learners off, for less than an election timeout. They must not confirm a read.
-fn minority_serves_no_read(plan: &Plan, world: &mut World) -> Result<(), String> {
+fn minority_serves_no_read(plan: &Plan, world: &mut World) -> Result<(), Stall> {
     let Some((leader, _)) = world.leader().filter(|(leader, _)| world.can_spare(*leader)) else {
         return Ok(());
     };
@@ -100,13 +103,13 @@ fn minority_serves_no_read(plan: &Plan, world: &mut World) -> Result<(), String>
     world.run_until(world.now + plan.election_timeout_us() / 5);
     world.reconnect();
     if world.leads(leader) && !world.members[leader].has_read_older_than(world.now) {
-        return Err(format!("n{} has answered a read while it reached no other voter", leader + 1));
+        return Err(format!("n{} has answered a read while it reached no other voter", leader + 1).into());
     }
     await_convergence(world)
 }
 
 /// Hands over to a follower whose messages are lost. It raises its term, also with pre-vote, while the leader goes on.
-fn rejoins_with_higher_term(plan: &Plan, world: &mut World) -> Result<(), String> {
+fn rejoins_with_higher_term(plan: &Plan, world: &mut World) -> Result<(), Stall> {
     let Some(mute) = world.spare_voter().and_then(|voter| world.follower_near(voter)) else { return Ok(()) };
     (0..world.members.len()).for_each(|to| world.block(mute, to));
     world.transfer(mute);
@@ -117,7 +120,7 @@ fn rejoins_with_higher_term(plan: &Plan, world: &mut World) -> Result<(), String
 }
 
 /// Sends requests to a follower that has just lost its leader and is reachable again. Returns whether they failed.
-fn drops_request(plan: &Plan, world: &mut World, voter: usize) -> Result<bool, String> {
+fn drops_request(plan: &Plan, world: &mut World, voter: usize) -> Result<bool, Stall> {
     let Some(follower) = world.follower_near(voter) else { return Ok(false) };
     // Without pre-vote its return begins an election, which may rightly cost the request.
     if !plan.core.pre_vote || !world.is_voter(follower) {
@@ -131,7 +134,7 @@ fn drops_request(plan: &Plan, world: &mut World, voter: usize) -> Result<bool, S
 }
 
 /// Like [`misses_transfer`], while the target lacks the last entry.
-fn misses_transfer_during_write(plan: &Plan, world: &mut World, voter: usize) -> Result<bool, String> {
+fn misses_transfer_during_write(plan: &Plan, world: &mut World, voter: usize) -> Result<bool, Stall> {
     if let Some((leader, _)) = world.leader() {
         world.propose_blanks(leader, 1);
     }
@@ -139,7 +142,7 @@ fn misses_transfer_during_write(plan: &Plan, world: &mut World, voter: usize) ->
 }
 
 /// Blocks the messages from the leader to a follower for a while. Returns whether the leader was deposed.
-fn deposes_while_deaf(plan: &Plan, world: &mut World, voter: usize) -> Result<bool, String> {
+fn deposes_while_deaf(plan: &Plan, world: &mut World, voter: usize) -> Result<bool, Stall> {
     let Some((before @ (leader, _), deaf)) = world.leader().zip(world.follower_near(voter)) else {
         return Ok(false);
     };
@@ -155,7 +158,7 @@ fn deposes_while_deaf(plan: &Plan, world: &mut World, voter: usize) -> Result<bo
 }
 
 /// Asks the leader to hand over to a follower. Returns whether that failed.
-fn misses_transfer(plan: &Plan, world: &mut World, voter: usize) -> Result<bool, String> {
+fn misses_transfer(plan: &Plan, world: &mut World, voter: usize) -> Result<bool, Stall> {
     let Some(((_, term), to)) = world.leader().zip(world.follower_near(voter)) else { return Ok(false) };
     world.transfer(to);
     world.run_until(world.now + plan.election_timeout_us() / 2);
@@ -168,7 +171,7 @@ fn misses_transfer(plan: &Plan, world: &mut World, voter: usize) -> Result<bool,
 }
 
 /// Takes a member away and back. Returns whether a working leader was deposed by that.
-pub(super) fn deposes(plan: &Plan, world: &mut World, away: usize) -> Result<bool, String> {
+pub(super) fn deposes(plan: &Plan, world: &mut World, away: usize) -> Result<bool, Stall> {
     world.isolate(away);
     let before = leader_without(plan, world, away);
     let is_spare = world.can_spare(away);
@@ -184,11 +187,13 @@ pub(super) fn deposes(plan: &Plan, world: &mut World, away: usize) -> Result<boo
 }
 
 /// Checks that the others serve while a member is unreachable. Returns their leader.
-fn leader_without(plan: &Plan, world: &mut World, away: usize) -> Result<Option<(usize, Term)>, String> {
+fn leader_without(plan: &Plan, world: &mut World, away: usize) -> Result<Option<(usize, Term)>, Stall> {
     let until = world.now + AWAY * plan.election_timeout_us();
     world.run_until(until);
     if plan.core.check_quorum && world.leads(away) {
-        return Err(format!("n{} still leads after {AWAY} election timeouts without a majority", away + 1));
+        return Err(
+            format!("n{} still leads after {AWAY} election timeouts without a majority", away + 1).into()
+        );
     }
     await_leader(plan, world)?;
     if let Some((leader, _)) = world.leader()
@@ -199,13 +204,14 @@ fn leader_without(plan: &Plan, world: &mut World, away: usize) -> Result<Option<
              unreachable n{}",
             leader + 1,
             away + 1
-        ));
+        )
+        .into());
     }
     let other = world.participants().into_iter().find(|at| *at != away && world.is_voter(*at));
     if let Some(other) = other
         && !serves(plan, world, other)?
     {
-        return Err(format!("n{} does not serve while only n{} is unreachable", other + 1, away + 1));
+        return Err(format!("n{} does not serve while only n{} is unreachable", other + 1, away + 1).into());
     }
     let before = world.leader();
     if let (Some((_, term)), Some(own)) = (before, world.term(away))
@@ -215,7 +221,8 @@ fn leader_without(plan: &Plan, world: &mut World, away: usize) -> Result<Option<
         let away = away + 1;
         return Err(format!(
             "n{away} raised its term to {own} while it was unreachable; the leader has {term}"
-        ));
+        )
+        .into());
     }
     Ok(before)
 }

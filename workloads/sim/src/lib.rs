@@ -30,6 +30,7 @@ mod plan;
 mod port;
 mod run;
 mod service;
+mod stall;
 #[cfg(test)]
 mod tests;
 mod time;

@@ -2,6 +2,7 @@
 
 use super::time::TICK_US;
 use super::world::World;
+use crate::stall::Stall;
 use raft::Role;
 use server::mvcc::Store;
 use std::collections::BTreeMap;
@@ -35,11 +36,11 @@ const COUNTED: [&str; 9] = [
 type Samples<'a> = BTreeMap<&'a str, f64>;
 
 /// The member must be a voter that has just offered all services. A change of the leader or a late entry may cause an error.
-pub(super) fn check(world: &mut World, at: usize) -> Result<(), String> {
+pub(super) fn check(world: &mut World, at: usize) -> Result<(), Stall> {
     for (path, status, end) in PAGES {
         let page = get(world, at, path)?;
         if page.0 != status || !page.1.ends_with(end) {
-            return Err(format!("{path} is {page:?}"));
+            return Err(format!("{path} is {page:?}").into());
         }
     }
     let (_, text) = get(world, at, "/metrics")?;
@@ -55,10 +56,11 @@ pub(super) fn check(world: &mut World, at: usize) -> Result<(), String> {
     }
     let differs = |(name, value): &(&str, u64)| samples.get(name) != Some(&(*value as f64));
     let wrong = gauges(world, at).ok_or("it has stopped")?.into_iter().find(differs);
-    wrong.map_or(Ok(()), |(name, value)| Err(format!("{name} is {:?}, not {value}", samples.get(name))))
+    wrong
+        .map_or(Ok(()), |(name, value)| Err(format!("{name} is {:?}, not {value}", samples.get(name)).into()))
 }
 
-fn get(world: &mut World, at: usize, path: &str) -> Result<(u16, String), String> {
+fn get(world: &mut World, at: usize, path: &str) -> Result<(u16, String), Stall> {
     let mut answer = world.members[at].node().ok_or("it has stopped")?.get(path);
     for _ in 0..TICKS_MAX {
         world.run_until(world.now + TICK_US);
@@ -66,11 +68,11 @@ fn get(world: &mut World, at: usize, path: &str) -> Result<(u16, String), String
             return Ok((status, String::from_utf8_lossy(&text).into_owned()));
         }
     }
-    Err(format!("{path} is not answered"))
+    Err(format!("{path} is not answered").into())
 }
 
 /// Reads Prometheus' text format. Each sample must belong to the family before it, and buckets must add up.
-fn parse(text: &str) -> Result<Samples<'_>, String> {
+fn parse(text: &str) -> Result<Samples<'_>, Stall> {
     let mut samples = Samples::new();
     let mut family = "?";
     let mut bucket = 0.0;
@@ -89,7 +91,7 @@ fn parse(text: &str) -> Result<Samples<'_>, String> {
             _ => true,
         };
         if !adds_up || samples.insert(name, value).is_some() {
-            return Err(bad());
+            return Err(bad().into());
         }
     }
     Ok(samples)

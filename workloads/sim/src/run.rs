@@ -4,6 +4,7 @@ use super::plan::Plan;
 use super::time::{SECOND, TICK_US};
 use super::world::World;
 use super::{absence, pages, service};
+use crate::stall::Stall;
 use checker::history::event::{Event, Header, VERSION, What};
 use checker::{History, Options, Verdict, Why};
 use serde_json::{Value, json};
@@ -123,7 +124,10 @@ pub(super) fn run_with_history(
     let mut failure = None;
     if world.violation.is_none() {
         world.record(What::Phase { f: "heal".into() });
-        failure = world.guarded(|world| recover(plan, world)).and_then(Result::err).map(Failure::Liveness);
+        failure = world
+            .guarded(|world| recover(plan, world))
+            .and_then(Result::err)
+            .map(|Stall(why)| Failure::Liveness(why));
     }
     if let Some(text) = &world.violation {
         failure = Some(Failure::Safety(text.clone()));
@@ -161,7 +165,7 @@ pub(super) fn operations_of(plan: &Plan) -> Box<dyn Operations> {
 /// Ends all faults, waits until the cluster has converged, and reads all data from every member. Earlier requests to
 /// change the roster may still take effect now. Removed members need not serve requests any more, and added ones must.
 /// Operations that fail during such a change are retried, as it may remove the leader.
-pub(super) fn recover(plan: &Plan, world: &mut World) -> Result<(), String> {
+pub(super) fn recover(plan: &Plan, world: &mut World) -> Result<(), Stall> {
     world.heal();
     if plan.workload == WorkloadName::Api {
         world.run_until(world.now + IN_FLIGHT_US);
@@ -185,14 +189,15 @@ pub(super) fn recover(plan: &Plan, world: &mut World) -> Result<(), String> {
             return Err(format!(
                 "n{} does not serve {ELECTIONS_MAX} election timeouts after all faults ended",
                 member + 1
-            ));
+            )
+            .into());
         }
         // A new member has no data yet.
         await_convergence(world)?;
     }
     if let Some((leader, _)) = world.leader().filter(|(leader, _)| world.counts_committed_bytes(*leader)) {
         let id = leader + 1;
-        return Err(format!("n{id} has committed all entries, and still refuses writes as too many"));
+        return Err(format!("n{id} has committed all entries, and still refuses writes as too many").into());
     }
     if plan.absence {
         absence::check(plan, world)?;
@@ -207,19 +212,19 @@ pub(super) fn recover(plan: &Plan, world: &mut World) -> Result<(), String> {
 }
 
 /// Fails for an operation that an outage has ended.
-fn require_outcome(event: &Event) -> Result<(), String> {
+fn require_outcome(event: &Event) -> Result<(), Stall> {
     match &event.what {
         What::Info { f, error, .. } | What::Fail { f, error, .. }
             if OUTAGES.contains(&error.kind.as_str()) =>
         {
-            Err(format!("this run has no faults, but `{f}` has no answer: {}", error.text))
+            Err(format!("this run has no faults, but `{f}` has no answer: {}", error.text).into())
         }
         _ => Ok(()),
     }
 }
 
 /// Uses all services of each member. The workload's checks must not see these requests.
-fn check_services(plan: &Plan, world: &mut World) -> Result<(), String> {
+fn check_services(plan: &Plan, world: &mut World) -> Result<(), Stall> {
     let (part, recorded) = (world.participants(), world.history.len());
     for member in Vec::from_iter(part.iter().copied().filter(|at| world.is_voter(*at))) {
         let service = service::operation(plan, world.has_old_lease(member));
@@ -228,20 +233,24 @@ fn check_services(plan: &Plan, world: &mut World) -> Result<(), String> {
                 Some(What::Fail { error, .. }) => error.text.as_str(),
                 Some(_) | None => "",
             };
-            return Err(format!("n{} lacks a service after all faults ended: {why}", member + 1));
+            return Err(format!("n{} lacks a service after all faults ended: {why}", member + 1).into());
         }
         if plan.shell().reads_pages {
             check_pages(plan, world, member)?;
         }
         if world.members[member].has_read_older_than(plan.safety_us) && world.participants() == part {
-            return Err(format!("n{} serves new reads, but has never answered an older one", member + 1));
+            return Err(
+                format!("n{} serves new reads, but has never answered an older one", member + 1).into()
+            );
         }
     }
     for member in Vec::from_iter(part.iter().copied().filter(|at| !world.is_voter(*at))) {
         let is_learner = |world: &World| world.participants() == part && !world.is_voter(member);
         if !succeeds(plan, world, member, vec![service::of_learner(plan)])? && is_learner(world) {
             let id = member + 1;
-            return Err(format!("the learner n{id} serves other requests than serializable reads, or none"));
+            return Err(
+                format!("the learner n{id} serves other requests than serializable reads, or none").into()
+            );
         }
     }
     if plan.absence {
@@ -252,13 +261,13 @@ fn check_services(plan: &Plan, world: &mut World) -> Result<(), String> {
 }
 
 /// Late effects of faults may spoil an attempt, and requests of the workload may wait until their timeout.
-fn check_pages(plan: &Plan, world: &mut World, member: usize) -> Result<(), String> {
+fn check_pages(plan: &Plan, world: &mut World, member: usize) -> Result<(), Stall> {
     let (part, until) = (world.participants(), world.now + CONVERGE_US);
-    while let Err(why) = pages::check(world, member) {
+    while let Err(Stall(why)) = pages::check(world, member) {
         if world.participants() != part {
             break;
         } else if world.now >= until || world.violation.is_some() {
-            return Err(format!("n{} shows a wrong page after all faults ended: {why}", member + 1));
+            return Err(format!("n{} shows a wrong page after all faults ended: {why}", member + 1).into());
         }
         world.run_until(world.now + plan.election_timeout_us());
         succeeds(plan, world, member, vec![service::operation(plan, false)])?;
@@ -267,13 +276,13 @@ fn check_pages(plan: &Plan, world: &mut World, member: usize) -> Result<(), Stri
 }
 
 /// Reads all data from a member.
-pub(super) fn serves(plan: &Plan, world: &mut World, member: usize) -> Result<bool, String> {
+pub(super) fn serves(plan: &Plan, world: &mut World, member: usize) -> Result<bool, Stall> {
     succeeds(plan, world, member, world.operations.final_reads())
 }
 
 /// Executes operations at a member. Late effects of faults, such as a stuck flush, may still depose a leader. So failed
 /// ones are retried until a time limit, or until the set of members changes.
-fn succeeds(plan: &Plan, world: &mut World, member: usize, ops: Vec<Operation>) -> Result<bool, String> {
+fn succeeds(plan: &Plan, world: &mut World, member: usize, ops: Vec<Operation>) -> Result<bool, Stall> {
     let part = world.participants();
     let until = world.now + ELECTIONS_MAX * plan.election_timeout_us();
     for op in ops {
@@ -290,22 +299,22 @@ fn succeeds(plan: &Plan, world: &mut World, member: usize, ops: Vec<Operation>) 
 }
 
 /// Waits until a majority follows a leader.
-pub(super) fn await_leader(plan: &Plan, world: &mut World) -> Result<(), String> {
+pub(super) fn await_leader(plan: &Plan, world: &mut World) -> Result<(), Stall> {
     let until = world.now + ELECTIONS_MAX * plan.election_timeout_us();
     while !world.is_led() {
         if world.now >= until || world.violation.is_some() {
-            return Err(format!("no leader {ELECTIONS_MAX} election timeouts after all faults ended"));
+            return Err(format!("no leader {ELECTIONS_MAX} election timeouts after all faults ended").into());
         }
         world.run_until(world.now + TICK_US);
     }
     Ok(())
 }
 
-pub(super) fn await_convergence(world: &mut World) -> Result<(), String> {
+pub(super) fn await_convergence(world: &mut World) -> Result<(), Stall> {
     let until = world.now + CONVERGE_US;
     while !world.has_converged() {
         if world.now >= until || world.violation.is_some() {
-            return Err(format!("not converged {} s after all faults ended", CONVERGE_US / SECOND));
+            return Err(format!("not converged {} s after all faults ended", CONVERGE_US / SECOND).into());
         }
         world.run_until(world.now + SECOND / 10);
     }

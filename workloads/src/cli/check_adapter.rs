@@ -107,7 +107,7 @@ pub(super) fn check_adapter(args: &CheckAdapterArgs) -> Result<u8, Failure> {
     let workloads = args.workloads(&subject)?;
     let folder = out::make(args.out.as_deref(), "check-adapter")?;
     log();
-    let mut tally = Tally::default();
+    let mut tally = Checklist::default();
     Builder::new_current_thread().enable_all().build()?.wait_for(async {
         let stop = Stop::default();
         stop.on_signals(|_| {})?;
@@ -134,7 +134,7 @@ async fn check_workload(
     folder: &Path,
     deadline: Duration,
     stop: &Stop,
-    tally: &mut Tally,
+    tally: &mut Checklist,
 ) -> Result<(), Failure> {
     let refuse = |error: program::RunError| Failure::Usage(error.to_string());
     let interrupted = || Failure::Unknown("interrupted; the check is incomplete".to_owned());
@@ -168,14 +168,14 @@ async fn check_workload(
 
 /// Prints and counts outcomes.
 #[derive(Default)]
-struct Tally {
+struct Checklist {
     passed: usize,
     failed: usize,
     unknown: usize,
     skipped: usize,
 }
 
-impl Tally {
+impl Checklist {
     fn add(&mut self, line: &Line) {
         let (count, label, text) = match &line.outcome {
             Outcome::Passed(text) => (&mut self.passed, "ok", text),
@@ -189,7 +189,7 @@ impl Tally {
     }
 
     fn verdict(&self) -> (u8, String) {
-        let Tally { passed, failed, unknown, skipped } = self;
+        let Checklist { passed, failed, unknown, skipped } = self;
         let all = passed + failed + unknown;
         match (failed, unknown) {
             (0, 0) if *skipped > 0 => {

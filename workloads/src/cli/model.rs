@@ -26,7 +26,7 @@ pub(super) struct ModelArgs {
     bounds: BoundsArgs,
     /// Search strategy.
     #[arg(long, value_enum, default_value_t)]
-    search: Order,
+    search: Strategy,
     /// Search engine: our own, or stateright (for bfs and dfs).
     #[arg(long, value_enum, default_value_t)]
     engine: Engine,
@@ -135,7 +135,7 @@ struct BoundsArgs {
 
 /// Search strategies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
-enum Order {
+enum Strategy {
     /// Breadth-first; finds the shortest counterexample.
     #[default]
     Bfs,
@@ -210,9 +210,9 @@ pub(super) fn model(args: &ModelArgs) -> Result<u8, Failure> {
     interrupt::tell_how_far()?;
     interrupt::reached("no counter-example was found until then");
     match (args.search, args.engine) {
-        (Order::Walk, _) => walk(args, bounds),
+        (Strategy::Walk, _) => walk(args, bounds),
         (_, Engine::Stateright) => with_stateright(args, bounds),
-        (Order::Bfs | Order::Dfs, Engine::Assay) => search(args, bounds),
+        (Strategy::Bfs | Strategy::Dfs, Engine::Assay) => search(args, bounds),
     }
 }
 
@@ -231,7 +231,7 @@ fn search(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
     let search = Search {
         bounds,
         symmetry: args.symmetry,
-        depth_first: args.search == Order::Dfs,
+        depth_first: args.search == Strategy::Dfs,
         threads: threads(args),
         states_max: args.states,
         time_max: args.time_limit,
@@ -403,8 +403,8 @@ fn with_stateright(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
         builder = builder.timeout(limit);
     }
     let (distinct, generated, depth, found) = ticking("searching", || match args.search {
-        Order::Dfs => finish(builder.spawn_dfs().join()),
-        Order::Bfs | Order::Walk => finish(builder.spawn_bfs().join()),
+        Strategy::Dfs => finish(builder.spawn_dfs().join()),
+        Strategy::Bfs | Strategy::Walk => finish(builder.spawn_bfs().join()),
     });
     let cpu = cpu_s();
     print(&format!(

@@ -6,7 +6,7 @@
 
 use super::availability::Impact;
 use super::results::{Anomaly, Check, Conclusion, Counts, Results};
-use super::spread::{Finding, Level, chance_limit};
+use super::spread::{Judgement, Level, chance_limit};
 use checker::sort::SharedSort;
 use std::collections::BTreeMap;
 use std::slice;
@@ -78,9 +78,9 @@ pub fn compare_all(of: &Results, baselines: &[Results], tolerance: Tolerance) ->
     for finding in findings.into_iter().flatten().chain(others) {
         compared += 1;
         match finding {
-            Finding::Alike => {}
-            Finding::Undecided(why) => check.reasons.push(format!("undecided: {why}")),
-            Finding::Worse(kind, sentence) => {
+            Judgement::Alike => {}
+            Judgement::Undecided(why) => check.reasons.push(format!("undecided: {why}")),
+            Judgement::Worse(kind, sentence) => {
                 check.anomalies.push(Anomaly { kind: kind.into(), sentence, ..Anomaly::default() });
             }
         }
@@ -104,7 +104,7 @@ fn machine(of: &Results, baselines: &[Results]) -> Option<f64> {
 }
 
 /// The finding if the machine's speed or the number of runs does not allow a decision.
-fn undecided(what: &str, machine: Option<f64>, runs: usize) -> Finding {
+fn undecided(what: &str, machine: Option<f64>, runs: usize) -> Judgement {
     let why = match machine {
         None => "a baseline run is of an older version, which did not measure the machine; make new ones"
             .to_owned(),
@@ -120,7 +120,7 @@ fn undecided(what: &str, machine: Option<f64>, runs: usize) -> Finding {
         }
         Some(_) => "the baseline runs differ among themselves as much".to_owned(),
     };
-    Finding::Undecided(format!("{what}, but {why}"))
+    Judgement::Undecided(format!("{what}, but {why}"))
 }
 
 /// Compares the median times of all functions as one number, their geometric mean. Dozens of separate comparisons would
@@ -130,7 +130,7 @@ fn slower(
     baselines: &[Results],
     machine: Option<f64>,
     tolerance: Tolerance,
-) -> Option<Finding> {
+) -> Option<Judgement> {
     let [punctual, all] = [true, false].map(|punctual| Medians::new(of, baselines, punctual));
     // On a busy machine few functions have enough punctual operations, and these all ran at the same moment.
     let Medians { ours, theirs, shared } =
@@ -152,7 +152,7 @@ fn slower(
     let (factor, excess) = ((now.ln_ms - typical).exp(), now.excess(&before));
     let most = 1.0 + tolerance.share;
     if factor <= most || excess.is_some_and(|excess| excess.exp() <= most) {
-        return Some(Finding::Alike);
+        return Some(Judgement::Alike);
     }
     let sentence = format!(
         "operations took {factor:.2} times as long: {:.1} ms, in the baseline {:.1} ms",
@@ -162,7 +162,7 @@ fn slower(
     let surely = machine.is_some_and(|machine| machine <= MACHINE_MAX)
         && excess.is_some_and(|excess| excess > chance_limit(&before));
     Some(if surely {
-        Finding::Worse("slower", sentence)
+        Judgement::Worse("slower", sentence)
     } else {
         undecided(&sentence, machine, baselines.len())
     })
@@ -198,7 +198,7 @@ fn medians(results: &Results, punctual: bool) -> BTreeMap<String, f64> {
     all.collect()
 }
 
-fn less_available(of: &Results, baselines: &[Results], machine: Option<f64>) -> Option<Finding> {
+fn less_available(of: &Results, baselines: &[Results], machine: Option<f64>) -> Option<Judgement> {
     let lost = |results: &Results| results.availability.share().map(|share| (1.0 - share) * 100.0);
     let ours = lost(of)?;
     let theirs: Vec<f64> = baselines.iter().map(lost).collect::<Option<_>>()?;
@@ -208,11 +208,11 @@ fn less_available(of: &Results, baselines: &[Results], machine: Option<f64>) -> 
     let spread = if known { (most - least).max(POINTS_MIN) } else { POINTS_UNKNOWN };
     // Whether a fault hits the leader is chance, so a few faults may cost one run much more than another.
     if ours <= (most + spread).max(POINTS_MIN + by_chance(of, baselines)) {
-        return Some(Finding::Alike);
+        return Some(Judgement::Alike);
     }
     let sentence = format!("the share not served was {ours:.1} %, in the baseline {least:.1} to {most:.1} %");
     Some(if known && machine.is_some_and(|machine| machine <= MACHINE_MAX) {
-        Finding::Worse("less-available", sentence)
+        Judgement::Worse("less-available", sentence)
     } else {
         undecided(&sentence, machine, baselines.len())
     })
@@ -220,7 +220,7 @@ fn less_available(of: &Results, baselines: &[Results], machine: Option<f64>) -> 
 
 /// Finds functions that succeeded less than half as often as in every baseline run, beyond the loss of the whole run. The
 /// share that was not served hides that for a rare function.
-fn more_errors(of: &Results, baselines: &[Results], machine: Option<f64>) -> Vec<Finding> {
+fn more_errors(of: &Results, baselines: &[Results], machine: Option<f64>) -> Vec<Judgement> {
     let served = |results: &Results| results.availability.share().unwrap_or(1.0);
     let share = |counts: &Counts| counts.ok as f64 / counts.total().max(1) as f64;
     let functions = of.workloads.iter().enumerate().flat_map(|(at, workload)| {
@@ -238,7 +238,7 @@ fn more_errors(of: &Results, baselines: &[Results], machine: Option<f64>) -> Vec
         let (ours, theirs) = (100.0 * share(counts), 100.0 * least);
         let sentence = format!("{ours:.1} % of `{f}` in {workload} succeeded, in the baseline {theirs:.1} %");
         Some(if baselines.len() >= RUNS_MIN && machine.is_some_and(|machine| machine <= MACHINE_MAX) {
-            Finding::Worse("more-errors", sentence)
+            Judgement::Worse("more-errors", sentence)
         } else {
             undecided(&sentence, machine, baselines.len())
         })
@@ -267,7 +267,7 @@ fn by_chance(of: &Results, baselines: &[Results]) -> f64 {
 
 /// Compares the times of each kind of fault. A kind is worse only if all its faults took longer than every earlier one,
 /// and if that cannot be chance.
-fn faults(of: &Results, baselines: &[Results], machine: Option<f64>, tolerance: Tolerance) -> Vec<Finding> {
+fn faults(of: &Results, baselines: &[Results], machine: Option<f64>, tolerance: Tolerance) -> Vec<Judgement> {
     let mut before: BTreeMap<&str, Vec<Impact>> = BTreeMap::new();
     for (f, impacts) in baselines.iter().flat_map(by_kind) {
         before.entry(f).or_default().extend(impacts);
@@ -282,7 +282,7 @@ fn faults(of: &Results, baselines: &[Results], machine: Option<f64>, tolerance: 
         for (kind, what, time) in times {
             let ours: Vec<f64> = now.iter().filter_map(time).collect();
             let theirs: Vec<f64> = before.get(f).into_iter().flatten().filter_map(time).collect();
-            if ours.is_empty() || !Finding::could_be_told(ours.len(), theirs.len()) {
+            if ours.is_empty() || !Judgement::could_be_told(ours.len(), theirs.len()) {
                 continue;
             }
             let shortest = ours.iter().copied().fold(f64::INFINITY, f64::min);
@@ -293,8 +293,8 @@ fn faults(of: &Results, baselines: &[Results], machine: Option<f64>, tolerance: 
                 ours.len()
             );
             findings.push(match (is_worse, machine.is_some_and(|machine| machine <= MACHINE_MAX)) {
-                (false, _) => Finding::Alike,
-                (true, true) => Finding::Worse(kind, sentence),
+                (false, _) => Judgement::Alike,
+                (true, true) => Judgement::Worse(kind, sentence),
                 (true, false) => undecided(&sentence, machine, baselines.len()),
             });
         }

@@ -102,13 +102,13 @@ fn seconds(ns: u64) -> f64 {
 
 /// Counts and latencies over time, all workloads together.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Series {
+pub(super) struct Timeline {
     pub bucket_s: f64,
     /// Operations that ended in each bucket, from the start of the run.
     pub buckets: Vec<Bucket>,
 }
 
-impl Series {
+impl Timeline {
     /// A value of each bucket, at the time of its middle.
     pub(super) fn points(&self, value: impl Fn(&Bucket) -> Option<f64>) -> Vec<(f64, Option<f64>)> {
         let middles = (0..).map(|index| (f64::from(index) + 0.5) * self.bucket_s);
@@ -131,7 +131,7 @@ const WIDTHS_MS: [u64; 9] = [250, 500, 1000, 2000, 5000, 10_000, 30_000, 60_000,
 const BUCKETS_MAX: u64 = 160;
 
 /// The combined series of all histories, which share one clock.
-pub(super) fn series(histories: &[&History]) -> Series {
+pub(super) fn series(histories: &[&History]) -> Timeline {
     let operations = || histories.iter().flat_map(|history| history.operations());
     let end_ns = operations().filter_map(Operation::ended).map(|at| at.t).max().unwrap_or(0);
     let end_ms = end_ns / 1_000_000;
@@ -163,7 +163,7 @@ pub(super) fn series(histories: &[&History]) -> Series {
     }
     #[expect(clippy::cast_precision_loss, reason = "one of a few small constants")]
     let bucket_s = width_ms as f64 / 1000.0;
-    Series { bucket_s, buckets }
+    Timeline { bucket_s, buckets }
 }
 
 /// Exact median, 99th percentile and maximum: a bucket has few values.

@@ -15,7 +15,7 @@ const STUDENT: [f64; 20] = [
 const CHANCE_MAX: f64 = 0.001;
 
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Finding {
+pub(super) enum Judgement {
     Alike,
     /// The run looks worse, but the difference may be chance.
     Undecided(String),
@@ -23,7 +23,7 @@ pub(super) enum Finding {
     Worse(&'static str, String),
 }
 
-impl Finding {
+impl Judgement {
     /// Whether it is significant if `now` values all exceed `before` others: by chance, this is one of all ways to
     /// choose them.
     pub(super) fn could_be_told(now: usize, before: usize) -> bool {
@@ -98,7 +98,7 @@ mod tests {
 
     #[test]
     fn few_faults_tell_nothing() {
-        assert!(!Finding::could_be_told(1, 20) && !Finding::could_be_told(3, 5));
-        assert!(Finding::could_be_told(3, 18) && Finding::could_be_told(4, 12));
+        assert!(!Judgement::could_be_told(1, 20) && !Judgement::could_be_told(3, 5));
+        assert!(Judgement::could_be_told(3, 18) && Judgement::could_be_told(4, 12));
     }
 }

@@ -66,7 +66,7 @@ impl Request {
     pub(crate) fn flags(&self) -> Vec<String> {
         let mut flags = flags_of(self);
         // The commands of etcd and Assay's server have always begun with the cluster.
-        if self.store.subject().is_none() {
+        if !self.store.speaks_protocol() {
             flags.shared_sort_by_key(|flag| flag.name != "cluster");
         }
         flags.into_iter().flat_map(Flag::words).collect()

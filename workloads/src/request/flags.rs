@@ -97,7 +97,7 @@ impl Request {
     /// Applies `--system`. In a replay, it takes precedence over the recorded store.
     fn name_server(&mut self, name: String) -> Result<(), Failure> {
         let refuse = |text: &str| Err(Failure::Usage(format!("{text}; leave out one of them")));
-        if self.store.subject().is_some() {
+        if self.store.speaks_protocol() {
             return if name == "assay" {
                 Ok(())
             } else {

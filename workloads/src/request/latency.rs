@@ -89,11 +89,13 @@ impl Latencies {
 
     /// The delays of a store behind the protocol. A program gets none, since its router delays the messages.
     pub(crate) fn of_subject(&self, subject: &Subject) -> Result<Delays, Failure> {
-        match subject.is_program() {
-            true if self.rules.is_empty() => Ok(Delays::new()),
-            true => Err(refusal("groups are for servers; give a --program one latency, such as 10ms")),
-            false => self
-                .delays(subject.nodes(), subject.placement(), || subject.lack(Need::Hosts(Ability::Packets))),
+        if subject.channel().has_adapters {
+            let lack = || subject.lack(Need::Hosts(Ability::Packets));
+            self.delays(subject.nodes(), subject.placement(), lack)
+        } else if self.rules.is_empty() {
+            Ok(Delays::new())
+        } else {
+            Err(refusal("groups are for servers; give a --program one latency, such as 10ms"))
         }
     }
 

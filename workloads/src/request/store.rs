@@ -99,10 +99,9 @@ impl Store {
         self.name.as_ref()?.with_etcd_api()
     }
 
-    /// The program, the ready store, the system file or the adapter, if one is given.
-    pub(crate) fn subject(&self) -> Option<&Path> {
-        let store = self.ready_store().map(|store| Path::new(store.name));
-        self.program.as_deref().or(store).or(self.system_file.as_deref()).or(self.adapter.as_deref())
+    /// Whether it is a program, or has adapters. Only the rules for flags ask this; other code asks the opened store.
+    pub(crate) fn speaks_protocol(&self) -> bool {
+        self.program.is_some() || self.has_system_file() || self.adapter.is_some()
     }
 
     pub(crate) fn has_system_file(&self) -> bool {

@@ -64,11 +64,11 @@ pub struct Lock {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LockOp {
     lock: String,
-    act: Act,
+    act: LockAct,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Act {
+enum LockAct {
     Hold { element: u64, sleep: Duration },
     Read,
 }
@@ -100,14 +100,14 @@ impl Generator for LockGenerator {
         let (number, newest) = self.locks.pick(&mut self.rng);
         let lock = format!("l{number}");
         if read {
-            return LockOp { lock, act: Act::Read };
+            return LockOp { lock, act: LockAct::Read };
         }
         *newest += 1;
-        LockOp { lock, act: Act::Hold { element: *newest, sleep: Duration::from_millis(sleep_ms) } }
+        LockOp { lock, act: LockAct::Hold { element: *newest, sleep: Duration::from_millis(sleep_ms) } }
     }
 
     fn final_reads(&self) -> Vec<LockOp> {
-        (0..self.locks.used()).map(|lock| LockOp { lock: format!("l{lock}"), act: Act::Read }).collect()
+        (0..self.locks.used()).map(|lock| LockOp { lock: format!("l{lock}"), act: LockAct::Read }).collect()
     }
 }
 
@@ -121,19 +121,19 @@ impl Workload for Lock {
 
     fn invocation(&self, op: &LockOp) -> Invocation {
         let (f, value) = match op.act {
-            Act::Hold { element, .. } => ("hold", json!(element)),
-            Act::Read => ("read", Value::Null),
+            LockAct::Hold { element, .. } => ("hold", json!(element)),
+            LockAct::Read => ("read", Value::Null),
         };
         Invocation { f, key: Some(op.lock.clone()), value }
     }
 
     async fn execute(&self, op: &LockOp, client: &mut Client) -> Completion {
         match op.act {
-            Act::Read => match self.read(&op.lock, client).await {
+            LockAct::Read => match self.read(&op.lock, client).await {
                 Ok((List { items, .. }, rev)) => Completion::Ok { value: json!(items), rev: Some(rev) },
                 Err(error) => Completion::of_read_error(&error),
             },
-            Act::Hold { element, sleep } => self.hold(&op.lock, element, sleep, client).await,
+            LockAct::Hold { element, sleep } => self.hold(&op.lock, element, sleep, client).await,
         }
     }
 }

@@ -119,7 +119,7 @@ impl Script {
                 continue;
             }
             let words: Vec<&str> = line.split_whitespace().collect();
-            let fault = |why: String| ScriptError { line: number, why };
+            let fault = |BadCommand(why)| ScriptError { line: number, why };
             if words[0] == "cluster" {
                 script.cluster(&words[1..]).map_err(fault)?;
                 begun = true;
@@ -142,7 +142,7 @@ impl Script {
         let _ = bounds;
     }
 
-    fn cluster(&mut self, words: &[&str]) -> Result<(), String> {
+    fn cluster(&mut self, words: &[&str]) -> Result<(), BadCommand> {
         for word in words {
             match word.split_once('=') {
                 Some(("nodes", value)) => self.bounds.nodes = number(value)?,
@@ -150,7 +150,7 @@ impl Script {
                 Some(("pre_vote", value)) => self.bounds.pre_vote = value == "true",
                 Some(("append_bytes", "1")) => self.bounds.batches = false,
                 Some(("check_quorum", "false")) => {}
-                _ => return Err(format!("the model has no `{word}`")),
+                _ => return Err(format!("the model has no `{word}`").into()),
             }
         }
         self.bounds.validate().map_err(|errors| errors.join("; "))?;
@@ -158,19 +158,24 @@ impl Script {
         let known = learners_of(&self.bounds);
         match named {
             Some(named) if *named != known.trim_start() => {
-                Err(format!("the model's learners are the last members, here{known}"))
+                Err(format!("the model's learners are the last members, here{known}").into())
             }
             _ => Ok(()),
         }
     }
 
-    fn command(&mut self, words: &[&str]) -> Result<(), String> {
-        let id = |at: usize| -> Result<NodeId, String> {
+    fn command(&mut self, words: &[&str]) -> Result<(), BadCommand> {
+        let id = |at: usize| -> Result<NodeId, BadCommand> {
             let id = number(words.get(at).ok_or("a node is missing")?)?;
-            if (1..=self.bounds.nodes).contains(&id) { Ok(NodeId(id)) } else { Err(format!("no node {id}")) }
+            if (1..=self.bounds.nodes).contains(&id) {
+                Ok(NodeId(id))
+            } else {
+                Err(format!("no node {id}").into())
+            }
         };
-        let arg = |at: usize| -> Result<u64, String> { number(words.get(at).ok_or("a number is missing")?) };
-        let small = |at: usize| -> Result<u8, String> {
+        let arg =
+            |at: usize| -> Result<u64, BadCommand> { number(words.get(at).ok_or("a number is missing")?) };
+        let small = |at: usize| -> Result<u8, BadCommand> {
             arg(at)?.try_into().map_err(|_| "the model's numbers are below 256".into())
         };
         let act = match words[0] {
@@ -197,7 +202,7 @@ impl Script {
             "transfer" => Act::Transfer(id(2)?),
             "tick" => Act::Beat,
             "change" => Act::Reconfigure(change(words.get(2..).unwrap_or_default())?),
-            other => return Err(format!("the model has no command `{other}`")),
+            other => return Err(format!("the model has no command `{other}`").into()),
         };
         self.commands.push(Command::Do(Action { node: id(1)?, act }));
         Ok(())
@@ -242,24 +247,39 @@ fn learners_of(bounds: &Bounds) -> String {
 }
 
 /// Parses `voters=4`, or `voters="4,5" remove="2,3"`.
-fn change(words: &[&str]) -> Result<Reconfiguration, String> {
+/// What is wrong with a line of a script.
+#[derive(Debug, PartialEq, Eq)]
+struct BadCommand(String);
+
+impl<T: Into<String>> From<T> for BadCommand {
+    fn from(sentence: T) -> BadCommand {
+        BadCommand(sentence.into())
+    }
+}
+
+fn change(words: &[&str]) -> Result<Reconfiguration, BadCommand> {
     let mut change = MembershipChange::default();
     for word in words {
         let (whose, ids) = match word.split_once('=') {
             Some(("voters", ids)) => (&mut change.add_voters, ids),
             Some(("learners", ids)) => (&mut change.add_learners, ids),
             Some(("remove", ids)) => (&mut change.remove, ids),
-            _ => return Err(format!("a change names `remove=`, `voters=` or `learners=`, not `{word}`")),
+            _ => {
+                return Err(
+                    format!("a change names `remove=`, `voters=` or `learners=`, not `{word}`").into()
+                );
+            }
         };
         for id in ids.trim_matches('"').split(',') {
             whose.insert(NodeId(number(id)?));
         }
     }
-    Reconfiguration::of(&change).ok_or_else(|| format!("the model has no change `{}`", words.join(" ")))
+    Reconfiguration::of(&change)
+        .ok_or_else(|| format!("the model has no change `{}`", words.join(" ")).into())
 }
 
-fn number(word: &str) -> Result<u64, String> {
-    word.parse().map_err(|_| format!("`{word}` is no number"))
+fn number(word: &str) -> Result<u64, BadCommand> {
+    word.parse().map_err(|_| format!("`{word}` is no number").into())
 }
 
 fn line_of(replay: &Replay, action: &Action) -> String {

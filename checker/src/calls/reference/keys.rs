@@ -1,7 +1,7 @@
 //! The KV service, as far as permissions, alarms, leases and invalid requests concern it. The workload `kv` checks its
 //! options.
 
-use super::state::{Outcome, Pair, Span, State, refuse};
+use super::state::{KnownPair, Outcome, Span, State, refuse};
 use crate::calls::json::{flag, list, signed, text};
 use crate::calls::pattern::known;
 use crate::calls::refusal::Refusal;
@@ -34,11 +34,11 @@ impl State {
     pub(super) fn key_call(&mut self, method: &str, request: &Value, revision: i64) -> Outcome {
         let span = Span::of(request);
         refuse([(method != "Txn" && span.key.is_empty(), Refusal::EmptyKey)])?;
-        let previous = |pairs: Vec<Pair>| pairs.into_iter().filter(|_| flag(&request["prev_kv"]));
+        let previous = |pairs: Vec<KnownPair>| pairs.into_iter().filter(|_| flag(&request["prev_kv"]));
         match method {
             "Range" => {
                 refuse([(request["sort_order"].is_number(), Refusal::InvalidSort)])?;
-                let pairs: Vec<Value> = self.within(&span).iter().map(Pair::pattern).collect();
+                let pairs: Vec<Value> = self.within(&span).iter().map(KnownPair::pattern).collect();
                 Ok(json!({ "count": pairs.len(), "kvs": pairs }))
             }
             "Put" => {
@@ -94,13 +94,14 @@ impl State {
         Ok(())
     }
 
-    pub(super) fn pair(&self, key: &str) -> Option<&Pair> {
+    pub(super) fn pair(&self, key: &str) -> Option<&KnownPair> {
         self.pairs.iter().find(|pair| pair.key == key)
     }
 
     /// Sorted by key.
-    fn within(&self, span: &Span) -> Vec<Pair> {
-        let mut pairs: Vec<Pair> = self.pairs.iter().filter(|it| span.contains(&it.key)).cloned().collect();
+    fn within(&self, span: &Span) -> Vec<KnownPair> {
+        let mut pairs: Vec<KnownPair> =
+            self.pairs.iter().filter(|it| span.contains(&it.key)).cloned().collect();
         pairs.shared_sort_by(|one, other| one.key.cmp(&other.key));
         pairs
     }
@@ -111,7 +112,7 @@ impl State {
 
     pub(super) fn put(&mut self, key: &str, value: &str, lease: i64, revision: i64) {
         let at = self.pairs.iter().position(|pair| pair.key == key).unwrap_or_else(|| {
-            self.pairs.push(Pair { key: key.into(), created: revision, ..Pair::default() });
+            self.pairs.push(KnownPair { key: key.into(), created: revision, ..KnownPair::default() });
             self.pairs.len() - 1
         });
         let pair = &mut self.pairs[at];
@@ -122,10 +123,10 @@ impl State {
     }
 
     /// Returns the deleted pairs, sorted by key.
-    pub(super) fn delete(&mut self, revision: i64, selects: impl Fn(&Pair) -> bool) -> Vec<Pair> {
-        let mut deleted: Vec<Pair> = self.pairs.extract_if(.., |pair| selects(pair)).collect();
+    pub(super) fn delete(&mut self, revision: i64, selects: impl Fn(&KnownPair) -> bool) -> Vec<KnownPair> {
+        let mut deleted: Vec<KnownPair> = self.pairs.extract_if(.., |pair| selects(pair)).collect();
         deleted.shared_sort_by(|one, other| one.key.cmp(&other.key));
-        for Pair { key, .. } in &deleted {
+        for KnownPair { key, .. } in &deleted {
             let event = || json!({ "type": "DELETE", "kv": { "key": key, "mod_revision": known(revision) } });
             self.notify(key, "NODELETE", event);
         }

@@ -1,7 +1,7 @@
 //! The Lock and Election services. Each candidate has a key that is named after its lease, and the oldest key has the
 //! turn.
 
-use super::state::{Input, Outcome, Pair, State, refuse};
+use super::state::{Input, KnownPair, Outcome, State, refuse};
 use crate::calls::json::{signed, text};
 use crate::calls::pattern::known;
 use crate::calls::record::Call;
@@ -35,7 +35,7 @@ impl State {
             _ => {
                 let leader = request.get("leader").ok_or(vec![Refusal::NoLeaderKey])?;
                 let (key, lease) = (text(&leader["key"]), signed(&leader["lease"]));
-                let is_own = |pair: &Pair| pair.key == key && pair.created == signed(&leader["rev"]);
+                let is_own = |pair: &KnownPair| pair.key == key && pair.created == signed(&leader["rev"]);
                 if method == "Resign" {
                     self.delete(revision, is_own);
                 } else {
@@ -73,7 +73,7 @@ impl State {
         )
     }
 
-    fn first_in(&self, request: &Value) -> Option<&Pair> {
+    fn first_in(&self, request: &Value) -> Option<&KnownPair> {
         let prefix = format!("{}/", text(&request["name"]));
         self.pairs.iter().find(|pair| pair.key.starts_with(&prefix))
     }

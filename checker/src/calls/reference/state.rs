@@ -48,7 +48,7 @@ pub(in crate::calls) struct State {
     pub(super) auth_revision: u64,
     pub(super) auth_enabled: bool,
     /// In the order of their creation.
-    pub(super) pairs: Vec<Pair>,
+    pub(super) pairs: Vec<KnownPair>,
     /// The TTL of each lease, in s.
     pub(super) leases: BTreeMap<i64, i64>,
     pub(super) users: BTreeMap<String, User>,
@@ -57,7 +57,7 @@ pub(in crate::calls) struct State {
     /// The user of each valid token.
     pub(super) tokens: BTreeMap<u64, String>,
     /// The watches of the turn's stream.
-    pub(super) watches: BTreeMap<i64, Watch>,
+    pub(super) watches: BTreeMap<i64, OpenWatch>,
     /// Kind and member of each alarm.
     pub(super) alarms: BTreeSet<(String, u64)>,
     /// Whether more than half of the quota is used.
@@ -83,7 +83,7 @@ impl State {
 
 /// A key with its value. A revision is 0 if no response has told it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Pair {
+pub(super) struct KnownPair {
     pub key: String,
     pub value: String,
     pub created: i64,
@@ -92,7 +92,7 @@ pub(super) struct Pair {
     pub lease: i64,
 }
 
-impl Pair {
+impl KnownPair {
     pub(super) fn pattern(&self) -> Value {
         json!({
             "key": self.key, "value": self.value, "version": self.version, "lease": self.lease,
@@ -140,7 +140,7 @@ pub(super) struct User {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Watch {
+pub(super) struct OpenWatch {
     pub span: Span,
     pub filters: Vec<Value>,
     /// Patterns of the events since the last progress notification.

@@ -1,6 +1,6 @@
 //! The Watch service, for watches that begin now: their ids, their ends, and which of them gets which event.
 
-use super::state::{Input, Outcome, Span, State, Watch, refuse};
+use super::state::{Input, OpenWatch, Outcome, Span, State, refuse};
 use crate::calls::json::{list, signed};
 use crate::calls::pattern::{between, unordered};
 use crate::calls::refusal::Refusal;
@@ -27,7 +27,7 @@ impl State {
             };
             if input.call.on_stream {
                 let filters = list(&create["filters"]).to_vec();
-                self.watches.insert(id, Watch { span, filters, events: Vec::new() });
+                self.watches.insert(id, OpenWatch { span, filters, events: Vec::new() });
             }
             return Ok(json!({ "created": true, "watch_id": right }));
         }

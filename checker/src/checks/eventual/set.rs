@@ -55,7 +55,7 @@ impl Element<'_> {
 }
 
 /// The earliest anomalies so far, at most [`REPORTED_MAX`] of a kind.
-struct Findings<'a> {
+struct EarliestAnomalies<'a> {
     context: Context<'a>,
     /// Sorted by the moment at which each began.
     anomalies: Vec<(Moment, Anomaly)>,
@@ -68,7 +68,7 @@ pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>, due: Due) -> 
     for call in decoded.calls.iter().chain(&decoded.failed) {
         sets.entry(&call.op.key).or_default().note(context.operation(call.id), &call.op.action);
     }
-    let mut findings = Findings { context, anomalies: Vec::new() };
+    let mut findings = EarliestAnomalies { context, anomalies: Vec::new() };
     let mut losses = Losses::default();
     let mut latencies = Vec::new();
     let mut is_unread = sets.is_empty();
@@ -123,7 +123,7 @@ impl<'a> Set<'a> {
     }
 
     /// Finds the elements that a read must not have.
-    fn examine(&mut self, at: usize, is_final: bool, findings: &mut Findings<'_>) {
+    fn examine(&mut self, at: usize, is_final: bool, findings: &mut EarliestAnomalies<'_>) {
         let (read, found) = self.reads[at];
         let Some(returned) = read.returned() else { return };
         for value in found {
@@ -165,7 +165,13 @@ impl<'a> Set<'a> {
     }
 
     /// Finds the elements that a final read lacks. Counts those that were acknowledged.
-    fn lost(&self, finals: &BTreeSet<OpId>, due: Due, findings: &mut Findings<'_>, losses: &mut Losses) {
+    fn lost(
+        &self,
+        finals: &BTreeSet<OpId>,
+        due: Due,
+        findings: &mut EarliestAnomalies<'_>,
+        losses: &mut Losses,
+    ) {
         // A node may show an element that it has not yet acknowledged or passed on, and lose it in a crash.
         let may_crash = findings.context.history.faults().iter().any(|fault| !fault.f.contains("partition"));
         let due_since = |element: &Element<'_>| {
@@ -262,7 +268,7 @@ fn others(missing: Vec<(i64, &Operation)>) -> String {
     text
 }
 
-impl Findings<'_> {
+impl EarliestAnomalies<'_> {
     /// `explain` gets the description of the read, and returns the sentence and the other operations of the witness.
     fn add(
         &mut self,

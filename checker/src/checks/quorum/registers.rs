@@ -36,7 +36,7 @@ struct Register<'a> {
     failed: FxHashMap<i64, &'a RegisterCall>,
 }
 
-struct Findings<'a> {
+struct RegisterFindings<'a> {
     context: Context<'a>,
     level: &'a QuorumLevel,
     anomalies: Vec<Anomaly>,
@@ -70,8 +70,13 @@ pub(super) fn check(context: Context<'_>, level: &QuorumLevel) -> Result<CheckRe
             builder.count(name, count);
         }
     }
-    let mut findings =
-        Findings { context, level, anomalies: Vec::new(), doubt: None, evidence: Evidence::default() };
+    let mut findings = RegisterFindings {
+        context,
+        level,
+        anomalies: Vec::new(),
+        doubt: None,
+        evidence: Evidence::default(),
+    };
     let examined = registers.iter().try_for_each(|(key, register)| findings.examine(key, register, start));
     let verdict = match (examined, findings.doubt) {
         (Err(stop), _) => undecided(context, stop),
@@ -134,7 +139,7 @@ impl<'a> Register<'a> {
     }
 }
 
-impl Findings<'_> {
+impl RegisterFindings<'_> {
     fn examine(&mut self, key: &str, register: &Register<'_>, start: Option<i64>) -> Result<(), Stop> {
         let context = self.context;
         context.budget.go_on()?;

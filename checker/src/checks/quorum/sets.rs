@@ -32,7 +32,7 @@ struct Known {
 
 /// The elements that one process has added, and those that it has read, in the order of the answers.
 #[derive(Default)]
-struct Session {
+struct SetSession {
     added: Vec<Known>,
     read: Vec<Known>,
 }
@@ -41,7 +41,7 @@ struct Session {
 struct Index {
     /// In the order of the answers.
     acknowledged: Vec<Known>,
-    sessions: FxHashMap<ProcessId, Session>,
+    sessions: FxHashMap<ProcessId, SetSession>,
     /// The addition of each element; `None` if it has several.
     additions: FxHashMap<i64, Option<OpId>>,
     /// Elements whose loss is reported. The reads that lack them need no anomalies of their own.

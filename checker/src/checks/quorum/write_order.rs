@@ -25,7 +25,7 @@ pub(super) enum Version {
 
 /// An operation, with the version that it wrote or read.
 #[derive(Clone, Copy)]
-struct Access {
+struct VersionedOp {
     id: OpId,
     version: Version,
 }
@@ -43,16 +43,16 @@ enum Reason {
 /// The version of `first` must be older than that of `then`.
 #[derive(Clone, Copy)]
 struct Demand {
-    first: Access,
-    then: Access,
+    first: VersionedOp,
+    then: VersionedOp,
     reason: Reason,
 }
 
 #[derive(Default)]
-struct Session {
-    last_write: Option<Access>,
-    last_read: Option<Access>,
-    reads_since_write: Vec<Access>,
+struct RegisterSession {
+    last_write: Option<VersionedOp>,
+    last_read: Option<VersionedOp>,
+    reads_since_write: Vec<VersionedOp>,
 }
 
 /// The demands, by their older version.
@@ -63,9 +63,9 @@ struct Demands(BTreeMap<Version, Vec<Demand>>);
 pub(super) struct WriteOrder<'a> {
     context: Context<'a>,
     level: &'a QuorumLevel,
-    sessions: FxHashMap<ProcessId, Session>,
+    sessions: FxHashMap<ProcessId, RegisterSession>,
     /// With the position of the answer.
-    acknowledged: Vec<(Access, u64)>,
+    acknowledged: Vec<(VersionedOp, u64)>,
     /// The last final read of each version.
     finals: BTreeMap<Version, OpId>,
     demands: Demands,
@@ -78,7 +78,7 @@ impl<'a> WriteOrder<'a> {
     }
 
     pub(super) fn read(&mut self, operation: &Operation, version: Version) {
-        let read = Access { id: operation.id, version };
+        let read = VersionedOp { id: operation.id, version };
         let session = self.sessions.entry(operation.process).or_default();
         if self.level.has(Guarantee::ReadYourWrites) {
             self.demands.add(session.last_write, read, Reason::WroteThenRead);
@@ -96,7 +96,7 @@ impl<'a> WriteOrder<'a> {
 
     /// The writes of a process keep their order at every level. Otherwise a store could ignore all writes but the first.
     pub(super) fn write(&mut self, operation: &Operation) {
-        let write = Access { id: operation.id, version: Version::Written(operation.id) };
+        let write = VersionedOp { id: operation.id, version: Version::Written(operation.id) };
         let session = self.sessions.entry(operation.process).or_default();
         self.demands.add(session.last_write.replace(write), write, Reason::WroteThenWrote);
         self.demands.add(session.reads_since_write.drain(..), write, Reason::ReadThenWrote);
@@ -109,7 +109,7 @@ impl<'a> WriteOrder<'a> {
         for (version, id) in self.finals {
             context.budget.go_on()?;
             let before = self.acknowledged.iter().filter(|(_, at)| *at < context.operation(id).invoked.i);
-            self.demands.add(before.map(|(write, _)| *write), Access { id, version }, Reason::FinalRead);
+            self.demands.add(before.map(|(write, _)| *write), VersionedOp { id, version }, Reason::FinalRead);
         }
         let mut cycle = self.demands.first_contradiction(context.budget).unwrap_or_default();
         cycle.dedup_by(|next, demand| demand.absorb(context, next));
@@ -140,7 +140,7 @@ impl<'a> WriteOrder<'a> {
 }
 
 impl Demands {
-    fn add(&mut self, earlier: impl IntoIterator<Item = Access>, then: Access, reason: Reason) {
+    fn add(&mut self, earlier: impl IntoIterator<Item = VersionedOp>, then: VersionedOp, reason: Reason) {
         for first in earlier.into_iter().filter(|first| first.version != then.version) {
             self.0.entry(first.version).or_default().push(Demand { first, then, reason });
         }

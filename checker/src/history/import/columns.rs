@@ -13,10 +13,10 @@ use super::words::READS;
 const KEPT_MAX: usize = 4;
 
 #[derive(Debug, Default)]
-pub(super) struct Columns(BTreeMap<String, Field>);
+pub(super) struct Columns(BTreeMap<String, FieldCounts>);
 
 #[derive(Debug, Default)]
-struct Field {
+struct FieldCounts {
     /// Number of events that have it.
     count: u64,
     /// Where it stands; `None` if it is always empty, or the strictest choice.
@@ -48,10 +48,10 @@ impl Columns {
             let is_set = is_set(&name, &value);
             let expects_zero = call.is_some() && value == "0" && is_expectation(&name);
             let has_room = self.0.len() < KEPT_MAX;
-            let field = self.0.entry(name).or_insert_with(|| Field {
+            let field = self.0.entry(name).or_insert_with(|| FieldCounts {
                 of_calls: (has_room && call == Some(0)).then(Vec::new),
                 first: value.clone(),
-                ..Field::default()
+                ..FieldCounts::default()
             });
             field.varies = field.varies || field.first != value;
             field.count += 1;
@@ -82,7 +82,7 @@ impl Columns {
 
     /// Returns the fields that may decide outcomes, except those that are `understood`. The history has so many `functions`.
     pub(super) fn conditions(&self, functions: usize, understood: impl Fn(&str) -> bool) -> Vec<Condition> {
-        let condition = |(name, field): (&String, &Field)| {
+        let condition = |(name, field): (&String, &FieldCounts)| {
             let place = if field.is_in_reads { field.place } else { field.place.or(field.expects_zero) };
             let place = place.filter(|_| !understood(name))?;
             // Metadata comes with every kind of call, and an argument only with some.

@@ -1,5 +1,6 @@
 //! Reads the events of a file in Jepsen's format, one after the other.
 
+use super::bad_line::BadLine;
 use std::collections::VecDeque;
 use std::io::Read;
 use std::path::Path;
@@ -108,7 +109,7 @@ impl<'a, R: Read> EventReader<'a, R> {
             }
             let element = self.ahead[at].1.element();
             Parsed::survey(element, self.mapping, &mut self.dialect)
-                .map_err(|why| foreign(self.path, element.line, why))?;
+                .map_err(|BadLine(why)| foreign(self.path, element.line, why))?;
             at += 1;
         }
         self.dialect.timeline.end_survey();
@@ -145,7 +146,7 @@ impl<'a, R: Read> EventReader<'a, R> {
             self.survey()?;
             return self.next_of_any_form();
         }
-        let mut parsed = parsed.map_err(|why| foreign(self.path, number, why))?;
+        let mut parsed = parsed.map_err(|BadLine(why)| foreign(self.path, number, why))?;
         if let Some(Parsed { line, answer }) = &mut parsed
             && line.client == Client::Unnamed
             && (answer.is_some() || line.call.is_none())

@@ -30,11 +30,11 @@ use super::line::{Client, Line, tells_more};
 use super::mapping::Mapping;
 use super::names::Names;
 use super::normalize::{normalize, take_key};
-use super::order::{self, Sorted, Watch};
+use super::order::{self, OrderCheck, Sorted};
 use super::time::{Clock, NS_PER_S};
 use super::unnamed::AnonymousCalls;
 use super::unused::{self, UnusedArguments};
-use super::versions::Versions;
+use super::versions::CallParts;
 use super::words::{Kind, READS};
 use super::workload::Survey;
 use super::{
@@ -82,7 +82,7 @@ pub(super) fn as_it_stands(
     mapping: &Mapping,
 ) -> Result<Option<History>, ReadError> {
     let mut reading = JepsenReader::new(mapping);
-    let mut watch = Watch::default();
+    let mut watch = OrderCheck::default();
     while let Some((number, line)) = next()? {
         if !watch.is_next(&line)
             || reading.builder.operations().is_empty() && completions::request(&line).is_some()
@@ -151,7 +151,7 @@ struct JepsenReader {
     offsets: results::Offsets,
     /// Fields without a known meaning.
     columns: Columns,
-    versions: Versions,
+    versions: CallParts,
     unused: UnusedArguments,
     /// The answer to the last `acquire` of each process and lock.
     tokens: FxHashMap<(u64, Option<String>), String>,
@@ -176,7 +176,7 @@ impl JepsenReader {
             offsets: results::Offsets::default(),
             columns: Columns::default(),
             tokens: FxHashMap::default(),
-            versions: Versions::new(&mapping.versions),
+            versions: CallParts::new(&mapping.versions),
             unused: UnusedArguments::new(mapping),
         }
     }

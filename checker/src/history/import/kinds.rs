@@ -14,7 +14,7 @@ use super::super::{History, Json, Operation};
 use crate::workloads::Spec;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Kind {
+enum JsonType {
     Number,
     Text,
     Bool,
@@ -22,13 +22,13 @@ enum Kind {
     Map(Vec<String>),
 }
 
-impl fmt::Display for Kind {
+impl fmt::Display for JsonType {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Kind::Number => "numbers",
-            Kind::Text => "text",
-            Kind::Bool => "booleans",
-            Kind::Map(names) => return write!(f, "maps of {}", names.join(", ")),
+            JsonType::Number => "numbers",
+            JsonType::Text => "text",
+            JsonType::Bool => "booleans",
+            JsonType::Map(names) => return write!(f, "maps of {}", names.join(", ")),
         })
     }
 }
@@ -58,23 +58,24 @@ pub(crate) fn mismatch(history: &History) -> Option<Problem> {
     }
     let written = BTreeSet::from_iter(written());
     let found = BTreeSet::from_iter(found());
-    let told = |kinds: BTreeSet<Kind>| Vec::from_iter(kinds.iter().map(Kind::to_string)).join(" and ");
+    let told =
+        |kinds: BTreeSet<JsonType>| Vec::from_iter(kinds.iter().map(JsonType::to_string)).join(" and ");
     (!found.is_empty() && written.is_disjoint(&found)).then(|| {
         let kind = ProblemKind::OtherKind { written: told(written), found: told(found) };
         Problem { line: None, kind }
     })
 }
 
-fn kind(value: &Value) -> Option<Kind> {
+fn kind(value: &Value) -> Option<JsonType> {
     Some(match value {
         // An element may have its key beside it in one of the two. Other tools compare such lists as they are.
         Value::Null | Value::Array(_) => return None,
-        value if whole(value).is_some() => Kind::Number,
-        Value::Number(_) => Kind::Number,
-        Value::String(text) if is_integer(text) || exact_text(text).is_some() => Kind::Number,
-        Value::String(_) => Kind::Text,
-        Value::Bool(_) => Kind::Bool,
-        Value::Object(fields) => Kind::Map(fields.keys().cloned().collect()),
+        value if whole(value).is_some() => JsonType::Number,
+        Value::Number(_) => JsonType::Number,
+        Value::String(text) if is_integer(text) || exact_text(text).is_some() => JsonType::Number,
+        Value::String(_) => JsonType::Text,
+        Value::Bool(_) => JsonType::Bool,
+        Value::Object(fields) => JsonType::Map(fields.keys().cloned().collect()),
     })
 }
 

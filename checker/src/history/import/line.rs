@@ -1,5 +1,6 @@
 //! Builds events from the fields of an imported history.
 
+use super::bad_line::BadLine;
 use std::borrow::Cow;
 
 use serde_json::Value;
@@ -72,7 +73,7 @@ impl Parsed {
         element: Element<'_>,
         mapping: Option<&Mapping>,
         dialect: &mut Dialect,
-    ) -> Result<Option<Parsed>, String> {
+    ) -> Result<Option<Parsed>, BadLine> {
         with_fields(element, mapping, dialect, |fields, dialect| Parsed::of(fields, element.line, dialect))?
     }
 
@@ -81,7 +82,7 @@ impl Parsed {
         element: Element<'_>,
         mapping: Option<&Mapping>,
         dialect: &mut Dialect,
-    ) -> Result<(), String> {
+    ) -> Result<(), BadLine> {
         with_fields(element, mapping, dialect, |fields, Dialect { timeline, .. }| {
             let [time, start, end] = [Field::Time, Field::Start, Field::End].map(|field| fields.get(field));
             [time, start, end].into_iter().flatten().for_each(|time| timeline.note(time));
@@ -91,12 +92,11 @@ impl Parsed {
     }
 
     #[inline]
-    fn of(mut fields: Fields<'_>, number: u64, dialect: &mut Dialect) -> Result<Option<Parsed>, String> {
+    fn of(mut fields: Fields<'_>, number: u64, dialect: &mut Dialect) -> Result<Option<Parsed>, BadLine> {
         let has_other = |name: &str| fields.others.iter().any(|(other, _)| other == name);
         if has_other("seed") && has_other("scenario") {
             return Err("this is the header of a history.jsonl, which has one event on each line; `jq -c .` restores \
-                        that, or `jq -c '.[]'` if all events are in one array"
-                .to_owned());
+                        that, or `jq -c '.[]'` if all events are in one array".into());
         }
         let mut request = None;
         if fields.has(Field::Client) {
@@ -151,7 +151,7 @@ fn with_fields<T>(
     mapping: Option<&Mapping>,
     dialect: &mut Dialect,
     then: impl FnOnce(Fields<'_>, &mut Dialect) -> T,
-) -> Result<T, String> {
+) -> Result<T, BadLine> {
     let all = Fields::of(element)?;
     Ok(match mapping {
         Some(mapping) => {
@@ -175,7 +175,7 @@ impl Fields<'_> {
     }
 
     /// Returns the events of a whole call. `line` tells calls without a client apart.
-    fn call(mut self, kind: Option<Kind>, line: u64, dialect: &mut Dialect) -> Result<Parsed, String> {
+    fn call(mut self, kind: Option<Kind>, line: u64, dialect: &mut Dialect) -> Result<Parsed, BadLine> {
         let mut others = self.others.clone();
         let has_ended = self.has_ended();
         let kind = kind.unwrap_or_else(|| returned(&self));
@@ -193,7 +193,7 @@ impl Fields<'_> {
         if has_ended && answer.time.is_some() && answer.time < call.time {
             let [start, end] =
                 [Field::Start, Field::End].map(|field| plain(self.get(field).unwrap_or_default()));
-            return Err(format!("the call ends at {end}, before it starts at {start}"));
+            return Err(format!("the call ends at {end}, before it starts at {start}").into());
         }
         if call.client == Client::Unnamed && call.call.is_none() {
             call.call = Some(line.to_string());
@@ -215,7 +215,7 @@ impl Fields<'_> {
 
     /// Returns the event of this kind whose time is in the field `time`.
     #[inline]
-    fn line(&mut self, kind: Kind, time: Field, dialect: &mut Dialect) -> Result<Line, String> {
+    fn line(&mut self, kind: Kind, time: Field, dialect: &mut Dialect) -> Result<Line, BadLine> {
         let name = match self.get(Field::Function) {
             name if self.is_verbatim => name.map(plain),
             name => name.map(function::name).transpose()?,
@@ -307,7 +307,7 @@ impl Fields<'_> {
     }
 
     /// Returns the time in a field. A call's start or end may follow from the other and the duration.
-    fn time(&self, field: Field, dialect: &mut Dialect) -> Result<Option<Time>, String> {
+    fn time(&self, field: Field, dialect: &mut Dialect) -> Result<Option<Time>, BadLine> {
         let Dialect { names, timeline, .. } = dialect;
         // The time of a logger's line may have become the end.
         let unit_ns = |field| {
@@ -386,7 +386,7 @@ impl Fields<'_> {
     }
 
     /// Explains an element that is no event; `None` if it may describe the whole file.
-    fn no_event(&self) -> Result<Option<Parsed>, String> {
+    fn no_event(&self) -> Result<Option<Parsed>, BadLine> {
         let others = self.others.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let of_maps = others.chain(self.named(Field::Value)).filter(|(_, value)| value.starts_with("[{"));
         let lists: Vec<&str> = of_maps.map(|(name, _)| name).collect();
@@ -395,24 +395,23 @@ impl Fields<'_> {
             [one] => {
                 return Err(format!(
                     "the events are in the list `{one}` of this map; `jq '.[\"{one}\"]'` extracts them"
-                ));
+                )
+                .into());
             }
             _ => {
-                return Err(
-                    "the events are in several lists of this map; `jq -c '.[][]'` joins them".to_owned()
-                );
+                return Err("the events are in several lists of this map; `jq -c '.[][]'` joins them".into());
             }
         }
         if self.others.iter().any(|(name, _)| name.starts_with('\'')) {
             return Err(
-                "the quotes are single, as Python prints them; write each event with json.dumps".to_owned()
+                "the quotes are single, as Python prints them; write each event with json.dumps".into()
             );
         }
         if self.has(Field::Duration) && self.has(Field::Time) {
-            return Err("the event has a time and a duration; call the time `start` or `end`".to_owned());
+            return Err("the event has a time and a duration; call the time `start` or `end`".into());
         }
         if self.has(Field::Function) || self.has(Field::Client) {
-            return Err(NO_TYPE.to_owned());
+            return Err(NO_TYPE.into());
         }
         Ok(None)
     }
@@ -504,7 +503,7 @@ fn only_value(text: &str) -> Option<&str> {
     (name.eq_ignore_ascii_case("\"value\"") && all.next().is_none()).then_some(value)
 }
 
-fn client(field: Value) -> Result<Client, String> {
+fn client(field: Value) -> Result<Client, BadLine> {
     match field {
         // Some programs write every number as a fraction: 1.0.
         Value::Number(number) => match whole(&Value::from(number.clone())).map(u64::try_from) {
@@ -513,7 +512,7 @@ fn client(field: Value) -> Result<Client, String> {
         },
         // Spreadsheets and some JSON writers quote numbers.
         Value::String(name) => Ok(name.parse().map_or(Client::Name(name), Client::Number)),
-        other => Err(format!("a process is a number or a name, not {}", short(&other.to_string()))),
+        other => Err(format!("a process is a number or a name, not {}", short(&other.to_string())).into()),
     }
 }
 

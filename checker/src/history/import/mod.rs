@@ -5,6 +5,7 @@
 mod ahead;
 mod answers;
 mod arguments;
+mod bad_line;
 mod choices;
 mod columns;
 mod completions;

@@ -12,13 +12,13 @@ use super::words::Kind;
 
 /// Checks whether lines are in order.
 #[derive(Debug, Default)]
-pub(super) struct Watch {
+pub(super) struct OrderCheck {
     index: Option<i64>,
     time: Option<Time>,
     list: u32,
 }
 
-impl Watch {
+impl OrderCheck {
     /// Returns whether a line may follow the lines before it.
     pub(super) fn is_next(&mut self, line: &Line) -> bool {
         let next = match (line.index, line.time) {
@@ -48,7 +48,7 @@ pub(super) enum Sorted {
 /// # Errors
 /// The line at which the order becomes unknown, and the reason.
 pub(super) fn sort(lines: &mut Vec<(u64, Line)>) -> Result<Sorted, (u64, String)> {
-    let mut watch = Watch::default();
+    let mut watch = OrderCheck::default();
     let Some(back) = lines.iter().position(|(_, line)| !watch.is_next(line)) else {
         return Ok(Sorted::ByCount);
     };
@@ -56,7 +56,7 @@ pub(super) fn sort(lines: &mut Vec<(u64, Line)>) -> Result<Sorted, (u64, String)
         sort_by(lines, |line| line.index);
         return Ok(Sorted::ByCount);
     }
-    let mut watch = Watch::default();
+    let mut watch = OrderCheck::default();
     if lines.iter().rev().all(|(_, line)| line.time.is_some() && watch.is_next(line)) {
         // The newest event stands first.
         lines.reverse();

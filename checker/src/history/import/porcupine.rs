@@ -4,6 +4,7 @@
 //! The logs have no times, only an order. A `:fail` of a `cas` means that the compare failed, which is a response. A
 //! `:fail` of a read carries no information.
 
+use super::bad_line::BadLine;
 use std::io::BufRead;
 use std::path::Path;
 
@@ -59,8 +60,8 @@ pub fn read(mut input: impl BufRead, path: &Path) -> Result<History, ReadError> 
             others += u64::from(!line.trim().is_empty());
             continue;
         };
-        let what =
-            event(&words(text)).map_err(|why| ReadError::new(path, number, ReadErrorKind::Foreign(why)))?;
+        let what = event(&words(text))
+            .map_err(|BadLine(why)| ReadError::new(path, number, ReadErrorKind::Foreign(why)))?;
         builder.push(number, Event { i, t: 0, what });
         i += 1;
     }
@@ -76,9 +77,9 @@ fn words(text: &str) -> Vec<&str> {
     if is_usual { text.split_ascii_whitespace().collect() } else { text.split_whitespace().collect() }
 }
 
-fn event(fields: &[&str]) -> Result<What, String> {
+fn event(fields: &[&str]) -> Result<What, BadLine> {
     let [process, kind, f, argument @ ..] = fields else {
-        return Err("an event has a process, a type, a function and a value".to_owned());
+        return Err("an event has a process, a type, a function and a value".into());
     };
     let name = f.trim_start_matches(':').to_owned();
     if *kind == ":info" && process.trim_start_matches(':') == "nemesis" {
@@ -99,7 +100,7 @@ fn event(fields: &[&str]) -> Result<What, String> {
         }
         (":fail", ":read") => Ok(What::Fail { p, f: name, key, error: error(argument) }),
         (":info", _) => Ok(What::Info { p, f: name, key, error: error(argument) }),
-        _ => Err(format!("`{kind} {f}` is no event of a register")),
+        _ => Err(format!("`{kind} {f}` is no event of a register").into()),
     }
 }
 
@@ -108,17 +109,17 @@ fn error(argument: &[&str]) -> OpError {
 }
 
 /// Parses `nil`, a number, or `[a b]`.
-fn value(argument: &[&str]) -> Result<Value, String> {
-    let number = |text: &str| -> Result<Value, String> {
+fn value(argument: &[&str]) -> Result<Value, BadLine> {
+    let number = |text: &str| -> Result<Value, BadLine> {
         let text = text.trim_matches(['[', ']']);
         if text == "nil" {
             return Ok(Value::Null);
         }
-        text.parse::<i64>().map(Value::from).map_err(|_| format!("`{text}` is no number"))
+        text.parse::<i64>().map(Value::from).map_err(|_| format!("`{text}` is no number").into())
     };
     match argument {
         [one] => number(one),
         [old, new] => Ok(Value::Array(vec![number(old)?, number(new)?])),
-        _ => Err(format!("`{}` is no value", argument.join(" "))),
+        _ => Err(format!("`{}` is no value", argument.join(" ")).into()),
     }
 }

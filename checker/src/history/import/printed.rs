@@ -2,6 +2,7 @@
 //! `PROCESS<tab>:TYPE<tab>:F<tab>VALUE` and optionally an error. The value is EDN, and a logger's prefix may precede
 //! the process. Some editors replace the tabs by spaces.
 
+use super::bad_line::BadLine;
 use std::borrow::Cow;
 use std::io::BufRead;
 use std::path::Path;
@@ -195,7 +196,8 @@ fn event(columns: &[String], mapping: &Mapping) -> Result<Line, String> {
     let text = Value::from(fields).to_string();
     let mut elements = Elements::new(text.as_bytes(), Notation::Json);
     let event = elements.next_text().map_err(|broken| broken.to_string())?;
-    let parsed = Parsed::new(event.ok_or("the event is empty")?, None, &mut Dialect::new(mapping))?;
+    let parsed = Parsed::new(event.ok_or("the event is empty")?, None, &mut Dialect::new(mapping))
+        .map_err(|BadLine(why)| why)?;
     parsed.map(|parsed| parsed.line).ok_or_else(|| NO_TYPE.to_owned())
 }
 

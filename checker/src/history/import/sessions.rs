@@ -6,6 +6,7 @@
 //! transaction, so a read of a value without a writer means that the history lacks a write, as in Elle's histories.
 //! Sources: <https://github.com/lassemoldrup/AWDIT>, <https://github.com/dracoooooo/Plume>.
 
+use super::bad_line::BadLine;
 use std::collections::BTreeMap;
 use std::io::BufRead;
 use std::path::Path;
@@ -32,13 +33,13 @@ type Step = (bool, String, i64);
 
 /// A transaction of a session: its first line, its number if it has one, and its steps.
 #[derive(Debug)]
-struct Txn {
+struct SessionTxn {
     line: u64,
     number: i64,
     steps: Vec<Step>,
 }
 
-type Sessions = BTreeMap<ProcessId, Vec<Txn>>;
+type Sessions = BTreeMap<ProcessId, Vec<SessionTxn>>;
 
 /// Detects the format from the first line that is not empty, a comment or a separator; `None` if it is neither of the
 /// two. That line may have an error, which is reported when the file is read.
@@ -66,7 +67,7 @@ pub fn read(input: impl BufRead, path: &Path, style: Style) -> Result<History, R
     for (number, line) in (1..).zip(input.lines()) {
         let line = line.map_err(|error| ReadError::new(path, number, ReadErrorKind::Io(error)))?;
         let text = line.trim();
-        let broken = |why| ReadError::new(path, number, ReadErrorKind::Foreign(why));
+        let broken = |BadLine(why)| ReadError::new(path, number, ReadErrorKind::Foreign(why));
         match (style, text) {
             (_, "") => {}
             (_, text) if text.as_bytes().starts_with(COMMENT) => {}
@@ -76,7 +77,7 @@ pub fn read(input: impl BufRead, path: &Path, style: Style) -> Result<History, R
                 let step = awdit(text).map_err(broken)?;
                 let txns = sessions.entry(session).or_default();
                 if std::mem::take(&mut fresh) {
-                    txns.push(Txn { line: number, number: 0, steps: Vec::new() });
+                    txns.push(SessionTxn { line: number, number: 0, steps: Vec::new() });
                 }
                 if let Some(txn) = txns.last_mut() {
                     txn.steps.push(step);
@@ -96,14 +97,15 @@ pub fn read(input: impl BufRead, path: &Path, style: Style) -> Result<History, R
 }
 
 /// Adds a step to the session's newest transaction, or to a new one.
-fn add(txns: &mut Vec<Txn>, line: u64, number: i64, step: Step) -> Result<(), String> {
+fn add(txns: &mut Vec<SessionTxn>, line: u64, number: i64, step: Step) -> Result<(), BadLine> {
     match txns.iter_mut().rev().find(|txn| txn.number == number) {
         Some(txn) => txn.steps.push(step),
-        None => txns.push(Txn { line, number, steps: vec![step] }),
+        None => txns.push(SessionTxn { line, number, steps: vec![step] }),
     }
     match txns.last() {
         Some(last) if last.number != number => {
-            Err(format!("transaction {number} goes on after {} of the same session began", last.number))
+            Err(format!("transaction {number} goes on after {} of the same session began", last.number)
+                .into())
         }
         Some(_) | None => Ok(()),
     }
@@ -115,7 +117,7 @@ fn history(sessions: Sessions) -> History {
     "its lines are reads and writes by session".clone_into(&mut builder.origin_mut().workload_reason);
     let mut i = 0;
     for (p, txns) in sessions {
-        for Txn { line, steps, .. } in txns {
+        for SessionTxn { line, steps, .. } in txns {
             let steps = |answered: bool| -> Value {
                 let step = |(write, key, value): &Step| match (*write, answered) {
                     (true, _) => json!(["w", key, value]),
@@ -137,17 +139,17 @@ fn history(sessions: Sessions) -> History {
 }
 
 /// Parses `w KEY VALUE`.
-fn awdit(text: &str) -> Result<Step, String> {
+fn awdit(text: &str) -> Result<Step, BadLine> {
     let parts: Vec<&str> = text.split_whitespace().collect();
     match parts.as_slice() {
         [name, key, value] => step(name, key, value),
-        _ => Err(format!("`{text}` is none of `r KEY VALUE`, `w KEY VALUE`, `-----` and `=====`")),
+        _ => Err(format!("`{text}` is none of `r KEY VALUE`, `w KEY VALUE`, `-----` and `=====`").into()),
     }
 }
 
 /// Parses `w(KEY,VALUE,SESSION,TRANSACTION)`.
-fn plume(text: &str) -> Result<(Step, ProcessId, i64), String> {
-    let wrong = || format!("`{text}` is not `r` or `w` with `(KEY,VALUE,SESSION,TRANSACTION)`");
+fn plume(text: &str) -> Result<(Step, ProcessId, i64), BadLine> {
+    let wrong = || BadLine(format!("`{text}` is not `r` or `w` with `(KEY,VALUE,SESSION,TRANSACTION)`"));
     let (name, rest) = text.trim_end_matches([',', ';']).split_once('(').ok_or_else(wrong)?;
     let parts: Vec<&str> = rest.strip_suffix(')').ok_or_else(wrong)?.split(',').map(str::trim).collect();
     let [key, value, session, txn] = parts[..] else { return Err(wrong()) };
@@ -155,12 +157,12 @@ fn plume(text: &str) -> Result<(Step, ProcessId, i64), String> {
     Ok((step(name, key, value)?, session, txn.parse().map_err(|_| wrong())?))
 }
 
-fn step(name: &str, key: &str, value: &str) -> Result<Step, String> {
+fn step(name: &str, key: &str, value: &str) -> Result<Step, BadLine> {
     let value = value.parse().map_err(|_| format!("the value `{value}` is no whole number of 64 bits"))?;
     let write = match name {
         "w" => true,
         "r" => false,
-        _ => return Err(format!("a step is `r` or `w`, not `{name}`")),
+        _ => return Err(format!("a step is `r` or `w`, not `{name}`").into()),
     };
     Ok((write, key.to_owned(), value))
 }

@@ -27,7 +27,7 @@ pub(super) fn separator(start: &[u8], mapping: &Mapping) -> Option<u8> {
     })
 }
 
-struct Column {
+struct Heading {
     name: String,
     /// Whether an empty cell is null: a call without an end, or an answer that found nothing.
     tells_nothing: bool,
@@ -35,10 +35,10 @@ struct Column {
     holds_data: bool,
 }
 
-impl Column {
-    fn new(name: &str, mapping: &Mapping) -> Column {
+impl Heading {
+    fn new(name: &str, mapping: &Mapping) -> Heading {
         let field = mapping.column(name);
-        Column {
+        Heading {
             name: name.to_owned(),
             tells_nothing: matches!(field, Some((Field::End | Field::Duration | Field::Answer, _)))
                 || mapping.is_verbatim && field.is_none(),
@@ -93,7 +93,7 @@ pub(super) fn json_rows(
         .trim(csv::Trim::All)
         .from_reader(input);
     let mut row = csv::StringRecord::new();
-    let mut columns: Vec<Column> = Vec::new();
+    let mut columns: Vec<Heading> = Vec::new();
     JsonLines::new(move |line| {
         if !rows.read_record(&mut row).map_err(io::Error::other)? {
             return Ok(false);
@@ -102,7 +102,7 @@ pub(super) fn json_rows(
         let may_be_names = columns.is_empty()
             || row.get(0).is_some_and(|cell| columns.iter().any(|column| column.name == cell));
         if may_be_names && mapping.is_event_header(row.iter()) {
-            columns = row.iter().map(|name| Column::new(name, mapping)).collect();
+            columns = row.iter().map(|name| Heading::new(name, mapping)).collect();
         } else if !columns.is_empty() && !row.iter().all(is_rule) {
             let cells = columns.iter().zip(&row);
             let told = cells.filter(|(column, cell)| {

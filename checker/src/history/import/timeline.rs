@@ -1,6 +1,7 @@
 //! Reads the times of one file on one scale. A time with two readings gets the one that the mapping or the other times of
 //! the file prove. Otherwise the file is refused, since a wrong order of events gives a wrong verdict.
 
+use super::bad_line::BadLine;
 use serde_json::Value;
 
 use super::super::Json;
@@ -63,7 +64,7 @@ impl Timeline {
         text: &str,
         unit_ns: Option<f64>,
         moved: Option<(Duration, bool)>,
-    ) -> Result<Option<Time>, String> {
+    ) -> Result<Option<Time>, BadLine> {
         self.note(text);
         let content = string(text);
         let content = content.as_deref().map(str::trim);
@@ -71,7 +72,7 @@ impl Timeline {
             (Time::of_number(&self.number(digits, text)?), true)
         } else if let Some(stamp) = content.and_then(Stamp::new) {
             if moved.is_some_and(|(by, _)| by.unit_ns.is_none()) {
-                return Err(NO_UNIT.to_owned());
+                return Err(NO_UNIT.into());
             }
             (self.of_stamp(&stamp, text)?, false)
         } else {
@@ -91,15 +92,15 @@ impl Timeline {
             (None, Some((by, _))) if is_number && by.unit_ns.is_some() && time.may_count_days() => {
                 Err(format!(
                     "the time {text} may count seconds, or days as in a spreadsheet; add --map unit=s or --map unit=d"
-                ))
+                ).into())
             }
-            (None, Some((by, back))) => time.moved(by, back).map(Some).ok_or_else(|| NO_UNIT.to_owned()),
+            (None, Some((by, back))) => time.moved(by, back).map(Some).ok_or_else(|| NO_UNIT.into()),
             (None, None) => Ok(Some(time)),
         }
     }
 
     /// Reads a duration from JSON text; `unit` as for [`Duration::new`].
-    pub(super) fn duration(&mut self, text: &str, unit: usize) -> Result<Duration, String> {
+    pub(super) fn duration(&mut self, text: &str, unit: usize) -> Result<Duration, BadLine> {
         self.note_duration(text);
         let number = Digits::new(plain(text).trim())
             .filter(|_| text.starts_with('"'))
@@ -213,11 +214,11 @@ impl Timeline {
     }
 
     /// Returns a number as programs write it.
-    fn number(&mut self, digits: Digits<'_>, text: &str) -> Result<String, String> {
+    fn number(&mut self, digits: Digits<'_>, text: &str) -> Result<String, BadLine> {
         match (self.given.decimal, digits.marks) {
             (Some(decimal), _) if digits.allows(decimal) => Ok(digits.plain(decimal)),
             (Some(decimal), _) => {
-                Err(format!("{text} is no number with the decimal mark `{decimal}` of --map"))
+                Err(format!("{text} is no number with the decimal mark `{decimal}` of --map").into())
             }
             (None, Marks::Either(mark)) => match self.answer(Question::IsDecimal(mark), self.marks.1) {
                 Some(is_decimal) => Ok(digits.plain(if is_decimal { mark } else { other(mark) })),
@@ -226,13 +227,13 @@ impl Timeline {
                      --map decimal={mark}",
                     digits.plain(other(mark)),
                     digits.plain(mark)
-                )),
+                ).into()),
             },
             (None, _) => Ok(digits.plain(digits.decimal_mark())),
         }
     }
 
-    fn of_stamp(&mut self, stamp: &Stamp, text: &str) -> Result<Option<Time>, String> {
+    fn of_stamp(&mut self, stamp: &Stamp, text: &str) -> Result<Option<Time>, BadLine> {
         let is_month_first = match (self.given.is_month_first, stamp.date.days(true), stamp.date.days(false)) {
             (Some(given), ..) => given,
             (None, Some(one), Some(other)) if one != other => {
@@ -252,7 +253,7 @@ impl Timeline {
     }
 
     /// Returns the minutes by which a zone is ahead of UTC. They do not matter if all times are in one zone.
-    fn offset(&mut self, zone: &Zone) -> Result<i64, String> {
+    fn offset(&mut self, zone: &Zone) -> Result<i64, BadLine> {
         let offset = match zone {
             Zone::Offset(offset) => Some(*offset),
             Zone::Name(name) => {
@@ -264,13 +265,12 @@ impl Timeline {
         match (zone, &*self.zone.get_or_insert_with(|| zone.clone())) {
             (zone, first) if zone == first => Ok(offset.unwrap_or(0)),
             (Zone::Name(name), _) | (_, Zone::Name(name)) if name.is_empty() => {
-                Err("only some times name their zone; name that of the others, as in --map zone=+01:00"
-                    .to_owned())
+                Err("only some times name their zone; name that of the others, as in --map zone=+01:00".into())
             }
             (Zone::Name(name), _) | (_, Zone::Name(name)) => Err(format!(
                 "the times are in several zones, and the name `{name}` does not tell its offset from UTC; add it, as in \
                  --map zone.{name}=+01:00"
-            )),
+            ).into()),
             (Zone::Offset(_), Zone::Offset(_)) => Ok(offset.unwrap_or(0)),
         }
     }
@@ -315,7 +315,7 @@ mod tests {
             json!("1:x:2"),
             json!("9999999999999999:0"),
         ] {
-            assert!(read(&time).is_err_and(|why| why.contains("neither a number nor a date")), "{time}");
+            assert!(read(&time).is_err_and(|why| why.0.contains("neither a number nor a date")), "{time}");
         }
     }
 }

@@ -14,14 +14,14 @@ use super::words::Kind;
 /// Open calls without a client, or of clients that have several at once.
 #[derive(Debug, Default)]
 pub(super) struct AnonymousCalls {
-    open: Vec<Call>,
+    open: Vec<OpenCall>,
     /// The further calls of clients, by their identifier.
     further: FxHashMap<(ProcessId, String), ProcessId>,
     next: u64,
 }
 
 #[derive(Debug)]
-struct Call {
+struct OpenCall {
     process: ProcessId,
     id: Option<String>,
     f: Option<Cow<'static, str>>,
@@ -58,7 +58,7 @@ impl AnonymousCalls {
             let f = line.f.clone();
             let key = line.key.clone();
             let value = line.value.read().into_owned();
-            self.open.push(Call { process, id: line.call.clone(), f, key, value });
+            self.open.push(OpenCall { process, id: line.call.clone(), f, key, value });
             return Ok(process);
         }
         let same = self.open.iter().position(|call| call.id.is_some() && call.id == line.call);
@@ -78,7 +78,7 @@ impl AnonymousCalls {
     }
 }
 
-impl Call {
+impl OpenCall {
     fn may_be_answered_by(&self, line: &Line) -> bool {
         (line.f.is_none() || self.f == line.f)
             && (line.key.is_none() || self.key == line.key)

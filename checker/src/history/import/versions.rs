@@ -20,7 +20,7 @@ const CANDIDATES_MAX: usize = 8;
 
 /// The parts of calls that the conversion needs, and that their operations lack.
 #[derive(Default)]
-pub(super) struct Versions {
+pub(super) struct CallParts {
     /// The fields of `--map version=`: that of requests, and optionally that of answers.
     named: Vec<String>,
     fields: FxHashMap<OpId, Vec<(Place, String, Value)>>,
@@ -60,9 +60,9 @@ fn unwrap(json: &Json) -> (Value, Map<String, Value>) {
     }
 }
 
-impl Versions {
-    pub(super) fn new(named: &[String]) -> Versions {
-        Versions { named: named.to_vec(), ..Versions::default() }
+impl CallParts {
+    pub(super) fn new(named: &[String]) -> CallParts {
+        CallParts { named: named.to_vec(), ..CallParts::default() }
     }
 
     /// Takes the further fields of an event of the call `id`.

@@ -26,7 +26,7 @@ pub(super) struct Survey {
     answers_without_key: u64,
     /// Whether `remove` was called without saying what.
     removes_any: bool,
-    reads_found: Found,
+    reads_found: ReadTypes,
     has_text_answers: bool,
     /// Whether a whole list was written to a register.
     wrote_list: bool,
@@ -42,7 +42,7 @@ pub(super) struct Survey {
 
 /// The types of the responses to reads.
 #[derive(Debug, Default)]
-struct Found {
+struct ReadTypes {
     list: bool,
     map: bool,
     number: bool,

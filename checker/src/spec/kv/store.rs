@@ -17,7 +17,7 @@ use super::super::kv_types::{KeyRange, KeyValue, Request};
 pub struct Store {
     rev: i64,
     compacted: i64,
-    keys: BTreeMap<Arc<str>, Arc<Versions>>,
+    keys: BTreeMap<Arc<str>, Arc<VersionChain>>,
     /// A hash over all writes in order. It stands for the whole state, so that hashing need not visit every key.
     digest: u64,
 }
@@ -38,15 +38,15 @@ impl Mark {
 
 /// The versions of a key: first those of this state alone, then those shared with other states.
 #[derive(Debug)]
-struct Versions {
+struct VersionChain {
     /// Oldest first; never empty.
-    own: Vec<Version>,
-    before: Option<Arc<Versions>>,
+    own: Vec<KeyVersion>,
+    before: Option<Arc<VersionChain>>,
 }
 
 /// The content of a key from a revision on.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Version {
+struct KeyVersion {
     rev: i64,
     /// `None` for a deletion.
     pair: Option<Pair>,
@@ -90,16 +90,16 @@ impl Pair {
     }
 }
 
-impl Versions {
-    fn of(version: Version) -> Arc<Versions> {
-        Arc::new(Versions { own: vec![version], before: None })
+impl VersionChain {
+    fn of(version: KeyVersion) -> Arc<VersionChain> {
+        Arc::new(VersionChain { own: vec![version], before: None })
     }
 
-    fn newest(&self) -> &Version {
+    fn newest(&self) -> &KeyVersion {
         self.own.last().expect("a key has a version")
     }
 
-    fn at(&self, rev: i64) -> Option<&Version> {
+    fn at(&self, rev: i64) -> Option<&KeyVersion> {
         if self.newest().rev <= rev {
             return self.own.last();
         }
@@ -111,21 +111,21 @@ impl Versions {
         versions.own[..after].last()
     }
 
-    fn newest_first(&self) -> impl Iterator<Item = &Version> {
+    fn newest_first(&self) -> impl Iterator<Item = &KeyVersion> {
         let pieces = iter::successors(Some(self), |versions| versions.before.as_deref());
         pieces.flat_map(|versions| versions.own.iter().rev())
     }
 
     /// Adds a version. Versions shared with other states stay unchanged.
-    fn push(self: &mut Arc<Versions>, version: Version) {
+    fn push(self: &mut Arc<VersionChain>, version: KeyVersion) {
         match Arc::get_mut(self) {
             Some(versions) => versions.own.push(version),
-            None => *self = Arc::new(Versions { own: vec![version], before: Some(self.clone()) }),
+            None => *self = Arc::new(VersionChain { own: vec![version], before: Some(self.clone()) }),
         }
     }
 
     /// Removes the versions after a revision. Returns `false` if none is left.
-    fn back_to(self: &mut Arc<Versions>, rev: i64) -> bool {
+    fn back_to(self: &mut Arc<VersionChain>, rev: i64) -> bool {
         while self.own[0].rev > rev {
             match self.before.clone() {
                 Some(before) => *self = before,
@@ -138,7 +138,7 @@ impl Versions {
                 Some(versions) => versions.own.truncate(kept),
                 None => {
                     let own = self.own[..kept].to_vec();
-                    *self = Arc::new(Versions { own, before: self.before.clone() });
+                    *self = Arc::new(VersionChain { own, before: self.before.clone() });
                 }
             }
         }
@@ -146,7 +146,7 @@ impl Versions {
     }
 
     /// Returns whether two histories of a key are equal. Shared versions are not compared.
-    fn same(&self, other: &Versions) -> bool {
+    fn same(&self, other: &VersionChain) -> bool {
         let (mut ours, mut theirs) = (self.newest_first(), other.newest_first());
         loop {
             match (ours.next(), theirs.next()) {
@@ -159,7 +159,7 @@ impl Versions {
     }
 }
 
-impl Drop for Versions {
+impl Drop for VersionChain {
     fn drop(&mut self) {
         // Drop the chain iteratively: recursion on a long chain would overflow the stack.
         let mut next = self.before.take();
@@ -290,11 +290,11 @@ impl Store {
             mod_revision: rev,
             version: old.map_or(1, |old| old.version + 1),
         });
-        let version = Version { rev, pair };
+        let version = KeyVersion { rev, pair };
         match versions {
             Some(versions) => versions.push(version),
             None => {
-                self.keys.insert(Arc::from(key), Versions::of(version));
+                self.keys.insert(Arc::from(key), VersionChain::of(version));
             }
         }
     }
@@ -304,7 +304,7 @@ impl Store {
         self.keys.retain(|_, versions| versions.newest().pair.is_some());
         for versions in self.keys.values_mut() {
             if versions.own.len() > 1 || versions.before.is_some() {
-                *versions = Versions::of(versions.newest().clone());
+                *versions = VersionChain::of(versions.newest().clone());
             }
         }
     }
@@ -319,8 +319,8 @@ impl Store {
                 mod_revision: *mod_revision,
                 version: *version,
             };
-            let version = Version { rev: *mod_revision, pair: Some(pair) };
-            self.keys.insert(Arc::from(key.as_str()), Versions::of(version));
+            let version = KeyVersion { rev: *mod_revision, pair: Some(pair) };
+            self.keys.insert(Arc::from(key.as_str()), VersionChain::of(version));
         }
     }
 

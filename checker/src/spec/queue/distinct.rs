@@ -29,7 +29,7 @@ const NEVER: u64 = u64::MAX;
 
 /// An element, with the times between which it was put in and taken.
 #[derive(Clone, Copy, Debug)]
-struct Element {
+struct Stay {
     put: usize,
     take: Option<usize>,
     put_from: u64,
@@ -38,13 +38,13 @@ struct Element {
     take_until: u64,
 }
 
-impl Element {
-    fn new(calls: &[Call<QueueOp>], put: usize, take: Option<usize>) -> Element {
+impl Stay {
+    fn new(calls: &[Call<QueueOp>], put: usize, take: Option<usize>) -> Stay {
         let put_from = calls[put].invoked;
         let take_until = take.and_then(|take| calls[take].returned).unwrap_or(NEVER);
         let put_until = calls[put].returned.unwrap_or(NEVER).min(take_until);
         let take_from = take.map_or(NEVER, |take| calls[take].invoked.max(put_from));
-        Element { put, take, put_from, put_until, take_from, take_until }
+        Stay { put, take, put_from, put_until, take_from, take_until }
     }
 
     fn has_stay(&self) -> bool {
@@ -94,9 +94,9 @@ pub(super) fn decide(
             Some(_) => {}
         }
     }
-    let mut elements: Vec<Element> = puts
+    let mut elements: Vec<Stay> = puts
         .iter()
-        .map(|(element, put)| Element::new(calls, *put, takes.get(element).copied()))
+        .map(|(element, put)| Stay::new(calls, *put, takes.get(element).copied()))
         // A put without an answer need not have happened.
         .filter(|element| element.take.is_some() || calls[element.put].returned.is_some())
         .collect();
@@ -137,7 +137,7 @@ fn illegal(calls: &[Call<QueueOp>], together: impl IntoIterator<Item = usize>) -
 
 /// Lets takes without an answer take the elements that an element taken later has passed in the queue. Returns whether
 /// there are enough such takes.
-fn assign(elements: &mut [Element], calls: &[Call<QueueOp>], unknown: &[usize]) -> bool {
+fn assign(elements: &mut [Stay], calls: &[Call<QueueOp>], unknown: &[usize]) -> bool {
     // The element and the time at which it must be gone. `elements` are sorted by the return of their puts.
     let mut missing: Vec<(u64, usize)> = Vec::new();
     let mut by_put: Vec<usize> = (0..elements.len()).filter(|at| elements[*at].take.is_some()).collect();
@@ -161,19 +161,19 @@ fn assign(elements: &mut [Element], calls: &[Call<QueueOp>], unknown: &[usize]) 
         return false;
     }
     for ((_, at), take) in missing.into_iter().zip(takes) {
-        elements[at] = Element::new(calls, elements[at].put, Some(take));
+        elements[at] = Stay::new(calls, elements[at].put, Some(take));
     }
     elements.shared_sort_by_key(|element| (element.put_until, element.put));
     true
 }
 
 /// Returns two elements that must precede each other in a queue. `elements` are sorted by the return of their puts.
-fn swapped(elements: &[Element]) -> Option<[Element; 2]> {
-    let mut by_put: Vec<&Element> = elements.iter().collect();
+fn swapped(elements: &[Stay]) -> Option<[Stay; 2]> {
+    let mut by_put: Vec<&Stay> = elements.iter().collect();
     by_put.shared_sort_by_key(|element| element.put_from);
     let mut sooner = elements.iter().peekable();
     // Of the elements that were put in before, the one whose take begins last.
-    let mut last: Option<&Element> = None;
+    let mut last: Option<&Stay> = None;
     for element in by_put {
         while let Some(before) = sooner.next_if(|before| before.put_until < element.put_from) {
             if last.is_none_or(|last| last.take_from < before.take_from) {
@@ -189,9 +189,9 @@ fn swapped(elements: &[Element]) -> Option<[Element; 2]> {
 
 /// Returns elements of a stack of which none can lie below all others, although the stack is never empty between them.
 /// `elements` are sorted by the return of their puts.
-fn without_lowest(elements: &[Element], budget: &Budget) -> Result<Option<Vec<Element>>, Stop> {
+fn without_lowest(elements: &[Stay], budget: &Budget) -> Result<Option<Vec<Stay>>, Stop> {
     let mut pace = budget.pace();
-    let mut groups = vec![elements.iter().copied().filter(Element::has_stay).collect::<Vec<_>>()];
+    let mut groups = vec![elements.iter().copied().filter(Stay::has_stay).collect::<Vec<_>>()];
     while let Some(group) = groups.pop() {
         let mut rest = group.as_slice();
         while let Some(first) = rest.first() {
@@ -236,12 +236,12 @@ struct Extreme {
 
 impl Extreme {
     /// The first return of a put. The elements are sorted by it.
-    fn first_put(elements: &[Element]) -> Extreme {
+    fn first_put(elements: &[Stay]) -> Extreme {
         Extreme { at: 0, most: elements[0].put_until, next: elements[1].put_until }
     }
 
     /// The last invocation of a take.
-    fn last_take(elements: &[Element]) -> Extreme {
+    fn last_take(elements: &[Stay]) -> Extreme {
         let mut last = Extreme { at: 0, most: 0, next: 0 };
         for (at, element) in elements.iter().enumerate() {
             if element.take_from >= last.most {
@@ -262,15 +262,15 @@ impl Extreme {
 /// The times at which something is certainly inside.
 struct Stays {
     /// The elements with a stay, sorted by its begin.
-    elements: Vec<Element>,
+    elements: Vec<Stay>,
     /// For each of them the latest end of a stay up to there.
     until: Vec<u64>,
 }
 
 impl Stays {
-    fn new(elements: &[Element]) -> Stays {
-        let elements: Vec<Element> = elements.iter().copied().filter(Element::has_stay).collect();
-        let longest = |until: &mut u64, element: &Element| {
+    fn new(elements: &[Stay]) -> Stays {
+        let elements: Vec<Stay> = elements.iter().copied().filter(Stay::has_stay).collect();
+        let longest = |until: &mut u64, element: &Stay| {
             *until = element.take_from.max(*until);
             Some(*until)
         };
@@ -279,7 +279,7 @@ impl Stays {
     }
 
     /// Returns elements whose stays cover the whole time of a call; `None` if there is a gap.
-    fn covering(&self, call: &Call<QueueOp>) -> Option<Vec<Element>> {
+    fn covering(&self, call: &Call<QueueOp>) -> Option<Vec<Stay>> {
         let end = call.returned?;
         let (mut at, mut covering) = (call.invoked, Vec::new());
         loop {

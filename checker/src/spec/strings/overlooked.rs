@@ -17,13 +17,13 @@ use crate::sort::SharedSort;
 /// Maximum number of pairs of reads and writes; larger histories are not checked.
 const PAIRS_MAX: usize = 10_000_000;
 
-struct Write<'a> {
+struct PieceWrite<'a> {
     call: &'a Call<StringOp>,
     piece: &'a str,
     put: bool,
 }
 
-struct Read<'a> {
+struct TextRead<'a> {
     call: &'a Call<StringOp>,
     found: &'a str,
     returned: u64,
@@ -38,12 +38,12 @@ pub(super) fn overlooked(spec: &Strings, calls: &[Call<StringOp>]) -> Option<Vec
             // After a put of the empty string, the first piece says nothing about the last put.
             StringAction::Put(piece) if piece.is_empty() => return None,
             StringAction::Append(piece) if piece.is_empty() => {}
-            StringAction::Put(piece) => writes.push(Write { call, piece, put: true }),
-            StringAction::Append(piece) => writes.push(Write { call, piece, put: false }),
+            StringAction::Put(piece) => writes.push(PieceWrite { call, piece, put: true }),
+            StringAction::Append(piece) => writes.push(PieceWrite { call, piece, put: false }),
             StringAction::Get(found) => {
                 if let Some(returned) = call.returned {
                     let first = spec.taken_apart(found)?.first().map(|(piece, _)| *piece);
-                    reads.push(Read { call, found, returned, first });
+                    reads.push(TextRead { call, found, returned, first });
                 }
             }
         }
@@ -56,19 +56,19 @@ pub(super) fn overlooked(spec: &Strings, calls: &[Call<StringOp>]) -> Option<Vec
 }
 
 /// Finds a write that a read should have shown.
-fn missing(spec: &Strings, read: &Read<'_>, writes: &[Write<'_>]) -> Option<Vec<OpId>> {
+fn missing(spec: &Strings, read: &TextRead<'_>, writes: &[PieceWrite<'_>]) -> Option<Vec<OpId>> {
     let before =
-        |write: &&Write<'_>| write.call.returned.is_some_and(|returned| returned < read.call.invoked);
+        |write: &&PieceWrite<'_>| write.call.returned.is_some_and(|returned| returned < read.call.invoked);
     let Some(first) = read.first else {
         let write = writes.iter().find(before)?;
         return Some(vec![write.call.id, read.call.id]);
     };
-    let beginning = |write: &&Write<'_>| write.piece == first && write.call.invoked <= read.returned;
+    let beginning = |write: &&PieceWrite<'_>| write.piece == first && write.call.invoked <= read.returned;
     // A write without a return may have started the string at any time.
     let begun =
         writes.iter().filter(beginning).try_fold(0, |last, write| Some(last.max(write.call.returned?)))?;
     let pieces = spec.taken_apart(read.found)?;
-    let absent = |write: &&Write<'_>| {
+    let absent = |write: &&PieceWrite<'_>| {
         write.call.invoked > begun && (write.put || pieces.iter().all(|(piece, _)| *piece != write.piece))
     };
     let write = writes.iter().filter(before).find(absent)?;
@@ -77,15 +77,15 @@ fn missing(spec: &Strings, read: &Read<'_>, writes: &[Write<'_>]) -> Option<Vec<
 }
 
 /// Finds two reads of strings that the same write started, of which the later one lacks content of the earlier one.
-fn shrunk(reads: &mut [Read<'_>], writes: &[Write<'_>]) -> Option<Vec<OpId>> {
+fn shrunk(reads: &mut [TextRead<'_>], writes: &[PieceWrite<'_>]) -> Option<Vec<OpId>> {
     let mut begun: FxHashMap<&str, Vec<OpId>> = FxHashMap::default();
     for write in writes {
         begun.entry(write.piece).or_default().push(write.call.id);
     }
     reads.shared_sort_by_key(|read| read.returned);
-    let mut later: Vec<&Read<'_>> = reads.iter().collect();
+    let mut later: Vec<&TextRead<'_>> = reads.iter().collect();
     later.shared_sort_by_key(|read| read.call.invoked);
-    let mut longest: FxHashMap<&str, &Read<'_>> = FxHashMap::default();
+    let mut longest: FxHashMap<&str, &TextRead<'_>> = FxHashMap::default();
     let mut earlier = reads.iter().peekable();
     for read in later {
         while let Some(done) = earlier.next_if(|done| done.returned < read.call.invoked) {

@@ -36,9 +36,9 @@ pub fn decode_all<T: Message + Name + Default>(mut body: &[u8]) -> Result<Vec<T>
 /// # Errors
 /// As [`decode`].
 pub fn next<T: Message + Name + Default>(body: &[u8]) -> Result<Option<(T, &[u8])>, Status> {
-    let Some(value) = scan::first(body).map_err(Status::invalid_argument)? else { return Ok(None) };
+    let Some(value) = scan::first(body)? else { return Ok(None) };
     let rest = &body[value.end..];
-    let message = read::message(&body[value]).map_err(Status::invalid_argument)?;
+    let message = read::message(&body[value])?;
     Ok(Some((message, rest)))
 }
 

@@ -9,6 +9,7 @@ use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use base64::{Engine as _, alphabet};
 use prost::{Message, Name};
 use std::borrow::Cow;
+use tonic::Status;
 
 /// Maximum nesting depth of messages, the same as in protobuf's decoder.
 const DEPTH_MAX: usize = 100;
@@ -31,12 +32,12 @@ fn kind_name(kind: Kind) -> &'static str {
 ///
 /// # Errors
 /// The error text of protojson.
-pub(super) fn message<T: Message + Name + Default>(text: &[u8]) -> Result<T, String> {
+pub(super) fn message<T: Message + Name + Default>(text: &[u8]) -> Result<T, Status> {
     let mut reader = Reader { text, at: 0 };
     let mut encoded = Vec::new();
     reader.message(fields(&T::full_name()), &mut encoded, 0)?;
-    crate::items::check::<T>(&encoded).map_err(|status| status.message().to_owned())?;
-    T::decode(&*encoded).map_err(|error| format!("proto: {error}"))
+    crate::items::check::<T>(&encoded).map_err(|status| Status::invalid_argument(status.message()))?;
+    T::decode(&*encoded).map_err(|error| Status::invalid_argument(format!("proto: {error}")))
 }
 
 enum TokenKind<'a> {
@@ -63,9 +64,9 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn message(&mut self, fields: &[Field], to: &mut Vec<u8>, depth: usize) -> Result<(), String> {
+    fn message(&mut self, fields: &[Field], to: &mut Vec<u8>, depth: usize) -> Result<(), Status> {
         if depth >= DEPTH_MAX {
-            return Err("proto: exceeded max recursion depth".to_string());
+            return Err(Status::invalid_argument("proto: exceeded max recursion depth"));
         }
         let open = self.token()?;
         if !matches!(open.kind, TokenKind::Open) {
@@ -105,7 +106,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn list(&mut self, field: &Field, to: &mut Vec<u8>, depth: usize) -> Result<(), String> {
+    fn list(&mut self, field: &Field, to: &mut Vec<u8>, depth: usize) -> Result<(), Status> {
         let open = self.token()?;
         if !matches!(open.kind, TokenKind::OpenList) {
             return Err(self.unexpected(&open));
@@ -116,7 +117,7 @@ impl<'a> Reader<'a> {
         self.token().map(drop)
     }
 
-    fn single(&mut self, field: &Field, to: &mut Vec<u8>, depth: usize) -> Result<(), String> {
+    fn single(&mut self, field: &Field, to: &mut Vec<u8>, depth: usize) -> Result<(), Status> {
         if let Kind::Message(name) = field.kind {
             let mut inner = Vec::new();
             self.message(fields(name), &mut inner, depth + 1)?;
@@ -139,7 +140,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Skips a value.
-    fn skip(&mut self) -> Result<(), String> {
+    fn skip(&mut self) -> Result<(), Status> {
         let mut depth = 0_usize;
         loop {
             match self.token()?.kind {
@@ -161,7 +162,7 @@ impl<'a> Reader<'a> {
         self.text.get(self.at).copied()
     }
 
-    fn token(&mut self) -> Result<Token<'a>, String> {
+    fn token(&mut self) -> Result<Token<'a>, Status> {
         let first = self.peek();
         let start = self.at;
         let (kind, length) = match first {
@@ -179,14 +180,14 @@ impl<'a> Reader<'a> {
                     .take_while(|&byte| byte.is_ascii_digit() || b"+-.eE".contains(byte));
                 (TokenKind::Number, number.count())
             }
-            None => return Err("proto: unexpected EOF".to_string()),
+            None => return Err(unexpected_end()),
         };
         self.at = start + length;
         Ok(Token { kind, start, raw: &self.text[start..self.at] })
     }
 
     /// Reads a string with its quotation marks.
-    fn string(&mut self) -> Result<Cow<'a, str>, String> {
+    fn string(&mut self) -> Result<Cow<'a, str>, Status> {
         let start = self.at;
         let text = self.text;
         let bad = |why: &str| place(text, start, "syntax error ", why);
@@ -195,14 +196,14 @@ impl<'a> Reader<'a> {
         let mut from = start + 1;
         loop {
             let length = text[from..].iter().position(|byte| b"\"\\".contains(byte));
-            let end = from + length.ok_or("proto: unexpected EOF")?;
+            let end = from + length.ok_or_else(unexpected_end)?;
             let plain = piece(&text[from..end])?;
             if text[end] == b'"' {
                 self.at = end + 1;
                 return Ok(if read.is_empty() { plain.into() } else { (read + plain).into() });
             }
             read.push_str(plain);
-            let escape = text.get(end + 1).copied().ok_or("proto: unexpected EOF")?;
+            let escape = text.get(end + 1).copied().ok_or_else(unexpected_end)?;
             from = end + 2;
             read.push(match escape {
                 b'b' => '\u{8}',
@@ -211,10 +212,10 @@ impl<'a> Reader<'a> {
                 b'r' => '\r',
                 b't' => '\t',
                 b'u' => {
-                    let unit = hex(text.get(from..from + 4)).ok_or("proto: unexpected EOF")?;
+                    let unit = hex(text.get(from..from + 4)).ok_or_else(unexpected_end)?;
                     from += 4;
                     if (0xd800..0xe000).contains(&unit) {
-                        let next = text.get(from..from + 6).ok_or("proto: unexpected EOF")?;
+                        let next = text.get(from..from + 6).ok_or_else(unexpected_end)?;
                         let low = next.strip_prefix(br"\u").and_then(|low| hex(Some(low)));
                         let pair = low.map(|low| char::decode_utf16([unit, low]).next());
                         let Some(Some(Ok(character))) = pair else {
@@ -232,22 +233,26 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn unexpected(&self, token: &Token<'_>) -> String {
+    fn unexpected(&self, token: &Token<'_>) -> Status {
         place(self.text, token.start, "syntax error ", &format!("unexpected token {}", shown(token.raw)))
     }
 
-    fn wrong(&self, token: &Token<'_>, why: &str) -> String {
+    fn wrong(&self, token: &Token<'_>, why: &str) -> Status {
         place(self.text, token.start, "", why)
     }
 }
 
-/// An error text with line and column.
-fn place(text: &[u8], at: usize, kind: &str, why: &str) -> String {
+/// An error with line and column.
+fn place(text: &[u8], at: usize, kind: &str, why: &str) -> Status {
     let before = &text[..at];
     let line = before.iter().filter(|&&byte| byte == b'\n').count() + 1;
     let begin = before.iter().rposition(|&byte| byte == b'\n').map_or(0, |end| end + 1);
     let column = String::from_utf8_lossy(&before[begin..]).chars().count() + 1;
-    format!("proto: {kind}(line {line}:{column}): {why}")
+    Status::invalid_argument(format!("proto: {kind}(line {line}:{column}): {why}"))
+}
+
+fn unexpected_end() -> Status {
+    Status::invalid_argument("proto: unexpected EOF")
 }
 
 fn shown(raw: &[u8]) -> Cow<'_, str> {

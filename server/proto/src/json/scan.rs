@@ -2,6 +2,7 @@
 //! encoding/json, which etcd's gateway uses to split a body into values.
 
 use std::ops::Range;
+use tonic::Status;
 
 /// Maximum nesting depth of values.
 const DEPTH_MAX: usize = 10_000;
@@ -10,7 +11,7 @@ const DEPTH_MAX: usize = 10_000;
 ///
 /// # Errors
 /// The error text of encoding/json.
-pub(super) fn first(text: &[u8]) -> Result<Option<Range<usize>>, String> {
+pub(super) fn first(text: &[u8]) -> Result<Option<Range<usize>>, Status> {
     let mut scan = Scan { text, at: 0 };
     scan.skip_whitespace();
     if scan.at == text.len() {
@@ -28,7 +29,7 @@ struct Scan<'a> {
 
 impl Scan<'_> {
     /// Scans one value. Uses an explicit stack instead of recursion, because the client chooses the depth.
-    fn value(&mut self) -> Result<(), String> {
+    fn value(&mut self) -> Result<(), Status> {
         let mut open_brackets = Vec::new();
         loop {
             self.skip_whitespace();
@@ -64,7 +65,7 @@ impl Scan<'_> {
     }
 
     /// Handles the text after a value. Returns whether the outermost value has ended; otherwise another value follows.
-    fn end_values(&mut self, open_brackets: &mut Vec<u8>) -> Result<bool, String> {
+    fn end_values(&mut self, open_brackets: &mut Vec<u8>) -> Result<bool, Status> {
         while let Some(&open) = open_brackets.last() {
             self.skip_whitespace();
             match (open, self.next()?) {
@@ -82,7 +83,7 @@ impl Scan<'_> {
         Ok(true)
     }
 
-    fn name(&mut self) -> Result<(), String> {
+    fn name(&mut self) -> Result<(), Status> {
         match self.next()? {
             b'"' => self.string()?,
             other => return Err(invalid(other, "looking for beginning of object key string")),
@@ -94,7 +95,7 @@ impl Scan<'_> {
         }
     }
 
-    fn string(&mut self) -> Result<(), String> {
+    fn string(&mut self) -> Result<(), Status> {
         loop {
             match self.next()? {
                 b'"' => return Ok(()),
@@ -116,7 +117,7 @@ impl Scan<'_> {
         }
     }
 
-    fn number(&mut self, first: u8) -> Result<(), String> {
+    fn number(&mut self, first: u8) -> Result<(), Status> {
         let first = match first {
             b'-' => match self.next()? {
                 digit @ b'0'..=b'9' => digit,
@@ -147,7 +148,7 @@ impl Scan<'_> {
         while self.take_any(b"0123456789") {}
     }
 
-    fn literal(&mut self, literal: &str) -> Result<(), String> {
+    fn literal(&mut self, literal: &str) -> Result<(), Status> {
         for expected in literal.bytes().skip(1) {
             let next = self.next()?;
             if next != expected {
@@ -168,11 +169,11 @@ impl Scan<'_> {
         taken
     }
 
-    fn peek(&self) -> Result<u8, String> {
-        self.text.get(self.at).copied().ok_or_else(|| "unexpected EOF".to_string())
+    fn peek(&self) -> Result<u8, Status> {
+        self.text.get(self.at).copied().ok_or_else(|| Status::invalid_argument("unexpected EOF"))
     }
 
-    fn next(&mut self) -> Result<u8, String> {
+    fn next(&mut self) -> Result<u8, Status> {
         let byte = self.peek()?;
         self.at += 1;
         Ok(byte)
@@ -180,7 +181,7 @@ impl Scan<'_> {
 }
 
 /// Shows the byte as the character with that code, like Go.
-fn invalid(byte: u8, context: &str) -> String {
+fn invalid(byte: u8, context: &str) -> Status {
     let shown = match byte {
         b'\'' => r"\'".to_string(),
         b'"' => "\"".to_string(),
@@ -197,5 +198,5 @@ fn invalid(byte: u8, context: &str) -> String {
         0x80..=0xa0 | 0xad => format!(r"\u{byte:04x}"),
         _ => char::from(byte).to_string(),
     };
-    format!("invalid character '{shown}' {context}")
+    Status::invalid_argument(format!("invalid character '{shown}' {context}"))
 }

@@ -9,7 +9,7 @@
 use super::body::{self, Incoming, PARTS_MAX, ResponseSender, StreamMessage};
 use crate::api::account::{Account, Held};
 use crate::api::memory::{self, CALL_BYTES};
-use crate::api::unary::{Call, Unary, is_one_message};
+use crate::api::unary::{CallHeaders, Unary, is_one_message};
 use crate::api::{CommonName, ConnectionLimits};
 use crate::backend::{Backend, Timer};
 use crate::client_port::App;
@@ -58,7 +58,7 @@ thread_local! {
 struct Head {
     request: Request<()>,
     /// `None` if the request needs a task of its own.
-    call: Option<Call>,
+    call: Option<CallHeaders>,
 }
 
 /// A call of the KV service that waits for its message, or for the end of the request.

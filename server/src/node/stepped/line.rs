@@ -5,24 +5,24 @@ use std::io::{self, Read, Write};
 
 /// The end of the called member.
 #[derive(Default)]
-pub(super) struct End {
+pub(super) struct CalledEnd {
     incoming: VecDeque<u8>,
     outgoing: VecDeque<u8>,
 }
 
 /// The end of the caller. Whenever it would wait, `answer` takes the next step of the called member.
 pub(super) struct Line<A> {
-    other: End,
+    other: CalledEnd,
     answer: A,
 }
 
-impl<A: FnMut(&mut End)> Line<A> {
+impl<A: FnMut(&mut CalledEnd)> Line<A> {
     pub(super) fn new(answer: A) -> Line<A> {
-        Line { other: End::default(), answer }
+        Line { other: CalledEnd::default(), answer }
     }
 }
 
-impl<A: FnMut(&mut End)> Read for Line<A> {
+impl<A: FnMut(&mut CalledEnd)> Read for Line<A> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.other.outgoing.is_empty() {
             (self.answer)(&mut self.other);
@@ -41,13 +41,13 @@ impl<A> Write for Line<A> {
     }
 }
 
-impl Read for End {
+impl Read for CalledEnd {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         self.incoming.read(buffer)
     }
 }
 
-impl Write for End {
+impl Write for CalledEnd {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.outgoing.write(bytes)
     }

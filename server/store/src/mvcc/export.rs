@@ -38,7 +38,7 @@ pub struct Record {
 #[derive(Debug)]
 pub(crate) struct Export {
     pinned: Pinned,
-    stage: Stage,
+    stage: Pass,
     /// The key at which the pass goes on, and the last of its writes that is done.
     place: Option<(Key, Option<Revision>)>,
     size: HistorySize,
@@ -58,7 +58,7 @@ pub(crate) struct HistorySize {
 }
 
 #[derive(Debug)]
-enum Stage {
+enum Pass {
     /// The first pass. It has seen `unassigned` bytes since it chose the last end; with `is_last`, the export ends with it.
     Measure {
         unassigned: usize,
@@ -81,7 +81,7 @@ impl Export {
 
     /// Until the next [`rewind`](Self::rewind), the export returns no records and only adds up their [`size`](Self::size).
     pub(crate) fn begin_measuring(&mut self) {
-        self.stage = Stage::Measure { unassigned: 0, is_last: true };
+        self.stage = Pass::Measure { unassigned: 0, is_last: true };
         (self.place, self.size, self.ends) = (None, HistorySize::default(), Vec::new());
     }
 
@@ -91,10 +91,10 @@ impl Export {
 
     /// Restarts from the first write.
     pub(crate) fn rewind(&mut self) {
-        if let Stage::Measure { is_last, .. } = &mut self.stage {
+        if let Pass::Measure { is_last, .. } = &mut self.stage {
             *is_last = false;
         } else {
-            (self.stage, self.place) = (Stage::Send(Vec::new().into_iter()), None);
+            (self.stage, self.place) = (Pass::Send(Vec::new().into_iter()), None);
         }
         (self.copied, self.parts) = (0, VecDeque::new());
     }
@@ -110,7 +110,7 @@ impl Store {
     pub(crate) fn begin_export(&self) -> Export {
         Export {
             pinned: self.pin(),
-            stage: Stage::Measure { unassigned: 0, is_last: false },
+            stage: Pass::Measure { unassigned: 0, is_last: false },
             place: None,
             size: HistorySize::default(),
             ends: Vec::new(),
@@ -132,9 +132,9 @@ impl Store {
         assert!(self.exports(export), "the export was begun on another store");
         let (compacted, end) = (export.compact_revision(), export.end());
         let Export { stage, place, size, ends, copied, parts, .. } = export;
-        let sending = || Stage::Send(Vec::new().into_iter());
+        let sending = || Pass::Send(Vec::new().into_iter());
         match stage {
-            Stage::Measure { unassigned, is_last } => {
+            Pass::Measure { unassigned, is_last } => {
                 let part_bytes = PART_BYTES.max((self.held_bytes / PARTS_MAX) as usize);
                 self.pass(place, compacted, (None, end), |key, version| {
                     size.records += 1;
@@ -155,7 +155,7 @@ impl Store {
                     return goes_on.then(Vec::new);
                 }
             }
-            Stage::Copy(buffer) => {
+            Pass::Copy(buffer) => {
                 let after = ends[..*copied].last().copied();
                 let ends = &ends[*copied..][..parts.len()];
                 self.pass(place, compacted, (after, ends[ends.len() - 1]), |key, version| {
@@ -167,8 +167,8 @@ impl Store {
                     (*stage, *copied) = (sending(), *copied + parts.len());
                 }
             }
-            Stage::Send(rest) if rest.len() > 0 => return Some(rest.take(max).collect()),
-            Stage::Send(rest) => match parts.pop_front() {
+            Pass::Send(rest) if rest.len() > 0 => return Some(rest.take(max).collect()),
+            Pass::Send(rest) => match parts.pop_front() {
                 Some(mut part) => {
                     part.sort_unstable_by_key(|record| record.at);
                     *rest = part.into_iter();
@@ -176,7 +176,7 @@ impl Store {
                 None if *copied == ends.len() => return None,
                 None => {
                     parts.resize_with(PASS_PARTS.min(ends.len() - *copied), Vec::new);
-                    *stage = Stage::Copy(BytesMut::new());
+                    *stage = Pass::Copy(BytesMut::new());
                 }
             },
         }

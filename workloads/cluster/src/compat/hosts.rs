@@ -1,8 +1,8 @@
 //! Hosts for servers of any kind. Each has an address of its own, and links between hosts can be cut if they are network
 //! namespaces.
 
-use crate::local::Plain;
-use crate::netns::{Clients, Lab};
+use crate::hosts::local::Plain;
+use crate::hosts::netns::{Clients, Lab};
 use crate::{Block, ClusterError, Hindrance, Kind, Link, NodeIndex, Probe, testbed};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
@@ -18,7 +18,7 @@ const PROBES_MAX: usize = 5;
 pub struct Hosts(Box<dyn testbed::Hosts>);
 
 impl Hosts {
-    /// Creates the hosts. For [`Kind::Netns`] the process must have called [`enter`](crate::netns::enter).
+    /// Creates the hosts. For [`Kind::Netns`] the process must have called [`enter`](crate::hosts::netns::enter).
     ///
     /// # Errors
     /// If the network cannot be set up, or the kind has no hosts.

@@ -3,7 +3,7 @@
 use super::MemberStatus;
 use super::database::Etcd;
 use super::layout::{lay_out, lay_out_on, version_of};
-use crate::remote::Site;
+use crate::hosts::remote::Site;
 use crate::testbed::Testbed;
 use crate::{ClusterError, Kind, NodeIndex, ProcessState, Spec, System};
 use std::collections::BTreeMap;
@@ -28,7 +28,7 @@ pub struct Cluster {
 impl Cluster {
     /// Starts a cluster with clean data, and waits until every node answers a linearizable read.
     ///
-    /// For a `netns` cluster the process must have called [`enter`](crate::netns::enter).
+    /// For a `netns` cluster the process must have called [`enter`](crate::hosts::netns::enter).
     ///
     /// # Errors
     /// If a node does not start serving. All processes are stopped in that case.

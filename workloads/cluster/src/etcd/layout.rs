@@ -1,11 +1,11 @@
 //! The hosts of a cluster, and the URLs of its members.
 
-use crate::address::Address;
-use crate::compose::Fleet;
-use crate::layout::{data_on_disk, make_folder, make_network};
-use crate::local::Loopback;
-use crate::netns::Clients;
-use crate::remote::{self, Order, Site};
+use crate::hosts::compose::Fleet;
+use crate::hosts::layout::{data_on_disk, make_folder, make_network};
+use crate::hosts::local::Loopback;
+use crate::hosts::netns::Clients;
+use crate::hosts::remote::{self, Order, Site};
+use crate::linux::address::Address;
 use crate::testbed::Layout;
 use crate::{ClusterError, Kind, Node, NodeIndex, SERVER_ARGV0, Spec, System};
 use std::io;

@@ -4,7 +4,7 @@
 
 use super::{Family, Fault, Plan, Reach};
 use crate::NodeIndex;
-use crate::disk::work::{OnFiles, Stamp};
+use crate::linux::disk::work::{OnFiles, Stamp};
 use crate::testbed::Testbed;
 use std::path::PathBuf;
 use tokio::sync::Mutex;

@@ -32,7 +32,7 @@ pub(super) fn text(nodes: &[Node], text: &str) -> String {
 mod tests {
     use super::*;
     use crate::NodeIndex;
-    use crate::address::Address;
+    use crate::linux::address::Address;
     use serde_json::json;
 
     #[test]

@@ -16,6 +16,8 @@ const LOG_POLL: Duration = Duration::from_millis(4);
 /// A line is rare if the last so many bytes of its log have fewer lines like it than this.
 const TAIL_BYTES: usize = 16 << 10;
 const RARE_LINES: usize = 10;
+/// One in this number of rare events is a line of a log, although the store has messages.
+const LOG_LINE_EVERY: u64 = 5;
 /// Maximum length of a quoted line, in characters.
 const QUOTE_CHARS: usize = 120;
 
@@ -50,13 +52,15 @@ impl Trigger {
     /// Waits for the event; `None` after the time limit.
     pub(super) async fn wait(&self, testbed: &Testbed, seed: u64) -> Option<Event> {
         // The low half of the seed chooses the types.
-        let high = seed >> 32;
+        let high = seed >> (u64::BITS / 2);
+        let prefers_log = high.is_multiple_of(LOG_LINE_EVERY);
+        let takes_sender = !high.is_multiple_of(2);
         let event = async {
             match self {
                 Trigger::Message(name) => message(testbed, Types::Named(name.clone()), true).await,
                 Trigger::Log(part) => log_line(testbed, |line, _| line.contains(part)).await,
-                Trigger::Rare if testbed.hosts().traffic().is_some() && !high.is_multiple_of(5) => {
-                    message(testbed, Types::Some { seed, only_rare: true }, !high.is_multiple_of(2)).await
+                Trigger::Rare if testbed.hosts().traffic().is_some() && !prefers_log => {
+                    message(testbed, Types::Some { seed, only_rare: true }, takes_sender).await
                 }
                 Trigger::Rare => log_line(testbed, is_rare).await,
             }

@@ -1,8 +1,9 @@
 //! A server or an adapter that is a child of the harness.
 
 use super::{Hosts, Launch, Launcher, Server};
-use crate::process::{self, Output, SIGNAL_TIMEOUT, TimedLog, Tree, log_tail};
-use crate::{ClusterError, Crash, Ended, MemoryLimit, Node, ProcessState, memory};
+use crate::linux::memory;
+use crate::linux::process::{self, Output, SIGNAL_TIMEOUT, TimedLog, Tree, log_tail};
+use crate::{ClusterError, Crash, Ended, MemoryLimit, Node, ProcessState};
 use async_trait::async_trait;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;

@@ -2,9 +2,10 @@
 
 use super::Testbed;
 use super::handle::lock;
-use crate::subnet::address;
-use crate::virtual_time::{self, ask};
-use crate::{ClusterError, NodeIndex, ProcessState, clocks};
+use crate::linux::clocks;
+use crate::linux::subnet::address;
+use crate::virtual_time::ask;
+use crate::{ClusterError, NodeIndex, ProcessState};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use supervisor::Request;
 
@@ -14,7 +15,7 @@ impl Testbed {
         if !self.has_clocks {
             return Err(ClusterError::Spec("the clocks of this cluster cannot be set".to_owned()));
         }
-        if virtual_time::is_chosen() {
+        if self.hosts().has_virtual_time() {
             return ask(&Request::SetClock { host: address(index), offset_s: seconds });
         }
         clocks::set_offset(self.node(index), seconds)
@@ -28,7 +29,7 @@ impl Testbed {
 
     /// The same, but on virtual time the supervisor tells what the server has read; `None` if it has not looked since the change.
     pub(crate) async fn clock_reading(&self, index: NodeIndex) -> Result<Option<f64>, ClusterError> {
-        if virtual_time::is_chosen() {
+        if self.hosts().has_virtual_time() {
             return ask(&Request::ClockReading(address(index)));
         }
         self.time_of_day_off(index).await.map(Some)
@@ -46,7 +47,9 @@ impl Testbed {
     /// Difference between the uptime that a node's process sees and ours, in seconds, according to the kernel.
     pub(crate) async fn uptime_offset(&self, index: NodeIndex) -> Option<u64> {
         match self.state(index).await {
-            ProcessState::Running { pid } | ProcessState::Paused { pid } if virtual_time::is_chosen() => {
+            ProcessState::Running { pid } | ProcessState::Paused { pid }
+                if self.hosts().has_virtual_time() =>
+            {
                 ask::<Duration>(&Request::Uptime { pid: pid.cast_signed() }).ok().map(|extra| extra.as_secs())
             }
             ProcessState::Running { pid } | ProcessState::Paused { pid } => clocks::uptime_offset(pid),

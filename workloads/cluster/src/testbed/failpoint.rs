@@ -6,10 +6,10 @@
 //! takes the place of strace.
 
 use super::Testbed;
-use crate::disk::files;
-use crate::subnet::address;
+use crate::linux::disk::files;
+use crate::linux::subnet::address;
 use crate::task::erased;
-use crate::virtual_time::{self, ask};
+use crate::virtual_time::ask;
 use crate::{ClusterError, NodeIndex, ProcessState};
 use checker::sort::SharedSort;
 use std::fs;
@@ -159,7 +159,7 @@ impl Testbed {
             let what = if scope == Scope::Connections { "connection" } else { "file in its data folder" };
             return Err(doing()(std::io::Error::other(format!("it has no {what}"))));
         }
-        if virtual_time::is_chosen() {
+        if self.hosts().has_virtual_time() {
             let tracer = Tracer::Supervisor(ask(&failpoint.request(index, files.clone()))?);
             return Ok(Armed { tracer, files, pid, pids });
         }

@@ -1,11 +1,11 @@
 //! The nodes of a run: their servers and links.
 
 use super::{Database, Hosts, Launch, Port, Process, Server};
-use crate::disk::work::Storage;
-use crate::process::log_tail;
+use crate::linux::clocks;
+use crate::linux::disk::work::Storage;
+use crate::linux::process::log_tail;
 use crate::{
-    Block, ClusterError, Crash, Cuts, Disturbed, Ended, Hindrance, Link, Node, NodeIndex, Probe,
-    ProcessState, clocks, virtual_time,
+    Block, ClusterError, Crash, Cuts, Disturbed, Ended, Hindrance, Link, Node, NodeIndex, Probe, ProcessState,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -141,7 +141,7 @@ impl Testbed {
         self.storages[node.index.0].note_start();
         let mut launch = self.database.launch(node)?;
         let extra_uptime = lock(&self.uptimes).get(&node.index).copied();
-        if virtual_time::is_chosen() {
+        if self.hosts().has_virtual_time() {
             supervisor::Request::Serve { extra_uptime: extra_uptime.unwrap_or_default() }
                 .send_from(&mut launch.command);
             return Ok(launch);
@@ -177,7 +177,7 @@ impl Testbed {
         if self.knock(index).await != Port::Refuses {
             return BTreeSet::new();
         }
-        crate::process::tcp_listeners(&self.pids(index).await).collect()
+        crate::linux::process::tcp_listeners(&self.pids(index).await).collect()
     }
 
     pub(crate) async fn program(&self, index: NodeIndex) -> Option<std::path::PathBuf> {

@@ -1,8 +1,8 @@
 //! Where the nodes run: their processes, disks and links.
 
 use super::{Launch, Script, Traffic};
-use crate::disk::Disk;
-use crate::disk::work::{OnDisk, Work};
+use crate::linux::disk::Disk;
+use crate::linux::disk::work::{OnDisk, Work};
 use crate::{
     ClusterError, Crash, Disturbed, Ended, Hindrance, Link, MemoryLimit, Node, NodeIndex, Probe, ProcessState,
 };
@@ -72,6 +72,12 @@ pub trait Hosts: Send + Sync + Debug {
     #[doc(hidden)]
     fn traffic(&self) -> Option<&Traffic> {
         None
+    }
+
+    /// Whether the supervisor keeps the clocks of these hosts, and sees their system calls.
+    #[doc(hidden)]
+    fn has_virtual_time(&self) -> bool {
+        false
     }
 
     /// Connects to the node's client port, as a client does.

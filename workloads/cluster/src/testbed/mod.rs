@@ -15,10 +15,10 @@ mod resources;
 mod script;
 mod traffic;
 
-pub use crate::disk::Disk;
+pub use crate::linux::disk::Disk;
 #[doc(hidden)]
-pub use crate::disk::work::Work;
-pub use crate::process::{last_lines, log_arrivals};
+pub use crate::linux::disk::work::Work;
+pub use crate::linux::process::{last_lines, log_arrivals};
 pub use child::Process;
 pub use database::{Admin, Custom, Database, Limits, Members, SnapshotParts, View};
 pub use failpoint::{Armed, Failpoint, Tampering};

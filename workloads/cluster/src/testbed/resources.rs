@@ -1,8 +1,8 @@
 //! Faults on the disk and the memory of a node. Those on disks fail if nodes have no disks of their own.
 
 use super::Testbed;
-use crate::disk::Disk;
-use crate::disk::work::{OnDisk, OnFiles, Work, no_disk};
+use crate::linux::disk::Disk;
+use crate::linux::disk::work::{OnDisk, OnFiles, Work, no_disk};
 use crate::{ClusterError, MemoryLimit, NodeIndex, ProcessState};
 use serde::de::DeserializeOwned;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Scripts of a store's description.
 
-use crate::process::{Output, SIGNAL_TIMEOUT, TimedLog, Tree, last_lines};
+use crate::linux::process::{Output, SIGNAL_TIMEOUT, TimedLog, Tree, last_lines};
 use nix::sys::signal::Signal;
 use nix::unistd::User;
 use std::collections::BTreeMap;

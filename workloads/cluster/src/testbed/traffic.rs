@@ -88,10 +88,10 @@ pub struct Treatment {
 
 /// The carrier of the messages reports each one here, and does as the answer says.
 #[derive(Debug, Default)]
-pub struct Traffic(Mutex<State>);
+pub struct Traffic(Mutex<MessageCounts>);
 
 #[derive(Debug, Default)]
-struct State {
+struct MessageCounts {
     types: BTreeMap<String, u64>,
     total: u64,
     /// By the number of the fault.
@@ -104,7 +104,7 @@ struct State {
 }
 
 impl Traffic {
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, MessageCounts> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -178,7 +178,7 @@ impl Traffic {
     }
 }
 
-impl State {
+impl MessageCounts {
     /// Returns the name under which the type is counted, and whether it is rare.
     fn count_type<'a>(&mut self, mut name: &'a str) -> (&'a str, bool) {
         if !self.types.contains_key(name) {

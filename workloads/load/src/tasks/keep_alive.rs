@@ -26,7 +26,7 @@ const LEASES: usize = 256;
 /// gRPC's NOT_FOUND. It is reported when a renewal returns no TTL, because the lease has expired.
 const NOT_FOUND: u32 = 5;
 
-struct Open {
+struct LeaseStream {
     requests: mpsc::Sender<LeaseKeepAliveRequest>,
     answers: Streaming<LeaseKeepAliveResponse>,
 }
@@ -35,7 +35,7 @@ struct Lease {
     endpoint: Endpoint,
     channel: Channel,
     id: i64,
-    open: Option<Open>,
+    open: Option<LeaseStream>,
 }
 
 pub(super) struct KeepAlive {
@@ -103,7 +103,7 @@ impl Lease {
         Ok(answer.ttl)
     }
 
-    async fn open(&self) -> Result<Open, Status> {
+    async fn open(&self) -> Result<LeaseStream, Status> {
         let (requests, queue) = mpsc::channel(1);
         let mut request = Request::new(ReceiverStream::new(queue));
         self.endpoint.authorize(request.metadata_mut()).map_err(Status::internal)?;
@@ -113,7 +113,7 @@ impl Lease {
         let mut answers =
             LeaseClient::new(self.channel.clone()).lease_keep_alive(request).await?.into_inner();
         answers.message().await?;
-        Ok(Open { requests, answers })
+        Ok(LeaseStream { requests, answers })
     }
 }
 

@@ -5,7 +5,7 @@ use super::candidate::{Candidate, POLL};
 use super::outcome::{CheckError, Ending, Mistake, Situation};
 use super::probe::{Kind, Probe, VALUES};
 use crate::error_code::is_about_data;
-use crate::workload::Workload;
+use crate::workload::Sender;
 use crate::{Mix, Store, WorkloadName};
 use cluster::NodeIndex;
 use cluster::relay::{Cut, Half, Relay};
@@ -22,7 +22,7 @@ pub(super) struct Trials<'a> {
     pub(super) store: &'a Store,
     mix: &'a Mix,
     /// Supplies the writes that show whether the adapter serves.
-    workload: Box<dyn Workload>,
+    workload: Box<dyn Sender>,
     observer: Caller,
     candidate: Candidate,
     relay: Relay,

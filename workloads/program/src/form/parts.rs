@@ -1,5 +1,6 @@
 //! What each form of a store tells, and the parts that it creates for a run.
 
+use super::channel::{ADAPTER, Channel};
 use crate::adapter::{Adapter, AdapterCommand};
 use crate::connections::Connections;
 use crate::scripts::Scripts;
@@ -28,6 +29,10 @@ pub(crate) trait Form: Debug + Send + Sync {
     /// Time limit for the answer to `init`.
     fn start_limit(&self) -> Duration;
     fn inputs(&self) -> Inputs;
+
+    fn channel(&self) -> &'static Channel {
+        &ADAPTER
+    }
 
     /// The length of each fault, if the store needs another than the usual one.
     fn fault_time(&self) -> Option<Duration> {

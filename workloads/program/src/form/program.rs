@@ -1,5 +1,6 @@
 //! A program whose nodes speak the protocol themselves.
 
+use super::channel::{Channel, DIRECT};
 use super::parts::{Form, Ground, Inputs, Parts, foreign_lack, setting};
 use crate::programs::{Programs, Routed};
 use crate::{Program, RunError, console};
@@ -65,6 +66,10 @@ impl Form for Program {
             settings: BTreeMap::from_iter(self.environment.clone()).into_iter().collect(),
             images: Vec::new(),
         }
+    }
+
+    fn channel(&self) -> &'static Channel {
+        &DIRECT
     }
 
     fn routed(&self) -> Option<&Program> {

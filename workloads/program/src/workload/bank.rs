@@ -1,7 +1,7 @@
 //! `bank`: transfers between accounts, and reads of all accounts. An account that was never written has the balance that
 //! the requests name, so the store needs no preparation.
 
-use super::{Definition, Request, Workload};
+use super::{ProtocolWorkload, Request, Sender};
 use crate::error_code::{PRECONDITION_FAILED, name};
 use crate::message::Body;
 use checker::history::event::OpError;
@@ -10,7 +10,7 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::{Map, Value, json};
 use workload::generator::Source;
 
-pub(super) const BANK: Definition = Definition {
+pub(super) const BANK: ProtocolWorkload = ProtocolWorkload {
     name: "bank",
     about: "transfers keep the total, overdraw no account, and are not lost",
     judged_as: "bank",
@@ -65,7 +65,7 @@ impl Bank {
     }
 }
 
-impl Workload for Bank {
+impl Sender for Bank {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
         match self.source.transfer(rng) {
             Some((from, to, amount)) => self.transfer(from, to, amount),

@@ -2,7 +2,7 @@
 
 use super::WorkloadName::{self, Broadcast, GCounter, GSet, PnCounter};
 use super::generated::Generated;
-use super::{Mix, Workload};
+use super::{Mix, Sender};
 use crate::model::Model;
 use checker::isolation::levels::STRONGEST;
 use checker::quorum_levels::QuorumLevel;
@@ -75,7 +75,7 @@ impl Chosen {
         }
     }
 
-    pub(crate) fn create(&self, seed: u64, nodes: &[String]) -> Box<dyn Workload> {
+    pub(crate) fn create(&self, seed: u64, nodes: &[String]) -> Box<dyn Sender> {
         match &self.source {
             Source::BuiltIn(name) => {
                 let mut mix = self.mix.clone();

@@ -1,12 +1,12 @@
 //! `g-counter` and `pn-counter`: counters that all nodes agree on in the end. Before that, a read may lack additions.
 
-use super::{Definition, Request, Workload, field_or};
+use super::{ProtocolWorkload, Request, Sender, field_or};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::ops::RangeInclusive;
 
-pub(super) const G_COUNTER: Definition = Definition {
+pub(super) const G_COUNTER: ProtocolWorkload = ProtocolWorkload {
     name: "g-counter",
     about: "every node has the sum of all additions after the faults",
     judged_as: "g-counter",
@@ -16,7 +16,7 @@ pub(super) const G_COUNTER: Definition = Definition {
     create: |mix| Box::new(Counter { deltas: 0..=mix.shape(&[]).amount, sum: 0 }),
 };
 
-pub(super) const PN_COUNTER: Definition = Definition {
+pub(super) const PN_COUNTER: ProtocolWorkload = ProtocolWorkload {
     name: "pn-counter",
     about: "the same with negative additions",
     judged_as: "pn-counter",
@@ -30,7 +30,7 @@ struct Counter {
     sum: i64,
 }
 
-impl Workload for Counter {
+impl Sender for Counter {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
         add(rng.random_range(self.deltas.clone()))
     }

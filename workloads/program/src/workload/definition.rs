@@ -9,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
 /// The facts about a workload that a run needs.
-pub(super) struct Definition {
+pub(super) struct ProtocolWorkload {
     /// The name, as in the protocol.
     pub(super) name: &'static str,
     /// The guarantee, in one line.
@@ -21,7 +21,7 @@ pub(super) struct Definition {
     pub(super) weights: &'static [(&'static str, u32)],
     /// The fields of [`Mix`] that apply, besides the rate and the weights.
     pub(super) settings: &'static [&'static str],
-    pub(super) create: fn(&Mix) -> Box<dyn Workload>,
+    pub(super) create: fn(&Mix) -> Box<dyn Sender>,
 }
 
 /// A request of a client, and how it is recorded.
@@ -93,8 +93,8 @@ pub(super) fn as_written(found: Value) -> Option<Value> {
     }
 }
 
-/// Generates the requests of one run.
-pub(crate) trait Workload: Send {
+/// Sends a workload over the protocol: it draws the requests of one run, and learns from their answers.
+pub(crate) trait Sender: Send {
     /// The request that every node gets after `init`.
     fn setup(&self, _nodes: &[String]) -> Option<Body> {
         None
@@ -132,7 +132,7 @@ pub(crate) trait Workload: Send {
         }
     }
 
-    /// Takes the real outcome of a request that [`Workload::learn`] got as a timeout. Returns whether the final reads will
+    /// Takes the real outcome of a request that [`Sender::learn`] got as a timeout. Returns whether the final reads will
     /// allow for it.
     fn learn_late(&mut self, request: &Request, completion: &Completion) -> bool {
         self.learn(request, completion);

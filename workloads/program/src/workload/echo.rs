@@ -1,10 +1,10 @@
 //! `echo`: nodes send back what they get.
 
-use super::{Definition, Request, Workload};
+use super::{ProtocolWorkload, Request, Sender};
 use rand_chacha::ChaCha8Rng;
 use serde_json::json;
 
-pub(super) const ECHO: Definition = Definition {
+pub(super) const ECHO: ProtocolWorkload = ProtocolWorkload {
     name: "echo",
     about: "each answer repeats its request",
     judged_as: "echo",
@@ -16,7 +16,7 @@ pub(super) const ECHO: Definition = Definition {
 
 struct Echo(u64);
 
-impl Workload for Echo {
+impl Sender for Echo {
     fn next(&mut self, _rng: &mut ChaCha8Rng) -> Request {
         self.last_write()
     }

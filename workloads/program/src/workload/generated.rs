@@ -1,6 +1,6 @@
 //! A workload whose requests come from a model.
 
-use super::{Request, Workload};
+use super::{Request, Sender};
 use crate::message::Body;
 use crate::model::Model;
 use checker::Options;
@@ -124,7 +124,7 @@ pub(crate) fn failure_of(request: &Request) -> Option<OpError> {
     Some(OpError { kind: "malformed_request".to_owned(), text: text.to_owned() })
 }
 
-impl Workload for Generated {
+impl Sender for Generated {
     fn next(&mut self, _: &mut ChaCha8Rng) -> Request {
         self.generate("load").remove(0)
     }

@@ -1,13 +1,13 @@
 //! `broadcast` and `g-set`: elements that all nodes have in the end. Before that, a read may lack elements.
 
-use super::{Definition, Mix, Request, Topology, Workload, field_or};
+use super::{Mix, ProtocolWorkload, Request, Sender, Topology, field_or};
 use crate::message::{Body, body};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use workload::generator::Source;
 
-pub(super) const G_SET: Definition = Definition {
+pub(super) const G_SET: ProtocolWorkload = ProtocolWorkload {
     name: "g-set",
     about: "every added element is on every node after the faults",
     judged_as: "g-set",
@@ -17,7 +17,7 @@ pub(super) const G_SET: Definition = Definition {
     create: |mix| Box::new(GrowOnlySet::g_set(mix)),
 };
 
-pub(super) const BROADCAST: Definition = Definition {
+pub(super) const BROADCAST: ProtocolWorkload = ProtocolWorkload {
     name: "broadcast",
     about: "every message reaches every node after the faults",
     judged_as: "broadcast",
@@ -63,7 +63,7 @@ fn elements(answer: &Body, field: &str) -> Option<Value> {
     field_or(answer, field, json!([])).filter(Value::is_array)
 }
 
-impl Workload for GrowOnlySet {
+impl Sender for GrowOnlySet {
     fn setup(&self, nodes: &[String]) -> Option<Body> {
         Some(body(json!({ "type": "topology", "topology": self.topology?.of(nodes) })))
     }

@@ -1,7 +1,7 @@
 //! `kafka`: logs with offsets. Clients send messages, poll from where they or others left off, and commit how far they
 //! got. Nodes may return messages late, but not behind later ones.
 
-use super::{Definition, Request, Workload, as_written};
+use super::{ProtocolWorkload, Request, Sender, as_written};
 use crate::message::{Body, body};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use workload::generator::{KeyPool, Weights};
 
-pub(super) const KAFKA: Definition = Definition {
+pub(super) const KAFKA: ProtocolWorkload = ProtocolWorkload {
     name: "kafka",
     about: "messages keep their offsets, and none is lost or passed over",
     judged_as: "kafka",
@@ -68,7 +68,7 @@ impl Kafka {
     }
 }
 
-impl Workload for Kafka {
+impl Sender for Kafka {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
         let kind = self.weights.draw(rng);
         if kind == "send" {

@@ -1,13 +1,13 @@
 //! `lin-kv`: a linearizable key-value store.
 
-use super::{Definition, Mix, Request, Workload, as_written};
+use super::{Mix, ProtocolWorkload, Request, Sender, as_written};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use workload::generator::{Act, Source};
 
-pub(super) const LIN_KV: Definition = Definition {
+pub(super) const LIN_KV: ProtocolWorkload = ProtocolWorkload {
     name: "lin-kv",
     about: "reads, writes and compare-and-sets are linearizable",
     judged_as: "register",
@@ -61,7 +61,7 @@ impl LinKv {
     }
 }
 
-impl Workload for LinKv {
+impl Sender for LinKv {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
         let (key, act) = self.source.register(rng);
         match (act, self.last.get(&key)) {

@@ -1,6 +1,6 @@
 //! `lock`: locks that have one holder at a time, and never expire. Each attempt to acquire one has a new holder.
 
-use super::{Definition, Request, Workload};
+use super::{ProtocolWorkload, Request, Sender};
 use crate::error_code::refuses_release;
 use checker::history::event::OpError;
 use rand_chacha::ChaCha8Rng;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use workload::generator::{KeyPool, Weights};
 
-pub(super) const LOCK: Definition = Definition {
+pub(super) const LOCK: ProtocolWorkload = ProtocolWorkload {
     name: "lock",
     about: "a lock has one holder at a time",
     judged_as: "try-lock",
@@ -54,7 +54,7 @@ impl Locks {
     }
 }
 
-impl Workload for Locks {
+impl Sender for Locks {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
         let (key, kind) = (self.keys.pick(rng).0, self.weights.draw(rng));
         let holders = self.holders.get_mut(&key.to_string()).filter(|_| kind == "release");

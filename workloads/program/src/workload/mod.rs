@@ -25,8 +25,8 @@ mod txn;
 mod unique_ids;
 
 pub use chosen::{Chosen, Source};
-use definition::{Definition, as_written, field_or};
-pub(crate) use definition::{Request, Workload};
+use definition::{ProtocolWorkload, as_written, field_or};
+pub(crate) use definition::{Request, Sender};
 pub use file::{Tables, Workloads};
 pub(crate) use generated::failure_of;
 pub use mix::Mix;

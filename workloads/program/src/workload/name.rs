@@ -1,7 +1,7 @@
 //! The list of workloads.
 
 use super::{
-    Definition, Mix, Workload, bank, counter, echo, grow_only_set, kafka, lin_kv, lock, queue, txn,
+    Mix, ProtocolWorkload, Sender, bank, counter, echo, grow_only_set, kafka, lin_kv, lock, queue, txn,
     unique_ids,
 };
 use crate::toml_file::unknown;
@@ -28,7 +28,7 @@ macro_rules! workloads {
 
             // Inlined, it would make each calling crate compile all workloads again.
             #[inline(never)]
-            pub(super) fn definition(self) -> &'static Definition {
+            pub(super) fn definition(self) -> &'static ProtocolWorkload {
                 match self {
                     $(WorkloadName::$name => &$definition,)*
                 }
@@ -127,7 +127,7 @@ impl WorkloadName {
         mix.over(defaults, self.definition().weights)
     }
 
-    pub(crate) fn create(self, mix: &Mix) -> Box<dyn Workload> {
+    pub(crate) fn create(self, mix: &Mix) -> Box<dyn Sender> {
         (self.definition().create)(mix)
     }
 }

@@ -1,13 +1,13 @@
 //! `queue` and `total-queue`: every acknowledged element comes out, in any order.
 
-use super::{Definition, Mix, Request, Workload, as_written};
+use super::{Mix, ProtocolWorkload, Request, Sender, as_written};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use workload::generator::Source;
 
-pub(super) const QUEUE: Definition = Definition {
+pub(super) const QUEUE: ProtocolWorkload = ProtocolWorkload {
     name: "queue",
     about: "every enqueued element is dequeued, and only once",
     judged_as: "queue",
@@ -25,7 +25,7 @@ pub(super) const QUEUE: Definition = Definition {
     },
 };
 
-pub(super) const TOTAL_QUEUE: Definition = Definition {
+pub(super) const TOTAL_QUEUE: ProtocolWorkload = ProtocolWorkload {
     name: "total-queue",
     about: "the same, but an element may be delivered again",
     judged_as: "total-queue",
@@ -48,7 +48,7 @@ struct Queue {
     is_emptied: bool,
 }
 
-impl Workload for Queues {
+impl Sender for Queues {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
         let key = self.first + rng.random_range(0..self.all.len());
         if self.source.shape.weights.draw(rng) == "dequeue" {

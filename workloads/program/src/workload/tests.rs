@@ -1,6 +1,6 @@
 //! Properties that several workloads share.
 
-use super::{Mix, Request, Workload, WorkloadName, abridge};
+use super::{Mix, Request, Sender, WorkloadName, abridge};
 use checker::history::event::{Event, OpError, What};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Draws requests and acknowledges them.
-fn load(name: WorkloadName) -> (Box<dyn Workload>, Vec<Request>) {
+fn load(name: WorkloadName) -> (Box<dyn Sender>, Vec<Request>) {
     let mut workload = name.create(&Mix::default());
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     let mut draw = |_| {

@@ -1,13 +1,13 @@
 //! `txn-list-append` and `txn-rw-register`: transactions of a few reads and writes.
 
-use super::{Definition, Mix, Request, Workload, as_written};
+use super::{Mix, ProtocolWorkload, Request, Sender, as_written};
 use crate::message::{Body, body};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use workload::generator::{Source, Step};
 
-pub(super) const LIST_APPEND: Definition = Definition {
+pub(super) const LIST_APPEND: ProtocolWorkload = ProtocolWorkload {
     name: "txn-list-append",
     about: "transactions on lists are strictly serializable",
     judged_as: "append",
@@ -17,7 +17,7 @@ pub(super) const LIST_APPEND: Definition = Definition {
     create: |mix| create(mix, &LIST_APPEND),
 };
 
-pub(super) const RW_REGISTER: Definition = Definition {
+pub(super) const RW_REGISTER: ProtocolWorkload = ProtocolWorkload {
     name: "txn-rw-register",
     about: "transactions on registers are strictly serializable",
     judged_as: "rw-register",
@@ -35,7 +35,7 @@ struct Txn {
     last_keys: BTreeMap<u64, bool>,
 }
 
-fn create(mix: &Mix, Definition { weights, .. }: &Definition) -> Box<dyn Workload> {
+fn create(mix: &Mix, ProtocolWorkload { weights, .. }: &ProtocolWorkload) -> Box<dyn Sender> {
     Box::new(Txn {
         source: Source::new(mix.shape(weights)),
         mix: mix.clone(),
@@ -54,7 +54,7 @@ impl Txn {
     }
 }
 
-impl Workload for Txn {
+impl Sender for Txn {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
         let steps = self.source.transaction(rng);
         self.request(&steps)

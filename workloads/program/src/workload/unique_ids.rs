@@ -1,10 +1,10 @@
 //! `unique-ids`: nodes generate ids.
 
-use super::{Definition, Request, Workload};
+use super::{ProtocolWorkload, Request, Sender};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
-pub(super) const UNIQUE_IDS: Definition = Definition {
+pub(super) const UNIQUE_IDS: ProtocolWorkload = ProtocolWorkload {
     name: "unique-ids",
     about: "no id is generated twice",
     judged_as: "unique-ids",
@@ -16,7 +16,7 @@ pub(super) const UNIQUE_IDS: Definition = Definition {
 
 struct UniqueIds;
 
-impl Workload for UniqueIds {
+impl Sender for UniqueIds {
     fn next(&mut self, _rng: &mut ChaCha8Rng) -> Request {
         self.last_write()
     }

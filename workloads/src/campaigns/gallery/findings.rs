@@ -12,7 +12,7 @@ use std::path::Path;
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 struct Findings {
-    finding: Vec<Finding>,
+    finding: Vec<ListedFinding>,
     rare_crash: Vec<RareCrash>,
     /// For `examples/recognise.py`.
     #[serde(rename = "rare")]
@@ -21,7 +21,7 @@ struct Findings {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
-struct Finding {
+struct ListedFinding {
     name: String,
     what: String,
     source: String,
@@ -62,7 +62,7 @@ pub(crate) fn of_etcd(root: &Path, all_releases: bool) -> Vec<Case> {
 /// `select` gives the arguments that choose the store in a release.
 fn read(text: &str, name_prefix: &str, select: &dyn Fn(&str) -> Vec<String>) -> Vec<Case> {
     let Findings { finding, rare_crash, .. } = toml::from_str(text).expect("a test reads all findings");
-    let case = |finding: Finding| {
+    let case = |finding: ListedFinding| {
         let variant = |release: String, change: String| Variant {
             // Of two equal flags, the later one takes precedence.
             request: Request::of_command(

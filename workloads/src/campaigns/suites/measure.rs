@@ -4,7 +4,7 @@ use crate::cluster::{Cluster, System};
 use crate::failure::Failure;
 use crate::load::{Bench, BenchResults, Client, Endpoint, Load, Machine, Plan, Sampler, Workload};
 use crate::run::bench;
-use crate::run::runner::{Evidence, Started};
+use crate::run::runner::{Api, Evidence, Started};
 use checker::sort::SharedSort;
 use cluster::task::WaitFor;
 use serde::Serialize;
@@ -24,7 +24,10 @@ const RESTART_LIMIT: Duration = Duration::from_secs(60);
 pub(crate) type Start<'a> = &'a dyn Fn(&System, usize, &Path) -> Result<Started, Failure>;
 
 pub(super) fn cluster_of(started: &Started) -> &Cluster {
-    started.running.cluster().expect("a suite starts its own clusters")
+    let Api::Etcd(Some(cluster)) = started.running.api() else {
+        unreachable!("a suite starts its own clusters")
+    };
+    cluster
 }
 
 /// Ends a cluster. Fails if a member has crashed.

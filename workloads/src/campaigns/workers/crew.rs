@@ -2,7 +2,7 @@
 
 use super::command::GRACE;
 use super::files;
-use super::link::{Link, Message};
+use super::link::{Link, Loss, Message};
 use super::protocol::{Order, Report};
 use super::site::Site;
 use crate::cluster::kubernetes::Namespace;
@@ -166,7 +166,7 @@ impl Crew {
     fn receive(&mut self) -> Option<(usize, Instant, Report)> {
         let next = self.runtime.wait_for(async { timeout(POLL, self.messages.recv()).await });
         let Message { worker, arrived, report } = next.ok()??;
-        let report = report.unwrap_or_else(|why| {
+        let report = report.unwrap_or_else(|Loss(why)| {
             self.workers[worker].lost = Some(why.lines().map(visible).collect::<Vec<_>>().join(" "));
             self.loss(worker)
         });

@@ -1,6 +1,6 @@
 //! A worker generates its part of a load.
 
-use super::protocol::{Assignment, Order, Report, Store};
+use super::protocol::{Assignment, Order, Report, StoreAccess};
 use super::{clock, history};
 use crate::failure::Failure;
 use crate::load::{self, Bench, Client, Endpoint, Part, Plan, Security, Trace};
@@ -109,9 +109,9 @@ impl Job {
     }
 }
 
-pub(super) fn remove_keys(store: &Store, prefix: &str, folder: &Path) -> Result<Report, Failure> {
+pub(super) fn remove_keys(store: &StoreAccess, prefix: &str, folder: &Path) -> Result<Report, Failure> {
     runtime()?.wait_for(async {
-        bench::remove_keys(&reach(store, folder).await?, prefix).await.map_err(Failure::Unknown)?;
+        bench::remove_keys(&reach(store, folder).await?, prefix).await?;
         Ok(Report::Done)
     })
 }
@@ -121,7 +121,7 @@ fn runtime() -> std::io::Result<Runtime> {
 }
 
 /// The store's endpoints, with the user's credentials.
-async fn reach(store: &Store, folder: &Path) -> Result<Vec<Endpoint>, Failure> {
+async fn reach(store: &StoreAccess, folder: &Path) -> Result<Vec<Endpoint>, Failure> {
     // The private key is on the disk only until it is read.
     let pems = tempfile::tempdir_in(folder)?;
     let file = |name: &str, text: &String| {

@@ -21,11 +21,15 @@ const LINE_BYTES_MAX: u64 = 16 << 20;
 /// Number of the last lines on the command's standard error that explain a loss.
 const COMPLAINTS_MAX: usize = 3;
 
+/// Why a worker is lost.
+#[derive(Debug)]
+pub(super) struct Loss(pub(super) String);
+
 /// A report, or why the worker is lost. The greeting counts as [`Report::Done`].
 pub(super) struct Message {
     pub(super) worker: usize,
     pub(super) arrived: Instant,
-    pub(super) report: Result<Report, String>,
+    pub(super) report: Result<Report, Loss>,
 }
 
 /// The worker's input ends when `lines` is dropped.
@@ -51,7 +55,7 @@ impl Link {
         let bytes = Arc::clone(&received_bytes);
         let reader = tokio::spawn(erased(async move {
             let why = carry(command, unsent, worker, &messages, &bytes).await;
-            let _ = messages.send(Message { worker, arrived: Instant::now(), report: Err(why) }).await;
+            let _ = messages.send(Message { worker, arrived: Instant::now(), report: Err(Loss(why)) }).await;
         }));
         Link { lines, received_bytes, reader }
     }
@@ -85,7 +89,7 @@ async fn carry(
         let mut input = child.stdin.take().expect("it is a pipe");
         // A command that has ended explains the reason in its output.
         let _ = input.write_all((greeting() + "\n").as_bytes()).await;
-        let Err(why) = greet(&mut output).await else {
+        let Err(Loss(why)) = greet(&mut output).await else {
             tokio::spawn(erased(write(input, lines)));
             break (child, output, complaints);
         };
@@ -101,7 +105,7 @@ async fn carry(
         let _ = messages.send(Message { worker, arrived: Instant::now(), report: Ok(report) }).await;
         report = match next_report(&mut output, bytes).await {
             Ok(report) => report,
-            Err(why) => return explain(why, child, complaints).await,
+            Err(Loss(why)) => return explain(why, child, complaints).await,
         };
     }
 }
@@ -116,7 +120,7 @@ async fn explain(why: String, mut child: Child, complaints: JoinHandle<Vec<Strin
     if complaints.is_empty() { why } else { format!("{why} ({})", complaints.join("; ")) }
 }
 
-async fn greet(output: &mut (impl AsyncBufRead + Unpin)) -> Result<(), String> {
+async fn greet(output: &mut (impl AsyncBufRead + Unpin)) -> Result<(), Loss> {
     let until = Instant::now() + GREETING_LIMIT;
     while Instant::now() < until {
         let line = next_line(output, GREETING_LIMIT).await?;
@@ -124,32 +128,35 @@ async fn greet(output: &mut (impl AsyncBufRead + Unpin)) -> Result<(), String> {
             Some(other) if other == greeting() => return Ok(()),
             Some(other) => {
                 let own = greeting();
-                return Err(format!("it is `{other}`, and the coordinator `{own}`; use one version"));
+                return Err(Loss(format!("it is `{other}`, and the coordinator `{own}`; use one version")));
             }
             None => {}
         }
     }
-    Err(format!("it sent no greeting in {} s", GREETING_LIMIT.as_secs()))
+    Err(Loss(format!("it sent no greeting in {} s", GREETING_LIMIT.as_secs())))
 }
 
-async fn next_report(output: &mut (impl AsyncBufRead + Unpin), bytes: &AtomicU64) -> Result<Report, String> {
+async fn next_report(output: &mut (impl AsyncBufRead + Unpin), bytes: &AtomicU64) -> Result<Report, Loss> {
     loop {
         let line = next_line(output, SILENCE_MAX).await?;
         bytes.fetch_add(line.len() as u64 + 1, Relaxed);
         if !line.is_empty() {
-            return serde_json::from_str(&line).map_err(|error| format!("its report is unreadable: {error}"));
+            return serde_json::from_str(&line)
+                .map_err(|error| Loss(format!("its report is unreadable: {error}")));
         }
     }
 }
 
-async fn next_line(output: &mut (impl AsyncBufRead + Unpin), limit: Duration) -> Result<String, String> {
+async fn next_line(output: &mut (impl AsyncBufRead + Unpin), limit: Duration) -> Result<String, Loss> {
     let mut line = Vec::new();
     match timeout(limit, output.take(LINE_BYTES_MAX).read_until(b'\n', &mut line)).await {
         Ok(Ok(_)) if line.pop() == Some(b'\n') => Ok(String::from_utf8_lossy(&line).into_owned()),
-        Ok(Ok(length)) if length as u64 == LINE_BYTES_MAX => Err("it sent a line without an end".to_owned()),
-        Ok(Ok(_)) => Err("its stream has ended".to_owned()),
-        Ok(Err(error)) => Err(format!("its stream is broken: {error}")),
-        Err(_) => Err(format!("it was silent for {} s", limit.as_secs())),
+        Ok(Ok(length)) if length as u64 == LINE_BYTES_MAX => {
+            Err(Loss("it sent a line without an end".to_owned()))
+        }
+        Ok(Ok(_)) => Err(Loss("its stream has ended".to_owned())),
+        Ok(Err(error)) => Err(Loss(format!("its stream is broken: {error}"))),
+        Err(_) => Err(Loss(format!("it was silent for {} s", limit.as_secs()))),
     }
 }
 
@@ -182,7 +189,7 @@ mod tests {
             for _ in 0..reports {
                 assert!(matches!(messages.recv().await.unwrap().report, Ok(Report::Done)), "{script}");
             }
-            let told = messages.recv().await.unwrap().report.unwrap_err();
+            let Loss(told) = messages.recv().await.unwrap().report.unwrap_err();
             assert!(told.contains(why), "{script}: {told}");
         }
     }

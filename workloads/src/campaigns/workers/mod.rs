@@ -27,7 +27,7 @@ mod soak;
 mod team;
 
 pub(crate) use crew::Crew;
-pub(crate) use protocol::Store;
+pub(crate) use protocol::StoreAccess;
 pub(crate) use rounds::rounds;
 pub(crate) use search::{Ending, search};
 pub(crate) use serve::serve;

@@ -43,7 +43,7 @@ pub(super) enum Order {
     /// Reads the checked keys, and ends the history.
     ReadFinal,
     RemoveKeys {
-        store: Store,
+        store: StoreAccess,
         prefix: String,
     },
     /// Runs `assay SUBCOMMAND --out OUT WORDS`, where `out` is relative to the worker's folder.
@@ -115,7 +115,7 @@ pub(super) fn send_line(line: &str) {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Assignment {
     pub(super) part: Part,
-    pub(super) store: Store,
+    pub(super) store: StoreAccess,
     /// First line of the history, if the part has checked keys.
     pub(super) header: Option<Header>,
     pub(super) workload: Workload,
@@ -132,7 +132,7 @@ pub(super) struct Assignment {
 
 /// How to reach a store with etcd's API. Each worker resolves the names and logs in itself.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Store {
+pub(crate) struct StoreAccess {
     pub(crate) urls: Vec<String>,
     /// Whether only the leader gets requests.
     pub(crate) leader_only: bool,
@@ -145,7 +145,7 @@ pub(crate) struct Store {
     pub(crate) user: Option<(String, String)>,
 }
 
-impl std::fmt::Debug for Store {
+impl std::fmt::Debug for StoreAccess {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Store").field("urls", &self.urls).finish_non_exhaustive()
     }

@@ -4,7 +4,7 @@ use super::clock::Reading;
 use super::crew::{Crew, Failures, first};
 use super::history::{self, Seen};
 use super::merge::Merge;
-use super::protocol::{Assignment, Order, Report, Store};
+use super::protocol::{Assignment, Order, Report, StoreAccess};
 use super::site::Site;
 use crate::failure::Failure;
 use crate::load::{self, Bench, BenchResults, Interval, Part, PartResults, Row};
@@ -59,7 +59,7 @@ impl Team {
     pub(crate) fn prepare(
         &mut self,
         bench: &Bench,
-        store: &Store,
+        store: &StoreAccess,
         recording: Option<Recording>,
         stop: &AtomicBool,
     ) -> Result<(), Failure> {
@@ -240,7 +240,7 @@ impl Team {
     }
 
     /// Has the first worker that can do it remove the keys below `prefix`.
-    pub(crate) fn remove_keys(&mut self, store: &Store, prefix: &str) -> Result<(), Failure> {
+    pub(crate) fn remove_keys(&mut self, store: &StoreAccess, prefix: &str) -> Result<(), Failure> {
         let mut removed = Ok(());
         for chosen in (0..self.crew.len()).filter(|_| self.may_have_written) {
             let order = |worker| {

@@ -188,11 +188,7 @@ impl BenchArgs {
                 "nodes-from targets adapter data-folder",
                 "it belongs to --compose-file",
             ),
-            (
-                self.store.subject().is_none(),
-                "env",
-                "it belongs to --program, --system-file or a ready store",
-            ),
+            (!self.store.speaks_protocol(), "env", "it belongs to --program, --system-file or a ready store"),
             (
                 !self.any_store(|flags| flags.program.is_some())?,
                 "loss duplication",

@@ -36,8 +36,8 @@ const STREAK_MIN: u64 = 30;
 pub(super) enum Route {
     /// Through the endpoints of the plan.
     Direct,
-    Adapters(Arc<Adapters>),
-    Workers(Arc<Mutex<Team>>, Box<workers::Store>),
+    Adapters(Arc<Adapters>, Arc<program::Store>),
+    Workers(Arc<Mutex<Team>>, Box<workers::StoreAccess>),
 }
 
 /// A load with its way to a running store. Its methods block.
@@ -55,7 +55,7 @@ pub(super) struct Generator {
 impl Generator {
     fn adapters(&self) -> Option<&Arc<Adapters>> {
         match &self.route {
-            Route::Adapters(adapters) => Some(adapters),
+            Route::Adapters(adapters, _) => Some(adapters),
             Route::Direct | Route::Workers(..) => None,
         }
     }
@@ -151,8 +151,10 @@ impl BenchJob {
             let interrupted = || Err("interrupted while the checked keys got their first values".to_owned());
             written.unwrap_or_else(interrupted).map_err(Failure::Unknown)?;
         }
-        let is_traced = own_keys.is_some() && generator.adapters().is_some();
-        let traced = if is_traced { started.running.behind_protocol().cloned() } else { None };
+        let traced = match &generator.route {
+            Route::Adapters(_, store) if own_keys.is_some() => Some(Arc::clone(store)),
+            Route::Adapters(..) | Route::Direct | Route::Workers(..) => None,
+        };
         let stop = started.flag().child_token();
         let figures = OnceLock::new();
         Ok(BenchJob {
@@ -194,11 +196,11 @@ impl BenchJob {
                 team.blocking_lock().read_final(stop);
                 None
             }
-            (Route::Adapters(adapters), Some(_)) => adapters.read_final_values(plan, stop).err(),
+            (Route::Adapters(adapters, _), Some(_)) => adapters.read_final_values(plan, stop).err(),
             (Route::Direct, Some(trace)) => {
                 tokio::runtime::Handle::current().block_on(trace.read_final_values(plan)).err()
             }
-            (Route::Adapters(_) | Route::Direct, None) => None,
+            (Route::Adapters(..) | Route::Direct, None) => None,
         };
         let mut gaps = Vec::from_iter(failure.map(|why| Gap::new(GapKind::NotSettled, why)));
         if let Some(adapters) = self.generator.adapters().filter(|_| self.has_faults && self.traced.is_none())

@@ -79,7 +79,7 @@ impl Session<'_> {
                 Route::Workers(team, _) => {
                     team.blocking_lock().histories(&started.spec.out, file, job.origin)
                 }
-                Route::Direct | Route::Adapters(_) => {
+                Route::Direct | Route::Adapters(..) => {
                     vec![(started.judged_as(JUDGED_AS).to_owned(), Ok(file.to_owned()))]
                 }
             };

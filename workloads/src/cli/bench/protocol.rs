@@ -53,7 +53,7 @@ impl BenchArgs {
 
     /// Whether a system of this command speaks the protocol.
     pub(super) fn has_adapters(&self) -> bool {
-        self.store.subject().is_some() || matches!(self.second_store(), Ok(Some(_)))
+        self.store.speaks_protocol() || matches!(self.second_store(), Ok(Some(_)))
     }
 
     /// The workload of the protocol that `--workload` names, if it applies.
@@ -67,7 +67,7 @@ impl BenchArgs {
     /// Without `--workload`, chooses the first workload of a file that has none for `lin-kv`.
     pub(super) fn with_workload_of_file(&self) -> Result<BenchArgs, Failure> {
         let mut args = self.clone();
-        if args.workload.is_none() && args.store.subject().is_some() {
+        if args.workload.is_none() && args.store.speaks_protocol() {
             let file = system_file(&args.store)?;
             let mut names = self.request().tables(file.as_ref())?.names();
             names.extend(file.iter().flat_map(|file| file.promises.keys()).map(|name| name.name()));

@@ -8,7 +8,8 @@ use crate::cli::{Failure, out};
 use crate::load::{BenchResults, Endpoint, Load, Machine, Row, Workload};
 use crate::report::{self, BenchMetrics, Dashboard, StatusLine};
 use crate::run::bench;
-use crate::run::runner::{Started, Stop};
+use crate::run::runner::{Api, Started, Stop};
+use cluster::Cluster;
 use cluster::task::WaitFor;
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -98,43 +99,32 @@ impl<'a> Session<'a> {
         let stop = Arc::clone(&self.is_stopped);
         let show = Box::new(self.show());
         let mut generator = Generator { bench, route: Route::Direct, requests: None, base, stop, show };
-        match started.running.behind_protocol() {
-            Some(store) => self.through_adapters(&mut generator, setup, started, store)?,
-            None => self.through_grpc(&mut generator, setup, started)?,
+        match started.running.api() {
+            Api::Protocol(store) => self.through_adapters(&mut generator, started.running.nodes(), store),
+            Api::Etcd(cluster) => self.through_grpc(&mut generator, setup, cluster)?,
         }
         Ok(generator)
     }
 
-    fn through_adapters(
-        &self,
-        generator: &mut Generator,
-        setup: &Setup,
-        started: &Started,
-        store: &Arc<program::Store>,
-    ) -> Result<(), Failure> {
-        let running = &started.running;
-        let testbed = running.testbed().expect("the store has started");
-        let properties = setup.tested.properties();
+    fn through_adapters(&self, generator: &mut Generator, nodes: Vec<String>, store: &Arc<program::Store>) {
         generator.requests = self.args.own_workload().map(|_| bench::SharedRequests::new(store));
-        let requests = generator.requests.clone();
-        let adapters = bench::adapters(store, running.nodes(), requests, self.runtime.handle().clone());
-        generator.route = Route::Adapters(Arc::new(adapters));
-        generator.bench.watched =
-            bench::behind_adapters(testbed, if properties.is_program { 0 } else { setup.tested.members() });
-        Ok(())
+        generator.bench.watched = bench::behind_adapters(bench::testbed(store), store.adapter_count());
+        let adapters =
+            bench::adapters(store, nodes, generator.requests.clone(), self.runtime.handle().clone());
+        generator.route = Route::Adapters(Arc::new(adapters), Arc::clone(store));
     }
 
     fn through_grpc(
         &self,
         generator: &mut Generator,
         setup: &Setup,
-        started: &Started,
+        cluster: Option<&Cluster>,
     ) -> Result<(), Failure> {
         let is_local = !self.args.remote.is_named(self.args.cluster);
         let is_distant = self.args.has_distant_workers();
         let mut urls = setup.guest.clone().unwrap_or_default().0;
         let is_guest = !urls.is_empty();
-        if let Some(cluster) = started.running.cluster() {
+        if let Some(cluster) = cluster {
             generator.bench.watched = self.runtime.wait_for(bench::members(cluster, is_local));
             urls.extend(cluster.nodes().iter().map(|node| node.client_url.clone()));
             if is_distant {
@@ -172,10 +162,7 @@ impl<'a> Session<'a> {
         };
         let remove = || match self.team.as_ref().filter(|_| self.args.has_distant_workers()) {
             Some(team) => team.blocking_lock().remove_keys(&self.args.store(urls, true)?, &prefix),
-            None => self
-                .runtime
-                .wait_for(bench::remove_keys(&self.endpoints(&urls, true)?, &prefix))
-                .map_err(Failure::Unknown),
+            None => self.runtime.wait_for(bench::remove_keys(&self.endpoints(&urls, true)?, &prefix)),
         };
         if let Err(why) = remove() {
             let _ = writeln!(std::io::stderr(), "assay: keys below {prefix} may be left: {why}");

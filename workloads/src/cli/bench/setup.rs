@@ -23,7 +23,6 @@ const ONE_PHASE: &str = "register,set";
 
 /// A store with its faults, checked but not started.
 pub(super) struct Setup {
-    pub tested: Arc<dyn StoreUnderTest>,
     /// The endpoints of a store that was already running, and the prefix of the load's keys in it.
     pub guest: Option<(Vec<String>, String)>,
     /// Follows the name of a store that the benchmark starts.
@@ -69,11 +68,13 @@ impl BenchArgs {
         if let Some((site, on)) = site.as_ref().zip(self.on.as_ref()) {
             site.admit(on.hosts());
         }
-        let first = match self.store.subject() {
-            Some(_) => self.behind_protocol(self.store.clone())?,
+        let first = if self.store.speaks_protocol() {
+            self.behind_protocol(self.store.clone())?
+        } else if self.workload()?.kind == load::Kind::Store {
             // The store is in this process, so there is nothing to start.
-            None if self.workload()?.kind == load::Kind::Store => self.running(&[])?,
-            None => self.with_etcd_api("--store", &self.first_system(), site.clone())?,
+            self.running(&[])?
+        } else {
+            self.with_etcd_api("--store", &self.first_system(), site.clone())?
         };
         let second = match (self.second_store()?, &self.vs) {
             (Some(store), _) => self.behind_protocol(store)?,
@@ -104,7 +105,7 @@ impl BenchArgs {
 
     /// The systems of this command that need no adapter, as `--store` names them.
     pub(super) fn systems_with_etcd_api(&self) -> Result<Vec<String>, Failure> {
-        let first = self.store.subject().is_none().then(|| self.first_system());
+        let first = (!self.store.speaks_protocol()).then(|| self.first_system());
         let second = if self.second_store()?.is_none() { self.vs.clone() } else { None };
         Ok(first.into_iter().chain(second).collect())
     }
@@ -125,8 +126,8 @@ impl BenchArgs {
         mut request: Request,
         notes: Vec<String>,
     ) -> Result<Setup, Failure> {
-        let is_program = tested.properties().is_program;
-        if !is_program && !self.delays_servers() {
+        let is_routed = tested.properties().is_routed;
+        if !is_routed && !self.delays_servers() {
             request.network.latency = None;
         }
         request.load.workload = Some(workload.to_owned());
@@ -146,12 +147,12 @@ impl BenchArgs {
             spec.required = spec.required.iter().filter(|fault| !cuts_clients(*fault)).collect();
             spec.notes.push(format!("{why}, and is left out"));
         }
-        if self.metrics.is_some() && is_program && spec.faults.iter().any(Fault::needs_disks) {
+        if self.metrics.is_some() && is_routed && spec.faults.iter().any(Fault::needs_disks) {
             return Err(Failure::Usage(
                 "--faults: disks need namespaces, which would hide --metrics; leave one out".into(),
             ));
         }
-        Ok(Setup { tested, guest: None, details: None, selection: Vec::new(), store, spec })
+        Ok(Setup { guest: None, details: None, selection: Vec::new(), store, spec })
     }
 
     fn behind_protocol(&self, store: request::Store) -> Result<Setup, Failure> {
@@ -283,7 +284,7 @@ fn reach(endpoints: &[Endpoint]) -> Result<Vec<Member>, Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut members = Vec::new();
     for endpoint in endpoints {
-        let access = access(endpoint).map_err(Failure::Usage)?;
+        let access = access(endpoint)?;
         let greeted = runtime.wait_for(greet(&endpoint.url, &access));
         greeted.map_err(|error| Failure::Usage(format!("--endpoints: {error}")))?;
         members.push(Member { name: endpoint.url.clone(), url: endpoint.url.clone(), access });

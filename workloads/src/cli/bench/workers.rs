@@ -1,7 +1,7 @@
 //! The flags of `assay bench` that go with `--on`.
 
 use super::args::{BenchArgs, ClientArg};
-use crate::campaigns::workers::Store;
+use crate::campaigns::workers::StoreAccess;
 use crate::cli::Failure;
 use crate::load::{Kind, Workload};
 use crate::request::On;
@@ -48,12 +48,12 @@ impl BenchArgs {
     }
 
     /// The settings with which workers reach the store at these endpoints. Only a store that was already running has users.
-    pub(super) fn store(&self, urls: Vec<String>, is_guest: bool) -> Result<Store, Failure> {
+    pub(super) fn store(&self, urls: Vec<String>, is_guest: bool) -> Result<StoreAccess, Failure> {
         let read = |file: &PathBuf| {
             fs::read_to_string(file).map_err(|error| Failure::Usage(format!("{}: {error}", file.display())))
         };
         let security = self.access.security();
-        Ok(Store {
+        Ok(StoreAccess {
             urls,
             leader_only: self.target_leader,
             ca: security.ca.as_ref().map(read).transpose()?,

@@ -26,14 +26,14 @@ const WITH_OPTIONS: [&str; 2] = ["jepsen.log", "test.jepsen"];
 const HEAD_BYTES: u64 = 1 << 18;
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Run {
+pub(super) struct MaelstromRun {
     pub(super) workload: &'static str,
     /// The consistency models that were asked for; empty if the folder does not tell.
     pub(super) models: Vec<String>,
     folder: PathBuf,
 }
 
-impl Run {
+impl MaelstromRun {
     /// Checks the history against each consistency model of the run, unless the options name one. The worst report counts.
     pub(super) fn check(&self, history: &History, options: &Options) -> CheckReport {
         let check = |name: &String| match levels::parse(name) {
@@ -110,7 +110,7 @@ pub(super) fn allows_debt(history: &Path) -> bool {
 }
 
 /// Returns the run to which a history belongs: `store/WORKLOAD/TIME/history.edn`, or a copy of that folder.
-pub(super) fn run_of(history: &Path) -> Option<Run> {
+pub(super) fn run_of(history: &Path) -> Option<MaelstromRun> {
     let options = options_of(history)?;
     let history = history.canonicalize().ok()?;
     let folder = history.parent()?;
@@ -124,7 +124,7 @@ pub(super) fn run_of(history: &Path) -> Option<Run> {
     let named = values(&options, "workload").find_map(|values| known(values.first()?));
     let workload = named.or(of_store).or_else(|| of_folder(folder)).filter(|_| is_maelstrom)?;
     let models = values(&options, "consistency-models").next().filter(|_| workload.starts_with("txn-"));
-    Some(Run { workload, models: models.unwrap_or_default(), folder: folder.to_owned() })
+    Some(MaelstromRun { workload, models: models.unwrap_or_default(), folder: folder.to_owned() })
 }
 
 /// Returns the words after each mention of an option: `--name a,b`, `:name :a`, or `:name [:a :b]`.
@@ -163,7 +163,7 @@ mod tests {
         let (_, history) = checker::history::import::file::read_plain(stale.as_bytes(), dir.path()).unwrap();
         let verdict = |models: &[&str]| {
             let models = models.iter().map(|model| (*model).to_owned()).collect();
-            let run = Run { workload: "txn-list-append", models, folder: dir.path().to_owned() };
+            let run = MaelstromRun { workload: "txn-list-append", models, folder: dir.path().to_owned() };
             run.check(&history, &Options::default()).verdict.name()
         };
         assert_eq!(verdict(&[]), "anomaly");

@@ -2,7 +2,7 @@
 
 use super::super::fact::UNTESTED;
 use super::super::results::{self, Results};
-use super::super::series::Series;
+use super::super::series::Timeline;
 use super::super::summary::{self, percent};
 use super::super::{folder, junit, losses};
 use super::data::{Data, Histories};
@@ -19,7 +19,7 @@ const REASONS_MAX: usize = 50;
 
 pub(in crate::report) fn page(
     results: &Results,
-    series: &Series,
+    series: &Timeline,
     histories: &Histories,
     dir: &Path,
 ) -> String {
@@ -48,7 +48,7 @@ fn is_first_of_phase(results: &Results, index: usize) -> bool {
     results.workloads.iter().position(|workload| workload.phase == phase) == Some(index)
 }
 
-fn end_s(results: &Results, series: &Series) -> f64 {
+fn end_s(results: &Results, series: &Timeline) -> f64 {
     #[expect(clippy::cast_precision_loss, reason = "few buckets")]
     let series_end = series.buckets.len() as f64 * series.bucket_s;
     let last_fault = results.faults.iter().filter_map(|fault| fault.end_s).fold(0.0, f64::max);
@@ -194,7 +194,7 @@ mod tests {
         fs::write(dir.path().join("n1.log"), NASTY).unwrap();
         fs::write(dir.path().join("drawing.svg"), NASTY).unwrap();
         let bucket = super::super::super::series::Bucket::default();
-        let series = Series { bucket_s: 1.0, buckets: vec![bucket; 3] };
+        let series = Timeline { bucket_s: 1.0, buckets: vec![bucket; 3] };
         let page = page(&nasty(), &series, &[], dir.path());
         // The page has exactly two scripts of its own: the data, and the code.
         assert_eq!(page.matches("<script").count(), 2, "{page}");
@@ -215,7 +215,7 @@ mod tests {
 
     #[test]
     fn a_page_is_made_of_nothing_at_all() {
-        let page = page(&Results::default(), &Series::default(), &[], Path::new("/nonexistent"));
+        let page = page(&Results::default(), &Timeline::default(), &[], Path::new("/nonexistent"));
         assert!(page.contains("<h1>✓ valid</h1>"), "{page}");
     }
 
@@ -258,7 +258,7 @@ mod tests {
             nodes: vec![NodeResult { log: Some("n1.log".into()), ..NodeResult::default() }],
             ..Results::default()
         };
-        let page = page(&results, &Series::default(), &histories, dir.path());
+        let page = page(&results, &Timeline::default(), &histories, dir.path());
         assert!(page.len() < 10_000_000, "{} bytes", page.len());
         for said in ["operations are drawn", "4000 more are in results.json", "99 more of this kind"] {
             assert!(page.contains(said), "{said}");

@@ -3,7 +3,7 @@
 use super::super::chart::{Axis, HEIGHT, Line, Scale, chart, label, ticks};
 use super::super::progress::describe;
 use super::super::results::{FaultResult, Results};
-use super::super::series::Series;
+use super::super::series::Timeline;
 use super::budget::{FAULTS_MAX, ROLES_MAX};
 use super::data::Data;
 use super::roles::Roles;
@@ -11,7 +11,7 @@ use checker::sort::SharedSort;
 use maud::{Markup, html};
 
 /// Renders all rows, with the whole run in view.
-pub(super) fn stack(results: &Results, series: &Series, roles: &Roles, data: &Data) -> Markup {
+pub(super) fn stack(results: &Results, series: &Timeline, roles: &Roles, data: &Data) -> Markup {
     let end_s = data.end_s;
     html! {
         section #timeline {
@@ -124,7 +124,7 @@ fn bands(faults: &[FaultResult], end_s: f64) -> Markup {
     }
 }
 
-fn charts(results: &Results, series: &Series, end_s: f64) -> Markup {
+fn charts(results: &Results, series: &Timeline, end_s: f64) -> Markup {
     if series.buckets.is_empty() {
         return html! {};
     }

@@ -22,7 +22,7 @@ pub(crate) fn adapters(
     Adapters::new(Arc::new(nodes), requests.map(|requests| Box::new(requests) as _))
 }
 
-fn testbed(store: &Store) -> &Arc<Testbed> {
+pub(crate) fn testbed(store: &Store) -> &Arc<Testbed> {
     store.testbed().expect("a store that was started here has a testbed")
 }
 

@@ -4,6 +4,6 @@ mod adapters;
 mod running;
 mod servers;
 
-pub(crate) use adapters::{SharedRequests, adapters};
+pub(crate) use adapters::{SharedRequests, adapters, testbed};
 pub(crate) use running::{access, leader, log_in, remove_keys};
 pub(crate) use servers::{behind_adapters, endpoints, members, of_endpoint};

@@ -6,13 +6,13 @@ use crate::load::Endpoint;
 use crate::run::runner::{self, Member};
 
 /// The driver's access settings for an endpoint of the load generator.
-pub(crate) fn access(endpoint: &Endpoint) -> Result<Access, String> {
+pub(crate) fn access(endpoint: &Endpoint) -> Result<Access, Failure> {
     let mut access = Access::default();
     if let Some(encryption) = &endpoint.encryption {
         access = access.with_tls(encryption.config(), encryption.name());
     }
     if let Some(token) = &endpoint.peer.token {
-        access = access.with_token(Token::new(token)?);
+        access = access.with_token(Token::new(token).map_err(Failure::Usage)?);
     }
     Ok(access)
 }
@@ -41,8 +41,9 @@ pub(crate) async fn log_in(
     Ok(endpoints)
 }
 
-pub(crate) async fn remove_keys(endpoints: &[Endpoint], prefix: &str) -> Result<(), String> {
+pub(crate) async fn remove_keys(endpoints: &[Endpoint], prefix: &str) -> Result<(), Failure> {
     let reached = endpoints.iter().map(|one| Ok((one.url.clone(), access(one)?)));
-    let members = Member::with_access(reached.collect::<Result<Vec<_>, String>>()?)?;
-    runner::remove_keys(&members, prefix).await.map(drop)
+    let members =
+        Member::with_access(reached.collect::<Result<Vec<_>, Failure>>()?).map_err(Failure::Unknown)?;
+    runner::remove_keys(&members, prefix).await.map(drop).map_err(Failure::Unknown)
 }

@@ -57,4 +57,4 @@ pub(crate) use run::{plan_file, plans, run_and_keep, run_store, write_results};
 pub(crate) use spec::{Recorded, RunSpec};
 pub(crate) use started::{Evidence, Started};
 pub use stop::Stop;
-pub(crate) use store::{Store, weight};
+pub(crate) use store::{Api, Store, weight};

@@ -4,7 +4,7 @@ use super::collected::{SharedCollected, lock};
 use super::crashes::{first_damage, may_be_refusal, members_stay_up};
 use super::kept::Kept;
 use super::spec::{Recorded, RunSpec};
-use super::store::{Running, Store, Workload, weight};
+use super::store::{Api, Running, Store, Workload, weight};
 use super::{assertions, identity};
 use crate::cluster::Crash;
 use crate::cluster::faults::{Fault, Plan, Planned, Target};
@@ -96,10 +96,9 @@ impl Store for ProtocolStore {
         let names = subject.nodes()[..subject.members()].to_vec();
         let verb = if subject.endpoints().is_some() { "connecting to" } else { "starting" };
         progress.phase(&format!("{verb} {} of {}", counted(names.len(), "node"), subject.name()), Vec::new());
-        let url = if subject.is_program() { "its standard input" } else { "its adapter" };
         let node = |name: &String| NodeResult {
             name: name.clone(),
-            url: url.to_owned(),
+            url: subject.channel().name.to_owned(),
             log: subject.endpoints().is_none().then(|| format!("nodes/{name}.log").into()),
         };
         lock(collected).system = Some(subject.name().to_owned());
@@ -124,12 +123,10 @@ impl Store for ProtocolStore {
             let notes = identity::notes(found, store.testbed().map(Arc::as_ref)).await;
             lock(collected).notes.extend(notes);
         }
-        let is_program = subject.is_program();
         let spec = Arc::clone(spec);
         let stop = stop.clone();
         let running = Box::new(RunningProtocol {
             store: Arc::new(store),
-            is_program,
             names_faults: subject.system_file().is_some_and(|(file, _)| file.default_faults().is_some()),
             workloads: self.workloads.clone(),
             names,
@@ -152,8 +149,8 @@ impl Store for ProtocolStore {
         workload: &mut WorkloadResult,
         results: &mut Results,
     ) {
-        results.notes.extend(first_crash(history, self.subject.is_program()));
-        if !self.subject.is_program() {
+        results.notes.extend(first_crash(history, self.subject.channel().log));
+        if self.subject.channel().has_adapters {
             super::refused_write::advise(workload, &mut results.notes);
         }
         if self.subject.system_file().is_some_and(|(file, _)| !file.asks_servers())
@@ -186,7 +183,6 @@ fn position(workloads: &[Chosen], name: &str) -> usize {
 
 struct RunningProtocol {
     store: Arc<program::Store>,
-    is_program: bool,
     /// Whether the system file lists its faults. It promises to survive them only one at a time.
     names_faults: bool,
     workloads: Vec<Chosen>,
@@ -252,8 +248,8 @@ impl Running for RunningProtocol {
         self.names.clone()
     }
 
-    fn behind_protocol(&self) -> Option<&Arc<program::Store>> {
-        Some(&self.store)
+    fn api(&self) -> Api<'_> {
+        Api::Protocol(&self.store)
     }
 
     fn observed_nodes(&self) -> usize {
@@ -326,12 +322,14 @@ impl Running for RunningProtocol {
             };
             list.push(Doubt::new(doubt_kind(complaint.kind), format!("{complaint}{remedy}")));
         }
-        if self.is_program && complaints.is_empty() && remarks.operations > 0 {
-            let types = self.testbed().and_then(|testbed| Some(testbed.hosts().traffic()?.types()));
+        if let Some(traffic) = self.testbed().and_then(|testbed| testbed.hosts().traffic())
+            && complaints.is_empty()
+            && remarks.operations > 0
+        {
             collected.checks.push(figures::of_messages(
                 remarks.server_messages,
                 remarks.operations,
-                types.unwrap_or_default(),
+                traffic.types(),
             ));
         }
         let Remarks {
@@ -373,7 +371,7 @@ fn never_succeeded(workload: &WorkloadResult, spec: &RunSpec) -> Option<String> 
 }
 
 /// Quotes the first answer with the error `crash`, which is usually an exception in the program.
-fn first_crash(history: &History, is_program: bool) -> Option<String> {
+fn first_crash(history: &History, log: &str) -> Option<String> {
     let (operation, error) = history.operations().iter().find_map(|operation| match &operation.outcome {
         OpOutcome::Fail { error, .. } | OpOutcome::Info { error: Some(error), .. } => {
             (error.kind == "crash" && !error.text.is_empty()).then_some((operation, error))
@@ -382,7 +380,6 @@ fn first_crash(history: &History, is_program: bool) -> Option<String> {
     })?;
     let (node, f) = (operation.node.as_deref()?, &operation.f);
     let text: String = error.text.chars().take(CRASH_CHARS_MAX).collect();
-    let log = if is_program { "log" } else { "adapter.log" };
     Some(format!(
         "the first error with code 13 (outcome unknown) was {node}'s answer to `{f}`: {text:?}; see nodes/{node}.{log}"
     ))

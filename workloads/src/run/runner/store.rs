@@ -85,21 +85,20 @@ pub(crate) trait Store: Send + Sync {
     );
 }
 
+/// The interface through which a load generator reaches the nodes.
+pub(crate) enum Api<'a> {
+    /// With the cluster, unless it was already running.
+    Etcd(Option<&'a Cluster>),
+    Protocol(&'a Arc<program::Store>),
+}
+
 /// A store that serves.
 #[async_trait]
 pub(crate) trait Running: Driver {
     /// Names of the nodes that serve clients.
     fn nodes(&self) -> Vec<String>;
 
-    /// The cluster, if it has etcd's API and the run has started it.
-    fn cluster(&self) -> Option<&Cluster> {
-        None
-    }
-
-    /// The store, if it is behind the protocol.
-    fn behind_protocol(&self) -> Option<&Arc<program::Store>> {
-        None
-    }
+    fn api(&self) -> Api<'_>;
 
     /// Number of nodes whose revisions and hashes the checker may expect.
     fn observed_nodes(&self) -> usize;

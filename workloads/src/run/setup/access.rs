@@ -54,12 +54,12 @@ impl request::Access {
         let mut reached = Vec::new();
         for url in urls {
             let mut endpoint = Endpoint::secure(url, &self.security()).map_err(usage)?;
-            runtime.wait_for(greet(url, &access(&endpoint).map_err(usage)?)).map_err(usage)?;
+            runtime.wait_for(greet(url, &access(&endpoint)?)).map_err(usage)?;
             if let Some((name, password)) = &credentials {
                 let logged_in = runtime.wait_for(endpoint.log_in(name, password));
                 logged_in.map_err(|error| Failure::Usage(format!("--user: {error}")))?;
             }
-            let access = access(&endpoint).map_err(usage)?;
+            let access = access(&endpoint)?;
             if let (Some(credentials), Some(token)) = (credentials.clone(), access.token()) {
                 stay_logged_in(endpoint, credentials, token);
             }

@@ -17,7 +17,7 @@ impl Request {
         }
         self.resolve_scenario()?;
         // Before the first of several runs. Workloads that only a file names are checked when they start.
-        let of_protocol = self.workload().split([',', '+']).filter(|_| self.store.subject().is_some());
+        let of_protocol = self.workload().split([',', '+']).filter(|_| self.store.speaks_protocol());
         for workload in of_protocol.filter_map(|name| name.trim().parse().ok()) {
             let mix = Mix::default().with(workload, &self.overrides());
             mix.check_load(workload).map_err(Failure::Usage)?;
@@ -36,7 +36,7 @@ impl Request {
     /// Checks the numeric arguments.
     pub(crate) fn bounds(&self) -> Result<(), Failure> {
         let refuse = |text: String| Err(Failure::Usage(text));
-        let is_fleet = self.hosts.cluster == Cluster::Compose && self.store.subject().is_none();
+        let is_fleet = self.hosts.cluster == Cluster::Compose && !self.store.speaks_protocol();
         let nodes_max = if is_fleet { compose::NODES_MAX } else { Spec::NODES_MAX };
         if !(1..=nodes_max).contains(&self.nodes()) {
             return refuse(format!("--nodes {}: such a cluster has 1 to {nodes_max} nodes", self.nodes()));

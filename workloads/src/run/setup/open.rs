@@ -15,9 +15,10 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Must be called before any thread starts, since the process may move into namespaces.
 pub(crate) fn open(request: &Request, notes: &mut Vec<String>) -> Result<Arc<dyn StoreUnderTest>, Failure> {
-    let tested: Arc<dyn StoreUnderTest> = match request.store.subject() {
-        Some(_) => Arc::new(behind_protocol(request, notes)?),
-        None => Arc::new(with_etcd_api(request, notes)?),
+    let tested: Arc<dyn StoreUnderTest> = if request.store.speaks_protocol() {
+        Arc::new(behind_protocol(request, notes)?)
+    } else {
+        Arc::new(with_etcd_api(request, notes)?)
     };
     tested.delays(request)?;
     Ok(tested)

@@ -34,15 +34,17 @@ impl StoreUnderTest for Subject {
 
     fn properties(&self) -> Properties<'_> {
         let file = self.system_file().map(|(file, _)| file);
+        let is_routed = self.is_program();
         Properties {
             file,
-            is_program: self.is_program(),
+            takes_any_variable: is_routed,
+            is_routed,
             default_faults: file.and_then(|file| file.default_faults()).unwrap_or_else(|| "none".to_owned()),
             promises_faults: true,
             fault_time: self.default_fault_time(),
             plans_by_turns: true,
             takes_heavy_load: false,
-            runs_side_by_side: self.placement().map_or(self.is_program(), |hosts| hosts.is(Kind::Netns)),
+            runs_side_by_side: self.placement().map_or(is_routed, |hosts| hosts.is(Kind::Netns)),
         }
     }
 
@@ -116,7 +118,8 @@ impl StoreUnderTest for Subject {
             return Ok(statefulset::dry_run(self, &self.scope(request)?.of_protocol, faults));
         }
         // The mounts of disks must disappear with the run.
-        if self.is_program() && !request.clock.virtual_time && faults.iter().any(Fault::needs_disks) {
+        if self.properties().is_routed && !request.clock.virtual_time && faults.iter().any(Fault::needs_disks)
+        {
             netns::enter()
                 .map_err(|why| Failure::Usage(format!("--faults: disks need namespaces: {why}")))?;
         }

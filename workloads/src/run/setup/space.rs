@@ -72,12 +72,12 @@ fn add_variables(
     for (name, values) in given {
         match &mut file {
             Some(file) => file.set(name, "").map_err(|error| Failure::Usage(format!("--vary: {error}")))?,
-            None if store.is_program => {}
+            None if store.takes_any_variable => {}
             None => return Err(Failure::Usage(NO_VARIABLES.to_owned())),
         }
         all.insert(name.clone(), values.clone());
     }
-    if all.is_empty() && (file.is_some() || store.is_program) {
+    if all.is_empty() && (file.is_some() || store.takes_any_variable) {
         space.leave_out(
             "other settings",
             "list the values of a variable with --vary, or under [vary] in a system file",

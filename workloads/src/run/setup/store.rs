@@ -64,8 +64,10 @@ pub(crate) enum Instead {
 #[derive(Default)]
 pub(crate) struct Properties<'a> {
     pub file: Option<&'a SystemFile>,
-    /// Whether the nodes speak Maelstrom's protocol themselves.
-    pub is_program: bool,
+    /// Whether `--env` may name any variable. A system file lists its own.
+    pub takes_any_variable: bool,
+    /// Whether the harness carries the messages of the nodes, which then need no network.
+    pub is_routed: bool,
     pub default_faults: String,
     /// Whether the default faults are the store's promise, and count as named by the user.
     pub promises_faults: bool,

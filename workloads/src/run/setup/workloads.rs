@@ -56,7 +56,7 @@ impl Request {
 
     /// Replaces a scenario by its workloads and faults, unless it applies as it is.
     pub(crate) fn resolve_scenario(&mut self) -> Result<(), Failure> {
-        let speaks_protocol = self.store.subject().is_some();
+        let speaks_protocol = self.store.speaks_protocol();
         let names_workloads = self.workload() != "all";
         let Some(scenario) = self.load.scenario.take_if(|_| speaks_protocol || names_workloads) else {
             return Ok(());

@@ -4,7 +4,7 @@
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::{Value, json};
 
-use super::report::Call;
+use super::report::ReportedCall;
 
 #[derive(Debug, Default)]
 pub(super) struct Leases {
@@ -15,7 +15,7 @@ pub(super) struct Leases {
 }
 
 impl Leases {
-    pub(super) fn new(calls: &[Call]) -> Leases {
+    pub(super) fn new(calls: &[ReportedCall]) -> Leases {
         let mut leases = Leases::default();
         for call in calls {
             if call.is_answered() && call.writes() {
@@ -37,7 +37,7 @@ impl Leases {
     }
 
     /// Returns the request that stands for a revocation; `None` if that certainly deleted nothing.
-    pub(super) fn revocation(&self, call: &Call, lease: i64) -> Option<Value> {
+    pub(super) fn revocation(&self, call: &ReportedCall, lease: i64) -> Option<Value> {
         if call.is_answered() && self.written.contains(&call.output.revision) {
             return None;
         }

@@ -9,7 +9,7 @@ use rustc_hash::FxHashMap;
 use serde_json::{Value, json};
 
 use super::leases::Leases;
-use super::report::Call;
+use super::report::ReportedCall;
 use crate::history::clients::unnamed;
 use crate::history::event::{Event, Header, OpError, What};
 use crate::history::file::{ReadError, ReadErrorKind};
@@ -48,7 +48,7 @@ pub(in crate::history::import) fn read<R: Read>(
     folder: &Path,
     open: impl Fn(&Path) -> Result<R, ReadError>,
 ) -> Result<History, ReadError> {
-    let mut calls: Vec<Call> = Vec::new();
+    let mut calls: Vec<ReportedCall> = Vec::new();
     for file in of_clients(folder, OPERATIONS) {
         for call in serde_json::Deserializer::from_reader(BufReader::new(open(&file)?)).into_iter() {
             calls.push(call.map_err(|error| {
@@ -92,7 +92,7 @@ struct Reader {
 }
 
 impl Reader {
-    fn new(calls: &[Call]) -> Reader {
+    fn new(calls: &[ReportedCall]) -> Reader {
         let answered = calls.iter().filter(|call| call.is_answered() && call.output.revision > 0);
         let mut lowest: Vec<(u64, i64)> = answered.map(|call| (call.call, call.output.revision)).collect();
         let highest = lowest.iter().map(|(_, revision)| *revision).max().unwrap_or(1);
@@ -108,7 +108,7 @@ impl Reader {
     }
 
     /// Returns the request of `kv` that stands for a call; `None` if the call has no effect on keys.
-    fn request(&mut self, call: &Call) -> Result<Option<Value>, String> {
+    fn request(&mut self, call: &ReportedCall) -> Result<Option<Value>, String> {
         let input = &call.input;
         let request = match input.kind.as_str() {
             "range" => input.range.as_ref().map(|range| Some(range.request())),
@@ -130,7 +130,7 @@ impl Reader {
         request.ok_or_else(|| format!("has the type `{}`, but no such request", input.kind))
     }
 
-    fn add(&mut self, call: &Call) -> Result<(), String> {
+    fn add(&mut self, call: &ReportedCall) -> Result<(), String> {
         if call.returned < call.call {
             return Err("ends before it starts".to_owned());
         }

@@ -10,7 +10,7 @@ const HASHED_BYTES: usize = 20;
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub(super) struct Call {
+pub(super) struct ReportedCall {
     #[serde(alias = "ClientID")]
     pub(super) client_id: u64,
     pub(super) input: Input,
@@ -48,9 +48,9 @@ pub(super) struct Txn {
     #[serde(deserialize_with = "slice")]
     conditions: Vec<Condition>,
     #[serde(deserialize_with = "slice")]
-    operations_on_success: Vec<Step>,
+    operations_on_success: Vec<TxnOp>,
     #[serde(deserialize_with = "slice")]
-    operations_on_failure: Vec<Step>,
+    operations_on_failure: Vec<TxnOp>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -63,15 +63,15 @@ struct Condition {
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Step {
+struct TxnOp {
     #[serde(rename = "Type")]
     kind: StepKind,
     #[serde(default)]
     range: Range,
     #[serde(default)]
-    put: Pair,
+    put: ReportedPair,
     #[serde(default)]
-    delete: Pair,
+    delete: ReportedPair,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -87,7 +87,7 @@ enum StepKind {
 /// A key with what a request or a response says about it.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
-pub(super) struct Pair {
+pub(super) struct ReportedPair {
     pub(super) key: String,
     pub(super) value: Content,
     #[serde(rename = "LeaseID")]
@@ -120,7 +120,7 @@ pub(super) struct Compact {
 #[serde(default, rename_all = "PascalCase")]
 pub(super) struct Output {
     txn: Option<TxnResults>,
-    range: Option<Found>,
+    range: Option<RangeAnswer>,
     pub(super) revision: i64,
     /// An error that proves that the request had no effect.
     pub(super) client_error: String,
@@ -135,14 +135,14 @@ pub(super) struct Output {
 struct TxnResults {
     failure: bool,
     #[serde(deserialize_with = "slice")]
-    results: Vec<Found>,
+    results: Vec<RangeAnswer>,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
-struct Found {
+struct RangeAnswer {
     #[serde(rename = "KVs", deserialize_with = "slice")]
-    pairs: Vec<Pair>,
+    pairs: Vec<ReportedPair>,
     count: i64,
     deleted: i64,
 }
@@ -173,7 +173,7 @@ impl Range {
     }
 }
 
-impl Step {
+impl TxnOp {
     fn request(&self) -> Value {
         match self.kind {
             StepKind::Range => self.range.request(),
@@ -183,9 +183,9 @@ impl Step {
     }
 }
 
-impl Found {
+impl RangeAnswer {
     fn response(&self, kind: StepKind) -> Value {
-        let pair = |pair: &Pair| {
+        let pair = |pair: &ReportedPair| {
             json!({"key": pair.key, "value": pair.value.text(), "mod_revision": pair.mod_revision,
                 "create_revision": UNTOLD, "version": pair.version.filter(|version| *version != 0).unwrap_or(UNTOLD)})
         };
@@ -202,13 +202,13 @@ impl Found {
 
 impl Txn {
     /// Returns the only step of a transaction that stands for a plain put or deletion.
-    fn only_step(&self) -> Option<&Step> {
+    fn only_step(&self) -> Option<&TxnOp> {
         let [step] = self.operations_on_success.as_slice() else { return None };
         (self.conditions.is_empty() && self.operations_on_failure.is_empty() && step.kind != StepKind::Range)
             .then_some(step)
     }
 
-    fn branch(&self, has_failed: bool) -> &[Step] {
+    fn branch(&self, has_failed: bool) -> &[TxnOp] {
         if has_failed { &self.operations_on_failure } else { &self.operations_on_success }
     }
 
@@ -218,18 +218,18 @@ impl Txn {
                 1.. => json!({"key": key, "op": "=", "version": expected_version}),
                 _ => json!({"key": key, "op": "=", "mod_revision": expected_revision}),
             };
-        let requests = |has_failed| self.branch(has_failed).iter().map(Step::request).collect::<Value>();
+        let requests = |has_failed| self.branch(has_failed).iter().map(TxnOp::request).collect::<Value>();
         self.only_step().map_or_else(
             || {
                 let compare: Value = self.conditions.iter().map(compare).collect();
                 json!({"txn": {"compare": compare, "success": requests(false), "failure": requests(true)}})
             },
-            Step::request,
+            TxnOp::request,
         )
     }
 }
 
-impl Call {
+impl ReportedCall {
     pub(super) fn is_answered(&self) -> bool {
         self.output.error.is_empty() && self.output.client_error.is_empty() && !self.output.persisted
     }
@@ -249,7 +249,7 @@ impl Call {
     }
 
     /// Returns the steps that ran, each with its result, or all steps if there was no response.
-    fn steps(&self) -> impl Iterator<Item = (&Step, Option<&Found>)> {
+    fn steps(&self) -> impl Iterator<Item = (&TxnOp, Option<&RangeAnswer>)> {
         let txn = self.input.txn.as_ref();
         let ran = self.output.txn.as_ref().filter(|_| self.is_answered());
         let branches =
@@ -259,7 +259,7 @@ impl Call {
     }
 
     /// Returns the puts that may have taken effect.
-    pub(super) fn puts(&self) -> impl Iterator<Item = &Pair> {
+    pub(super) fn puts(&self) -> impl Iterator<Item = &ReportedPair> {
         self.steps().filter(|(step, _)| step.kind == StepKind::Put).map(|(step, _)| &step.put)
     }
 

@@ -10,10 +10,10 @@
 //! itself. `netns` supports it as root: each node then has its own file system in a file (ext4).
 
 use super::{kill, lost_disk, power};
-use crate::disk::work::OnDisk;
 use crate::faults::Family;
 use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged};
 use crate::faults::words::words;
+use crate::linux::disk::work::OnDisk;
 use crate::testbed::{Need, Testbed};
 use crate::{Ability, NodeIndex, ProcessState};
 use rand::RngExt;

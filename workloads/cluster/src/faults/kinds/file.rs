@@ -9,10 +9,10 @@
 
 use super::kill;
 use super::recovery::{Damaged, Reaction};
-use crate::disk::work::{Harm, OnFiles, Stamp};
 use crate::faults::Family;
 use crate::faults::injection::{Definition, FaultError, Injection, Scene};
 use crate::faults::words::words;
+use crate::linux::disk::work::{Harm, OnFiles, Stamp};
 use crate::testbed::{Need, Testbed};
 use crate::{ClusterError, NodeIndex};
 use checker::sort::SharedSort;

@@ -11,10 +11,10 @@
 //! kept sectors, as read from the disk. Undone when the disks work and the nodes answer.
 
 use super::kill;
-use crate::disk::work::{OnDisk, OnFiles};
 use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged, names};
 use crate::faults::words::words;
 use crate::faults::{Family, Target};
+use crate::linux::disk::work::{OnDisk, OnFiles};
 use crate::testbed::{Need, SYNCS, Testbed};
 use crate::{Ability, Failpoint, NodeIndex, Tampering};
 use futures_util::future::join_all;

@@ -6,9 +6,9 @@
 //! it is, so that the final reads examine it.
 
 use super::{kill, member};
-use crate::disk::work::OnFiles;
 use crate::faults::injection::{Active, FaultError, Scene, Undoing, merged};
-use crate::process::{is_panic, last_lines};
+use crate::linux::disk::work::OnFiles;
+use crate::linux::process::{is_panic, last_lines};
 use crate::{Crash, NodeIndex, ProcessState};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};

@@ -17,7 +17,7 @@ use crate::faults::Family;
 use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged};
 use crate::faults::words::words;
 use crate::testbed::{Need, RENAMES, SYNCS, WRITES};
-use crate::{Ability, Armed, Failpoint, NodeIndex, Tampering, virtual_time};
+use crate::{Ability, Armed, Failpoint, NodeIndex, Tampering};
 use rand::RngExt;
 use serde_json::{Value, json};
 use std::fs;
@@ -141,12 +141,12 @@ async fn prove(scene: &Scene, node: NodeIndex, call: Call, armed: &Armed) -> Res
     let start = Instant::now();
     loop {
         // strace reports a call only when it returns.
-        if call == Call::StuckSync && !virtual_time::is_chosen() {
+        if call == Call::StuckSync && !scene.testbed.hosts().has_virtual_time() {
             if let Some(thread) = stuck_thread(&armed.pids).await {
                 return Ok(json!({node.to_string(): {"pid": armed.pid, "thread_stands_still": thread}}));
             }
         } else if let Some(told) = armed.effects().last() {
-            let tracer = if virtual_time::is_chosen() { "supervisor" } else { "strace" };
+            let tracer = if scene.testbed.hosts().has_virtual_time() { "supervisor" } else { "strace" };
             return Ok(json!({node.to_string(): {"pid": armed.pid, tracer: told}}));
         }
         if start.elapsed() > scene.patience() {

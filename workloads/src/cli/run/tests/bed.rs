@@ -158,7 +158,7 @@ impl Bed {
             outcome.add((&request.pods, &remote.context, &remote.image, &named.adapter));
         } else if !named.compose_file.is_empty() {
             outcome.add((&named.compose_file, &named.nodes_from, &named.targets, &named.adapter));
-        } else if named.subject().is_none() && !request.running.endpoints.is_empty() {
+        } else if !named.speaks_protocol() && !request.running.endpoints.is_empty() {
             outcome.add((
                 &request.running.access.user,
                 request.running.endpoints[0].starts_with("https").then(|| request.running.access.security()),
@@ -192,7 +192,7 @@ fn open_started(request: &Request, outcome: &mut Outcome) -> Result<Arc<dyn Stor
         return Err(remote.site(Cluster::Local).expect_err("--hosts with another cluster"));
     }
     let site = Arc::new(OtherMachines::default());
-    if request.store.subject().is_some() {
+    if request.store.speaks_protocol() {
         return Ok(Arc::new(request.open_on(site)?));
     }
     let deployment = Deployment::Start {

@@ -16,7 +16,7 @@ use crate::run::runner::collected::{SharedCollected, lock};
 use crate::run::runner::crashes::members_stay_up;
 use crate::run::runner::kept::Kept;
 use crate::run::runner::spec::{Recorded, RunSpec};
-use crate::run::runner::store::{Running, Workload};
+use crate::run::runner::store::{Api, Running, Workload};
 use crate::scenario::WorkloadName;
 use crate::words::quote;
 use crate::workload::{Scope, Setup, WatchPace};
@@ -141,8 +141,8 @@ impl Running for RunningEtcd {
         self.members.iter().map(|member| member.name.clone()).collect()
     }
 
-    fn cluster(&self) -> Option<&Cluster> {
-        self.cluster.as_deref()
+    fn api(&self) -> Api<'_> {
+        Api::Etcd(self.cluster.as_deref())
     }
 
     fn observed_nodes(&self) -> usize {

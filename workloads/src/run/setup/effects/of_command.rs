@@ -8,9 +8,12 @@ use checker::isolation::levels::STRONGEST;
 
 type Rule = super::rule::Rule<Request>;
 
+const NOT_KEPT: &str = "it is for servers that the run starts from a system file, and for etcd and Assay's server outside \
+                        of compose; leave it out";
+
 /// Returns the notes on the flags of `run` or `test`.
 pub(crate) fn check_command(request: &Request, given: &Given) -> Result<Vec<String>, Failure> {
-    let of_api = if speaks_protocol(request) { BEHIND_PROTOCOL } else { WITH_ETCD_API };
+    let of_api = if request.store.speaks_protocol() { BEHIND_PROTOCOL } else { WITH_ETCD_API };
     Ok([
         check(of_api, request, given, request)?,
         check(STORE, request, given, request)?,
@@ -24,17 +27,13 @@ pub(crate) fn check_search(request: &Request, given: &Given) -> Result<Vec<Strin
     Ok([check(SEARCH, request, given, request)?, check_command(request, given)?].concat())
 }
 
-fn speaks_protocol(request: &Request) -> bool {
-    request.store.subject().is_some()
-}
-
 /// Whether the nodes are the user's own containers.
 fn brings_hosts(request: &Request) -> bool {
     !request.store.compose_file.is_empty() || request.pods.statefulset.is_some()
 }
 
 fn chooses_hosts(request: &Request) -> bool {
-    !speaks_protocol(request) || request.store.has_system_file()
+    !request.store.speaks_protocol() || request.store.has_system_file()
 }
 
 fn uses_kubernetes(request: &Request) -> bool {
@@ -45,6 +44,9 @@ fn uses_kubernetes(request: &Request) -> bool {
 
 /// For etcd and Assay's server.
 const WITH_ETCD_API: &[Rule] = &[
+    Rule::impossible("--keep-cluster")
+        .when(|request| request.hosts.cluster == Cluster::Compose)
+        .because(NOT_KEPT),
     Rule::impossible(
         "--env --consistency-models --nemesis-interval --topology --key-count \
          --max-txn-length --max-writes-per-key",
@@ -188,15 +190,8 @@ const HOSTS: &[Rule] = &[
 
 const OTHER_FLAGS: &[Rule] = &[
     Rule::impossible("--keep-cluster")
-        .when(|request| {
-            !chooses_hosts(request)
-                || !request.running.endpoints.is_empty()
-                || !speaks_protocol(request) && request.hosts.cluster == Cluster::Compose
-        })
-        .because(
-            "it is for servers that the run starts from a system file, and for etcd and \
-             Assay's server outside of compose; leave it out",
-        ),
+        .when(|request| !chooses_hosts(request) || !request.running.endpoints.is_empty())
+        .because(NOT_KEPT),
     Rule::impossible("--keep-cluster")
         .when(|request| {
             request.clock.virtual_time
@@ -236,6 +231,6 @@ const SEARCH: &[Rule] = &[
         .because("a search does not print its rounds; leave it out, or use `assay run`"),
     Rule::harmless("--must-recover").because("every round has it"),
     Rule::harmless("--no-online")
-        .when(|request| speaks_protocol(request) && request.faults.names.as_deref() != Some("none"))
+        .when(|request| request.store.speaks_protocol() && request.faults.names.as_deref() != Some("none"))
         .because("rounds with faults are checked only after the load"),
 ];

@@ -21,7 +21,7 @@ const DOUBTS_MAX: u32 = 3;
 const AGE_MAX: Duration = Duration::from_secs(200);
 
 #[derive(Clone)]
-enum Step {
+enum EpisodeStep {
     Call(Call),
     Random,
     Restore,
@@ -34,7 +34,7 @@ pub(super) struct Episode {
     rng: ChaCha8Rng,
     /// A theme that occurs twice is drawn twice as often.
     themes: Vec<Theme>,
-    steps: VecDeque<Step>,
+    steps: VecDeque<EpisodeStep>,
     doubts: u32,
     begun: Duration,
 }
@@ -53,13 +53,13 @@ impl Episode {
         }
         let knowledge = &Knowledge::default();
         let first = Draw { rng: &mut rng, names: &names, scope, knowledge }.preparation(&themes);
-        let mut steps: VecDeque<Step> = first.into_iter().map(Step::Call).collect();
-        steps.extend(repeat_n(Step::Random, rng.random_range(STEPS)));
+        let mut steps: VecDeque<EpisodeStep> = first.into_iter().map(EpisodeStep::Call).collect();
+        steps.extend(repeat_n(EpisodeStep::Random, rng.random_range(STEPS)));
         let mut episode = Episode { number, names, scope, rng, themes, steps, doubts: 0, begun: now };
         let (reads, removals) = (episode.read_all(), episode.remove_all());
-        episode.steps.extend(reads.into_iter().map(Step::Call));
-        episode.steps.push_back(Step::Restore);
-        episode.steps.extend(removals.into_iter().map(Step::Call));
+        episode.steps.extend(reads.into_iter().map(EpisodeStep::Call));
+        episode.steps.push_back(EpisodeStep::Restore);
+        episode.steps.extend(removals.into_iter().map(EpisodeStep::Call));
         episode
     }
 
@@ -76,10 +76,10 @@ impl Episode {
     pub(super) fn next_step(&mut self, knowledge: &Knowledge, may_affect_all: bool) -> Option<Vec<Call>> {
         loop {
             let calls = match self.steps.pop_front()? {
-                Step::Restore => return Some(knowledge.restoring_calls()),
-                Step::Call(call) => vec![call],
-                Step::Random if self.doubts >= DOUBTS_MAX => continue,
-                Step::Random => {
+                EpisodeStep::Restore => return Some(knowledge.restoring_calls()),
+                EpisodeStep::Call(call) => vec![call],
+                EpisodeStep::Random if self.doubts >= DOUBTS_MAX => continue,
+                EpisodeStep::Random => {
                     let theme = *self.themes.choose(&mut self.rng)?;
                     let mut draw =
                         Draw { rng: &mut self.rng, names: &self.names, scope: self.scope, knowledge };

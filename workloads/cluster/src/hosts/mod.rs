@@ -1,0 +1,14 @@
+//! The kinds of hosts on which nodes run. Each implements [`Hosts`](crate::testbed::Hosts).
+
+pub mod compose;
+#[doc(hidden)]
+pub mod kubernetes;
+pub(crate) mod latency;
+pub(crate) mod layout;
+pub(crate) mod leftovers;
+pub mod local;
+pub mod netns;
+pub(crate) mod preflight;
+#[doc(hidden)]
+pub mod remote;
+pub(crate) mod supervised;

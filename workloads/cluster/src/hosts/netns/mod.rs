@@ -1,0 +1,27 @@
+//! Each node runs in its own network namespace, behind iptables. This needs no root if user namespaces are allowed.
+//!
+//! [`enter`] moves the whole harness into new user, network, mount and pid namespaces. Everything created there,
+//! including links, rules and processes, disappears when the outermost process ends for any reason. The harness's
+//! namespace is the hub. It routes between the nodes, so every packet between them passes its FORWARD chain, and there
+//! is no route to the outside. (A bridge would not work reliably, because iptables sees bridged frames only with a
+//! kernel module that only root can load.)
+//!
+//! Addresses: the hub is 10.99.0.1, node `nI` is 10.99.0.(10+I).
+
+mod enter;
+mod lab;
+mod payload;
+mod rules;
+mod shaper;
+
+pub(crate) use crate::linux::subnet::address;
+pub use crate::netns_error::Why;
+pub(crate) use enter::entered;
+#[doc(hidden)]
+pub use enter::outer_pid;
+#[doc(hidden)]
+pub use enter::set_apart;
+pub use enter::{available, enter};
+pub(crate) use lab::{Clients, Lab, raise_loopback};
+pub(crate) use payload::available as payload_available;
+pub(crate) use shaper::{Shaper, available as packets_available};
